@@ -67,7 +67,7 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	flags.BoolVar(&o.Quick, "quick", false, "end within five minutes")
 	flags.IntVar(&o.Rounds, "rounds", roundsMin, "rounds, at least 5")
 	flags.DurationVar(&o.For, "for", 0, "how long one measurement takes; 0 means 2s, and 400ms with -quick")
-	flags.StringVar(&cases, "case", "", "run only the cases that begin with one of these, separated by commas")
+	flags.StringVar(&cases, "case", "", "run only the cases with one of these names, or that begin with one, separated by commas")
 	flags.StringVar(&systems, "system", "", "run only these systems, separated by commas")
 	flags.StringVar(&o.Profile, "profile", "", "write CPU profiles of all processes into this folder")
 	name := ""

@@ -17,7 +17,7 @@ type Options struct {
 	Rounds  int // at least 5
 	Quick   bool
 	For     time.Duration // of one measurement
-	Cases   []string      // prefixes of the cases to run, all where empty
+	Cases   []string      // names of the cases to run, or prefixes of names, all where empty
 	Systems []string      // to run, all where empty
 	Profile string
 }
@@ -28,7 +28,7 @@ func Run(ctx context.Context, s Suite, o Options, done func(Case, []Row)) error 
 	var errs []error
 	ran := false
 	for _, c := range s.Cases {
-		if !selected(o.Cases, c.Name, strings.HasPrefix) || c.Slow && o.Quick && len(o.Cases) == 0 {
+		if !selected(o.Cases, c.Name, s.selects) || c.Slow && o.Quick && len(o.Cases) == 0 {
 			continue
 		}
 		ran = true
@@ -48,6 +48,12 @@ func Run(ctx context.Context, s Suite, o Options, done func(Case, []Row)) error 
 
 func selected(chosen []string, name string, match func(name, chosen string) bool) bool {
 	return len(chosen) == 0 || slices.ContainsFunc(chosen, func(c string) bool { return match(name, c) })
+}
+
+// selects reports whether a case is chosen: by its name, or by the beginning of its name if no case has exactly the name that was chosen.
+func (s Suite) selects(name, chosen string) bool {
+	exact := slices.ContainsFunc(s.Cases, func(c Case) bool { return c.Name == chosen })
+	return name == chosen || !exact && strings.HasPrefix(name, chosen)
 }
 
 func equal(a, b string) bool { return a == b }

@@ -112,6 +112,11 @@ func TestSelection(t *testing.T) {
 			t.Errorf("%+v ran %v, want %v, error %v", c.options, names, c.want, err)
 		}
 	}
+	s.Cases = append(s.Cases, Case{Name: "rtt/many", Measure: one})
+	names = nil
+	if err := Run(t.Context(), s, Options{Cases: []string{"rtt"}}, func(c Case, _ []Row) { names = append(names, c.Name) }); err != nil || !slices.Equal(names, []string{"rtt"}) {
+		t.Errorf("the name of one case ran %v, error %v", names, err)
+	}
 	if err := Run(t.Context(), s, Options{Cases: []string{"bulk"}}, nil); err == nil {
 		t.Error("a case that isn't there was taken")
 	}
