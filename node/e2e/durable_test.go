@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log"
@@ -69,6 +70,7 @@ type sumCaller struct {
 	key     string
 	added   int64
 	longest time.Duration // of a request, since the last kill
+	began   time.Time     // the last request that has an answer
 }
 
 // TestDurableKills kills a random one of three nodes that run durable actors, repeatedly, while callers on a fourth node add to sums. The callers wait for a moment, but no request fails and
@@ -105,6 +107,7 @@ func TestDurableKills(t *testing.T) {
 				sum, err := add(n, caller.key, 1)
 				mu.Lock()
 				caller.added++
+				caller.began = began
 				caller.longest = max(caller.longest, time.Since(began))
 				if err != nil || sum != caller.added {
 					t.Errorf("request %d for %s after %v: the sum is %d, %v", caller.added, caller.key, time.Since(began), sum, err)
@@ -125,11 +128,12 @@ func TestDurableKills(t *testing.T) {
 		mu.Unlock()
 		victim := c.members[random.IntN(3)]
 		victim.kill()
+		killed := time.Now()
 		c.until("each caller got an answer after the kill", 30*time.Second, func(context.Context) error {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, caller := range callers {
-				if caller.longest == 0 {
+				if caller.began.Before(killed) {
 					return fmt.Errorf("%s waits", caller.key)
 				}
 			}
@@ -195,17 +199,19 @@ func (c *cluster) startHere(m *member) *node.Node {
 // settled waits until each partition has a leader and three replicas that have caught up. Another kill would otherwise take the majority.
 func (c *cluster) settled(n *node.Node) {
 	c.t.Helper()
+	var committed [sumPartitions]uint64
 	c.until("all partitions have caught up", 2*time.Minute, func(ctx context.Context) error {
 		kind, err := consensus.Reply[*metadata.KindView](live.Ask(ctx, n.System(), n.Group(), consensus.NewStaleQuery(&metadata.GetKind{Name: sums.Name})))
 		for index := 0; index < sumPartitions && err == nil; index++ {
-			err = c.caughtUp(ctx, n, kind, index)
+			err = c.caughtUp(ctx, n, kind, index, &committed[index])
 		}
 		return err
 	})
 }
 
-// caughtUp asks all replicas of a partition whether they run, follow one leader and have applied all that is committed.
-func (c *cluster) caughtUp(ctx context.Context, n *node.Node, kind *metadata.KindView, index int) error {
+// caughtUp asks all replicas of a partition whether they run, follow one leader and have applied all that was committed when they first answered, which
+// it keeps in committed. The present commit index is no goal: one follower of a busy group is always a little behind it.
+func (c *cluster) caughtUp(ctx context.Context, n *node.Node, kind *metadata.KindView, index int, committed *uint64) error {
 	group := partition.Group{Kind: kind.GetKind().GetName(), KindID: kind.GetKind().GetId(), Partition: uint32(index)}.Name()
 	var commit, leader, term uint64
 	for round := range 2 {
@@ -220,10 +226,11 @@ func (c *cluster) caughtUp(ctx context.Context, n *node.Node, kind *metadata.Kin
 					term, leader = status.GetTerm(), status.GetLeader().GetNodeId()
 				}
 				commit = max(commit, status.GetCommit())
-			case status.GetTerm() != term || status.GetLeader().GetNodeId() != leader || leader == 0 || status.GetApplied() < commit:
+			case status.GetTerm() != term || status.GetLeader().GetNodeId() != leader || leader == 0 || status.GetApplied() < *committed:
 				return fmt.Errorf("%s on node %d is behind", group, r.GetNodeId())
 			}
 		}
+		*committed = cmp.Or(*committed, commit)
 	}
 	return nil
 }
