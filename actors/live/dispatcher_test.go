@@ -68,3 +68,19 @@ func TestIdleWorkersAreSwept(t *testing.T) {
 	p.Schedule(func() { close(again) })
 	await.Value(t, again)
 }
+
+func TestFewWorkersRunManyActors(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	p := &workers{keep: time.Hour}
+	var done sync.WaitGroup
+	for range 1000 {
+		done.Add(1)
+		p.Schedule(done.Done)
+	}
+	done.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.idle) > 100 {
+		t.Errorf("%d workers ran 1000 functions that don't block", len(p.idle))
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -239,7 +238,6 @@ func (c *Connection) writeStream(class actors.Class, out transport.Outbox, wake 
 		}
 		select {
 		case <-wake:
-			runtime.Gosched() // actors that are about to send go first, so that their messages share a packet
 		case <-finishing:
 			finishing = nil
 		case <-c.Conn.Context().Done():
