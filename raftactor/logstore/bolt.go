@@ -28,7 +28,7 @@ type BoltOptions struct {
 	NowMs uint64
 	// SegmentBytes is the size at which a new segment begins. The default is 16 MiB.
 	SegmentBytes uint64
-	// CacheBytes is the size of the newest entries, over all groups, that are kept in memory. The default is 8 MiB.
+	// CacheBytes is the size of the newest entries, over all groups, that are kept in memory. Each counts with 1 KiB more than its data. The default is 8 MiB.
 	CacheBytes int
 	// PreallocateBytes is how much the file grows at a time. The default is 8 MiB.
 	PreallocateBytes int64

@@ -33,9 +33,10 @@ type boltWriter struct {
 	space           boltfile.Preallocation // used by the transaction in progress
 	segment         uint64                 // to which records are appended; 0: the next write begins a new one
 	failed          error
-	plan            batchPlan // of the last write
-	cleaned         bool      // nothing can be cleaned until the next transaction
-	cleaningBlocked bool      // the oldest segment is damaged, so no segment can be freed
+	plan            batchPlan   // of the last write
+	batch           recordBatch // of the commit in progress
+	cleaned         bool        // nothing can be cleaned until the next transaction
+	cleaningBlocked bool        // the oldest segment is damaged, so no segment can be freed
 
 	writeBack *writeBack // in progress; nil: none
 	room      int64      // bytes that the database has for records of the journal
@@ -143,10 +144,11 @@ func (s *bolt) run() {
 		select {
 		case _, open = <-s.queue.wake:
 		case <-moved:
+			waiting = false
 			s.w.fail(s.finishWriteBack())
 		case <-delay.C:
 			if waiting = false; s.w.failed == nil && !s.opts.Synchronous {
-				s.startWriteBack()
+				s.startWriteBack(len(s.pending.records))
 			}
 		}
 		jobs := s.queue.take()
@@ -186,8 +188,8 @@ func (s *bolt) process(job *boltJob) {
 	if err != nil && !errors.Is(err, ErrNoSpace) && !errors.Is(err, errIdentity) {
 		s.w.failed = ErrStopped
 	}
-	if s.w.failed == nil && s.writeBackIsDue() {
-		s.startWriteBack()
+	if due := s.dueRecords(); due > 0 {
+		s.startWriteBack(due)
 		if s.opts.Synchronous {
 			s.w.fail(s.finishWriteBack())
 		}
@@ -253,15 +255,16 @@ func (s *bolt) commitInFreedSpace(job *boltJob, plan batchPlan, full error) erro
 // commit makes ops durable, together with what cleaning a segment adds to them. Copied entries come before the ops, which may replace them.
 // Checkpoints come after the ops, because they contain the state after them.
 func (s *bolt) commit(job *boltJob, plan batchPlan) error {
-	batch := &recordBatch{}
+	batch := &s.w.batch
+	defer batch.reset()
 	if step := s.planCleaning(plan); len(step.relocate)+len(step.checkpoints) > 0 {
 		if err := s.relocateRuns(batch, step); err != nil {
 			return err
 		}
-		batch.addAll(splitOps(plan.ops))
+		batch.addAll(plan.ops)
 		batch.addAll(step.checkpoints)
 	} else {
-		batch.addAll(splitOps(plan.ops))
+		batch.addAll(plan.ops)
 	}
 	batch.seal(s.segmentForWrite(), s.index.lastSeq+1)
 	shrinks := onlyShrinks(plan.ops)
@@ -332,7 +335,7 @@ func (s *bolt) updateIndex(job *boltJob, plan batchPlan, batch *recordBatch, t *
 		x.lastSeq++
 		x.segment(batch.segment).bytes += uint64(len(r.body))
 		if t == nil {
-			s.pending.add(batch.first+uint64(i), storedRecord{segment: batch.segment, body: r.body})
+			s.pending.add(batch.first+uint64(i), storedRecord{segment: batch.segment, body: r.body, frame: s.journal.Last()})
 		}
 	}
 	for i := range batch.ops {

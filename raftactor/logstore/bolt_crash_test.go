@@ -36,7 +36,7 @@ type taped struct {
 
 // crashOptions have small segments and a small cache, so that segments begin, are emptied and dropped.
 func crashOptions() logstore.BoltOptions {
-	return logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, NowMs: 1000, SegmentBytes: 4000, CacheBytes: 2000, PreallocateBytes: 8 << 10, JournalBytes: 32 << 10}
+	return logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, NowMs: 1000, SegmentBytes: 4000, CacheBytes: 12000, PreallocateBytes: 8 << 10, JournalBytes: 32 << 10}
 }
 
 // tapeBolt begins to record with the second opening. Without syncs nothing that the store promises is on the tape as durable.

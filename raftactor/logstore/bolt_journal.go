@@ -34,7 +34,8 @@ type pendingSize struct {
 type storedRecord struct {
 	segment uint64
 	body    []byte
-	undoes  bool // one of its ops does
+	frame   uint64 // of the journal
+	undoes  bool   // one of its ops does
 }
 
 // find returns nil if the database has the record.
@@ -55,6 +56,30 @@ func (p *pendingRecords) add(seq uint64, r storedRecord) {
 	p.size.database += databaseBytes(len(r.body))
 }
 
+// remove removes the first records.
+func (p *pendingRecords) remove(count int) {
+	for _, r := range p.records[:count] {
+		p.size.journal -= journal.FrameBytes(len(r.body))
+		p.size.database -= databaseBytes(len(r.body))
+	}
+	p.first, p.records = p.first+uint64(count), append([]storedRecord(nil), p.records[count:]...)
+}
+
+// oldest returns the number of records in the oldest frames. These end when their records that are not obsolete have maxBytes, or when the other frames take no more
+// than keepBytes in the journal.
+func (p *pendingRecords) oldest(x *index, maxBytes, keepBytes int64) int {
+	referred, left := x.refersTo(p.first, len(p.records)), p.size.journal
+	for i, r := range p.records {
+		if i > 0 && r.frame != p.records[i-1].frame && (maxBytes <= 0 || left <= keepBytes) {
+			return i
+		}
+		if left -= journal.FrameBytes(len(r.body)); r.undoes || referred[i] {
+			maxBytes -= int64(len(r.body))
+		}
+	}
+	return len(p.records)
+}
+
 // apply notes what the index found out about an op.
 func (p *pendingRecords) apply(o *op) {
 	if o.undoes {
@@ -62,11 +87,11 @@ func (p *pendingRecords) apply(o *op) {
 	}
 }
 
-// withoutObsolete returns the records with an empty one in place of each that nothing needs any longer. On a busy group a snapshot has replaced most entries before
+// withoutObsolete returns the first records, with an empty one in place of each that nothing needs any longer. On a busy group a snapshot has replaced most entries before
 // they are moved to the database.
-func (p *pendingRecords) withoutObsolete(x *index) []storedRecord {
-	records := slices.Clone(p.records)
-	referred := x.refersTo(p.first, len(records))
+func (p *pendingRecords) withoutObsolete(x *index, count int) []storedRecord {
+	records := slices.Clone(p.records[:count])
+	referred := x.refersTo(p.first, len(p.records))
 	for i := range records {
 		if r := &records[i]; !r.undoes && !referred[i] {
 			r.body = beginRecord(nil)
@@ -258,7 +283,7 @@ func (s *bolt) makeRoom(size int, database int64, shrinks bool) (bool, error) {
 		if len(s.pending.records) == 0 {
 			return false, nil
 		}
-		s.startWriteBack()
+		s.startWriteBack(len(s.pending.records))
 		if err := s.finishWriteBack(); err != nil {
 			return false, err
 		}

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"errors"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -87,4 +88,40 @@ func TestLogsAreTheSameWithoutObsoleteRecords(t *testing.T) {
 			draw.Fatalf("before: %s\nafter: %s, %v", before, after, err)
 		}
 	})
+}
+
+// TestNewestRecordsStayInTheJournal fills the journal several times, and kills the store after each move.
+func TestNewestRecordsStayInTheJournal(t *testing.T) {
+	for _, compacts := range []bool{false, true} {
+		opts := testOptions()
+		opts.SegmentBytes = 4000
+		r := openRig(t, opts)
+		r.bolt.opts.JournalBytes *= 4 // the size of an existing journal counts, not the option
+		moves := 0
+		for i := uint64(1); i <= 150; i++ {
+			w := GroupWrite{Group: "g", Entries: sizedEntries(i, 1, 1, 800), HardState: testHard(1, 1, i)}
+			if compacts && i%5 == 0 {
+				w.Snapshot, w.Compact = &SnapshotRef{Group: "g", Index: i - 1, Term: 1}, i-1
+			}
+			before := len(r.pending.records)
+			if r.write(w); len(r.pending.records) > before {
+				continue
+			}
+			if moves++; len(r.pending.records) < 8 {
+				t.Fatalf("%d of %d records stayed in the journal", len(r.pending.records), before+1)
+			}
+			killed, err := OpenBolt(copyStore(t, r.dir), opts)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want, wantErr := digest(r)
+			got, err := digest(killed)
+			if err = errors.Join(err, wantErr, killed.Close()); err != nil || got != want {
+				t.Fatalf("after entry %d: %s, want %s, error %v", i, got, want, err)
+			}
+		}
+		if moves < 10 {
+			t.Errorf("%d moves", moves)
+		}
+	}
 }

@@ -10,7 +10,7 @@ import (
 // TestBoltReadersSeeNothingGoMissing reads from disk while segments are rolled, carried on and dropped.
 func TestBoltReadersSeeNothingGoMissing(t *testing.T) {
 	opts := testOptions()
-	opts.SegmentBytes, opts.CacheBytes, opts.Synchronous = 8<<10, 1<<10, false
+	opts.SegmentBytes, opts.CacheBytes, opts.Synchronous = 8<<10, 6<<10, false
 	r := openRig(t, opts)
 	r.write(GroupWrite{Group: "slow", Entries: sizedEntries(1, 1, 20, 50)}, GroupWrite{Group: "fast", Entries: sizedEntries(1, 1, 1, 10)})
 	stop := make(chan struct{})

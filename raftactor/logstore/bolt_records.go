@@ -16,21 +16,10 @@ type recordBatch struct {
 
 type flushRecord struct{ body []byte }
 
-// splitOps splits entries where the term changes and where a record is full.
-func splitOps(ops []op) []op {
-	out := make([]op, 0, len(ops))
-	for _, o := range ops {
-		if len(o.entries) == 0 {
-			out = append(out, o)
-			continue
-		}
-		for rest := o.entries; len(rest) > 0; {
-			n := splitPoint(rest)
-			out = append(out, newEntriesOp(o.kind, o.group, rest[:n:n]))
-			rest = rest[n:]
-		}
-	}
-	return out
+// reset empties the batch, and keeps its memory except for that of the records.
+func (f *recordBatch) reset() {
+	clear(f.ops)
+	*f = recordBatch{ops: f.ops[:0], recordOf: f.recordOf[:0]}
 }
 
 func splitPoint(entries []*raftpb.Entry) int {
@@ -44,25 +33,33 @@ func splitPoint(entries []*raftpb.Entry) int {
 	return len(entries)
 }
 
+// addAll adds ops. It splits their entries where the term changes and where a record is full.
 func (f *recordBatch) addAll(ops []op) {
 	for i := range ops {
 		f.upcoming += opBytes(&ops[i])
 	}
-	for i := range ops {
-		f.add(ops[i])
-		f.upcoming -= opBytes(&ops[i])
+	for _, o := range ops {
+		if len(o.entries) == 0 || splitPoint(o.entries) == len(o.entries) {
+			f.add(o)
+			continue
+		}
+		for rest := o.entries; len(rest) > 0; {
+			n := splitPoint(rest)
+			f.add(newEntriesOp(o.kind, o.group, rest[:n:n]))
+			rest = rest[n:]
+		}
 	}
 }
 
 func (f *recordBatch) add(o op) {
-	n := len(f.records)
-	if n == 0 || len(f.records[n-1].body)+opBytes(&o) > maxRecord {
-		f.records = append(f.records, flushRecord{body: beginRecord(make([]byte, 0, max(512, opBytes(&o), min(f.upcoming, maxRecord))))})
+	n, size := len(f.records), opBytes(&o)
+	if n == 0 || len(f.records[n-1].body)+size > maxRecord {
+		f.records = append(f.records, flushRecord{body: beginRecord(make([]byte, 0, max(size, min(f.upcoming, maxRecord))))})
 		n++
 	}
 	r := &f.records[n-1]
 	r.body = appendOp(r.body, &o)
-	f.ops, f.recordOf = append(f.ops, o), append(f.recordOf, n-1)
+	f.ops, f.recordOf, f.upcoming = append(f.ops, o), append(f.recordOf, n-1), max(f.upcoming-size, 0)
 }
 
 func opBytes(o *op) int {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -28,7 +29,7 @@ func (s *bolt) newTransaction(batch *recordBatch) *transaction {
 		t.journaled = s.journal.Last()
 	}
 	if len(s.pending.records) > 0 {
-		t.first, t.records = s.pending.first, s.pending.withoutObsolete(x)
+		t.first, t.records = s.pending.first, s.pending.withoutObsolete(x, len(s.pending.records))
 	}
 	for _, r := range batch.records {
 		t.records = append(t.records, storedRecord{segment: batch.segment, body: r.body})
@@ -40,6 +41,17 @@ func (s *bolt) newTransaction(batch *recordBatch) *transaction {
 		t.extent.firstSegment = x.segments[len(t.drop)].id
 	}
 	return t
+}
+
+// newPartialTransaction contains the first pending records, at least one. They must end with a frame. What it leaves out as obsolete may have become so by the other
+// records, which the journal keeps.
+func (s *bolt) newPartialTransaction(count int) *transaction {
+	last := s.pending.records[count-1]
+	drop := slices.DeleteFunc(s.index.unusedSegments(), func(id uint64) bool { return id >= last.segment })
+	return &transaction{
+		first: s.pending.first, records: s.pending.withoutObsolete(s.index, count), drop: drop, journaled: last.frame,
+		extent: extent{firstSegment: s.index.segments[len(drop)].id, lastSegment: last.segment, lastSeq: s.pending.first + uint64(count) - 1},
+	}
 }
 
 // run commits the transaction, synced.

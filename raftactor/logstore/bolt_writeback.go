@@ -7,25 +7,24 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
 )
 
-// writeBackDelay is how long records may stay in the journal only.
+// writeBackDelay is the time without a move after which all pending records are moved.
 const writeBackDelay = 5 * time.Second
 
 // writeBack moves pending records to the database while the writer goroutine continues to append to the journal.
 type writeBack struct {
 	transaction *transaction
-	size        pendingSize
 	err         error
 	room        int64 // see boltWriter
 	full        bool
 	done        chan struct{}
 }
 
-// startWriteBack begins to move all pending records, unless that is in progress already.
-func (s *bolt) startWriteBack() {
-	if s.w.writeBack != nil || len(s.pending.records) == 0 {
+// startWriteBack begins to move the first pending records, unless a move is in progress already.
+func (s *bolt) startWriteBack(count int) {
+	if s.w.writeBack != nil || count == 0 {
 		return
 	}
-	w := &writeBack{transaction: s.newTransaction(&recordBatch{}), size: s.pending.size, done: make(chan struct{})}
+	w := &writeBack{transaction: s.newPartialTransaction(count), done: make(chan struct{})}
 	s.w.writeBack = w
 	run := func() {
 		defer close(w.done)
@@ -60,11 +59,7 @@ func (s *bolt) finishWriteBack() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.finishTransaction(w.transaction)
-	n := len(w.transaction.records)
-	s.pending.first += uint64(n)
-	s.pending.records = append([]storedRecord(nil), s.pending.records[n:]...)
-	s.pending.size.journal -= w.size.journal
-	s.pending.size.database -= w.size.database
+	s.pending.remove(len(w.transaction.records))
 	s.w.room, s.w.full = w.room, w.full
 	return nil
 }
@@ -84,7 +79,7 @@ func (s *bolt) finishTransaction(t *transaction) {
 // writeBackAll moves everything that is pending, and waits for it.
 func (s *bolt) writeBackAll() error {
 	for s.w.writeBack != nil || len(s.pending.records) > 0 {
-		s.startWriteBack()
+		s.startWriteBack(len(s.pending.records))
 		if err := s.finishWriteBack(); err != nil {
 			return err
 		}
@@ -92,12 +87,17 @@ func (s *bolt) writeBackAll() error {
 	return nil
 }
 
-// writeBackIsDue reports whether the journal is full enough to move its records in one go.
-func (s *bolt) writeBackIsDue() bool {
-	if s.journal == nil || s.w.writeBack != nil || len(s.pending.records) == 0 {
-		return false
+// dueRecords returns how many records to move because the journal fills up. The newest ones stay, because a snapshot may still make them obsolete. A move is small, because
+// commits wait while the disk syncs it.
+func (s *bolt) dueRecords() int {
+	if s.journal == nil || s.w.writeBack != nil || s.w.failed != nil {
+		return 0
 	}
-	return s.pending.size.journal >= s.opts.JournalBytes/4
+	_, region := s.journal.Used() // with more pending records than that, a commit may find no room
+	if s.pending.size.journal < region*5/8 {
+		return 0
+	}
+	return s.pending.oldest(s.index, region/8, region*3/8)
 }
 
 // journalPages is the room for the content of a full journal in the database. If records need more, they are moved earlier.

@@ -20,7 +20,7 @@ func TestMemory(t *testing.T) {
 // TestBolt has small segments and a small cache, so that segments begin, are emptied and dropped, and entries are read from disk.
 func TestBolt(t *testing.T) {
 	storetest.Run(t, func(t *testing.T) *storetest.Target {
-		return boltTarget(t, logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, SegmentBytes: 4000, CacheBytes: 2000, PreallocateBytes: 64 << 10, JournalBytes: 64 << 10})
+		return boltTarget(t, logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, SegmentBytes: 4000, CacheBytes: 12000, PreallocateBytes: 64 << 10, JournalBytes: 64 << 10})
 	})
 }
 

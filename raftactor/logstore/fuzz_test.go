@@ -22,7 +22,7 @@ func FuzzRecord(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		flush.addAll(splitOps(ops))
+		flush.addAll(ops)
 	}
 	f.Add(flush.records[0].body[recordHead:])
 	f.Add([]byte{byte(opEntries), 1, 'g', 1, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})

@@ -128,7 +128,7 @@ func (d *directory) Create(ref logstore.SnapshotRef) (Writer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create a snapshot of group %q: %w", ref.Group, err)
 	}
-	w := &fileWriter{to: d, sum: dataChecksum{ref: ref}, file: f, buf: bufio.NewWriterSize(f, 256<<10)}
+	w := &fileWriter{to: d, sum: dataChecksum{ref: ref}, file: f, buf: bufio.NewWriterSize(f, 32<<10)}
 	w.head = int64(len(encodeHead(&ref)))
 	if _, err := w.buf.Write(make([]byte, w.head)); err != nil {
 		w.Abort()

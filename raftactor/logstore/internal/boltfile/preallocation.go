@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
 )
 
-// Preallocation extends the file with zeros beyond the pages that bbolt uses, so that a commit needs no new blocks. That is faster, and a full
+// Preallocation extends the file with zeros beyond the pages that bbolt uses, and a commit needs no new blocks. So a full
 // disk is noticed before a transaction begins. bbolt doesn't use pages beyond its high water mark and never truncates the file.
 type Preallocation struct {
 	// Full is true if the file could not grow at the last Reserve.
@@ -47,10 +47,7 @@ func (p *Preallocation) Open(path string, ahead int64) error {
 	}
 	p.file, p.size, p.ahead = file, info.Size(), ahead
 	p.zeros, p.Sync, p.Free = make([]byte, 256<<10), (*os.File).Sync, filesystem.Free
-	p.Extend = func(file *os.File, zeros []byte, at int64) error {
-		_, err := file.WriteAt(zeros, at)
-		return err
-	}
+	p.Extend = filesystem.Extend
 	return nil
 }
 

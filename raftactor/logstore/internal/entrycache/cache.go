@@ -14,7 +14,7 @@ type appended struct {
 	last uint64
 }
 
-// New returns a cache for entries of maxBytes in total. Each entry counts with its data and 64 bytes.
+// New returns a cache for entries of maxBytes in total. Each entry counts with its data and 1 KiB.
 func New(maxBytes int) *Cache { return &Cache{maxBytes: maxBytes} }
 
 // Log has the newest entries of one group, without a gap.
@@ -26,7 +26,10 @@ type Log struct {
 // NewLog returns an empty log that counts towards the size of the cache.
 func (c *Cache) NewLog() *Log { return &Log{cache: c} }
 
-func sizeOf(e *raftpb.Entry) int { return 64 + len(e.GetData()) }
+// entryCost is far more than the memory of an entry. It limits the number of small entries, because the garbage collector visits each of them.
+const entryCost = 1 << 10
+
+func sizeOf(e *raftpb.Entry) int { return entryCost + len(e.GetData()) }
 
 // Len returns the number of entries.
 func (l *Log) Len() int { return len(l.entries) }

@@ -11,13 +11,13 @@ import (
 
 func entries(first, last uint64) (out []*raftpb.Entry) {
 	for i := first; i <= last; i++ {
-		out = append(out, &raftpb.Entry{Index: proto.Uint64(i), Data: make([]byte, 36)})
+		out = append(out, &raftpb.Entry{Index: proto.Uint64(i), Data: make([]byte, 1024)})
 	}
 	return out
 }
 
 func Example() {
-	cache := entrycache.New(500) // five entries of 100 bytes
+	cache := entrycache.New(10 << 10) // five entries that count 2 KiB
 	cart, meta := cache.NewLog(), cache.NewLog()
 	cart.Append(entries(1, 3))
 	meta.Append(entries(7, 9)) // evicts what was appended first
