@@ -15,71 +15,100 @@ const Max = 1024
 type Table struct {
 	Full actors.Counter // counts replicas that are not remembered
 
-	addresses map[uint64]string        // by replica
-	nodes     map[uint64]uint64        // node ids, by replica
-	announced map[uint64]bool          // replicas whose address the membership announced; no other source replaces it
-	instances map[uint64]uint64        // of the peer's group actor, by replica
-	heard     map[uint64]time.Duration // when, by replica
+	replicas             map[uint64]*replica
+	addresses, instances int // how many replicas have one
+}
+
+type replica struct {
+	address   string
+	node      uint64
+	announced bool   // the membership announced the address; no other source replaces it
+	instance  uint64 // of the peer's group actor
+	wasHeard  bool
+	heard     time.Duration
+}
+
+// get returns what is known about a replica.
+func (t *Table) get(id uint64) replica {
+	if r := t.replicas[id]; r != nil {
+		return *r
+	}
+	return replica{}
+}
+
+// entry returns the entry of a replica, and adds it if necessary.
+func (t *Table) entry(id uint64) *replica {
+	r := t.replicas[id]
+	if r == nil {
+		r = &replica{}
+		t.replicas[id] = r
+	}
+	return r
 }
 
 // Reset forgets instances and when replicas were heard. Addresses stay valid.
-func (t *Table) Reset() {
-	if t.addresses == nil {
-		t.addresses, t.nodes, t.announced = make(map[uint64]string), make(map[uint64]uint64), make(map[uint64]bool)
+func (t *Table) Reset() { t.keepAddresses(false) }
+
+// ForgetUnannounced is Reset, and also forgets all replicas that the membership did not announce.
+func (t *Table) ForgetUnannounced() { t.keepAddresses(true) }
+
+func (t *Table) keepAddresses(onlyAnnounced bool) {
+	kept := make(map[uint64]*replica)
+	for id, r := range t.replicas {
+		if r.announced || r.address != "" && !onlyAnnounced {
+			kept[id] = &replica{address: r.address, node: r.node, announced: r.announced}
+		}
 	}
-	t.instances, t.heard = make(map[uint64]uint64), make(map[uint64]time.Duration)
+	t.replicas, t.addresses, t.instances = kept, len(kept), 0
 }
 
 // Address returns the address of a replica's node, "" if it is unknown.
-func (t *Table) Address(replica uint64) string { return t.addresses[replica] }
+func (t *Table) Address(replica uint64) string { return t.get(replica).address }
 
 // Node returns the node id of a replica, 0 if it is unknown.
-func (t *Table) Node(replica uint64) uint64 { return t.nodes[replica] }
+func (t *Table) Node(replica uint64) uint64 { return t.get(replica).node }
 
 // Announced reports whether the membership announced that a replica runs on a node.
 func (t *Table) Announced(replica, node uint64) bool {
-	return t.announced[replica] && t.nodes[replica] == node
+	r := t.get(replica)
+	return r.announced && r.node == node
 }
 
 // Instance returns the last instance of a replica that was heard, 0 if there is none.
-func (t *Table) Instance(replica uint64) uint64 { return t.instances[replica] }
+func (t *Table) Instance(replica uint64) uint64 { return t.get(replica).instance }
 
 // HasInstanceSpace reports whether the instance of another replica can be remembered.
-func (t *Table) HasInstanceSpace() bool { return len(t.instances) < Max }
+func (t *Table) HasInstanceSpace() bool { return t.instances < Max }
 
-// SetInstance sets the instance that a replica sends with.
-func (t *Table) SetInstance(replica, instance uint64) { t.instances[replica] = instance }
+// SetInstance sets the instance that a replica sends with, which is not 0.
+func (t *Table) SetInstance(replica, instance uint64) {
+	r := t.entry(replica)
+	if r.instance == 0 {
+		t.instances++
+	}
+	r.instance = instance
+}
 
 // Hear notes a message of a replica, and the address that its connection showed.
 func (t *Table) Hear(replica, node uint64, address string, now time.Duration) {
-	t.heard[replica] = now
-	if t.hasSpace(replica) {
-		t.set(replica, node, address)
+	r := t.entry(replica)
+	r.wasHeard, r.heard = true, now
+	if !r.announced && t.hasSpace(replica) {
+		t.setAddress(r, node, address)
 	}
 }
 
 // LastHeard returns when a replica was last heard.
 func (t *Table) LastHeard(replica uint64) (at time.Duration, ok bool) {
-	at, ok = t.heard[replica]
-	return at, ok
+	r := t.get(replica)
+	return r.heard, r.wasHeard
 }
 
 // RestartSilence counts the silence of replicas from now on. Those that were never heard stay so.
 func (t *Table) RestartSilence(replicas []uint64, now time.Duration) {
 	for _, id := range replicas {
-		if _, ok := t.heard[id]; ok {
-			t.heard[id] = now
-		}
-	}
-}
-
-// ForgetUnannounced forgets all replicas that the membership did not announce.
-func (t *Table) ForgetUnannounced() {
-	t.Reset()
-	for replica := range t.addresses {
-		if !t.announced[replica] {
-			delete(t.addresses, replica)
-			delete(t.nodes, replica)
+		if r := t.replicas[id]; r != nil && r.wasHeard {
+			r.heard = now
 		}
 	}
 }
@@ -87,18 +116,24 @@ func (t *Table) ForgetUnannounced() {
 // SetMembers sets the addresses of members of the group.
 func (t *Table) SetMembers(peers []*consensus.Peer) {
 	for _, p := range peers {
-		t.set(p.GetReplica(), p.GetNodeId(), p.GetAddress())
+		if r := t.entry(p.GetReplica()); !r.announced {
+			t.setAddress(r, p.GetNodeId(), p.GetAddress())
+		}
 	}
 }
 
-func (t *Table) set(replica, node uint64, address string) {
-	if address != "" && !t.announced[replica] {
-		t.addresses[replica], t.nodes[replica] = address, node
+func (t *Table) setAddress(r *replica, node uint64, address string) {
+	if address == "" {
+		return
 	}
+	if r.address == "" {
+		t.addresses++
+	}
+	r.address, r.node = address, node
 }
 
 func (t *Table) hasSpace(replica uint64) bool {
-	if _, known := t.addresses[replica]; known || len(t.addresses) < Max {
+	if t.addresses < Max || t.Address(replica) != "" {
 		return true
 	}
 	t.Full.Add(1)
@@ -128,6 +163,8 @@ func (t *Table) announce(m *membership.Member) {
 	}
 	replica := actors.ReplicaID(directory)
 	if t.hasSpace(replica) {
-		t.addresses[replica], t.nodes[replica], t.announced[replica] = m.GetAddress(), m.GetNodeId(), true
+		r := t.entry(replica)
+		t.setAddress(r, m.GetNodeId(), m.GetAddress())
+		r.announced = true
 	}
 }
