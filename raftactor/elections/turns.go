@@ -85,7 +85,8 @@ func (t *Turns) Due(now, term uint64, hasLeader bool) bool {
 }
 
 // Meet handles the campaign of another voter. log is negative if that voter's log is shorter than this one's, and positive if it is longer: the voter with the shorter log
-// can't win. Meet returns false if this voter has just begun to campaign, too, and comes first: then it must not grant the pre-vote. Otherwise it lets the other voter finish.
+// can't win. Meet returns false if this voter has just begun to campaign, too, and comes first: then it must not grant the pre-vote. Otherwise it lets a voter that can win
+// finish.
 func (t *Turns) Meet(now, other uint64, log int) bool {
 	if t.length == 0 {
 		return true
@@ -98,7 +99,9 @@ func (t *Turns) Meet(now, other uint64, log int) bool {
 			t.withdrawn = true
 		}
 	}
-	t.next = max(t.next, now+t.length)
+	if log >= 0 {
+		t.next = max(t.next, now+t.length)
+	}
 	return true
 }
 
