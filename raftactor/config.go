@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
+	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -143,6 +144,14 @@ func (c *Config) tick() time.Duration { return max(c.HeartbeatInterval/10, time.
 func (c *Config) heartbeatTicks() int { return int(c.HeartbeatInterval / c.tick()) }
 
 func (c *Config) electionTicks() int { return int(c.ElectionTimeoutMin / c.tick()) }
+
+// appendLimits keeps what a follower gets at once small beside the thresholds of snapshots, by which it limits its log.
+func (c *Config) appendLimits() outbox.Limits {
+	return outbox.Limits{
+		Appends: int(min(32, c.SnapshotThreshold/4)), Bytes: int(min(64<<10, c.SnapshotLogBytes/4, c.MaxSizePerMsg/2)),
+		Delay: min(c.HeartbeatInterval, 100*time.Millisecond), SkipHeartbeats: c.ElectionTimeoutMin >= 5*c.HeartbeatInterval,
+	}
+}
 
 func (c *Config) raftConfig(storage raft.Storage, applied uint64, logger raft.Logger) *raft.Config {
 	return &raft.Config{

@@ -30,8 +30,8 @@ type group struct {
 	random           interface{ Uint64() uint64 }
 	waitingForStart  []request         // received while the replica starts
 	confirmedMembers []*consensus.Peer // from the last ConfirmMembers
-	noticesTimed     bool              // a noticesDue is on its way
-	notMember        string            // why this replica waits to be added, although it is an initial voter
+	appendsAlarm     actors.Alarm
+	notMember        string // why this replica waits to be added, although it is an initial voter
 
 	clock      raftClock
 	proposals  proposals
@@ -45,7 +45,7 @@ type group struct {
 	quiescence quiescence
 	failover   failover
 	network    network
-	commits    outbox.CommitNotices
+	appends    outbox.Appends
 	senders    senders
 }
 
@@ -108,11 +108,12 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	case *flush:
 		g.flushSent = false
 		g.flush(ctx)
-	case *noticesDue:
-		g.noticesTimed = false
-		g.sendNotices(ctx)
+	case *appendsDue:
+		g.appendsAlarm.Stop()
+		g.scheduleFlush(ctx)
 	case *batchDue:
-		g.proposals.due(ctx)
+		g.proposals.batchAlarm.Stop()
+		g.scheduleFlush(ctx)
 	case *reopen:
 		if m.instance == g.instance && g.phase == opening {
 			g.open(ctx)
@@ -151,7 +152,7 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.confirmedMembers = m.Peers
 		g.senders.roster.Confirm(m.Peers)
 	case *consensus.Subscribe:
-		g.subscribe(ctx, r.from)
+		g.subscribe(ctx, r.from, m)
 	case *consensus.Propose:
 		g.serve(ctx, r, func() { g.proposals.propose(ctx, r, m) })
 	case *consensus.OpenSession:
@@ -212,7 +213,7 @@ func (g *group) halt(ctx actor.Context, reason string) {
 		return
 	}
 	g.quiescence.end(ctx)
-	g.releaseNotices(ctx) // the others halt, too, if they can't apply the last entries either
+	g.releaseAppends(ctx) // the others halt, too, if they can't apply the last entries either
 	g.phase, g.reason = halted, reason
 	g.log.Error("replica halted, it takes no further part in the group", zap.String("reason", reason))
 	g.meter.Halted.Set(1)
@@ -237,7 +238,7 @@ func (g *group) abandon(ctx actor.Context, code consensus.Code) {
 // answer at the same moment, the first answer counts.
 func (g *group) stop(ctx actor.Context, code consensus.Code) {
 	g.quiescence.end(ctx)
-	g.releaseNotices(ctx)
+	g.releaseAppends(ctx)
 	g.abandon(ctx, code)
 	g.reads.abandonQueries(ctx, code)
 	g.forwarder.abandon(ctx)

@@ -2,7 +2,7 @@ package raftactor
 
 import (
 	"slices"
-	"time"
+	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3"
@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
@@ -17,7 +18,8 @@ import (
 )
 
 const (
-	batchMax = 1024 // proposals in one append
+	// batchMax is the number of proposals in one append. With more, the clients, the network and the disk mostly wait for each other.
+	batchMax = 256
 	// leaderWait is how long a proposal waits for an election, or for its result after leadership was lost, in election timeouts.
 	leaderWait = 4
 )
@@ -37,7 +39,7 @@ type proposals struct {
 	leaderless []*proposal // by deadline
 	pending    []*proposal // in the log
 	rounds     outbox.Rounds
-	waking     bool // a batchDue is on its way
+	batchAlarm actors.Alarm
 }
 
 type proposal struct {
@@ -95,7 +97,7 @@ func (ps *proposals) enqueue(ctx actor.Context, p *proposal) {
 		return
 	}
 	ps.addToBatch(p)
-	if !ps.batchOpen() {
+	if !ps.holdBatch(ctx) {
 		ps.scheduleFlush(ctx)
 	}
 }
@@ -110,21 +112,31 @@ func (ps *proposals) addToBatch(some ...*proposal) {
 // moreToCommit reports whether the commit index of this leader is going to grow again.
 func (ps *proposals) moreToCommit() bool { return ps.view.Last > ps.view.Commit || len(ps.batch) > 0 }
 
-// batchOpen reports whether the batch waits for more proposals. A leader whose last entries are still being written gathers what is proposed
+// holdBatch reports whether the batch waits for more proposals. A leader whose last entries are still being written gathers what is proposed
 // meanwhile, until one append is full. Sent at once, a proposal would wait for the same sync, because RawNode applies only what is durable here,
 // and would cost every replica a message and a write of its own.
-func (ps *proposals) batchOpen() bool {
-	return len(ps.batch) < batchMax && uint64(ps.batchBytes) < ps.cfg.MaxSizePerMsg && ps.isLeader() &&
-		(ps.writes.writingEntries() || ps.rounds.Gathering(len(ps.batch), len(ps.pending), ps.env.Boot))
+func (ps *proposals) holdBatch(ctx actor.Context) bool {
+	switch {
+	case len(ps.batch) >= batchMax || uint64(ps.batchBytes) >= ps.cfg.MaxSizePerMsg || !ps.isLeader():
+		return false
+	case ps.writes.writingEntries():
+		return true
+	case !ps.rounds.Gathering(len(ps.batch), len(ps.pending), ps.env.Boot):
+		return false
+	case len(ps.pending) == 0: // otherwise their results end the wait
+		ps.batchAlarm.Set(ctx, ps.rounds.Until(), &batchDue{})
+	}
+	return true
 }
 
 // flush appends the batch to the log, or forwards it to the leader.
 func (ps *proposals) flush(ctx actor.Context) {
-	if len(ps.batch) == 0 || ps.batchOpen() {
+	if len(ps.batch) == 0 || ps.holdBatch(ctx) {
 		return
 	}
 	batch := ps.batch
-	ps.batch, ps.batchBytes = nil, 0
+	ps.batch, ps.batchBytes = make([]*proposal, 0, min(len(batch), batchMax)), 0
+	ps.batchAlarm.Stop()
 	if !ps.isLeader() {
 		leaderless := ps.node.BasicStatus().Lead == raft.None
 		for _, p := range batch {
@@ -154,8 +166,9 @@ func (ps *proposals) flush(ctx actor.Context) {
 
 // append proposes a batch in one message. RawNode accepts all of it or nothing, so the proposals of a batch that it refuses are tried one by one.
 func (ps *proposals) append(ctx actor.Context, some []*proposal) {
-	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(ps.cfg.Replica), Entries: ps.entries(some)}
-	err := ps.node.Step(m)
+	buffer := entryBuffers.Get().(*entryBuffer)
+	err := ps.node.Step(ps.encode(buffer, some))
+	entryBuffers.Put(buffer)
 	switch {
 	case err == nil:
 		ps.meter.Proposals.Add(uint64(len(some)))
@@ -191,22 +204,32 @@ func (ps *proposals) refuseCommand(ctx actor.Context, p *proposal) bool {
 	return refusal != nil
 }
 
-// entries numbers proposals and encodes them as entries, whose data share one buffer.
-func (ps *proposals) entries(some []*proposal) []*raftpb.Entry {
-	size := 0
-	for i, p := range some {
-		p.number = ps.number + uint64(i) + 1
-		size += wire.EntrySize(ps.instance, p.number, p.id, p.command)
+// entryBuffer is the memory of a MsgProp. RawNode copies its entries with their data, so it can be used again.
+type entryBuffer struct {
+	message raftpb.Message
+	entries []*raftpb.Entry
+	data    []byte
+}
+
+var entryBuffers = sync.Pool{New: func() any {
+	return &entryBuffer{message: raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(uint64)}}
+}}
+
+// encode numbers proposals and returns the message that appends them.
+func (ps *proposals) encode(b *entryBuffer, some []*proposal) *raftpb.Message {
+	for len(b.entries) < len(some) {
+		b.entries = append(b.entries, &raftpb.Entry{}) // without a type it is a normal one
 	}
-	ps.number += uint64(len(some))
-	data, entries, out := make([]byte, 0, size), make([]raftpb.Entry, len(some)), make([]*raftpb.Entry, len(some))
+	b.data = b.data[:0]
 	for i, p := range some {
-		from := len(data)
-		data = wire.AppendEntry(data, ps.instance, p.number, p.id, p.command)
-		entries[i].Type, entries[i].Data = wire.NormalEntry, data[from:len(data):len(data)]
-		out[i] = &entries[i]
+		ps.number++
+		p.number = ps.number
+		from := len(b.data)
+		b.data = wire.AppendEntry(b.data, ps.instance, p.number, p.id, p.command)
+		b.entries[i].Data = b.data[from:]
 	}
-	return out
+	*b.message.From, b.message.Entries = ps.cfg.Replica, b.entries[:len(some)]
+	return &b.message
 }
 
 // take returns the pending proposal with that number. The entries of those before it were replaced by another leader's.
@@ -304,30 +327,9 @@ func (ps *proposals) abandon(ctx actor.Context, code consensus.Code) {
 type batchDue struct{}
 
 // answered notes that results were sent to clients.
-func (ps *proposals) answered(ctx actor.Context, count int) {
+func (ps *proposals) answered(count int) {
 	ps.rounds.Answered(count)
-	if count == 0 || len(ps.pending) > 0 {
-		return
-	}
-	ps.wakeIn(ctx, ps.rounds.Ended(len(ps.batch), ps.env.Boot()))
-}
-
-// wakeIn sends a batchDue after a while, unless one is on its way. It returns false if wait is over.
-func (ps *proposals) wakeIn(ctx actor.Context, wait time.Duration) bool {
-	if wait > 0 && !ps.waking {
-		ps.waking = true
-		ps.env.After(wait, ctx.Self(), &batchDue{})
-	}
-	return wait > 0
-}
-
-// due appends the batch if it has waited for long enough.
-func (ps *proposals) due(ctx actor.Context) {
-	ps.waking = false
-	if len(ps.batch) == 0 || ps.phase != running {
-		return
-	}
-	if !ps.wakeIn(ctx, ps.rounds.Left(ps.env.Boot())) {
-		ps.scheduleFlush(ctx)
+	if count > 0 && len(ps.pending) == 0 {
+		ps.rounds.Ended(len(ps.batch), ps.env.Boot())
 	}
 }

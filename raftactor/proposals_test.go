@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -196,4 +198,39 @@ func TestMembershipUpdatesAddresses(t *testing.T) {
 	w.leader().set("a", "1")
 	w.until("the moved replica to follow", 5*time.Second, func() bool { return moved.status().GetApplied() == w.leader().status().GetApplied() })
 	moved.set("a", "2")
+}
+
+func TestSubscriberOfTheLeaderOnly(t *testing.T) {
+	w := cluster(t, 25, 3)
+	a := w.followers()[0].ask(&consensus.Subscribe{LeaderOnly: true})
+	w.write(3)
+	w.leader().crash()
+	w.leader().set("a", "1")
+	for _, e := range a.all[1:] {
+		if _, ok := e.(*consensus.LeaderChanged); !ok {
+			t.Fatalf("event %T", e)
+		}
+	}
+	if len(a.all) < 3 {
+		t.Fatalf("no change of the leader in %v", a.all)
+	}
+}
+
+// The memory of a MsgProp is used again. A version of the Raft library that kept it would corrupt the log.
+func TestRawNodeCopiesProposedEntries(t *testing.T) {
+	storage := raft.NewMemoryStorage()
+	err := storage.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: u(1), Term: u(1), ConfState: &raftpb.ConfState{Voters: []uint64{1}}}})
+	node, newErr := raft.NewRawNode(&raft.Config{ID: 1, ElectionTick: 2, HeartbeatTick: 1, MaxInflightMsgs: 1, MaxSizePerMsg: 100, Storage: storage})
+	if err = errors.Join(err, newErr, node.Campaign()); err != nil {
+		t.Fatal(err)
+	}
+	node.Advance(node.Ready())
+	data := []byte("a")
+	if err := node.Propose(data); err != nil {
+		t.Fatal(err)
+	}
+	data[0] = 'b'
+	if entries := node.Ready().Entries; string(entries[len(entries)-1].GetData()) != "a" {
+		t.Fatalf("the log has %v", entries)
+	}
 }

@@ -72,28 +72,40 @@ func (g *group) flush(ctx actor.Context) {
 	g.proposals.flush(ctx)
 	g.reads.requestIndex()
 	g.handleReady(ctx)
-	g.sendNotices(ctx)
+	g.sendDueAppends(ctx)
 }
 
-// noticesDue tells a leader that the notices of its commit index have waited for long enough.
-type noticesDue struct{}
+// appendsDue tells a leader that the appends that it holds back may have waited for long enough.
+type appendsDue struct{}
 
-// sendNotices sends the notices that no append replaces soon, or waits for one.
-func (g *group) sendNotices(ctx actor.Context) {
-	if g.phase != running || g.commits.Held() == 0 || g.proposals.moreToCommit() {
-		return
-	}
-	if left := g.commits.Left(g.env.Boot()); left <= 0 {
-		g.releaseNotices(ctx)
-	} else if !g.noticesTimed {
-		g.noticesTimed = true
-		g.env.After(left, ctx.Self(), &noticesDue{})
+// sendDueAppends sends the appends that are held back if their deadline is over, or waits for it.
+func (g *group) sendDueAppends(ctx actor.Context) {
+	deadline, ok := g.appends.Deadline(g.proposals.moreToCommit())
+	switch {
+	case !ok || g.phase != running:
+	case g.leadership.transfer != nil:
+		g.releaseAppends(ctx)
+	case deadline <= g.env.Boot():
+		if g.view.Last > g.view.Commit {
+			g.meter.Overdue.Add(1)
+		}
+		g.releaseAppends(ctx)
+	default:
+		g.appendsAlarm.Set(ctx, deadline, &appendsDue{})
 	}
 }
 
-// releaseNotices tells the followers the commit index, because this replica may not append anything more: it stops, or is no longer a member.
-func (g *group) releaseNotices(ctx actor.Context) {
-	g.network.send(ctx, g.network.withInstances(g.commits.Release()))
+// releaseAppends sends the appends that are held back.
+func (g *group) releaseAppends(ctx actor.Context) {
+	g.network.send(ctx, g.network.withInstances(g.appends.Release()))
+}
+
+// stableVoters returns the voters, or none while there are two quorums.
+func (g *group) stableVoters() []uint64 {
+	if g.config.Joint() {
+		return nil
+	}
+	return g.config.State.GetVoters()
 }
 
 // handleReady does what RawNode asks for. It takes committed entries only once per message: after a start there may be a whole log of them,
@@ -109,7 +121,7 @@ func (g *group) handleReady(ctx actor.Context) {
 		g.observe()
 		var write *raftpb.Message
 		var votes []*raftpb.Message
-		others := rd.Messages[:0:0]
+		others := rd.Messages[:0]
 		for _, m := range rd.Messages {
 			switch {
 			case m.GetTo() == raft.LocalAppendThread:
@@ -129,10 +141,8 @@ func (g *group) handleReady(ctx actor.Context) {
 		if write == nil {
 			others = append(others, votes...)
 		}
-		if g.view.Role == raft.StateLeader {
-			others = g.commits.Filter(others, g.env.Boot())
-		} else {
-			g.commits.Reset()
+		if g.view.Role == raft.StateLeader && len(others) > 0 {
+			others = g.appends.Filter(others, g.stableVoters(), g.env.Boot())
 		}
 		g.network.send(ctx, g.network.withInstances(others))
 		if write != nil { // last, because the actor that gets a message last often runs first, and others wait for the disk
@@ -154,6 +164,7 @@ func (g *group) observe() {
 	if st.GetTerm() != g.view.Term || st.RaftState != g.view.Role {
 		g.meter.CommitTime.Cancel() // another leader may replace the entries
 		g.view.ReadsSent = 0
+		g.appends.Reset(g.cfg.appendLimits())
 		g.reads.roleChanged(st.RaftState == raft.StateLeader)
 	}
 	g.view.Term, g.view.Commit = st.GetTerm(), st.GetCommit()
@@ -228,6 +239,7 @@ func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
 	switch m := m.(type) {
 	case *applier.Applied:
 		g.batchApplied(ctx, m)
+		m.Release()
 	case *applier.Captured:
 		g.snapshots.captured(ctx, m)
 	case *applier.Verified:
@@ -255,7 +267,8 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 		g.snapshots.bytes += uint64(len(r.Entry.GetData()))
 		g.digests.Note(r.Entry.GetIndex(), r.Digest)
 		if r.Entry.GetType() != raftpb.EntryNormal {
-			g.releaseNotices(ctx)
+			g.releaseAppends(ctx) // this replica may no longer be a member
+			g.appends.Reset(g.cfg.appendLimits())
 			if err := g.changes.apply(ctx, r.Entry); err != nil {
 				g.halt(ctx, err.Error())
 				return
@@ -267,8 +280,8 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 				answered++
 			}
 		}
-		if r.Applied {
-			g.events.publish(ctx, &r.Event)
+		if r.Applied && len(g.events.ofState) > 0 {
+			g.events.publish(ctx, new(r.Event))
 		}
 	}
 	g.traces.Reached(traces.Apply, g.applied, g.view.Term)
@@ -277,7 +290,7 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 	for _, response := range m.Responses {
 		g.step(response)
 	}
-	g.proposals.answered(ctx, answered)
+	g.proposals.answered(answered)
 	g.scheduleFlush(ctx)
 }
 

@@ -130,6 +130,11 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 		if m.GetReject() || !g.failover.turns.Withdrawn(g.ticks) {
 			g.step(m)
 		}
+	case raftpb.MsgAppResp:
+		if m.GetTerm() == g.view.Term {
+			g.appends.Answered(m)
+		}
+		g.step(m)
 	case raftpb.MsgApp:
 		if g.diskFull && len(m.GetEntries()) > 0 {
 			g.meter.Dropped.Add(1) // the leader sends them again

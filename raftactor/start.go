@@ -56,7 +56,7 @@ func (g *group) reset(ctx actor.Context) {
 	g.meter.CommitTime.Cancel()
 	g.meter.ApplyTime.Cancel()
 	g.writes.reset()
-	g.commits.Reset()
+	g.appends.Reset(g.cfg.appendLimits())
 	g.proposals.reset()
 	g.forwarder.reset()
 	g.reads.reset()

@@ -14,11 +14,14 @@ import (
 
 const subscribersMax = 1024
 
-// subscribers receive all events in order, until they stop. They outlive a restart of the group's actor.
-type subscribers struct{ pids []*actor.PID }
+// subscribers receive events in order, until they stop. They outlive a restart of the group's actor.
+type subscribers struct {
+	pids    []*actor.PID
+	ofState []*actor.PID // those that also receive the changes of the state
+}
 
 // subscribe answers with the applied index, after which events begin, and with the current leader.
-func (g *group) subscribe(ctx actor.Context, subscriber *actor.PID) {
+func (g *group) subscribe(ctx actor.Context, subscriber *actor.PID, m *consensus.Subscribe) {
 	if subscriber == nil {
 		return
 	}
@@ -29,25 +32,32 @@ func (g *group) subscribe(ctx actor.Context, subscriber *actor.PID) {
 	}
 	g.events.remove(subscriber)
 	g.events.pids = append(g.events.pids, subscriber)
+	if !m.GetLeaderOnly() {
+		g.events.ofState = append(g.events.ofState, subscriber)
+	}
 	ctx.Watch(subscriber)
 	ctx.Send(subscriber, &consensus.Subscribed{Applied: g.applied, Self: g.peer(g.cfg.Replica)})
 	ctx.Send(subscriber, g.leaderChanged())
 }
 
+// publish publishes a change of the state.
 func (s *subscribers) publish(ctx actor.Context, event any) {
-	for _, pid := range s.pids {
+	for _, pid := range s.ofState {
 		ctx.Send(pid, event)
 	}
 }
 
 // publishLeader also publishes on the system's event stream, for those who follow all groups of a node.
 func (s *subscribers) publishLeader(ctx actor.Context, event *consensus.LeaderChanged) {
-	s.publish(ctx, event)
+	for _, pid := range s.pids {
+		ctx.Send(pid, event)
+	}
 	ctx.ActorSystem().EventStream.Publish(event)
 }
 
 func (s *subscribers) remove(subscriber *actor.PID) {
-	s.pids = slices.DeleteFunc(s.pids, func(pid *actor.PID) bool { return pid.Id == subscriber.Id && pid.Address == subscriber.Address })
+	same := func(pid *actor.PID) bool { return pid.Id == subscriber.Id && pid.Address == subscriber.Address }
+	s.pids, s.ofState = slices.DeleteFunc(s.pids, same), slices.DeleteFunc(s.ofState, same)
 }
 
 var roles = map[raft.StateType]consensus.Role{

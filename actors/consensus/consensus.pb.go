@@ -1533,7 +1533,9 @@ func (x *SnapshotTaken) GetIndex() uint64 {
 // Subscribe asks for the events of a replica: a LeaderChanged at once and at each change, and every Applied and Restored from then on, in order and until the subscriber stops.
 // Only actors of the same node can subscribe.
 type Subscribe struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The subscriber needs no Applied and Restored events.
+	LeaderOnly    bool `protobuf:"varint,1,opt,name=leader_only,json=leaderOnly,proto3" json:"leader_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1566,6 +1568,13 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
 	return file_actors_consensus_consensus_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Subscribe) GetLeaderOnly() bool {
+	if x != nil {
+		return x.LeaderOnly
+	}
+	return false
 }
 
 // Subscribed answers Subscribe. The first Applied event has a higher index than this one.
@@ -1781,8 +1790,10 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\blearners\x18\x03 \x03(\v2\x19.rivven.consensus.v1.PeerR\blearners\"\x0e\n" +
 	"\fTakeSnapshot\"%\n" +
 	"\rSnapshotTaken\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\v\n" +
-	"\tSubscribe\"U\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\",\n" +
+	"\tSubscribe\x12\x1f\n" +
+	"\vleader_only\x18\x01 \x01(\bR\n" +
+	"leaderOnly\"U\n" +
 	"\n" +
 	"Subscribed\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12-\n" +

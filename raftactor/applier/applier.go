@@ -7,8 +7,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -29,8 +27,8 @@ type applier struct {
 	index    uint64
 	term     uint64
 	digest   digestChain
-	reason   string                              // why it can't apply any further entry
-	types    map[string]protoreflect.MessageType // of commands, by URL
+	reason   string // why it can't apply any further entry
+	url      string // of the last command's type
 	evicted  actors.Counter
 }
 
@@ -132,34 +130,34 @@ func (a *applier) verify(ref *logstore.SnapshotRef) error {
 }
 
 func (a *applier) batch(ctx actor.Context, m *Batch) {
-	out := &Applied{instance: instance(a.instance), Results: make([]Result, 0, len(m.Entries))}
-	for _, e := range m.Entries {
-		r, err := a.apply(e)
-		if err != nil {
+	out := newApplied(a.instance, len(m.Entries))
+	for i, e := range m.Entries {
+		r := &out.Results[i]
+		if err := a.apply(r, e); err != nil {
+			*r, out.Results = Result{}, out.Results[:i]
 			ctx.Send(ctx.Parent(), out)
 			a.stop(ctx, "command at index %d: %v", e.GetIndex(), err)
 			return
 		}
 		a.index, a.term = e.GetIndex(), e.GetTerm()
 		r.Digest = a.digest.add(e, r.Event.Err != nil, a.machine)
-		out.Results = append(out.Results, r)
 	}
 	out.Responses = m.Responses
 	ctx.Send(ctx.Parent(), out)
 }
 
-// apply returns an error only if this replica can't continue.
-func (a *applier) apply(e *raftpb.Entry) (Result, error) {
-	r := Result{Entry: e}
+// apply applies an entry and fills in its result. It returns an error only if this replica can't continue.
+func (a *applier) apply(r *Result, e *raftpb.Entry) error {
+	r.Entry = e
 	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 {
-		return r, nil
+		return nil
 	}
 	entry, err := wire.DecodeEntry(e.GetData())
 	if err != nil {
-		return r, err
+		return err
 	}
 	if entry.Format != wire.EntryFormat {
-		return r, fmt.Errorf("entry of format %d, this version knows %d: run a newer one", entry.Format, wire.EntryFormat)
+		return fmt.Errorf("entry of format %d, this version knows %d: run a newer one", entry.Format, wire.EntryFormat)
 	}
 	r.Origin, r.Number = entry.Origin, entry.Number
 	switch {
@@ -168,11 +166,11 @@ func (a *applier) apply(e *raftpb.Entry) (Result, error) {
 			a.evicted.Add(1)
 		}
 		r.Reply = &consensus.Session{Id: e.GetIndex()}
-		return r, nil
+		return nil
 	case entry.HasCommand:
-		return r, a.command(&r, entry.ID, entry.Command)
+		return a.command(r, entry.ID, entry.Command)
 	}
-	return r, errors.New("entry of unknown kind: run a newer version")
+	return errors.New("entry of unknown kind: run a newer version")
 }
 
 // command applies a command, unless its session says that it was applied before.
@@ -218,24 +216,12 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 	return nil
 }
 
-// unpack decodes a command by its registered type, as [consensus.Unpack] does.
+// unpack decodes a command by its registered type.
 func (a *applier) unpack(packed wire.Command) (proto.Message, error) {
-	kind := a.types[string(packed.URL)]
-	if kind == nil {
-		var err error
-		if kind, err = protoregistry.GlobalTypes.FindMessageByURL(string(packed.URL)); err != nil {
-			return nil, fmt.Errorf("%w: %s: %w", consensus.ErrInvalid, packed.URL, err)
-		}
-		if a.types == nil {
-			a.types = make(map[string]protoreflect.MessageType)
-		}
-		a.types[string(packed.URL)] = kind
+	if a.url != string(packed.URL) {
+		a.url = string(packed.URL)
 	}
-	m := kind.New().Interface()
-	if err := proto.Unmarshal(packed.Value, m); err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", consensus.ErrInvalid, packed.URL, err)
-	}
-	return m, nil
+	return consensus.Unpack(&anypb.Any{TypeUrl: a.url, Value: packed.Value})
 }
 
 func answerOf(index uint64, out *anypb.Any, refusal *consensus.Failed) proto.Message {

@@ -2,6 +2,8 @@ package applier
 
 import (
 	"io"
+	"slices"
+	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
@@ -99,6 +101,22 @@ type (
 	// QueriesAnswered says that the next queries are answered, in the order in which they were sent.
 	QueriesAnswered struct{ Count int }
 )
+
+var appliedPool = sync.Pool{New: func() any { return new(Applied) }}
+
+// newApplied returns an answer with so many empty results.
+func newApplied(to uint64, results int) *Applied {
+	a := appliedPool.Get().(*Applied)
+	a.instance, a.Results = instance(to), slices.Grow(a.Results, results)[:results]
+	return a
+}
+
+// Release lets a later batch use the memory of the results. The message must not be used afterwards.
+func (a *Applied) Release() {
+	clear(a.Results)
+	*a = Applied{Results: a.Results[:0]}
+	appliedPool.Put(a)
+}
 
 // Result is the result of one entry.
 type Result struct {

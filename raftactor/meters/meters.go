@@ -42,9 +42,9 @@ func (s *Stopwatch) Reached(index uint64, env actors.Env) {
 //
 // The groups of a kind can be thousands. They share the label of their kind, such as cart.*, and have no gauges: package hosting counts them.
 type Meters struct {
-	Proposals, Busy, Dropped, Reopened, Snapshots, Sent, NoRoute, Stale, Yielded, Exits, FellBack, RoutesFull, Evicted, Differing actors.Counter
-	Leader, Term, Commit, Applied, Halted                                                                                         actors.Gauge
-	CommitTime, ApplyTime                                                                                                         Stopwatch
+	Proposals, Busy, Dropped, Reopened, Snapshots, Sent, NoRoute, Stale, Yielded, Exits, FellBack, RoutesFull, Evicted, Differing, Overdue actors.Counter
+	Leader, Term, Commit, Applied, Halted                                                                                                  actors.Gauge
+	CommitTime, ApplyTime                                                                                                                  Stopwatch
 
 	refused map[string]actors.Counter
 	logged  map[string]time.Duration // when a refusal was last logged, by reason
@@ -72,6 +72,7 @@ func New(m actors.Metrics, group string) *Meters {
 		Evicted:    counter("sessions_evicted_total", "Client sessions forgotten before they expired, because too many were open: retries in them fail."),
 		FellBack:   counter("snapshot_fallbacks_total", "Starts from an earlier snapshot, because the newest one could not be read."),
 		Yielded:    counter("slow_disk_transfers_total", "Times this leader transferred its leadership because its disk was too slow."),
+		Overdue:    counter("commits_overdue_total", "Times this leader sent deferred appends because a commit took longer than usual."),
 		Exits:      counter("leader_exits_total", "Leaders that this replica stopped following before the election timeout, because their process had exited."),
 		Differing:  counter("state_differences_total", "Digests of another replica that differ from this replica's at the same index: one of them is wrong."),
 		Leader:     gauge("leader", "1 on the leader."),

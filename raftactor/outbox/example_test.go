@@ -24,17 +24,19 @@ func ExamplePack() {
 	// 1 to 2
 }
 
-func ExampleCommitNotices() {
+func ExampleAppends() {
 	notice := func(commit uint64) []*raftpb.Message {
 		return []*raftpb.Message{{Type: raftpb.MsgApp.Enum(), To: new(uint64(2)), Commit: &commit}}
 	}
-	var notices outbox.CommitNotices
-	notices.Reset()
-	fmt.Println(len(notices.Filter(notice(7), time.Second)), "sent,", notices.Held(), "held")
-	fmt.Println(len(notices.Filter(notice(8), time.Second)), "sent,", notices.Held(), "held")
-	fmt.Println("commit index", notices.Release()[0].GetCommit())
+	var appends outbox.Appends
+	appends.Reset(outbox.Limits{})
+	fmt.Println(len(appends.Filter(notice(7), nil, time.Second)), "sent")
+	fmt.Println(len(appends.Filter(notice(8), nil, time.Second)), "sent")
+	for _, m := range appends.Release() {
+		fmt.Println("commit index", m.GetCommit())
+	}
 	// Output:
-	// 0 sent, 1 held
-	// 0 sent, 1 held
+	// 0 sent
+	// 0 sent
 	// commit index 8
 }

@@ -26,8 +26,8 @@ func (r *Rounds) Written(writes int) { r.crowded = writes >= CrowdedCommit }
 // Answered notes how many proposals of this round were answered.
 func (r *Rounds) Answered(count int) { r.answered += count }
 
-// Left returns for how long the batch may still wait.
-func (r *Rounds) Left(now time.Duration) time.Duration { return r.until - now }
+// Until returns when the batch no longer waits for the clients of the last round.
+func (r *Rounds) Until() time.Duration { return r.until }
 
 // Appended notes that proposals were appended; first is true if no others were waiting for results.
 func (r *Rounds) Appended(first bool, now time.Duration) {
@@ -36,15 +36,11 @@ func (r *Rounds) Appended(first bool, now time.Duration) {
 	}
 }
 
-// Ended begins to wait for the clients of the round whose proposals are all answered. It returns for how long, 0 if it doesn't wait. batch is the number of
-// proposals that wait already.
-func (r *Rounds) Ended(batch int, now time.Duration) time.Duration {
-	if !r.crowded || r.answered == 0 {
-		return 0
+// Ended begins to wait for the clients of the round whose proposals are all answered. batch is the number of proposals that wait already.
+func (r *Rounds) Ended(batch int, now time.Duration) {
+	if r.crowded && r.answered > 0 {
+		r.expected, r.until = batch+r.answered, now+(now-r.began)/gatherDivisor
 	}
-	wait := (now - r.began) / gatherDivisor
-	r.expected, r.until = batch+r.answered, now+wait
-	return wait
 }
 
 // Gathering reports whether a batch of so many proposals waits for more. inLog is the number of proposals without a result.

@@ -13,11 +13,13 @@ func TestBatchWaitsForClientsOnlyWhileManyGroupsWrite(t *testing.T) {
 	r := outbox.Rounds{}
 	r.Appended(true, began)
 	r.Answered(4)
-	if wait := r.Ended(0, ended); wait != 0 || r.Gathering(1, 3, at(ended)) {
+	r.Ended(0, ended)
+	if wait := r.Until() - ended; wait > 0 || r.Gathering(1, 3, at(ended)) {
 		t.Errorf("a batch waits %v although no other group writes", wait)
 	}
 	r.Written(outbox.CrowdedCommit)
-	if wait := r.Ended(2, ended); wait != 4*time.Millisecond {
+	r.Ended(2, ended)
+	if wait := r.Until() - ended; wait != 4*time.Millisecond {
 		t.Errorf("a batch waits %v after a round of 8ms, want 4ms", wait)
 	}
 	for _, c := range []struct {

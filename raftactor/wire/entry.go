@@ -26,15 +26,6 @@ type Entry struct {
 // Command is an encoded google.protobuf.Any.
 type Command struct{ URL, Value []byte }
 
-// EntrySize returns the size of an encoded [LogEntry]. Without a command, it opens a session.
-func EntrySize(origin, number uint64, id *consensus.ProposalID, command *anypb.Any) int {
-	size := 1 + protowire.SizeVarint(EntryFormat) + sizeNonZero(origin) + sizeNonZero(number)
-	if id != nil {
-		size += 1 + protowire.SizeBytes(sizeNonZero(id.GetSession())+sizeNonZero(id.GetSequence()))
-	}
-	return size + 1 + protowire.SizeBytes(CommandSize(command))
-}
-
 func sizeNonZero(v uint64) int {
 	if v == 0 {
 		return 0
@@ -85,12 +76,18 @@ func AppendEntry(b []byte, origin, number uint64, id *consensus.ProposalID, comm
 
 var errDamagedEntry = errors.New("damaged log entry")
 
+func (f *fields) entryError() error {
+	if f.damaged {
+		return errDamagedEntry
+	}
+	return nil
+}
+
 // DecodeEntry decodes a [LogEntry].
 func DecodeEntry(b []byte) (e Entry, err error) {
-	for f, ok := range fields(b) {
+	f := fields{message: b}
+	for f.next() {
 		switch number := f.number; {
-		case !ok:
-			return e, errDamagedEntry
 		case f.wire == protowire.VarintType && number == 1:
 			e.Format = uint32(f.value)
 		case f.wire == protowire.VarintType && number == 2:
@@ -98,10 +95,10 @@ func DecodeEntry(b []byte) (e Entry, err error) {
 		case f.wire == protowire.VarintType && number == 3:
 			e.Number = f.value
 		case f.wire == protowire.BytesType && number == 4:
-			e.ID, err = decodeID(f.bytes)
+			e.ID, err = decodeID(f.bytes())
 		case f.wire == protowire.BytesType && number == 5:
 			e.OpensSession, e.HasCommand = false, true
-			e.Command, err = decodeCommand(f.bytes)
+			e.Command, err = decodeCommand(f.bytes())
 		case f.wire == protowire.BytesType && number == 6:
 			e.OpensSession, e.HasCommand = true, false
 		}
@@ -109,36 +106,34 @@ func DecodeEntry(b []byte) (e Entry, err error) {
 			return e, err
 		}
 	}
-	return e, nil
+	return e, f.entryError()
 }
 
 func decodeID(b []byte) (*consensus.ProposalID, error) {
 	id := &consensus.ProposalID{}
-	for f, ok := range fields(b) {
+	f := fields{message: b}
+	for f.next() {
 		switch {
-		case !ok:
-			return id, errDamagedEntry
 		case f.wire == protowire.VarintType && f.number == 1:
 			id.Session = f.value
 		case f.wire == protowire.VarintType && f.number == 2:
 			id.Sequence = f.value
 		}
 	}
-	return id, nil
+	return id, f.entryError()
 }
 
 func decodeCommand(b []byte) (c Command, err error) {
-	for f, ok := range fields(b) {
+	f := fields{message: b}
+	for f.next() {
 		switch {
-		case !ok:
-			return c, errDamagedEntry
 		case f.wire == protowire.BytesType && f.number == 1:
-			c.URL = f.bytes
+			c.URL = f.bytes()
 		case f.wire == protowire.BytesType && f.number == 2:
-			c.Value = f.bytes
+			c.Value = f.bytes()
 		}
 	}
-	return c, nil
+	return c, f.entryError()
 }
 
 // CommandType returns the type URL of an entry's command, "" if it has none or can't be decoded.

@@ -34,8 +34,8 @@ func TestLogEntryIsEncodedAndDecodedAsByTheLibrary(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := AppendEntry(nil, c.origin, c.number, c.id, c.command)
-		if !bytes.Equal(got, want) || EntrySize(c.origin, c.number, c.id, c.command) != len(want) {
-			t.Errorf("%v: % x of %d, want % x", message, got, EntrySize(c.origin, c.number, c.id, c.command), want)
+		if !bytes.Equal(got, want) {
+			t.Errorf("%v: % x, want % x", message, got, want)
 		}
 		if CommandSize(c.command) != proto.Size(c.command) {
 			t.Errorf("%v: command of %d bytes, want %d", message, CommandSize(c.command), proto.Size(c.command))

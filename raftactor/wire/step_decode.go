@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"iter"
+	"errors"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,17 +11,15 @@ import (
 
 // UnmarshalVT decodes a Step. Nothing of it refers to b.
 func (x *Step) UnmarshalVT(b []byte) error {
-	for rest := b; len(rest) > 0; {
-		f, n := readField(rest)
+	f := fields{message: b}
+	for f.next() {
 		switch {
-		case n < 0:
-			return protowire.ParseError(n)
 		case f.number == 1 && f.wire == protowire.VarintType:
 			x.Instance = f.value
 		case f.number == 2 && f.wire == protowire.VarintType:
 			x.ToInstance = f.value
 		case f.number == 3 && f.wire == protowire.BytesType:
-			m, err := readMessage(f.bytes)
+			m, err := readMessage(f.bytes())
 			if err != nil {
 				return err
 			}
@@ -29,70 +27,60 @@ func (x *Step) UnmarshalVT(b []byte) error {
 		default:
 			return proto.Unmarshal(b, x)
 		}
-		rest = rest[n:]
+	}
+	if f.damaged {
+		return errors.New("damaged step")
 	}
 	return nil
 }
 
-// field is an encoded field: a number or bytes.
-type field struct {
+// fields reads the fields of an encoded message one after the other.
+type fields struct {
+	message []byte
+	at      int  // the end of the present field
+	damaged bool // why next returned false
+
+	// The present field is a value or bytes.
 	number protowire.Number
 	wire   protowire.Type
-	value  uint64
-	bytes  []byte
+	value  uint64 // of bytes: their number
 }
 
-// readField decodes the first field of b and returns its length, which is negative if b is damaged.
-func readField(b []byte) (f field, n int) {
-	if len(b) > 1 && b[0] >= 8 && b[0] < 0x80 && b[0]&7 == byte(protowire.VarintType) && b[1] < 0x80 { // most numbers are small
-		return field{number: protowire.Number(b[0] >> 3), wire: protowire.VarintType, value: uint64(b[1])}, 2
+// next reads the next field. It returns false at the end, and where the message is damaged.
+func (f *fields) next() bool {
+	b := f.message[f.at:]
+	if len(b) == 0 {
+		return false
 	}
-	number, wire, tag := protowire.ConsumeTag(b)
-	if tag < 0 || number > protowire.MaxValidNumber {
-		return f, min(tag, -1)
+	tag, n := 1, 1
+	if b[0] >= 8 && b[0] < 0x80 {
+		f.number, f.wire = protowire.Number(b[0]>>3), protowire.Type(b[0]&7)
+	} else if f.number, f.wire, tag = protowire.ConsumeTag(b); tag < 0 || f.number > protowire.MaxValidNumber {
+		f.damaged = true
+		return false
 	}
-	f.number, f.wire = number, wire
-	switch wire {
-	case protowire.VarintType:
-		f.value, n = protowire.ConsumeVarint(b[tag:])
-	case protowire.BytesType:
-		f.bytes, n = protowire.ConsumeBytes(b[tag:])
-		f.bytes = f.bytes[:len(f.bytes):len(f.bytes)]
+	switch b = b[tag:]; {
+	case f.wire != protowire.VarintType && f.wire != protowire.BytesType:
+		n = protowire.ConsumeFieldValue(f.number, f.wire, b)
+	case len(b) > 0 && b[0] < 0x80: // most numbers are small
+		f.value = uint64(b[0])
 	default:
-		n = protowire.ConsumeFieldValue(number, wire, b[tag:])
+		f.value, n = protowire.ConsumeVarint(b)
 	}
-	if n < 0 {
-		return f, n
+	if n < 0 || f.wire == protowire.BytesType && f.value > uint64(len(b)-n) {
+		f.damaged = true
+		return false
 	}
-	return f, tag + n
-}
-
-// fields iterates over the fields of an encoded message. It ends with false where b is damaged.
-func fields(b []byte) iter.Seq2[field, bool] {
-	return func(yield func(field, bool) bool) {
-		for len(b) > 0 {
-			f, n := readField(b)
-			if !yield(f, n >= 0) || n < 0 {
-				return
-			}
-			b = b[n:]
-		}
-	}
-}
-
-func plainEntry(b []byte) bool {
-	for f, ok := range fields(b) {
-		if !ok || f.number > 4 || (f.wire == protowire.BytesType) != (f.number == 4) || f.wire != protowire.BytesType && f.wire != protowire.VarintType {
-			return false
-		}
+	if f.at += tag + n; f.wire == protowire.BytesType {
+		f.at += int(f.value)
 	}
 	return true
 }
 
-// NormalEntry is the type of an entry with a command. All entries share the pointer: don't write to it.
-var NormalEntry = entryTypes[raftpb.EntryNormal]
+// bytes returns the content of the present field, whose wire type must be BytesType.
+func (f *fields) bytes() []byte { return f.message[f.at-int(f.value) : f.at : f.at] }
 
-// entryTypes are shared in the same way.
+// entryTypes are shared by all decoded entries: don't write to them.
 var entryTypes = [...]*raftpb.EntryType{raftpb.EntryNormal.Enum(), raftpb.EntryConfChange.Enum(), raftpb.EntryConfChangeV2.Enum()}
 
 // messageTypes are shared in the same way.
@@ -124,39 +112,57 @@ func readMessage(b []byte) (*raftpb.Message, error) {
 		numbers [8]uint64 // as many as a message has
 	}{}
 	m, numbers, entries := &allocated.message, allocated.numbers[:], 0
-	for f, ok := range fields(b) {
+	f := fields{message: b}
+	for f.next() {
 		switch {
-		case ok && f.number == 1 && f.wire == protowire.VarintType:
+		case f.number == 1 && f.wire == protowire.VarintType:
 			m.Type = messageTypeOf(f.value)
-		case ok && f.number == 7 && f.wire == protowire.BytesType && plainEntry(f.bytes):
+		case f.number == 7 && f.wire == protowire.BytesType:
 			entries++
-		case ok && f.number == 10 && f.wire == protowire.VarintType:
+		case f.number == 10 && f.wire == protowire.VarintType:
 			m.Reject = new(protowire.DecodeBool(f.value))
-		case ok && f.number == 12 && f.wire == protowire.BytesType:
-			m.Context = append([]byte{}, f.bytes...)
-		case ok && f.wire == protowire.VarintType && len(numbers) > 0 && setNumber(m, f.number, &numbers[0]):
+		case f.number == 12 && f.wire == protowire.BytesType:
+			m.Context = append([]byte{}, f.bytes()...)
+		case f.wire == protowire.VarintType && len(numbers) > 0 && setNumber(m, f.number, &numbers[0]):
 			numbers[0] = f.value
 			numbers = numbers[1:]
 		default:
-			m = &raftpb.Message{}
-			return m, proto.Unmarshal(b, m)
+			return readRareMessage(b)
 		}
 	}
-	if entries > 0 {
+	if entries > 0 && !f.damaged {
 		m.Entries = readEntries(b, entries)
+	}
+	if f.damaged || len(m.Entries) != entries {
+		return readRareMessage(b)
 	}
 	return m, nil
 }
 
-// readEntries decodes the entries of a message that has so many. Their numbers share one allocation, and their data a copy of b.
+func readRareMessage(b []byte) (*raftpb.Message, error) {
+	m := &raftpb.Message{}
+	return m, proto.Unmarshal(b, m)
+}
+
+// decodedEntry is an entry with the numbers that it points to.
+type decodedEntry struct {
+	raftpb.Entry
+	term, index uint64
+}
+
+// readEntries decodes the entries of a message that has so many, and returns nil if one is left to the library. They share one allocation, and their data a copy of b.
 func readEntries(b []byte, count int) []*raftpb.Entry {
-	entries, values, out := make([]raftpb.Entry, count), make([]uint64, 2*count), make([]*raftpb.Entry, 0, count)
-	for f := range fields(slices.Clone(b)) {
-		if f.number == 7 {
-			i := len(out)
-			readEntry(f.bytes, &entries[i], values[2*i:2*i+2])
-			out = append(out, &entries[i])
+	entries, out := make([]decodedEntry, count), make([]*raftpb.Entry, 0, count)
+	f := fields{message: slices.Clone(b)}
+	for f.next() {
+		if f.number != 7 {
+			continue
 		}
+		e := &entries[len(out)]
+		if !e.read(f.bytes()) {
+			return nil
+		}
+		out = append(out, &e.Entry)
 	}
 	return out
 }
@@ -186,20 +192,22 @@ func setNumber(m *raftpb.Message, number protowire.Number, v *uint64) bool {
 	return true
 }
 
-// readEntry decodes an entry that plainEntry has checked. values hold its term and index.
-func readEntry(b []byte, e *raftpb.Entry, values []uint64) {
-	for f := range fields(b) {
-		switch f.number {
-		case 1:
+// read decodes an entry. It returns false if the entry is damaged or has unknown fields.
+func (e *decodedEntry) read(b []byte) bool {
+	f := fields{message: b}
+	for f.next() {
+		switch {
+		case f.number == 1 && f.wire == protowire.VarintType:
 			e.Type = typeOf(f.value)
-		case 2:
-			values[0] = f.value
-			e.Term = &values[0]
-		case 3:
-			values[1] = f.value
-			e.Index = &values[1]
-		case 4:
-			e.Data = f.bytes
+		case f.number == 2 && f.wire == protowire.VarintType:
+			e.term, e.Term = f.value, &e.term
+		case f.number == 3 && f.wire == protowire.VarintType:
+			e.index, e.Index = f.value, &e.index
+		case f.number == 4 && f.wire == protowire.BytesType:
+			e.Data = f.bytes()
+		default:
+			return false
 		}
 	}
+	return !f.damaged
 }
