@@ -165,7 +165,7 @@ func (b *batch) remove(id *ReminderID) {
 
 // call runs the handler and adds its changes to the entry. After an error there are none.
 func (b *batch) call(r *request) (*anypb.Any, error) {
-	message, err := r.message.UnmarshalNew()
+	message, err := consensus.Unpack(r.message)
 	if err != nil {
 		return nil, &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf("the message is of type %q, which the leader's program does not know: %v", r.message.GetTypeUrl(), err)}
 	}
@@ -177,11 +177,9 @@ func (b *batch) call(r *request) (*anypb.Any, error) {
 	if turn.deleted {
 		next = nil
 	}
-	var answer *anypb.Any
-	if out != nil {
-		if answer, err = anypb.New(out); err != nil {
-			return nil, fmt.Errorf("the answer can't be encoded: %w", err)
-		}
+	answer, err := consensus.TryPack(out)
+	if err != nil {
+		return nil, fmt.Errorf("the answer can't be encoded: %w", err)
 	}
 	reminders, err := b.encodeReminders(turn)
 	if err != nil {

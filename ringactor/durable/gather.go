@@ -11,7 +11,7 @@ const (
 	// gatherMax requests don't wait for others while an entry is in flight.
 	gatherMax = 16
 	// gatherTimeMax limits for how long requests wait for others after an entry.
-	gatherTimeMax = 2 * time.Millisecond
+	gatherTimeMax = 10 * time.Millisecond
 	// untilApplied means that requests wait until an entry in flight is applied.
 	untilApplied = time.Duration(math.MaxInt64)
 )

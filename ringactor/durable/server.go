@@ -78,7 +78,7 @@ type server struct {
 	head        State    // after all entries in flight
 	inFlight    []*batch // in order
 	gathering   gathering
-	gatherTimed bool // a timer is set
+	gatherAlarm actors.Alarm
 	// single limits batches to one request, because the group refused a larger entry.
 	single bool
 	// refused is set when an entry was refused, until another one takes effect: the next refusal is followed by a pause.
@@ -125,7 +125,7 @@ func (s *server) Receive(ctx actor.Context) {
 			s.begin(ctx)
 		}
 	case *gathered:
-		s.gatherTimed = false
+		s.gatherAlarm.Stop()
 		s.flush(ctx)
 	case *alarm:
 		if m == s.reminders.alarm {
@@ -145,7 +145,7 @@ func (s *server) subscribe(ctx actor.Context) {
 		s.renewIn(ctx, retryDelay)
 		return
 	}
-	ctx.Request(s.group, &consensus.Subscribe{})
+	ctx.Request(s.group, &consensus.Subscribe{LeaderOnly: true})
 	s.renewIn(ctx, renewInterval)
 }
 
@@ -251,10 +251,12 @@ func (s *server) mayBegin(ctx actor.Context) bool {
 	for _, b := range s.inFlight {
 		inFlight += len(b.requests)
 	}
-	left := s.gathering.left(s.env.Boot(), len(s.waiting), len(s.inFlight), inFlight)
-	if left > 0 && left != untilApplied && !s.gatherTimed {
-		s.gatherTimed = true
-		s.env.After(left, ctx.Self(), &gathered{})
+	now := s.env.Boot()
+	left := s.gathering.left(now, len(s.waiting), len(s.inFlight), inFlight)
+	if left > 0 && left != untilApplied {
+		s.gatherAlarm.Set(ctx, now+left, &gathered{})
+	} else {
+		s.gatherAlarm.Stop()
 	}
 	return left == 0
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
@@ -175,8 +177,13 @@ type record interface {
 	MarshalToSizedBufferVT(b []byte) (int, error)
 }
 
+var hashBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 func recordHash(kind byte, r record) uint64 {
-	buf := make([]byte, 1+r.SizeVT())
+	pooled, size := hashBuffers.Get().(*[]byte), 1+r.SizeVT()
+	defer hashBuffers.Put(pooled)
+	*pooled = slices.Grow(*pooled, size)
+	buf := (*pooled)[:size]
 	buf[0] = kind
 	if n, err := r.MarshalToSizedBufferVT(buf[1:]); err != nil || n != len(buf)-1 {
 		panic(fmt.Sprintf("durable: a record of %d bytes can't be marshalled: %d bytes, %v", len(buf)-1, n, err))
@@ -219,16 +226,15 @@ func (s *State) putAnswer(a *Answer) {
 
 // removeAnswers removes the answers of a node's session up to a number.
 func (s *State) removeAnswers(node, upTo uint64) {
-	var old []answerID
-	for k := range s.answers.From(answerID{node, 0}) {
+	first := answerID{node, 0}
+	for k, a := range s.answers.From(first) {
 		if k.node != node || k.number > upTo {
-			break
+			s.answers = s.answers.Replace(first, k, nil, nil)
+			return
 		}
-		old = append(old, k)
+		s.digest -= recordHash(kindAnswer, a)
 	}
-	for _, k := range old {
-		remove(s, &s.answers, kindAnswer, k)
-	}
+	s.answers = s.answers.Below(first)
 }
 
 // removeSession removes a session and its answers.

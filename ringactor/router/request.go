@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
 
@@ -88,8 +89,8 @@ func encode(kind string, content any) (*anypb.Any, *partition.Failed) {
 	if !ok {
 		return nil, failed(partition.CodeInvalid, "a message to kind %q has type %T: want a protobuf message", kind, content)
 	}
-	packed := &anypb.Any{}
-	if err := anypb.MarshalFrom(packed, m, proto.MarshalOptions{Deterministic: true}); err != nil {
+	packed, err := consensus.TryPack(m)
+	if err != nil {
 		return nil, failed(partition.CodeInvalid, "can't encode %T for kind %q: %v", content, kind, err)
 	}
 	if len(packed.Value) > maxRequestBytes {

@@ -55,6 +55,12 @@ func (t Tree[K, V]) Replace(first, end K, keys []K, values []V) Tree[K, V] {
 	return Tree[K, V]{concat(concat(below, treeOf(keys, values)), above)}
 }
 
+// Below returns a tree with the entries whose keys are lower than k.
+func (t Tree[K, V]) Below(k K) Tree[K, V] {
+	below, _ := t.root.split(k)
+	return Tree[K, V]{below}
+}
+
 // From iterates in order over the entries with a key of k or above.
 func (t Tree[K, V]) From(k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) { t.root.walkFrom(k, yield) }
@@ -149,10 +155,14 @@ func (b *node[K, V]) split(k K) (below, rest *node[K, V]) {
 		return nil, nil
 	}
 	if k.Compare(b.key) > 0 {
-		below, rest = b.right.split(k)
+		if below, rest = b.right.split(k); rest == nil {
+			return b, nil
+		}
 		return join(b.key, b.value, b.left, below), rest
 	}
-	below, rest = b.left.split(k)
+	if below, rest = b.left.split(k); below == nil {
+		return nil, b
+	}
 	return below, join(b.key, b.value, rest, b.right)
 }
 

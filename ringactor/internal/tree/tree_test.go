@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"maps"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -21,7 +22,7 @@ func TestTreeIsAPersistentSortedMap(t *testing.T) {
 		var versions []version
 		for step := range rapid.IntRange(0, 120).Draw(rt, "steps") {
 			k := intKey(rapid.IntRange(0, 40).Draw(rt, "key"))
-			switch rapid.IntRange(0, 6).Draw(rt, "change") {
+			switch rapid.IntRange(0, 7).Draw(rt, "change") {
 			case 0, 1:
 				current = current.Without(k)
 				delete(model, k)
@@ -36,6 +37,9 @@ func TestTreeIsAPersistentSortedMap(t *testing.T) {
 					}
 				}
 				current = current.Replace(k, end, keys, values)
+			case 7:
+				current = current.Below(k)
+				maps.DeleteFunc(model, func(other intKey, _ int) bool { return other >= k })
 			default:
 				current = current.With(k, step)
 				model[k] = step
