@@ -157,19 +157,22 @@ func TestReadmeProgram(t *testing.T) {
 	}
 }
 
-// TestReadmeLinks checks that the files to which the README links exist.
+// TestReadmeLinks checks that the files and sections to which the README links exist.
 func TestReadmeLinks(t *testing.T) {
 	root := repositoryRoot(t)
 	b, err := os.ReadFile(filepath.Join(root, "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, link := range regexp.MustCompile(`\]\(([\w./:-]+)(?:#[\w-]+)?\)`).FindAllStringSubmatch(string(b), -1) {
+	for _, link := range regexp.MustCompile(`\]\(([\w./:-]+)(?:#([\w-]+))?\)`).FindAllStringSubmatch(string(b), -1) {
 		if strings.Contains(link[1], "://") {
 			continue
 		}
-		if _, err := os.Stat(filepath.Join(root, filepath.FromSlash(link[1]))); err != nil {
+		target, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(link[1])))
+		if err != nil {
 			t.Error(err)
+		} else if heading := strings.ReplaceAll(link[2], "-", " "); heading != "" && !strings.Contains(strings.ToLower(string(target)), "# "+heading+"\n") {
+			t.Errorf("%s has no section %q", link[1], heading)
 		}
 	}
 }
