@@ -1,8 +1,12 @@
 package raftactor
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
@@ -77,5 +81,47 @@ func TestFailoverOfABusyGroup(t *testing.T) {
 		w.until("another leader", 20*time.Millisecond, func() bool { return needed.status().GetRole() == consensus.RoleLeader })
 		needed.set("a", "2")
 		w.agree(needed, spare)
+	}
+}
+
+// Each fault comes while the group is busy, which is rare in other simulations.
+func TestBusyGroupUnderFaults(t *testing.T) {
+	for seed := range uint64(12) {
+		w := cluster(t, 200+seed, 3+int(seed%3), patient)
+		w.filter = func(int, int, proto.Message) bool { return w.rng.IntN(100) > 0 }
+		var acknowledged []string
+		for round := range 12 {
+			leader, victim, at := w.leader(), w.nodes[w.rng.IntN(len(w.nodes))], 15+w.rng.IntN(30)
+			for i := range 60 {
+				if i == at {
+					[]func(){
+						func() { victim.crash(); victim.start(nil, patient) },
+						func() { w.isolate(victim) },
+						func() { victim.store.delay = time.Duration(1+w.rng.IntN(20)) * syncLatency },
+						func() { leader.ask(&consensus.TransferLeadership{ToReplica: victim.replica()}) },
+					}[w.rng.IntN(4)]()
+				}
+				key := fmt.Sprintf("k%02d-%02d", round, i)
+				a := leader.ask(consensus.NewPropose(text("set %s v", key)))
+				w.runUntil(3*time.Second, func() bool { return a.got != nil })
+				if _, ok := a.got.(*consensus.Proposed); !ok {
+					break
+				}
+				acknowledged = append(acknowledged, key)
+			}
+			w.heal()
+		}
+		w.filter = nil
+		w.leader().set("a", "1")
+		w.agree(w.nodes...)
+		if len(acknowledged) < 300 {
+			t.Errorf("seed %d: only %d writes were acknowledged", seed, len(acknowledged))
+		}
+		state := w.leader().machine.dump()
+		for _, key := range acknowledged {
+			if !strings.Contains(state, key) {
+				t.Fatalf("seed %d: %s was acknowledged and is lost", seed, key)
+			}
+		}
 	}
 }

@@ -225,7 +225,7 @@ func createBolt(dir string, opts BoltOptions) error {
 	if err != nil {
 		return err
 	}
-	// bbolt leaves a sparse area at the end. Preallocation writes that area itself.
+	// bbolt leaves a sparse area at the end. Preallocation reserves that area itself.
 	if err := os.Truncate(temp, used); err != nil {
 		return err
 	}

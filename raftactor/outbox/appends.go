@@ -19,7 +19,7 @@ type Limits struct {
 	SkipHeartbeats bool
 }
 
-// Appends holds back the appends of a leader that no commit waits for, and merges them with the next ones to the same follower. An append costs a follower an answer
+// Appends holds back those appends of a leader that no commit waits for, and merges them with the next ones to the same follower. An append costs a follower an answer
 // and a sync, whatever its size. There are two sorts:
 //
 //   - A notice is an append without entries, which tells a follower that the commit index has grown. The next append contains that index, too.
@@ -62,7 +62,7 @@ func (a *Appends) find(id uint64) int {
 }
 
 // Filter returns the messages of a leader that are sent now. voters are those of the group, with the leader; if there are none, no append is deferred.
-// Filter may change the messages and the slice.
+// Filter may change the messages.
 func (a *Appends) Filter(messages []*raftpb.Message, voters []uint64, now time.Duration) []*raftpb.Message {
 	var out []*raftpb.Message
 	for _, m := range messages {
