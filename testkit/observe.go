@@ -217,6 +217,9 @@ func (s *subscription) SendUserMessage(subscriber *actor.PID, message any) {
 		}
 	case *consensus.LeaderChanged:
 		o.groupOf(s.node, m.GetGroup()).Led(m)
+		if m.GetLeader() == nil {
+			o.groupOf(s.node, m.GetGroup()).Leaderless(s.node.ID())
+		}
 	case *membership.Snapshot, *membership.Joined, *membership.Updated, *membership.Suspected, *membership.Left, *membership.Recovered:
 		s.members.Event(m)
 	case *membership.Died:

@@ -84,10 +84,13 @@ func TestRaftInvariants(t *testing.T) {
 			g.Written(one, &logstore.GroupWrite{Group: "g", Snapshot: &s, Compact: to}, emptyLog{})
 		}
 	}
-	transfer := func(first uint64) func(*check.Raft) {
+	transfer := func(first uint64, leaderless ...int) func(*check.Raft) {
 		return func(g *check.Raft) {
 			g.Led(led(3, one.ID))
 			g.Sending(one.Node, "n2:1", 7)
+			for _, node := range leaderless {
+				g.Leaderless(node)
+			}
 			g.Sent(one, 7, snapshotOf(5, 1), logFrom(first))
 		}
 	}
@@ -103,6 +106,8 @@ func TestRaftInvariants(t *testing.T) {
 	}{
 		{"raft: election safety", []func(*check.Raft){func(g *check.Raft) { g.Led(led(1, 11)) }, func(g *check.Raft) { g.Led(led(1, 22)) }}},
 		{"", []func(*check.Raft){func(g *check.Raft) { g.Led(led(1, 11)) }, func(g *check.Raft) { g.Led(led(2, 22)) }}},
+		{"", []func(*check.Raft){transfer(9, one.Node)}},
+		{"raft: a snapshot leads into the log", []func(*check.Raft){transfer(9, two.Node)}},
 		{"raft: created once", []func(*check.Raft){found(one, 11, 22), found(two, 22, 33)}},
 		{"", []func(*check.Raft){found(one, 11, 22), found(two, 22, 11)}},
 		{"raft: log matching", []func(*check.Raft){entries(one, 1, 1, 8), entries(two, 1, 1, 9)}},

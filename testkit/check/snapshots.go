@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -131,6 +132,11 @@ func (g *Raft) Sending(node int, to string, token uint64) {
 	_, term := g.Leader()
 	g.snapshots.sends[send{node, to}] = started{token, term}
 	g.snapshots.asked[token] = node
+}
+
+// Leaderless notes that a node knows no leader. If it has led, it has stepped down, perhaps in the same term, and keeps no entries for the receivers of its snapshots.
+func (g *Raft) Leaderless(node int) {
+	maps.DeleteFunc(g.snapshots.sends, func(s send, _ started) bool { return s.from == node })
 }
 
 // NotFound checks a snapshot that could not be sent because there is no file. A replica that was removed from its node takes its snapshots with it.
