@@ -56,12 +56,7 @@ type Sender interface {
 
 // Send sends msg to pid in a class, without a return address.
 func Send(class Class, ctx Sender, pid *actor.PID, msg any) {
-	process, _ := ctx.ActorSystem().ProcessRegistry.Get(pid)
-	if remote, ok := process.(ClassSender); ok {
-		remote.SendClass(class, pid, &actor.MessageEnvelope{Message: msg})
-		return
-	}
-	process.SendUserMessage(pid, msg)
+	SendEnvelope(class, ctx, pid, &actor.MessageEnvelope{Message: msg})
 }
 
 // Request sends msg to pid in a class. Answers go to the context's actor.
