@@ -47,7 +47,7 @@ func TestSpareFollowerReplacesOneThatFails(t *testing.T) {
 	w, leader, needed, _ := busyCluster(t, 2)
 	needed.crash()
 	for i := range 100 {
-		began, most := w.Now(), 3*syncLatency
+		began, most := w.Now(), syncLatency+4*netLatency // one write and the longest round trip
 		if i == 0 {
 			most = 6 * time.Millisecond
 		}
