@@ -10,8 +10,9 @@ import (
 // gate is a mailbox that keeps messages until its actor can receive them. protoactor adds an actor to the registry before its mailbox has handlers; a message that
 // arrives in between would panic in its sender, and the actor would never run. The queue needs no limit, because it only fills during a spawn.
 type gate struct {
-	inner actor.Mailbox
-	open  atomic.Bool
+	inner   actor.Mailbox
+	open    atomic.Bool
+	invoker stoppingInvoker
 
 	mu   sync.Mutex
 	kept []keptMessage
@@ -56,7 +57,7 @@ func (g *gate) keep(message any, system bool) bool {
 
 func (g *gate) RegisterHandlers(invoker actor.MessageInvoker, dispatcher actor.Dispatcher) {
 	if context, ok := invoker.(invokerContext); ok {
-		invoker = &stoppingInvoker{invokerContext: context}
+		g.invoker.invokerContext, invoker = context, &g.invoker
 	}
 	g.inner.RegisterHandlers(invoker, dispatcher)
 }

@@ -58,6 +58,9 @@ func (s *System) mailboxFor(props *actor.Props) actor.MailboxProducer {
 	if own := mailboxOf(props); own != nil {
 		return own
 	}
+	if s.defaultMailbox != nil {
+		return s.defaultMailbox
+	}
 	return actor.Unbounded()
 }
 

@@ -18,6 +18,7 @@ type System struct {
 	metrics           Metrics
 	tracer            Tracer
 	mailbox           actor.MailboxProducer
+	defaultMailbox    actor.MailboxProducer
 	dispatcher        actor.Dispatcher
 	defaultDispatcher actor.Dispatcher
 }
@@ -41,6 +42,11 @@ func WithTracer(t Tracer) Option { return func(s *System) { s.tracer = t } }
 
 // WithMailbox sets the mailbox of all actors, even of those whose Props name another. A simulation uses it to schedule every message.
 func WithMailbox(p actor.MailboxProducer) Option { return func(s *System) { s.mailbox = p } }
+
+// WithDefaultMailbox sets the mailbox of the actors whose Props name none.
+func WithDefaultMailbox(p actor.MailboxProducer) Option {
+	return func(s *System) { s.defaultMailbox = p }
+}
 
 // WithDispatcher sets the dispatcher of all actors, even of those whose Props name another.
 func WithDispatcher(d actor.Dispatcher) Option { return func(s *System) { s.dispatcher = d } }

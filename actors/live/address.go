@@ -1,6 +1,7 @@
 package live
 
 import (
+	"reflect"
 	"sync"
 	"sync/atomic"
 
@@ -16,15 +17,16 @@ const maxIdleAddresses = 4096
 // The answer to an earlier request carries that request's number and is dropped.
 type returnAddress struct {
 	system  *actor.ActorSystem
-	id      string
+	pid     *actor.PID    // knows its process
 	answers chan any      // with space for one
 	number  uint32        // of the last request
 	waiting atomic.Uint32 // the request that has no answer yet; 0: none
 }
 
 func newReturnAddress(as *actor.ActorSystem) *returnAddress {
-	a := &returnAddress{system: as, id: "ask" + as.ProcessRegistry.NextId(), answers: make(chan any, 1)}
-	as.ProcessRegistry.Add(a, a.id)
+	a := &returnAddress{system: as, answers: make(chan any, 1)}
+	a.pid, _ = as.ProcessRegistry.Add(a, "ask"+as.ProcessRegistry.NextId())
+	actor.NewRootContext(as, nil).Send(a.pid, nil) // a PID keeps the process of its first message
 	return a
 }
 
@@ -34,7 +36,10 @@ func (a *returnAddress) next() *actor.PID {
 		a.number = 1
 	}
 	a.waiting.Store(a.number)
-	return &actor.PID{Address: a.system.Address(), Id: a.id, RequestId: a.number}
+	pid := new(actor.PID)
+	reflect.ValueOf(pid).Elem().Set(reflect.ValueOf(a.pid).Elem()) // with the process, which is not exported
+	pid.Address, pid.RequestId = a.system.Address(), a.number
+	return pid
 }
 
 // cancel ends the wait for an answer that was not taken from a.answers.
@@ -103,5 +108,5 @@ func (i *idleAddresses) give(a *returnAddress) {
 			return
 		}
 	}
-	a.system.ProcessRegistry.Remove(&actor.PID{Id: a.id})
+	a.system.ProcessRegistry.Remove(a.pid)
 }

@@ -14,14 +14,12 @@ const throughput = 300 // messages that an actor handles before it yields; the s
 type workers struct {
 	keep time.Duration // how long an idle goroutine is kept
 
-	mu sync.Mutex
-	// The queue is front[next:] followed by back. It has at most one function for each actor.
-	front, back []func()
-	next        int
-	starting    bool     // a worker was woken and has not looked at the queue yet
-	idle        []worker // the one that was used last is reused first
-	minIdle     int      // since the last sweep: this many were not needed
-	sweeper     *time.Timer
+	mu       sync.Mutex
+	ready    queue[func()] // has at most one function for each actor
+	starting bool          // a worker was woken and has not looked at the queue yet
+	idle     []worker      // the one that was used last is reused first
+	minIdle  int           // since the last sweep: this many were not needed
+	sweeper  *time.Timer
 }
 
 func newWorkers() *workers { return &workers{keep: time.Second} }
@@ -34,15 +32,13 @@ func (*workers) Throughput() int { return throughput }
 // Schedule runs fn on a goroutine. It does not block.
 func (p *workers) Schedule(fn func()) {
 	p.mu.Lock()
-	p.back = append(p.back, fn)
+	p.ready.push(fn)
 	p.unlockAndWake()
 }
 
-func (p *workers) queued() int { return len(p.front) - p.next + len(p.back) }
-
 // unlockAndWake releases the lock, and wakes a worker if the queue needs one.
 func (p *workers) unlockAndWake() {
-	if p.starting || p.queued() == 0 {
+	if p.starting || p.ready.count == 0 {
 		p.mu.Unlock()
 		return
 	}
@@ -65,8 +61,8 @@ func (p *workers) run(w worker) {
 		runtime.Gosched() // goroutines that are about to send go first, so that an actor handles their messages together
 		p.mu.Lock()
 		p.starting = false
-		for p.queued() > 0 {
-			fn := p.pop()
+		for p.ready.count > 0 {
+			fn := p.ready.pop()
 			p.unlockAndWake()
 			fn()
 			p.mu.Lock()
@@ -78,17 +74,6 @@ func (p *workers) run(w worker) {
 		}
 		p.mu.Unlock()
 	}
-}
-
-// pop removes the first function from the queue, which must not be empty. The caller holds the lock.
-func (p *workers) pop() func() {
-	if p.next == len(p.front) {
-		p.front, p.back, p.next = p.back, p.front[:0], 0
-	}
-	fn := p.front[p.next]
-	p.front[p.next] = nil
-	p.next++
-	return fn
 }
 
 // sweep ends the workers that have been idle since the last sweep.

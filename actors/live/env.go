@@ -25,7 +25,7 @@ func NewSystem(opts ...actors.Option) *actors.System {
 }
 
 func withWorkers(opts []actors.Option) []actors.Option {
-	return append([]actors.Option{actors.WithDefaultDispatcher(newWorkers())}, opts...)
+	return append([]actors.Option{actors.WithDefaultDispatcher(newWorkers()), actors.WithDefaultMailbox(newMailbox)}, opts...)
 }
 
 // New returns a real environment for a system without installing it.
