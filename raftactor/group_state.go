@@ -87,7 +87,11 @@ func (r *groupState) sendFlush(ctx actor.Context) {
 }
 
 func (r *groupState) reply(ctx actor.Context, to *actor.PID, msg any) {
-	if to != nil {
+	switch {
+	case to == nil:
+	case to.RequestId != 0 && to.Address == ctx.Self().Address:
+		ctx.Send(to, msg) // such a PID mostly knows its process, which saves a lookup
+	default:
 		actors.Send(actors.Default, ctx, to, msg)
 	}
 }

@@ -2,6 +2,7 @@ package raftactor
 
 import (
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -32,14 +33,15 @@ type proposals struct {
 	forwarder *forwarder
 	checker   consensus.Checker // nil if the state machine does not check commands
 
-	number     uint64
-	term       uint64 // the term in which this replica led when pending was last appended to
-	batch      []*proposal
-	batchBytes int
-	leaderless []*proposal // by deadline
-	pending    []*proposal // in the log
-	rounds     outbox.Rounds
-	batchAlarm actors.Alarm
+	number         uint64
+	applyingNumber uint64 // of the last proposal whose command was given to the applier
+	term           uint64 // the term in which this replica led when pending was last appended to
+	batch          []*proposal
+	batchBytes     int
+	leaderless     []*proposal // by deadline
+	pending        []*proposal // in the log
+	rounds         outbox.Rounds
+	batchAlarm     actors.Alarm
 }
 
 type proposal struct {
@@ -49,6 +51,7 @@ type proposal struct {
 	bytes     int
 	id        *consensus.ProposalID // nil: outside a session
 	command   *anypb.Any            // nil: it opens a session
+	decoded   proto.Message         // command, once this replica has checked it as the leader
 	forwarded bool                  // by a follower, to this replica
 }
 
@@ -197,8 +200,8 @@ func (ps *proposals) refuseCommand(ctx actor.Context, p *proposal) bool {
 	if p.command == nil {
 		return false
 	}
-	refusal := applier.CheckCommand(ps.checker, p.command)
-	if refusal != nil {
+	var refusal *consensus.Failed
+	if p.decoded, refusal = applier.CheckCommand(ps.checker, p.command); refusal != nil {
 		ps.reply(ctx, p.from, refusal)
 	}
 	return refusal != nil
@@ -230,6 +233,17 @@ func (ps *proposals) encode(b *entryBuffer, some []*proposal) *raftpb.Message {
 	}
 	*b.message.From, b.message.Entries = ps.cfg.Replica, b.entries[:len(some)]
 	return &b.message
+}
+
+// takeDecoded returns the commands of the next pending proposals, up to a number of them, so that the applier need not decode them again. Each is returned once.
+func (ps *proposals) takeDecoded(count int) []applier.Decoded {
+	first := sort.Search(len(ps.pending), func(i int) bool { return ps.pending[i].number > ps.applyingNumber })
+	decoded := make([]applier.Decoded, min(count, len(ps.pending)-first))
+	for i := range decoded {
+		p := ps.pending[first+i]
+		decoded[i], p.decoded, ps.applyingNumber = applier.Decoded{Number: p.number, Command: p.decoded}, nil, p.number
+	}
+	return decoded
 }
 
 // take returns the pending proposal with that number. The entries of those before it were replaced by another leader's.

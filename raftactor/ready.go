@@ -219,12 +219,13 @@ func (g *group) written(ctx actor.Context, m *logstore.Written) {
 func (g *group) apply(ctx actor.Context, m *raftpb.Message) {
 	entries := m.GetEntries()
 	g.applying = entries[len(entries)-1].GetIndex()
+	g.storage.Committed(g.applying)
 	g.traces.Reached(traces.Commit, g.applying, g.view.Term)
 	g.meter.CommitTime.Reached(g.applying, g.env)
 	if !g.meter.ApplyTime.Running() {
 		g.meter.ApplyTime.Start(g.applying, g.env.Boot())
 	}
-	ctx.Send(g.applier, &applier.Batch{Instance: g.instance, Entries: entries, Responses: m.GetResponses()})
+	ctx.Send(g.applier, &applier.Batch{Instance: g.instance, Entries: entries, Decoded: g.proposals.takeDecoded(len(entries)), Responses: m.GetResponses()})
 	if g.view.Role == raft.StateLeader && entries[len(entries)-1].GetTerm() == g.view.Term {
 		g.reads.committedInTerm()
 	}

@@ -40,13 +40,14 @@ type logWrite struct {
 	done  bool
 	at    time.Duration // when it was sent to the store
 
-	self  []*raftpb.Message  // responses to RawNode
-	one   [1]*raftpb.Message // the array of self, which mostly has one response
-	out   []outbox.Message   // responses to other replicas, and vote requests
-	hard  *raftpb.HardState
-	first uint64                // the log's first index once it is durable; 0: unchanged
-	last  uint64                // the log's last index once it is durable; 0: unchanged
-	ref   *logstore.SnapshotRef // the snapshot that the log starts at once it is durable
+	self    []*raftpb.Message  // responses to RawNode
+	one     [1]*raftpb.Message // the array of self, which mostly has one response
+	out     []outbox.Message   // responses to other replicas, and vote requests
+	entries []*raftpb.Entry
+	hard    *raftpb.HardState
+	first   uint64                // the log's first index once it is durable; 0: unchanged
+	last    uint64                // the log's last index once it is durable; 0: unchanged
+	ref     *logstore.SnapshotRef // the snapshot that the log starts at once it is durable
 	// own: the snapshot was taken here. install: it came from the leader, and the state machine must be restored from it before the messages
 	// are released; restoring: that has begun.
 	own, install, restoring bool
@@ -69,7 +70,11 @@ func (w *logWriter) writingEntries() bool {
 // durable. RawNode would send them at once. But a candidate can win by the votes of others alone, and if it then lost its term in a power failure,
 // it could lead the same term a second time, with other entries.
 func (w *logWriter) append(ctx actor.Context, m *raftpb.Message, votes []*raftpb.Message) {
-	a := &logWrite{}
+	if len(m.GetEntries())+len(m.GetResponses())+len(votes) == 0 && m.GetSnapshot() == nil && m.GetTerm() == w.hard.GetTerm() && m.GetVote() == w.hard.GetVote() {
+		w.notice = 0
+		return // only the commit index is new, see mustWrite
+	}
+	a := &logWrite{entries: m.GetEntries()}
 	a.self = a.one[:0]
 	var others []*raftpb.Message
 	for _, r := range m.GetResponses() {
@@ -186,7 +191,7 @@ func (w *logWriter) release(ctx actor.Context) {
 // complete moves the bounds of the log that RawNode sees, and delivers the messages that waited for the write: first those to RawNode itself.
 func (w *logWriter) complete(ctx actor.Context, a *logWrite) {
 	if a.last != 0 {
-		w.storage.Last = a.last
+		w.storage.Written(a.last, a.entries)
 		w.traces.Reached(traces.Append, a.last, w.view.Term)
 	}
 	if a.first != 0 {

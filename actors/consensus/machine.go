@@ -37,7 +37,7 @@ type Machine interface {
 type Checker interface {
 	Machine
 	// Check returns an error for a command that can't be applied to any state. The proposer receives it like an error of Apply. The leader calls Check on a machine
-	// that has applied nothing.
+	// that has applied nothing. Check must not change the command, because the leader applies the same value.
 	Check(command proto.Message) error
 }
 

@@ -27,8 +27,9 @@ type applier struct {
 	index    uint64
 	term     uint64
 	digest   digestChain
-	reason   string // why it can't apply any further entry
-	url      string // of the last command's type
+	reason   string    // why it can't apply any further entry
+	url      string    // of the last command's type
+	decoded  []Decoded // those that were not applied yet
 	evicted  actors.Counter
 }
 
@@ -48,7 +49,7 @@ func Spawn(ctx actor.Context, group string, files snapshots.Reader, log logstore
 func (a *applier) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *Begin:
-		a.instance, a.reason = m.Instance, ""
+		a.instance, a.reason, a.decoded = m.Instance, "", nil
 		a.begin(ctx, m)
 	case *Restore:
 		if a.accepts(m.Instance) && a.load(ctx, m.Ref) {
@@ -130,6 +131,11 @@ func (a *applier) verify(ref *logstore.SnapshotRef) error {
 }
 
 func (a *applier) batch(ctx actor.Context, m *Batch) {
+	if len(a.decoded) == 0 {
+		a.decoded = m.Decoded
+	} else {
+		a.decoded = append(a.decoded, m.Decoded...)
+	}
 	out := newApplied(a.instance, len(m.Entries))
 	for i, e := range m.Entries {
 		r := &out.Results[i]
@@ -189,7 +195,7 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 			return nil
 		}
 	}
-	command, err := a.unpack(packed)
+	command, err := a.unpack(r, packed)
 	if err != nil {
 		return err
 	}
@@ -216,8 +222,15 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 	return nil
 }
 
-// unpack decodes a command by its registered type.
-func (a *applier) unpack(packed wire.Command) (proto.Message, error) {
+// unpack decodes a command by its registered type, unless the group has done that.
+func (a *applier) unpack(r *Result, packed wire.Command) (proto.Message, error) {
+	for r.Origin == a.instance && len(a.decoded) > 0 && a.decoded[0].Number <= r.Number {
+		d := a.decoded[0]
+		a.decoded[0], a.decoded = Decoded{}, a.decoded[1:]
+		if d.Number == r.Number {
+			return d.Command, nil
+		}
+	}
 	if a.url != string(packed.URL) {
 		a.url = string(packed.URL)
 	}

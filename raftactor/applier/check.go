@@ -3,22 +3,23 @@ package applier
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-// CheckCommand returns the reason why no replica could apply a command, nil if there is none. Such a command in the log would halt every replica, at every
+// CheckCommand decodes a command, or returns the reason why no replica could apply it. Such a command in the log would halt every replica, at every
 // start. checker is the state machine's own check, and may be nil.
-func CheckCommand(checker consensus.Checker, packed *anypb.Any) (refusal *consensus.Failed) {
+func CheckCommand(checker consensus.Checker, packed *anypb.Any) (command proto.Message, refusal *consensus.Failed) {
 	command, err := consensus.Unpack(packed)
 	switch {
 	case err != nil:
-		return consensus.NewFailed(consensus.CodeInvalid, fmt.Sprintf("the leader can't decode the command: %v", err), nil)
+		return nil, consensus.NewFailed(consensus.CodeInvalid, fmt.Sprintf("the leader can't decode the command: %v", err), nil)
 	case consensus.HasUnknownFields(command):
-		return consensus.NewFailed(consensus.CodeInvalid, fmt.Sprintf("command %s has fields that the leader's version doesn't know", packed.GetTypeUrl()), nil)
+		return nil, consensus.NewFailed(consensus.CodeInvalid, fmt.Sprintf("command %s has fields that the leader's version doesn't know", packed.GetTypeUrl()), nil)
 	case checker == nil:
-		return nil
+		return command, nil
 	}
 	defer func() {
 		if p := recover(); p != nil {
@@ -26,7 +27,7 @@ func CheckCommand(checker consensus.Checker, packed *anypb.Any) (refusal *consen
 		}
 	}()
 	if err := checker.Check(command); err != nil {
-		return consensus.FailedFrom(err)
+		return nil, consensus.FailedFrom(err)
 	}
-	return nil
+	return command, nil
 }

@@ -24,9 +24,15 @@ type (
 	Batch struct {
 		Instance  uint64
 		Entries   []*raftpb.Entry
+		Decoded   []Decoded         // may have the commands of some of these entries or of later ones, in order
 		Responses []*raftpb.Message // returned with the results
 	}
-	// Ask answers queries. The clients get the answers directly, and the group a QueriesAnswered.
+	// Decoded is the command of a proposal of this instance.
+	Decoded struct {
+		Number  uint64
+		Command proto.Message
+	}
+	// AnswerQueries answers queries. The clients get the answers directly, and the group a QueriesAnswered.
 	AnswerQueries struct{ Queries []Query }
 	// Query is a query and the actor that gets the answer.
 	Query struct {

@@ -2,6 +2,7 @@ package rawnode
 
 import (
 	"errors"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -21,6 +22,10 @@ type Storage struct {
 	Hard *raftpb.HardState
 	// Failed is the error of a read that found damage. RawNode panics at it.
 	Failed error
+
+	// RawNode mostly reads what was written last. The store has to take a lock and find the group for that.
+	tail           []*raftpb.Entry // the entries of the last write, until they are committed
+	termFrom, term uint64          // the entries from termFrom to Last have this term; 0: unknown
 
 	group  string
 	reader logstore.Reader
@@ -45,14 +50,56 @@ func (s *Storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return s.Hard, s.conf, nil
 }
 
+// Written moves the end of the log after a write. entries are those of the write, none for a snapshot.
+func (s *Storage) Written(last uint64, entries []*raftpb.Entry) {
+	if len(entries) == 0 {
+		s.term = 0
+	} else if term := entries[len(entries)-1].GetTerm(); term != s.term || entries[0].GetIndex() != s.Last+1 {
+		s.termFrom, s.term = last, term
+	}
+	s.Last, s.tail = last, entries
+}
+
+// Committed releases the memory of the last write if RawNode has handed out all its entries to be applied.
+func (s *Storage) Committed(index uint64) {
+	if index >= s.Last {
+		s.tail = nil
+	}
+}
+
+// entryOverhead is the most that an encoded entry takes besides its data.
+const entryOverhead = 48
+
+// fromTail returns entries [lo, hi) if they are all in the last write and surely within maxSize, otherwise nil.
+func (s *Storage) fromTail(lo, hi, maxSize uint64) []*raftpb.Entry {
+	first := s.Last + 1 - uint64(len(s.tail))
+	if lo < max(first, s.First) || hi > s.Last+1 {
+		return nil
+	}
+	entries, size := slices.Clip(s.tail[lo-first:hi-first]), 0
+	for _, e := range entries {
+		size += entryOverhead + len(e.GetData())
+	}
+	if uint64(size) > maxSize {
+		return nil
+	}
+	return entries
+}
+
 // Entries returns entries [lo, hi) up to maxSize bytes, but at least one.
 func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	if entries := s.fromTail(lo, hi, maxSize); entries != nil {
+		return entries, nil
+	}
 	entries, err := s.reader.Entries(s.group, lo, hi, maxSize)
 	return entries, s.check(err)
 }
 
 // Term returns the term of an entry, or of the entry before the first one.
 func (s *Storage) Term(index uint64) (uint64, error) {
+	if s.term != 0 && index >= max(s.termFrom, s.First) && index <= s.Last {
+		return s.term, nil
+	}
 	if s.Ref != nil && index == s.Ref.Index {
 		return s.Ref.Term, nil
 	}

@@ -21,6 +21,7 @@ func New(maxBytes int) *Cache { return &Cache{maxBytes: maxBytes} }
 type Log struct {
 	cache   *Cache
 	entries []*raftpb.Entry
+	first   uint64 // the index of entries[0]
 }
 
 // NewLog returns an empty log that counts towards the size of the cache.
@@ -39,6 +40,9 @@ func (l *Log) Append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
+	if len(l.entries) == 0 {
+		l.first = entries[0].GetIndex()
+	}
 	c := l.cache
 	for _, e := range entries {
 		c.bytes += sizeOf(e)
@@ -55,10 +59,11 @@ func (l *Log) Append(entries []*raftpb.Entry) {
 // RemoveBefore removes the entries before an index.
 func (l *Log) RemoveBefore(index uint64) {
 	n := 0
-	for n < len(l.entries) && l.entries[n].GetIndex() < index {
+	for n < len(l.entries) && l.first < index {
 		l.cache.bytes -= sizeOf(l.entries[n])
 		l.entries[n] = nil // the array remains
 		n++
+		l.first++
 	}
 	if l.entries = l.entries[n:]; len(l.entries) == 0 {
 		l.entries = nil
@@ -81,9 +86,8 @@ func (l *Log) Clear() { l.RemoveFrom(0) }
 
 // Range returns entries [lo, hi), and false unless the log has all of them. hi must not be beyond the end of the log. The caller must not change the slice.
 func (l *Log) Range(lo, hi uint64) ([]*raftpb.Entry, bool) {
-	if len(l.entries) == 0 || lo < l.entries[0].GetIndex() {
+	if len(l.entries) == 0 || lo < l.first {
 		return nil, false
 	}
-	first := l.entries[0].GetIndex()
-	return l.entries[lo-first : hi-first], true
+	return l.entries[lo-l.first : hi-l.first], true
 }
