@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A new machine gets its certificate with a token and joins the cluster. The CA's key is in a directory that no node reads.
@@ -77,7 +78,10 @@ func TestRenewTheCertificateOfARunningNode(t *testing.T) {
 	dir := t.TempDir()
 	makeCertificate(t, dir, "--validity", "15m")
 	n := startNode(t, dir, `bind_address: "127.0.0.1:0"`)
-	if !strings.Contains(n.started, "certificate expires soon") || !strings.Contains(n.started, `rivven-node tls cert renew`) {
+	for !strings.Contains(n.started, "certificate expires soon") { // another actor logs it, maybe after the start
+		n.started += await.Value(t, n.log.lines)
+	}
+	if !strings.Contains(n.started, `rivven-node tls cert renew`) {
 		t.Errorf("it does not warn:\n%s", n.started)
 	}
 	if !strings.Contains(get(t, "http://"+n.admin+"/metrics"), "\nrivven_certificate_expiry_timestamp_seconds ") {
