@@ -95,3 +95,6 @@ type ClusterIDSet struct{}
 
 // SetBlocked tells the actor [NameRemote] which nodes the cluster has blocked. The remote refuses their connections and messages until the next SetBlocked. Local message.
 type SetBlocked struct{ Nodes []uint64 }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Inbound) IgnoreDeadLetterLogging() {}

@@ -24,7 +24,7 @@ type (
 	Batch struct {
 		Instance  uint64
 		Entries   []*raftpb.Entry
-		Decoded   []Decoded         // may have the commands of some of these entries or of later ones, in order
+		Decoded   []Decoded         // the commands of some of these entries, in order
 		Responses []*raftpb.Message // returned with the results
 	}
 	// Decoded is the command of a proposal of this instance.
@@ -133,3 +133,15 @@ type Result struct {
 	Event          consensus.Applied // for subscribers
 	Digest         uint64            // of the state after the entry, 0 if unknown
 }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Batch) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Applied) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*AnswerQueries) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Captured) IgnoreDeadLetterLogging() {}

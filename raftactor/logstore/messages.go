@@ -46,3 +46,6 @@ type StoreStatus struct {
 	Median, P99, Worst time.Duration
 	Err                error // why the store failed
 }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Write) IgnoreDeadLetterLogging() {}

@@ -102,3 +102,6 @@ func encode(kind string, content any) (*anypb.Any, *partition.Failed) {
 func failed(code partition.Code, format string, args ...any) *partition.Failed {
 	return &partition.Failed{Code: code, Message: fmt.Sprintf(format, args...)}
 }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*request) IgnoreDeadLetterLogging() {}

@@ -328,15 +328,22 @@ func (p *Peer) deadLetter(class actors.Class, it *wire.Item, why DropReason) {
 	p.countDropped(class, why)
 	switch wire.Frame_Kind(it.Kind) {
 	case wire.Frame_MESSAGE:
-		message := it.Message()
-		if it.Sender != nil {
-			message = &actor.MessageEnvelope{Header: it.Headers, Message: message, Sender: it.Sender}
-		}
-		p.core.system.DeadLetter.SendUserMessage(it.Target, message)
+		p.core.deadLetter(it)
 	case wire.Frame_WATCH:
 		p.terminate(it.Sender.Id, it.Target.Id, actor.TerminatedReason_AddressTerminated)
 	case wire.Frame_STOP:
 		p.core.Log.Debug("stop not sent", zap.String("peer", p.Address), zap.String("target", it.Target.Id), zap.Stringer("reason", why))
+	}
+}
+
+// deadLetter publishes a message that is not sent, and answers a request. A message to a reserved actor is not published: while a node is down there are many, and protoactor
+// would log them with the application's data in them.
+func (c *Core) deadLetter(it *wire.Item) {
+	switch {
+	case !actors.Reserved(it.Target.Id):
+		c.system.DeadLetter.SendUserMessage(it.Target, &actor.MessageEnvelope{Header: it.Headers, Message: it.Message(), Sender: it.Sender})
+	case it.Sender != nil:
+		c.local.Send(it.Sender, &actor.DeadLetterResponse{})
 	}
 }
 

@@ -66,7 +66,7 @@ func (p *process) send(class actors.Class, it wire.Item) {
 	if peer == nil {
 		p.core.WarnLimited(&p.core.Peers.full, "message not sent", zap.String("address", p.address), zap.Error(ErrPeerLimit))
 		p.core.metrics.deadLetters.Add(1)
-		p.core.system.DeadLetter.SendUserMessage(it.Target, &actor.MessageEnvelope{Header: it.Headers, Message: it.Msg, Sender: it.Sender})
+		p.core.deadLetter(&it)
 		return
 	}
 	if peer.IsSelf.Load() {

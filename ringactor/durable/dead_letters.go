@@ -1,0 +1,7 @@
+package durable
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Requests) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Replies) IgnoreDeadLetterLogging() {}
