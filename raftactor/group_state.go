@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -32,12 +33,14 @@ const (
 
 // groupState is the state that all parts of a group share. Each part embeds a pointer to it, and has a field for each other part that it uses.
 type groupState struct {
-	cfg    Config
-	env    actors.Env
-	log    *zap.Logger
-	meter  *meters.Meters
-	events *subscribers
-	traces *traces.Recorder
+	cfg Config
+	env actors.Env
+	log *zap.Logger
+	// routine is the level for events that every replica has. The groups of a kind are too many to log them as information.
+	routine zapcore.Level
+	meter   *meters.Meters
+	events  *subscribers
+	traces  *traces.Recorder
 
 	phase  phase
 	reason string // why it halted

@@ -33,15 +33,14 @@ type proposals struct {
 	forwarder *forwarder
 	checker   consensus.Checker // nil if the state machine does not check commands
 
-	number         uint64
-	applyingNumber uint64 // of the last proposal whose command was given to the applier
-	term           uint64 // the term in which this replica led when pending was last appended to
-	batch          []*proposal
-	batchBytes     int
-	leaderless     []*proposal // by deadline
-	pending        []*proposal // in the log
-	rounds         outbox.Rounds
-	batchAlarm     actors.Alarm
+	number     uint64
+	term       uint64 // the term in which this replica led when pending was last appended to
+	batch      []*proposal
+	batchBytes int
+	leaderless []*proposal // by deadline
+	pending    []*proposal // in the log
+	rounds     outbox.Rounds
+	batchAlarm actors.Alarm
 }
 
 type proposal struct {
@@ -235,13 +234,20 @@ func (ps *proposals) encode(b *entryBuffer, some []*proposal) *raftpb.Message {
 	return &b.message
 }
 
-// takeDecoded returns the commands of the next pending proposals, up to a number of them, so that the applier need not decode them again. Each is returned once.
-func (ps *proposals) takeDecoded(count int) []applier.Decoded {
-	first := sort.Search(len(ps.pending), func(i int) bool { return ps.pending[i].number > ps.applyingNumber })
-	decoded := make([]applier.Decoded, min(count, len(ps.pending)-first))
-	for i := range decoded {
-		p := ps.pending[first+i]
-		decoded[i], p.decoded, ps.applyingNumber = applier.Decoded{Number: p.number, Command: p.decoded}, nil, p.number
+// decodedOf returns the commands of the pending proposals that are among committed entries, so that the applier need not decode them again. It returns none unless the
+// last entry is of this instance.
+func (ps *proposals) decodedOf(entries []*raftpb.Entry) []applier.Decoded {
+	if len(ps.pending) == 0 {
+		return nil
+	}
+	last, err := wire.DecodeEntry(entries[len(entries)-1].GetData())
+	if err != nil || last.Origin != ps.instance {
+		return nil
+	}
+	end := sort.Search(len(ps.pending), func(i int) bool { return ps.pending[i].number > last.Number })
+	decoded := make([]applier.Decoded, min(len(entries), end))
+	for i, p := range ps.pending[end-len(decoded) : end] {
+		decoded[i] = applier.Decoded{Number: p.number, Command: p.decoded}
 	}
 	return decoded
 }

@@ -184,11 +184,9 @@ func (g *group) updateLeader(ctx actor.Context) {
 	if now == g.lead {
 		return
 	}
-	before := g.lead.leader
+	before := g.lead
 	g.lead = now
-	if now.leader != before || now.leader != raft.None {
-		g.log.Info("leader changed", zap.Uint64("term", now.term), zap.Uint64("leader", g.leaderPeer().GetNodeId()), zap.Bool("self", now.leader == g.cfg.Replica))
-	}
+	g.logLeader(before)
 	g.meter.Leader.Set(0)
 	if now.leader == g.cfg.Replica {
 		g.meter.Leader.Set(1)
@@ -199,6 +197,21 @@ func (g *group) updateLeader(ctx actor.Context) {
 	g.reads.leaderChanged()
 	if g.reads.waiting() {
 		g.scheduleFlush(ctx)
+	}
+}
+
+// logLeader logs a change of the leader. For the group of a kind, only the node that gains or loses the leadership does so above debug level.
+func (g *group) logLeader(before knownLeader) {
+	term := zap.Uint64("term", g.lead.term)
+	switch {
+	case g.lead.leader == g.cfg.Replica:
+		g.log.Info("leader changed", term, zap.Uint64("leader", g.cfg.NodeID), zap.Bool("self", true))
+	case g.lead.leader != raft.None:
+		g.log.Log(g.routine, "leader changed", term, zap.Uint64("leader", g.leaderPeer().GetNodeId()), zap.Bool("self", false))
+	case before.leader == g.cfg.Replica && before.term == g.lead.term && g.config.Voter(g.cfg.Replica):
+		g.log.Log(g.routine+1, "this replica stopped leading because no quorum answers", term)
+	case before.leader != raft.None:
+		g.log.Log(g.routine, "no leader is known", term)
 	}
 }
 
@@ -225,7 +238,7 @@ func (g *group) apply(ctx actor.Context, m *raftpb.Message) {
 	if !g.meter.ApplyTime.Running() {
 		g.meter.ApplyTime.Start(g.applying, g.env.Boot())
 	}
-	ctx.Send(g.applier, &applier.Batch{Instance: g.instance, Entries: entries, Decoded: g.proposals.takeDecoded(len(entries)), Responses: m.GetResponses()})
+	ctx.Send(g.applier, &applier.Batch{Instance: g.instance, Entries: entries, Decoded: g.proposals.decodedOf(entries), Responses: m.GetResponses()})
 	if g.view.Role == raft.StateLeader && entries[len(entries)-1].GetTerm() == g.view.Term {
 		g.reads.committedInTerm()
 	}

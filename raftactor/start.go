@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/guard"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -26,6 +27,9 @@ func (g *group) start(ctx actor.Context) {
 	s := actors.Of(ctx)
 	g.env, g.mailbox = s.Env(), actors.MailboxOf(ctx)
 	g.log = s.Log().Named("raft").With(zap.String("group", g.cfg.Group))
+	if _, ofKind := partition.ParseGroup(g.cfg.Group); ofKind {
+		g.routine = zap.DebugLevel
+	}
 	g.meter = meters.New(s.Metrics(), g.cfg.Group)
 	g.traces = traces.NewRecorder(g.cfg.Group, g.env.Now, s.Tracer())
 	g.peers.Full = g.meter.RoutesFull
@@ -123,7 +127,7 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 	g.digests = peers.Digests{}
 	g.view.Last, g.writes.hard = g.storage.Last, state.HardState
 	g.observe()
-	g.log.Info("replica running", zap.Uint64("replica", g.cfg.Replica), zap.Uint64("term", g.view.Term), zap.Uint64("commit", g.view.Commit),
+	g.log.Log(g.routine, "replica running", zap.Uint64("replica", g.cfg.Replica), zap.Uint64("term", g.view.Term), zap.Uint64("commit", g.view.Commit),
 		zap.Uint64("last", g.view.Last), zap.Uint64("snapshot", ref.Index), zap.Uint64s("voters", g.config.State.GetVoters()))
 
 	ctx.Send(g.applier, &applier.Begin{Instance: g.instance, Ref: ref})

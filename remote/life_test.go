@@ -75,7 +75,7 @@ func TestGoodbyeEndsWatchesAndRequestsAtOnce(t *testing.T) {
 	watchFrom(a, watcher, b.at("silent"))
 	w.runFor(time.Second)
 	for _, c := range b.transport.conns {
-		c.Close(transport.CodeShutdown, "this node is stopping")
+		c.Close(transport.CodeShutdown, "the node is stopping")
 	}
 	b.transport.down = true
 	delete(w.nodes, "b:1")

@@ -257,7 +257,7 @@ func (k *kindPlanner) nextKind(ctx actor.Context, state metadata.State, nodes []
 		case !waits:
 			k.waiting[name] = k.m.env.Boot()
 			k.m.env.After(kindCreationDelay, ctx.Self(), &planDue{})
-			k.m.log.Info("kind waits for more nodes that run it", zap.String("kind", name), zap.Int("nodes", ready), zap.Int("replication_factor", factor))
+			k.m.log.Info("kind waits for more nodes that run it", zap.String("kind", name), zap.Int("registered_nodes", ready), zap.Int("replication_factor", factor))
 			continue
 		case ready == 0 || k.m.env.Boot()-since < kindCreationDelay:
 			continue

@@ -135,7 +135,7 @@ func (r *recorder) onLeaderChanged(m *consensus.LeaderChanged) {
 	}
 	if m.GetLeader() == nil {
 		e.Type = client.EventLeaderLost
-		e.Message = what + " has no leader"
+		e.Message = fmt.Sprintf("%s has no leader in term %d", what, e.Term)
 	} else {
 		e.Message = fmt.Sprintf("node %d leads %s", e.Node, what)
 	}

@@ -110,7 +110,7 @@ func TestLeadersOfAllGroups(t *testing.T) {
 	l.system.EventStream.Publish(&consensus.LeaderChanged{Group: "cart.7.3", Term: 5})
 	l.system.EventStream.Publish(&remote.PeerRefusedEvent{NodeID: 4, RemoteAddress: "d:1", Reason: "its certificate has expired"})
 	l.w.RunFor(time.Millisecond)
-	l.expect("leader_elected: node 2 leads group meta", "leader_elected: node 2 leads cart/3", "leader_lost: cart/3 has no leader",
+	l.expect("leader_elected: node 2 leads group meta", "leader_elected: node 2 leads cart/3", "leader_lost: cart/3 has no leader in term 5",
 		"peer_refused: this node refused node 4 at d:1: its certificate has expired")
 }
 

@@ -29,7 +29,7 @@ type applier struct {
 	digest   digestChain
 	reason   string    // why it can't apply any further entry
 	url      string    // of the last command's type
-	decoded  []Decoded // those that were not applied yet
+	decoded  []Decoded // the rest of those of the present batch
 	evicted  actors.Counter
 }
 
@@ -49,7 +49,7 @@ func Spawn(ctx actor.Context, group string, files snapshots.Reader, log logstore
 func (a *applier) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *Begin:
-		a.instance, a.reason, a.decoded = m.Instance, "", nil
+		a.instance, a.reason = m.Instance, ""
 		a.begin(ctx, m)
 	case *Restore:
 		if a.accepts(m.Instance) && a.load(ctx, m.Ref) {
@@ -131,11 +131,8 @@ func (a *applier) verify(ref *logstore.SnapshotRef) error {
 }
 
 func (a *applier) batch(ctx actor.Context, m *Batch) {
-	if len(a.decoded) == 0 {
-		a.decoded = m.Decoded
-	} else {
-		a.decoded = append(a.decoded, m.Decoded...)
-	}
+	a.decoded = m.Decoded
+	defer func() { a.decoded = nil }()
 	out := newApplied(a.instance, len(m.Entries))
 	for i, e := range m.Entries {
 		r := &out.Results[i]
@@ -226,7 +223,7 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 func (a *applier) unpack(r *Result, packed wire.Command) (proto.Message, error) {
 	for r.Origin == a.instance && len(a.decoded) > 0 && a.decoded[0].Number <= r.Number {
 		d := a.decoded[0]
-		a.decoded[0], a.decoded = Decoded{}, a.decoded[1:]
+		a.decoded = a.decoded[1:]
 		if d.Number == r.Number {
 			return d.Command, nil
 		}

@@ -2,6 +2,7 @@ package rawnode
 
 import (
 	"fmt"
+	"strings"
 
 	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
@@ -12,12 +13,18 @@ func NewLogger(log *zap.Logger) raft.Logger { return logger{log.Sugar()} }
 
 type logger struct{ *zap.SugaredLogger }
 
-func (l logger) Info(v ...any)                    { l.Debug(v...) }
-func (l logger) Infof(format string, v ...any)    { l.Debugf(format, v...) }
-func (l logger) Warning(v ...any)                 { l.Warn(v...) }
-func (l logger) Warningf(format string, v ...any) { l.Warnf(format, v...) }
-func (l logger) Fatal(v ...any)                   { l.Panic(v...) }
-func (l logger) Fatalf(format string, v ...any)   { l.Panicf(format, v...) }
+func (l logger) Info(v ...any)                  { l.Debug(v...) }
+func (l logger) Infof(format string, v ...any)  { l.Debugf(format, v...) }
+func (l logger) Warning(v ...any)               { l.Warn(v...) }
+func (l logger) Fatal(v ...any)                 { l.Panic(v...) }
+func (l logger) Fatalf(format string, v ...any) { l.Panicf(format, v...) }
+
+// Warningf leaves out the loss of the quorum, which the group logs itself.
+func (l logger) Warningf(format string, v ...any) {
+	if !strings.HasSuffix(format, "quorum is not active") {
+		l.Warnf(format, v...)
+	}
+}
 
 // Panic must not return. The panic is the group actor's.
 func (l logger) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }

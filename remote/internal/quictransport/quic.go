@@ -326,7 +326,7 @@ func (t *Transport) adopt(conn *quic.Conn, dialed bool) *Connection {
 	t.Mu.Lock()
 	if t.closed {
 		t.Mu.Unlock() // the connection's last packet may be refused, and onRefused needs the lock
-		_ = conn.CloseWithError(quic.ApplicationErrorCode(transport.CodeShutdown), "this node is stopping")
+		_ = conn.CloseWithError(quic.ApplicationErrorCode(transport.CodeShutdown), "the node is stopping")
 		return nil
 	}
 	t.Conns[c] = struct{}{}
@@ -349,7 +349,7 @@ func (t *Transport) Close() {
 	}
 	t.Mu.Unlock()
 	for _, c := range conns {
-		c.Close(transport.CodeShutdown, "this node is stopping")
+		c.Close(transport.CodeShutdown, "the node is stopping")
 	}
 	t.cancel()
 	t.work.Wait()

@@ -23,11 +23,11 @@ func (d *drainer) start() {
 		out := &s.outgoing[i]
 		switch {
 		case out.phase == PhaseUp && out.kind != transport.KindDatagram:
-			out.finish(transport.CodeShutdown, "this node is stopping")
+			out.finish(transport.CodeShutdown, "the node is stopping")
 		case out.phase == PhaseFinishing:
 		default:
 			if out.conn != nil {
-				out.conn.Close(transport.CodeShutdown, "this node is stopping")
+				out.conn.Close(transport.CodeShutdown, "the node is stopping")
 			}
 			out.setPhase(PhaseIdle)
 		}
@@ -36,9 +36,9 @@ func (d *drainer) start() {
 		switch in := &s.incoming[kind]; {
 		case in.conn == nil:
 		case transport.Kind(kind) == transport.KindDatagram:
-			in.conn.Close(transport.CodeShutdown, "this node is stopping")
+			in.conn.Close(transport.CodeShutdown, "the node is stopping")
 		default:
-			in.conn.SendConnMessage(wire.EncodeGoAway(transport.CodeShutdown, "this node is stopping"))
+			in.conn.SendConnMessage(wire.EncodeGoAway(transport.CodeShutdown, "the node is stopping"))
 		}
 	}
 	d.reportIfDone()

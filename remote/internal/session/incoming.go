@@ -68,7 +68,7 @@ func (s *session) onIncomingHello(ctx actor.Context, msg *IncomingHello) {
 func (s *session) rejectReason(info *actors.PeerInfo) *transport.CloseError {
 	switch {
 	case s.drainer.active:
-		return &transport.CloseError{Code: transport.CodeShutdown, Reason: "this node is stopping"}
+		return &transport.CloseError{Code: transport.CodeShutdown, Reason: "the node is stopping"}
 	case s.connected != nil && !s.idle && s.connected.NodeID != info.NodeID && s.expectedNode() != info.NodeID:
 		return &transport.CloseError{Code: transport.CodeAddress, Reason: info.String() + " claims the address " + info.Address + ", where " + s.connected.String() + " is connected"}
 	case (s.connected != nil || s.incoming[transport.KindMain].conn != nil) && info.NodeID == s.info.NodeID && info.Generation < s.info.Generation:
@@ -103,7 +103,7 @@ func (s *session) onStreamsDrained(conn transport.Conn) {
 	in.drained = true
 	in.acknowledge()
 	if s.drainer.active {
-		in.conn.Close(transport.CodeShutdown, "this node is stopping")
+		in.conn.Close(transport.CodeShutdown, "the node is stopping")
 	}
 }
 
