@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/remote"
 )
 
@@ -35,8 +37,11 @@ type handOverCheck struct{ until time.Duration }
 
 // drainer carries out a [Drain]. Its methods run in the root actor.
 type drainer struct {
-	root     *root
-	stopping map[string]bool // actors that must stop before the remote does; nil unless stopActors has run
+	root *root
+	// notTransferred counts the groups whose leadership no other replica took over, and transferErr is the error of the last one.
+	notTransferred int
+	transferErr    error
+	stopping       map[string]bool // actors that must stop before the remote does; nil unless stopActors has run
 }
 
 // transfersMax is the number of groups whose leadership is transferred at the same time.
@@ -49,6 +54,9 @@ func (d *drainer) begin(ctx actor.Context) {
 	d.root.draining = true
 	d.root.publish(func(f *nodeState) { f.draining = true })
 	d.root.log.Info("draining")
+	if _, runs := d.root.node.system.ProcessRegistry.GetLocal(actors.NameGroups); runs {
+		ctx.Send(d.root.pid(actors.NameGroups), &hosting.NodeStopping{})
+	}
 	if d.root.history != nil { // before the streams end
 		d.root.history.Record(client.Event{Type: client.EventNodeUnready, Node: d.root.node.cfg.ID, Reason: "it is about to stop", Message: "this node is about to stop"})
 	}
@@ -118,7 +126,7 @@ func (d *drainer) transferLeadership(ctx actor.Context, group string, then func(
 		}
 		actors.Ask(ctx, pid, &consensus.TransferLeadership{}, transferTimeout, func(res any, err error) {
 			if _, err := consensus.Reply[*consensus.LeadershipTransferred](res, err); err != nil {
-				d.root.log.Warn("leadership transfer failed", zap.String("group", group), zap.Error(err))
+				d.notTransferred, d.transferErr = d.notTransferred+1, fmt.Errorf("group %s: %w", group, err)
 			}
 			then()
 		})
@@ -126,6 +134,9 @@ func (d *drainer) transferLeadership(ctx actor.Context, group string, then func(
 }
 
 func (d *drainer) leave(ctx actor.Context) {
+	if d.notTransferred > 0 {
+		d.root.log.Warn("leadership transfer failed, which is expected if the other nodes stop, too", zap.Int("groups", d.notTransferred), zap.Error(d.transferErr))
+	}
 	if !d.root.isReady() || !d.root.node.opts.components.swim {
 		d.stopActors(ctx)
 		return

@@ -61,7 +61,12 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 	}
 	if changed {
 		state := cache.state
-		wanted := wantedGroups{state: state, index: cache.index, node: g.m.cfg.NodeID, opened: g.opened}
+		wanted := wantedGroups{state: state, index: cache.index, node: g.m.cfg.NodeID, opened: g.opened, leaders: map[string][]uint64{}}
+		for k := range state.Kinds() {
+			if canLead(state.Node(wanted.node), k.Name) { // otherwise this node gives up its leaderships anyway
+				wanted.leaders[k.Name] = preferredLeaders(state, k)
+			}
+		}
 		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate}
 		g.compareSettings()
 		g.syncServers(ctx)
@@ -72,10 +77,11 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 
 // wantedGroups derives from one state of the metadata which groups should exist, and with which replicas. It is immutable.
 type wantedGroups struct {
-	state  metadata.State
-	index  uint64 // the log index of the state
-	node   uint64
-	opened *openedReplicas
+	state   metadata.State
+	index   uint64 // the log index of the state
+	node    uint64
+	opened  *openedReplicas
+	leaders map[string][]uint64 // the preferred ones, by kind and partition
 }
 
 // onThisNode returns the groups with a wanted replica on this node, in the order of their names.
@@ -110,11 +116,12 @@ func (w wantedGroups) locate(group string) (consensus.HostedGroup, bool) {
 func (w wantedGroups) hostedGroup(k *metadata.Kind, p *metadata.KindPartition) consensus.HostedGroup {
 	id := partition.Group{Kind: k.Name, KindID: k.Id, Partition: p.Partition}
 	hosted := consensus.HostedGroup{Group: id.Name(), Version: p.Version, SettledVersion: p.SettledVersion, Machine: w.opened.machine(k, id)}
+	leaders := w.leaders[k.Name]
 	for _, r := range p.Replicas {
 		n := w.state.Node(r.NodeId)
-		_, serves := slices.BinarySearch(n.GetKinds(), k.Name)
 		hosted.Replicas = append(hosted.Replicas, consensus.HostedReplica{
-			Peer: &consensus.Peer{NodeId: r.NodeId, Replica: r.Replica, Address: n.GetAddress()}, CanLead: serves && !n.GetDrain(),
+			Peer:    &consensus.Peer{NodeId: r.NodeId, Replica: r.Replica, Address: n.GetAddress()},
+			CanLead: canLead(n, k.Name), Preferred: leaders != nil && leaders[p.Partition] == r.NodeId,
 		})
 	}
 	return hosted

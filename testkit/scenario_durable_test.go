@@ -423,3 +423,69 @@ func TestScenarioSnapshotOfManyKeysUnderLoad(t *testing.T) {
 		leader.Restart()
 	})
 }
+
+// protoactor logs a dead letter with its content, and the messages between nodes contain the keys and the states.
+func TestScenarioOutageLogsNoDeadLetters(t *testing.T) {
+	kind := adder(plus)
+	kind.Partitions = 6
+	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
+		formed(w)
+		addTo(w, w.Node(1), kind, "a", 1, 1)
+		var logged []string
+		for _, n := range w.Nodes() {
+			n.System().EventStream.Subscribe(func(e any) {
+				if letter, ok := e.(*actor.DeadLetterEvent); ok {
+					if _, ignored := letter.Message.(actor.IgnoreDeadLetterLogging); !ignored {
+						logged = append(logged, fmt.Sprintf("%T to %s", letter.Message, letter.PID.GetId()))
+					}
+				}
+			})
+		}
+		w.Node(3).Crash(testkit.LoseUnsynced)
+		for i := range 30 {
+			addTo(w, w.Node(1+i%2), kind, strconv.Itoa(i), 1, 1)
+			w.RunFor(time.Second)
+		}
+		for i := range 500 { // the node stops with requests in all its actors
+			w.After(time.Duration(i)*time.Millisecond, func() { send(w, w.Node(1), kind, strconv.Itoa(i), wrapperspb.Int64(1)) })
+		}
+		w.RunFor(20 * time.Millisecond)
+		w.Node(2).Leave(time.Minute)
+		w.Require("no dead letter is logged", len(logged) == 0, "%d are: %v", len(logged), slices.Compact(slices.Sorted(slices.Values(logged))))
+	})
+}
+
+// The leader of a partition runs its handlers, so each node should lead its share, also after a restart.
+func TestScenarioLeadersOfAKindAreBalanced(t *testing.T) {
+	kind := adder(plus)
+	kind.Partitions = 9
+	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
+		formed(w)
+		sum := int64(0)
+		// after adds to a key for a while. It returns how many partitions each node leads then, and the sum of their terms.
+		after := func(d time.Duration) (leads [3]int, terms uint64) {
+			for end := w.Now() + d; w.Now() < end && w.Failure() == nil; w.RunFor(200 * time.Millisecond) {
+				sum++
+				addTo(w, w.Node(1), kind, "a", 1, sum)
+			}
+			for p := range kind.Partitions {
+				group := partition.Group{Kind: kind.Name, KindID: w.View().Table().Kind(kind.Name).GetId(), Partition: p}
+				st, err := consensus.Reply[*consensus.Status](w.Node(1).Ask(actors.RaftName(group.Name()), &consensus.GetStatus{}, time.Second))
+				if err == nil && st.GetLeader() != nil {
+					leads[st.GetLeader().GetNodeId()-1]++
+					terms += st.GetTerm()
+				}
+			}
+			return leads, terms
+		}
+		leads, _ := after(20 * time.Second)
+		w.Require("a new kind is balanced", leads == [3]int{3, 3, 3}, "the nodes lead %v", leads)
+		w.Node(3).Crash(testkit.LoseUnsynced)
+		_, before := after(10 * time.Second)
+		_, terms := after(time.Minute)
+		w.Require("no leader changes while the node is down", terms == before, "the terms grew by %d", terms-before)
+		w.Node(3).Restart()
+		leads, _ = after(70 * time.Second)
+		w.Require("the node gets its partitions back", leads == [3]int{3, 3, 3}, "the nodes lead %v", leads)
+	})
+}

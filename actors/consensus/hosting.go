@@ -31,6 +31,8 @@ type HostedReplica struct {
 	Peer *Peer
 	// CanLead is true if the node runs the kind and does not drain. Leadership moves to such a node.
 	CanLead bool
+	// Preferred is true for at most one of the replicas that can lead. Leadership moves to it while all replicas are healthy.
+	Preferred bool
 }
 
 // GroupSettled reports that the members of a group that this node leads are the replicas that a version wants. It is repeated until HostGroups has that version as

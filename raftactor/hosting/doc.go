@@ -8,6 +8,7 @@
 //     the state, and then gives them votes and removes the others in one change. It hands over leadership first if this node's replica has to go, or if another node serves
 //     the group and this one doesn't.
 //   - When the members are the wanted replicas, it reports [github.com/hupe1980/rivven-cluster/actors/consensus.GroupSettled].
+//   - It hands over the leadership of a healthy group to the preferred replica, so that each node leads its share.
 //   - It deletes a replica that is no longer wanted, but only after another member has confirmed that the group continues without it.
 //
 // The decisions of a leader are a pure function of the group's status and of the wanted replicas (plan.go). [GetGroups] asks for the state of all groups, and what each of them

@@ -82,14 +82,16 @@ type host struct {
 	cfg  Config
 	last *lastList
 
-	env      actors.Env
-	log      *zap.Logger
-	meter    meters
-	replicas []*replica   // in the order of the groups' names
-	starting int          // replicas that were started and are not ready yet
-	ending   bool         // this actor stops or restarts
-	working  bool         // a work message is in the mailbox
-	next     actors.Timer // of the next check; nil: there are no replicas
+	env       actors.Env
+	log       *zap.Logger
+	meter     meters
+	replicas  []*replica   // in the order of the groups' names
+	starting  int          // replicas that were started and are not ready yet
+	transfers int          // of leadership, in progress
+	ending    bool         // this actor stops or restarts
+	nodeStops bool         // see NodeStopping
+	working   bool         // a work message is in the mailbox
+	next      actors.Timer // of the next check; nil: there are no replicas
 }
 
 // work continues with the replicas that are due. check does the same, from time to time.
@@ -120,6 +122,8 @@ func (h *host) Receive(ctx actor.Context) {
 		h.work(ctx)
 		h.next = nil
 		h.scheduleCheck(ctx)
+	case *NodeStopping:
+		h.nodeStops = true
 	case *GetGroups:
 		ctx.Respond(h.describe())
 	case *actors.Inbound:
@@ -183,6 +187,9 @@ func (h *host) want(ctx actor.Context, r *replica, g consensus.HostedGroup) {
 		return
 	}
 	changed := g.Version > r.wants.Version || g.SettledVersion != r.wants.SettledVersion || r.wants.Machine == nil && g.Machine != nil
+	if !slices.EqualFunc(g.Replicas, r.wants.Replicas, func(a, b consensus.HostedReplica) bool { return a.CanLead == b.CanLead && a.Preferred == b.Preferred }) && r.pid != nil {
+		r.due = h.env.Boot()
+	}
 	g.SettledVersion = max(g.SettledVersion, r.wants.SettledVersion)
 	r.wants, r.manager = g, h.last.from
 	r.wanted = slices.ContainsFunc(g.Replicas, func(w consensus.HostedReplica) bool { return w.Peer.GetReplica() == h.cfg.Replica.Replica })

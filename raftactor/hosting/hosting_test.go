@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor"
+	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
@@ -270,5 +271,28 @@ func TestReplicaWithoutItsLogGetsNoVote(t *testing.T) {
 		k.settled(group, 30*time.Second)
 		w.Node(2).Crash(testkit.LoseUnsynced)
 		must(w, 1, w.Node(3), group, "a", "2")
+	})
+}
+
+func TestPreferredReplicaLeadsUnlessItsNodeStops(t *testing.T) {
+	play(t, testkit.Scenario{Nodes: 3}, func(w *testkit.World, k *kinds) {
+		k.want(group, 1, 2, 3)
+		k.settled(group, 10*time.Second)
+		prefer := func(node int) {
+			g := k.groups[group]
+			g.wanted = slices.Clone(g.wanted)
+			for i := range g.wanted {
+				g.wanted[i].Preferred = i+1 == node
+			}
+			k.announce()
+		}
+		for _, node := range []int{1, 2} {
+			prefer(node)
+			leader(w, group, 15*time.Second, node)
+		}
+		w.Node(3).System().Root.Send(w.Node(3).PID(actors.NameGroups), &hosting.NodeStopping{})
+		prefer(3)
+		w.RunFor(time.Minute)
+		leader(w, group, time.Second, 2)
 	})
 }

@@ -31,6 +31,9 @@ type leaderState struct {
 	// reached is the version whose replicas were the members at the last check. It is reported at the next one, when the others know it too: until then they may need the votes
 	// of the removed replicas if this node fails.
 	reached uint64
+	// preferred is the replica that gets the leadership at balanceAt, 0 if there is none.
+	preferred uint64
+	balanceAt time.Duration
 }
 
 // lead does the next step towards the wanted replicas of a group that this node leads.
@@ -41,7 +44,8 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 			term: st.GetTerm(), commit: st.GetCommit(), seen: make(map[uint64]time.Duration), avoid: make(map[uint64]time.Duration),
 		}
 	}
-	p := next(h.situation(r, st, now))
+	s := h.situation(r, st, now)
+	p := next(s)
 	r.leader.commit = st.GetCommit()
 	r.leader.copies = slices.ContainsFunc(st.GetProgress(), func(m *consensus.Progress) bool {
 		return m.GetLearner() && m.GetSilentMs() < silentAfter.Milliseconds()
@@ -69,7 +73,7 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 		}
 		r.due = now + reportIntervals*h.cfg.Interval
 	default:
-		r.due = now + h.pause(r)
+		h.balance(ctx, r, s.preferred())
 	}
 }
 
@@ -90,6 +94,7 @@ func (h *host) situation(r *replica, st *consensus.Status, now time.Duration) si
 		s.members = append(s.members, member{
 			peer: m.GetPeer(), match: m.GetMatch(), voter: !m.GetLearner(), self: id == h.cfg.Replica.Replica,
 			caughtUp: m.GetMatch() >= r.leader.commit && !m.GetSnapshotting(), silent: id != h.cfg.Replica.Replica && silent >= silentAfter,
+			lagging: m.GetLagMs() > max(lagTolerated, h.cfg.Replica.ElectionTimeoutMin/3).Milliseconds(),
 		})
 	}
 	r.leader.seen = seen
@@ -112,8 +117,10 @@ func (h *host) situation(r *replica, st *consensus.Status, now time.Duration) si
 func (h *host) transfer(ctx actor.Context, r *replica, p plan) {
 	h.log.Info("transferring leadership", zap.String("group", r.group), zap.Uint64("to", p.transfer.GetNodeId()), zap.String("reason", p.reason))
 	r.busy = true
+	h.transfers++
 	actors.Ask(ctx, r.pid, &consensus.TransferLeadership{ToReplica: p.transfer.GetReplica()}, changeTimeout, func(res any, err error) {
 		r.busy = r.stopping
+		h.transfers--
 		if _, err := consensus.Reply[*consensus.LeadershipTransferred](res, err); err != nil {
 			h.log.Warn("leadership not transferred", zap.String("group", r.group), zap.Uint64("to", p.transfer.GetNodeId()), zap.Error(err))
 			h.avoid(r, p.transfer, avoidFor)

@@ -27,3 +27,6 @@ type Group struct {
 
 // WireTypes returns the messages that the actor accepts from other nodes.
 func WireTypes() []proto.Message { return []proto.Message{&ProbeReplica{}} }
+
+// NodeStopping tells the actor that its node is about to stop. From then on other nodes neither add its replicas to groups nor transfer leadership to them for balance. Local message.
+type NodeStopping struct{}

@@ -9,18 +9,19 @@ import (
 // meters are the metrics of the actor.
 type meters struct {
 	running, leading, moving, waiting, halted actors.Gauge
-	changes, refused                          actors.Counter
+	changes, refused, balanced                actors.Counter
 }
 
 func newMeters(m actors.Metrics) meters {
 	return meters{
-		running: m.Gauge("rivven_raft_hosted_groups", "Replicas of kinds that run on this node."),
-		leading: m.Gauge("rivven_raft_hosted_groups_leading", "Groups of kinds that this node led at the last check."),
-		moving:  m.Gauge("rivven_raft_hosted_groups_moving", "Groups led by this node whose members are not the wanted replicas."),
-		waiting: m.Gauge("rivven_raft_hosted_groups_stuck", "Replicas and groups that wait for something for more than a minute: GetGroups says for what."),
-		halted:  m.Gauge("rivven_raft_hosted_groups_halted", "Replicas of kinds that halted, as of the last check."),
-		changes: m.Counter("rivven_raft_hosted_changes_total", "Membership changes of hosted groups."),
-		refused: m.Counter("rivven_raft_hosted_changes_refused_total", "Membership changes of hosted groups that were refused."),
+		running:  m.Gauge("rivven_raft_hosted_groups", "Replicas of kinds that run on this node."),
+		leading:  m.Gauge("rivven_raft_hosted_groups_leading", "Groups of kinds that this node led at the last check."),
+		moving:   m.Gauge("rivven_raft_hosted_groups_moving", "Groups led by this node whose members are not the wanted replicas."),
+		waiting:  m.Gauge("rivven_raft_hosted_groups_stuck", "Replicas and groups that wait for something for more than a minute: GetGroups says for what."),
+		halted:   m.Gauge("rivven_raft_hosted_groups_halted", "Replicas of kinds that halted, as of the last check."),
+		changes:  m.Counter("rivven_raft_hosted_changes_total", "Membership changes of hosted groups."),
+		balanced: m.Counter("rivven_raft_hosted_balance_transfers_total", "Transfers of leadership that this node began to balance the leaders of a kind."),
+		refused:  m.Counter("rivven_raft_hosted_changes_refused_total", "Membership changes of hosted groups that were refused."),
 	}
 }
 

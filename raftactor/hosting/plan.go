@@ -16,6 +16,7 @@ type member struct {
 	voter    bool
 	self     bool // this node's replica, which leads
 	caughtUp bool // it has all entries that were committed at the last check
+	lagging  bool // it is so far behind that proposals would wait for a transfer to it
 	silent   bool // it was not heard for a while
 }
 

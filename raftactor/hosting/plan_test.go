@@ -5,11 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
-// parseMembers parses "1* 2 3- 4l 5l+": node ids, of which * leads, - is silent, l is a learner, and l+ one that has caught up.
+// parseMembers parses "1* 2 3- 4l 5l+": node ids, of which * leads, - is silent, < lags, l is a learner, and l+ one that has caught up.
 func parseMembers(text string) []member {
 	var out []member
 	for _, word := range strings.Fields(text) {
@@ -17,18 +18,18 @@ func parseMembers(text string) []member {
 		learner := strings.Contains(word, "l")
 		out = append(out, member{
 			peer: &consensus.Peer{NodeId: id, Replica: id}, voter: !learner, self: strings.Contains(word, "*"),
-			caughtUp: !learner || strings.Contains(word, "+"), silent: strings.Contains(word, "-"),
+			caughtUp: !learner || strings.Contains(word, "+"), silent: strings.Contains(word, "-"), lagging: strings.Contains(word, "<"),
 		})
 	}
 	return out
 }
 
-// parseWanted parses "1 2 3!": node ids, of which those with ! don't serve the group.
+// parseWanted parses "1 2 3!": node ids, of which those with ! don't serve the group, and the one with ^ is preferred.
 func parseWanted(text string) []consensus.HostedReplica {
 	var out []consensus.HostedReplica
 	for _, word := range strings.Fields(text) {
 		id := uint64(word[0] - '0')
-		out = append(out, consensus.HostedReplica{Peer: &consensus.Peer{NodeId: id, Replica: id}, CanLead: !strings.Contains(word, "!")})
+		out = append(out, consensus.HostedReplica{Peer: &consensus.Peer{NodeId: id, Replica: id}, CanLead: !strings.Contains(word, "!"), Preferred: strings.Contains(word, "^")})
 	}
 	return out
 }
@@ -142,4 +143,28 @@ func apply(now []member, p plan) []member {
 		}
 	}
 	return now
+}
+
+func TestOnlyAHealthyGroupIsBalanced(t *testing.T) {
+	for members, want := range map[string]uint64{"1* 2 3": 2, "1 2* 3": 0, "1* 2- 3": 0, "1* 2 3-": 0, "1* 2l 3": 0, "1* 2< 3": 0} {
+		s := situation{members: parseMembers(members), wanted: parseWanted("1 2^ 3")}
+		if got := s.preferred().GetNodeId(); got != want {
+			t.Errorf("members %s: transfer to %d, want %d", members, got, want)
+		}
+	}
+}
+
+func TestBalanceBacksOffIfLeadershipReturns(t *testing.T) {
+	var b balanceBackoff
+	now, transfers := time.Duration(0), 0
+	for ; now < 24*time.Hour; now += b.delay(now) {
+		b.noteTransfer(now)
+		transfers++
+	}
+	if transfers < 48 || transfers > 60 {
+		t.Errorf("%d transfers in a day, want about two an hour", transfers)
+	}
+	if got := b.delay(now + 24*time.Hour); got != balanceAfter {
+		t.Errorf("the delay is %v after a day without a transfer, want %v", got, balanceAfter)
+	}
 }

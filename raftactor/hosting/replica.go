@@ -49,6 +49,7 @@ type replica struct {
 	waits      string            // for what
 	waitsSince time.Duration     // when it last waited for nothing
 	leader     leaderState
+	backoff    balanceBackoff
 }
 
 func hasState(s logstore.GroupState) bool { return s.Snapshot != nil || s.FirstIndex <= s.LastIndex }
@@ -299,7 +300,7 @@ func (h *host) probed(ctx actor.Context, m *ProbeReplica, leader *actor.PID) {
 			answer(&ReplicaProbed{Reason: err.Error()})
 		case st.GetHalted() != "":
 			answer(&ReplicaProbed{Reason: st.GetHalted()})
-		case !r.keeps():
+		case !r.keeps() || h.nodeStops:
 			answer(&ReplicaProbed{Reason: "the replica stops"})
 		default:
 			r.probes++
