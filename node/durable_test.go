@@ -4,6 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +17,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -42,4 +48,63 @@ func TestLargestStateOfAKey(t *testing.T) {
 	if got, err := resize(0); err != nil || got != largest {
 		t.Errorf("after the refused request the state has %d bytes, %v, want %d", got, err, largest)
 	}
+}
+
+func brokenHandler(*ringactor.Turn, *wrapperspb.Int64Value, proto.Message) (proto.Message, error) {
+	panic("broken")
+}
+
+// The log says where a handler has panicked. It has no line for the start of each replica, and one warning for all groups that the last node can't hand over.
+func TestLogOfAKind(t *testing.T) {
+	kind := ringactor.Durable("broken", brokenHandler, ringactor.Partitions(4))
+	out, f := &lockedBuffer{}, newFleet(t, 3)
+	for i := range f.nodes {
+		f.start(i, node.WithKinds(kind), node.WithSlog(slog.New(slog.NewTextHandler(out, nil)).With("at", i)))
+	}
+	f.ready(f.nodes...)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, err := ringactor.Request[*wrapperspb.Int64Value](ctx, f.nodes[0], kind, "a", wrapperspb.Int64(1)); !errors.Is(err, partition.ErrPanicked) {
+		t.Fatalf("got %v, want %v", err, partition.ErrPanicked)
+	}
+	for _, n := range f.nodes {
+		if err := n.Shutdown(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !strings.Contains(out.String(), "brokenHandler") {
+		t.Errorf("the log has no stack of the handler:\n%s", out)
+	}
+	for pattern, most := range map[string]int{`replica running.*group=broken`: 0, `quorum is not active`: 0, `transfer failed.* at=2`: 1} {
+		if lines := regexp.MustCompile(pattern).FindAllString(out.String(), -1); len(lines) > most {
+			t.Errorf("got %q, want at most %d of them", lines, most)
+		}
+	}
+}
+
+func TestKindNamesTheReplicasThatAreDown(t *testing.T) {
+	f := newFleet(t, 3)
+	for i := range f.nodes {
+		f.start(i, node.WithKinds(ringactor.Durable("broken", brokenHandler, ringactor.Partitions(1))))
+	}
+	f.ready(f.nodes...)
+	c, err := client.New(client.Config{Addresses: []string{f.nodes[0].AdminAddress()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	awaitDown := func(want ...uint64) {
+		until(t, fmt.Sprint("the nodes that are down are ", want), 30*time.Second, func() error {
+			kind, err := c.Kind(t.Context(), "broken")
+			if err == nil && !slices.Equal(kind.PartitionList[0].Down, want) {
+				return fmt.Errorf("got %+v", kind.PartitionList[0])
+			}
+			return err
+		})
+	}
+	awaitDown()
+	if err := f.nodes[2].Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitDown(3)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
-// Turn is one call of a handler. Its methods are those of [durable.Turn]:
+// Turn is one call of a handler. Its methods are those of [durable.Turn], so "go doc durable.Turn.After" describes one:
 //
 //	Key() string                 the key that the request is for
 //	Time() time.Time             the time of the request, the same on every replica
@@ -55,6 +55,17 @@ func Replicas(n uint32) KindOption { return func(k *Kind) { k.ReplicationFactor 
 //
 // To read, send a message for which the handler changes neither the state nor the reminders. Nothing is written, and the answer contains all changes that were answered before.
 // A nil answer arrives as *emptypb.Empty. Give requests that you may repeat an id with [WithRequestID].
+//
+// A reminder is a message that a key sends to itself for later. It survives every restart and takes effect once. If the handler fails on it, it comes again after a second,
+// then after two, and so on up to five minutes. This deletes a cart after a day without a change:
+//
+//	case *pb.Add:
+//		t.CancelReminders()
+//		t.After(24*time.Hour, &pb.Expire{})
+//		…
+//	case *pb.Expire:
+//		t.Delete()
+//		return nil, nil
 //
 // The handler may be called more than once for a request, for example if the node loses its leadership, but only one call takes effect. So it must not block, start goroutines or
 // send messages, and takes the time from the turn. It runs on one node only, and its result is replicated: it may be changed at any time, even while nodes run different versions.

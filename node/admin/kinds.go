@@ -108,6 +108,9 @@ func (s kindHandlers) kindPartition(ctx context.Context, k *metadata.KindView, i
 	group := partition.Group{Kind: k.GetKind().GetName(), KindID: k.GetKind().GetId(), Partition: p.GetPartition()}.Name()
 	for _, r := range p.GetReplicas() {
 		out.Replicas = append(out.Replicas, r.GetNodeId())
+		if addresses[r.GetNodeId()] == "" && r.GetNodeId() != s.cfg.Self.ID {
+			out.Down = append(out.Down, r.GetNodeId())
+		}
 	}
 	var term uint64
 	for _, r := range p.GetReplicas() {

@@ -1111,6 +1111,7 @@ components:
         leader: {$ref: "#/components/schemas/NodeID"}
         replicas: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: Where replicas are wanted.}
         voters: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: Where they are; empty if no replica answers.}
+        down: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: Those of the replicas whose nodes are dead or have left.}
         moving: {type: boolean}
         reason: {type: string, description: Of the last move.}
     Topics:

@@ -108,7 +108,7 @@ func (c *capture) Flush()                      {}
 
 func (s supportHandlers) logLevel() (*zap.AtomicLevel, error) {
 	if s.cfg.Program.LogLevel == nil {
-		return nil, &client.Error{Code: client.CodeNotFound, Message: "the program that runs this node doesn't let it change the log level"}
+		return nil, &client.Error{Code: client.CodeNotFound, Message: "the program that runs this node doesn't let it change the log level: it has to pass node.WithLogControl"}
 	}
 	return s.cfg.Program.LogLevel, nil
 }

@@ -96,7 +96,7 @@ func newStandIn() *standIn {
 	s.answer("GET /v1/kinds", 200, client.Kinds{Kinds: []client.KindStatus{cart}})
 	s.answer("GET /v1/kinds/cart", 200, client.Kind{KindStatus: cart, PartitionList: []client.KindPartition{
 		{Partition: 0, Leader: 1, Replicas: []uint64{1, 2, 4}, Voters: []uint64{1, 2, 3}, Moving: true, Reason: "node drains"},
-		{Partition: 1, Replicas: []uint64{1, 2, 3}},
+		{Partition: 1, Replicas: []uint64{1, 2, 3}, Down: []uint64{2, 3}},
 	}})
 	s.HandleFunc("GET /v1/plan", func(w http.ResponseWriter, r *http.Request) {
 		plan := client.Plan{Moves: []client.ReplicaMove{}}

@@ -130,11 +130,12 @@ type Kind struct {
 // KindPartition is a partition of a kind. Its keys are served by the leader.
 type KindPartition struct {
 	Partition uint32   `json:"partition"`
-	Leader    uint64   `json:"leader"`   // 0: none is known
-	Replicas  []uint64 `json:"replicas"` // where replicas are wanted
-	Voters    []uint64 `json:"voters"`   // where they are, empty if no replica answers
-	Moving    bool     `json:"moving"`   // the voters are not the wanted replicas yet
-	Reason    string   `json:"reason"`   // of the last move
+	Leader    uint64   `json:"leader"`         // 0: none is known
+	Replicas  []uint64 `json:"replicas"`       // where replicas are wanted
+	Voters    []uint64 `json:"voters"`         // where they are, empty if no replica answers
+	Down      []uint64 `json:"down,omitempty"` // those of Replicas whose nodes are dead or have left
+	Moving    bool     `json:"moving"`         // the voters are not the wanted replicas yet
+	Reason    string   `json:"reason"`         // of the last move
 }
 
 // Plan has the moves of replicas that the cluster would make now, the most urgent first.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -31,6 +32,7 @@ type request struct {
 	order    uint64 // of arrival
 	size     int
 	trace    actors.TraceContext
+	stack    string // of the handler, if it has panicked
 }
 
 // batch evaluates requests on a state and collects what they change in one entry.
@@ -170,7 +172,7 @@ func (b *batch) call(r *request) (*anypb.Any, error) {
 		return nil, &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf("the message is of type %q, which the leader's program does not know: %v", r.message.GetTypeUrl(), err)}
 	}
 	turn, before := NewTurn(r.key, time.UnixMilli(b.entry.TimeMs)), b.state(r.key)
-	next, out, err := b.guarded(turn, before, message)
+	next, out, err := b.guarded(r, turn, before, message)
 	if err != nil {
 		return nil, err
 	}
@@ -202,9 +204,10 @@ func (b *batch) call(r *request) (*anypb.Any, error) {
 }
 
 // guarded runs the handler and turns a panic into an error.
-func (b *batch) guarded(turn *Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error) {
+func (b *batch) guarded(r *request, turn *Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error) {
 	defer func() {
 		if fault := recover(); fault != nil {
+			r.stack = zap.StackSkip("", 1).String
 			err = &partition.Error{Code: partition.CodePanicked, Message: fmt.Sprintf("the handler panicked on %T: %v", message, fault)}
 		}
 	}()

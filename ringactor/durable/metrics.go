@@ -15,7 +15,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		restarts:        counter("restarts_total", "Times that requests were evaluated again because an entry had no effect, or an unknown one."),
 		redirects:       counter("redirects_total", "Times that a router was told to send its requests again."),
 		busy:            counter("busy_total", "Requests that were refused because too many waited."),
-		panics:          counter("panics_total", "Requests on which the handler panicked."),
+		panics:          counter("panics_total", "Requests and reminders on which the handler panicked."),
 		reminders:       counter("reminders_total", "Reminders that were delivered."),
 		remindersFailed: counter("reminders_failed_total", "Reminders on which the handler failed."),
 	}

@@ -332,13 +332,13 @@ func (s *server) answer(ctx actor.Context, b *batch) {
 	var order []*router
 	for i, r := range b.requests {
 		reply := b.replies[i]
+		if reply.GetFailed().GetCode() == partition.CodePanicked {
+			s.metrics.panics.Add(1)
+			s.log.Error("the handler panicked", zap.String("key", r.key), zap.String("fault", reply.GetFailed().GetMessage()), zap.String("stack", r.stack))
+		}
 		if r.router == nil {
 			s.reminded(r, reply)
 			continue
-		}
-		if reply.GetFailed().GetCode() == partition.CodePanicked {
-			s.metrics.panics.Add(1)
-			s.log.Error("the handler panicked", zap.String("key", r.key), zap.String("fault", reply.GetFailed().GetMessage()))
 		}
 		delete(r.router.open, r.number)
 		s.open, s.bytes = s.open-1, s.bytes-r.size

@@ -76,7 +76,7 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 	}
 	index := q.index
 	if q.key != "" {
-		index = uint32(xxhash.Sum64String(q.key) % uint64(max(k.kind.GetPartitions(), 1)))
+		index = PartitionOf(q.key, k.kind.GetPartitions())
 	}
 	if index >= k.kind.GetPartitions() {
 		return nil, failed(partition.CodeInvalid, "kind %q has no partition %d: it has %d", k.name, index, k.kind.GetPartitions())
@@ -198,4 +198,9 @@ func (r *router) failUnknownKinds(ctx actor.Context) {
 			}
 		}
 	}
+}
+
+// PartitionOf returns the partition of a key in a kind with so many partitions.
+func PartitionOf(key string, partitions uint32) uint32 {
+	return uint32(xxhash.Sum64String(key) % uint64(max(partitions, 1)))
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 type kindCommands struct{ program }
@@ -51,17 +53,21 @@ func kindTable(b *bytes.Buffer, kinds []client.KindStatus, color bool) {
 }
 
 func (a kindCommands) describe(o *command.Connection) *cobra.Command {
-	return &cobra.Command{
+	var key string
+	c := &cobra.Command{
 		Use: "describe NAME", Short: "Show where the partitions of a kind are, and which replicas move", Args: cobra.ExactArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			kind, err := c.Kind(ctx, args[0])
 			if err != nil {
 				return err
 			}
+			if key != "" {
+				kind.PartitionList = slices.DeleteFunc(kind.PartitionList, func(p client.KindPartition) bool { return p.Partition != router.PartitionOf(key, kind.Partitions) })
+			}
 			return a.Print(kind, func(b *bytes.Buffer) {
 				kindTable(b, []client.KindStatus{kind.KindStatus}, a.Color)
 				b.WriteByte('\n')
-				t := command.Table{Header: []string{"PARTITION", "LEADER", "VOTERS", "WANTED", "MOVE"}}
+				t := command.Table{Header: []string{"PARTITION", "LEADER", "VOTERS", "WANTED", "DOWN", "MOVE"}}
 				for _, p := range kind.PartitionList {
 					move := command.Cell{Text: "-"}
 					if p.Moving {
@@ -70,12 +76,18 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 							move.Text = "being created"
 						}
 					}
-					t.Row(p.Partition, command.LeaderCell(p.Leader), command.IDList(p.Voters), command.IDList(p.Replicas), move)
+					down := command.Cell{Text: "-"}
+					if len(p.Down) > 0 {
+						down = command.Cell{Text: command.IDList(p.Down), Color: command.Red}
+					}
+					t.Row(p.Partition, command.LeaderCell(p.Leader), command.IDList(p.Voters), command.IDList(p.Replicas), down, move)
 				}
 				t.Write(b, a.Color)
 			})
 		}),
 	}
+	c.Flags().StringVar(&key, "key", "", "show only the partition of this key")
+	return c
 }
 
 func (a kindCommands) delete(o *command.Connection) *cobra.Command {

@@ -93,7 +93,11 @@ func StatusTables(b *bytes.Buffer, s *client.Status, admin map[uint64]string, wi
 		if n.Draining {
 			state = command.Cell{Text: string(n.State) + ", draining", Color: command.Yellow}
 		}
-		row := []any{n.ID, n.Name, state, command.RoleCell(n.RaftRole), n.AppliedIndex, n.Address, n.GossipAddress}
+		applied := fmt.Sprint(n.AppliedIndex)
+		if n.RaftRole == client.RoleUnknown {
+			applied = "-"
+		}
+		row := []any{n.ID, n.Name, state, command.RoleCell(n.RaftRole), applied, n.Address, n.GossipAddress}
 		if admin != nil {
 			row = append(row, admin[n.ID])
 		}
