@@ -8,7 +8,13 @@ import (
 // moves returns the changes as moves.
 func (s *replicaSolver) moves(limit int) []ReplicaMove {
 	var byUrgency [leastUrgent + 1][]ReplicaMove
-	inFlight := 0
+	inFlight, changed := 0, 0
+	for i := range s.parts {
+		if s.parts[i].changed {
+			changed++
+		}
+	}
+	byUrgency[0] = slices.Grow(byUrgency[0], changed) // for the whole result: copying a million moves takes longer than planning them
 	for i := range s.sets {
 		set := &s.sets[i]
 		if set.InFlight {
@@ -21,7 +27,10 @@ func (s *replicaSolver) moves(limit int) []ReplicaMove {
 			})
 		}
 	}
-	moves := slices.Concat(byUrgency[:]...)
+	moves := byUrgency[0]
+	for _, later := range byUrgency[1:] {
+		moves = append(moves, later...)
+	}
 	if limit == Unlimited {
 		return moves
 	}
