@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -129,6 +130,15 @@ type goPackage struct {
 }
 
 func TestImportLaw(t *testing.T) {
+	// go test repeats a cached result unless something has changed that the test itself has read, and go list is another process.
+	if err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
+		if path == ".git" && entry.IsDir() {
+			return filepath.SkipDir
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
 	seen := map[string]bool{}
 	for _, goos := range []string{"linux", "darwin", "windows", "freebsd"} { // each has files of its own
 		for _, v := range checkImports(goList(t, goos)) {
