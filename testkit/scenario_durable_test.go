@@ -450,8 +450,15 @@ func TestScenarioOutageLogsNoDeadLetters(t *testing.T) {
 			w.After(time.Duration(i)*time.Millisecond, func() { send(w, w.Node(1), kind, strconv.Itoa(i), wrapperspb.Int64(1)) })
 		}
 		w.RunFor(20 * time.Millisecond)
-		w.Node(2).Leave(time.Minute)
 		w.Require("no dead letter is logged", len(logged) == 0, "%d are: %v", len(logged), slices.Compact(slices.Sorted(slices.Values(logged))))
+		w.Node(2).Leave(10 * time.Second)
+		w.RunFor(11 * time.Second)
+		w.Require("the node has stopped", !w.Node(2).Up(), "it runs")
+		withoutData := []string{
+			"*actor.Terminated", "*actor.Stop", "*actor.continuation", "*consensus.Failed", "*logstore.Written", "*logstore.storeCompletion", "*raftactor.appendsDue", "*ticker.fire",
+		}
+		logged = slices.DeleteFunc(logged, func(letter string) bool { return slices.Contains(withoutData, strings.Fields(letter)[0]) })
+		w.Require("the stop logs no data", len(logged) == 0, "%d are: %v", len(logged), slices.Compact(slices.Sorted(slices.Values(logged))))
 	})
 }
 
