@@ -54,7 +54,7 @@ func (d *drainer) begin(ctx actor.Context) {
 	d.root.draining = true
 	d.root.publish(func(f *nodeState) { f.draining = true })
 	d.root.log.Info("draining")
-	if _, runs := d.root.node.system.ProcessRegistry.GetLocal(actors.NameGroups); runs {
+	if d.root.isRunning(actors.NameGroups) {
 		ctx.Send(d.root.pid(actors.NameGroups), &hosting.NodeStopping{})
 	}
 	if d.root.history != nil { // before the streams end
@@ -78,6 +78,12 @@ func (r *root) isReady() bool {
 	}
 }
 
+// isRunning reports whether this node has an actor with that id.
+func (r *root) isRunning(id string) bool {
+	_, found := r.node.system.ProcessRegistry.GetLocal(id)
+	return found
+}
+
 // runningGroups returns the Raft groups with a running replica on this node, sorted: the node's own and those of an app.
 func (r *root) runningGroups() []string {
 	if r.storage.Store == nil {
@@ -85,10 +91,7 @@ func (r *root) runningGroups() []string {
 	}
 	groups := append(r.storage.Store.Groups(), r.node.opts.group)
 	slices.Sort(groups)
-	return slices.DeleteFunc(slices.Compact(groups), func(group string) bool {
-		_, runs := r.node.system.ProcessRegistry.GetLocal(actors.RaftName(group))
-		return !runs
-	})
+	return slices.DeleteFunc(slices.Compact(groups), func(group string) bool { return !r.isRunning(actors.RaftName(group)) })
 }
 
 // transferLeaderships transfers the leadership of every group that this node leads, and then leaves the membership.
@@ -176,7 +179,7 @@ func (d *drainer) stopActors(ctx actor.Context) {
 	}
 	d.stopping = make(map[string]bool)
 	for _, name := range names {
-		if _, runs := d.root.node.system.ProcessRegistry.GetLocal(name); runs {
+		if d.root.isRunning(name) {
 			d.stopping[name] = true
 			ctx.Watch(d.root.pid(name)) // an app's group is not a child of this actor
 			ctx.Stop(d.root.pid(name))

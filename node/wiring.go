@@ -260,7 +260,7 @@ func (r *root) replaceGroup(ctx actor.Context, observed []string) {
 	}
 	r.observedReplicas, r.replacing = observed, make(map[string]bool)
 	for _, name := range []string{autopilot.ActorName(r.node.opts.group), actors.NameMetadataFeed, actors.RaftName(r.node.opts.group)} {
-		if _, runs := r.node.system.ProcessRegistry.GetLocal(name); runs {
+		if r.isRunning(name) {
 			r.replacing[name] = true
 			ctx.Stop(r.pid(name))
 		}

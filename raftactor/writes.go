@@ -70,10 +70,6 @@ func (w *logWriter) writingEntries() bool {
 // durable. RawNode would send them at once. But a candidate can win by the votes of others alone, and if it then lost its term in a power failure,
 // it could lead the same term a second time, with other entries.
 func (w *logWriter) append(ctx actor.Context, m *raftpb.Message, votes []*raftpb.Message) {
-	if len(m.GetEntries())+len(m.GetResponses())+len(votes) == 0 && m.GetSnapshot() == nil && m.GetTerm() == w.hard.GetTerm() && m.GetVote() == w.hard.GetVote() {
-		w.notice = 0
-		return // only the commit index is new, see mustWrite
-	}
 	a := &logWrite{entries: m.GetEntries()}
 	a.self = a.one[:0]
 	var others []*raftpb.Message

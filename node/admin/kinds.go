@@ -81,6 +81,7 @@ func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
 			addresses[m.GetNodeId()] = m.GetAddress()
 		}
 	}
+	addresses[s.cfg.Self.ID] = s.cfg.PIDs.Meta.GetAddress()
 	out := client.Kind{KindStatus: kindStatusOf(k), PartitionList: make([]client.KindPartition, len(k.GetPartitions()))}
 	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
@@ -108,16 +109,13 @@ func (s kindHandlers) kindPartition(ctx context.Context, k *metadata.KindView, i
 	group := partition.Group{Kind: k.GetKind().GetName(), KindID: k.GetKind().GetId(), Partition: p.GetPartition()}.Name()
 	for _, r := range p.GetReplicas() {
 		out.Replicas = append(out.Replicas, r.GetNodeId())
-		if addresses[r.GetNodeId()] == "" && r.GetNodeId() != s.cfg.Self.ID {
+		if addresses[r.GetNodeId()] == "" {
 			out.Down = append(out.Down, r.GetNodeId())
 		}
 	}
 	var term uint64
 	for _, r := range p.GetReplicas() {
 		address := addresses[r.GetNodeId()]
-		if r.GetNodeId() == s.cfg.Self.ID {
-			address = s.cfg.PIDs.Meta.GetAddress()
-		}
 		if address == "" {
 			continue
 		}

@@ -8,15 +8,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
 	"github.com/hupe1980/rivven-cluster/raftactor/rawnode"
 )
-
-func entries(first, count, term uint64) (out []*raftpb.Entry) {
-	for i := range count {
-		out = append(out, &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Index: new(first + i), Term: &term, Data: make([]byte, 100)})
-	}
-	return out
-}
 
 // Leaders of later terms replace any part of the log, also with entries of earlier terms.
 func TestStorageAgreesWithTheStore(t *testing.T) {
@@ -33,8 +27,8 @@ func TestStorageAgreesWithTheStore(t *testing.T) {
 			first := s.Last + 1 - draw("replaced", 0, s.Last)
 			term, _ := store.Term("g", first-1)
 			term = max(term, 1) + draw("terms", 0, 1)
-			write := entries(first, draw("count", 1, 4), term)
-			write = append(write, entries(first+uint64(len(write)), draw("of the next term", 0, 2), term+1)...)
+			write := storetest.Entries(first, term, int(draw("count", 1, 4)), 100)
+			write = append(write, storetest.Entries(first+uint64(len(write)), term+1, int(draw("of the next term", 0, 2)), 100)...)
 			store.Submit([]logstore.GroupWrite{{Group: "g", Entries: write}}, seq+1)
 			s.Written(write[len(write)-1].GetIndex(), write)
 			for lo := uint64(1); lo <= s.Last; lo++ {
@@ -44,7 +38,7 @@ func TestStorageAgreesWithTheStore(t *testing.T) {
 				}
 				hi, size := draw("hi", lo, s.Last+1), 100*draw("size", 0, 10)
 				want, _ := store.Entries("g", lo, hi, size)
-				if got, err := s.Entries(lo, hi, size); !slices.EqualFunc(got, want, func(a, b *raftpb.Entry) bool { return a.GetIndex() == b.GetIndex() && a.GetTerm() == b.GetTerm() }) {
+				if got, err := s.Entries(lo, hi, size); !slices.EqualFunc(got, want, func(a, b *raftpb.Entry) bool { return a.String() == b.String() }) {
 					t.Fatalf("got %v, want %v: %v", got, want, err)
 				}
 			}
@@ -54,7 +48,7 @@ func TestStorageAgreesWithTheStore(t *testing.T) {
 
 func TestLastWriteIsReadWithoutTheStore(t *testing.T) {
 	s := rawnode.NewStorage("g", logstore.NewMemory(logstore.Identity{NodeID: 1}), logstore.GroupState{}, &logstore.SnapshotRef{})
-	s.Written(3, entries(1, 3, 7))
+	s.Written(3, storetest.Entries(1, 7, 3, 100))
 	s.Committed(2)
 	if got, err := s.Entries(3, 4, 1<<20); len(got) != 1 {
 		t.Errorf("got %v, %v; want entry 3", got, err)

@@ -21,7 +21,7 @@ func New(maxBytes int) *Cache { return &Cache{maxBytes: maxBytes} }
 type Log struct {
 	cache   *Cache
 	entries []*raftpb.Entry
-	first   uint64 // the index of entries[0]
+	first   uint64 // the index of entries[0]; reading it there is a cache miss
 }
 
 // NewLog returns an empty log that counts towards the size of the cache.
