@@ -10,6 +10,7 @@ import (
 type Group struct {
 	Kind string
 	// KindID is the id of the kind, which is never used again: a kind that is deleted and created again has other groups.
+	// The group that a repair gives a partition has a higher number in its place.
 	KindID    uint64
 	Partition uint32
 }

@@ -634,7 +634,9 @@ func (x *DescribeTopic) GetName() string {
 type ReportSettled struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Up to 1,000.
-	Groups        []*SettledGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	Groups []*SettledGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Groups that the sender leads and whose members are other replicas. Up to 1,000.
+	Unsettled     []*UnsettledGroup `protobuf:"bytes,2,rep,name=unsettled,proto3" json:"unsettled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -676,6 +678,76 @@ func (x *ReportSettled) GetGroups() []*SettledGroup {
 	return nil
 }
 
+func (x *ReportSettled) GetUnsettled() []*UnsettledGroup {
+	if x != nil {
+		return x.Unsettled
+	}
+	return nil
+}
+
+type UnsettledGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the group.
+	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// The version of the wanted replicas.
+	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The replica ids of the voters, that of the leader first.
+	Voters        []uint64 `protobuf:"varint,3,rep,packed,name=voters,proto3" json:"voters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnsettledGroup) Reset() {
+	*x = UnsettledGroup{}
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnsettledGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnsettledGroup) ProtoMessage() {}
+
+func (x *UnsettledGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnsettledGroup.ProtoReflect.Descriptor instead.
+func (*UnsettledGroup) Descriptor() ([]byte, []int) {
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *UnsettledGroup) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *UnsettledGroup) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *UnsettledGroup) GetVoters() []uint64 {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
 type SettledGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the group.
@@ -688,7 +760,7 @@ type SettledGroup struct {
 
 func (x *SettledGroup) Reset() {
 	*x = SettledGroup{}
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +772,7 @@ func (x *SettledGroup) String() string {
 func (*SettledGroup) ProtoMessage() {}
 
 func (x *SettledGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +785,7 @@ func (x *SettledGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledGroup.ProtoReflect.Descriptor instead.
 func (*SettledGroup) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SettledGroup) GetGroup() string {
@@ -742,7 +814,7 @@ type GetPlan struct {
 
 func (x *GetPlan) Reset() {
 	*x = GetPlan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +826,7 @@ func (x *GetPlan) String() string {
 func (*GetPlan) ProtoMessage() {}
 
 func (x *GetPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +839,7 @@ func (x *GetPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlan.ProtoReflect.Descriptor instead.
 func (*GetPlan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetPlan) GetDrain() []uint64 {
@@ -796,7 +868,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +880,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +893,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Plan) GetMoves() []*ReplicaMove {
@@ -854,7 +926,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +938,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +951,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplicaMove) GetName() string {
@@ -938,7 +1010,7 @@ type Failed struct {
 
 func (x *Failed) Reset() {
 	*x = Failed{}
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1022,7 @@ func (x *Failed) String() string {
 func (*Failed) ProtoMessage() {}
 
 func (x *Failed) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1035,7 @@ func (x *Failed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failed.ProtoReflect.Descriptor instead.
 func (*Failed) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Failed) GetCode() Code {
@@ -1038,9 +1110,14 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x122\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1a.rivven.partition.v1.TopicR\x06topics\"#\n" +
 	"\rDescribeTopic\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"J\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x8d\x01\n" +
 	"\rReportSettled\x129\n" +
-	"\x06groups\x18\x01 \x03(\v2!.rivven.partition.v1.SettledGroupR\x06groups\">\n" +
+	"\x06groups\x18\x01 \x03(\v2!.rivven.partition.v1.SettledGroupR\x06groups\x12A\n" +
+	"\tunsettled\x18\x02 \x03(\v2#.rivven.partition.v1.UnsettledGroupR\tunsettled\"X\n" +
+	"\x0eUnsettledGroup\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06voters\x18\x03 \x03(\x04R\x06voters\">\n" +
 	"\fSettledGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"=\n" +
@@ -1090,37 +1167,39 @@ func file_actors_partition_partition_proto_rawDescGZIP() []byte {
 }
 
 var file_actors_partition_partition_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_actors_partition_partition_proto_goTypes = []any{
-	(Code)(0),             // 0: rivven.partition.v1.Code
-	(*Partition)(nil),     // 1: rivven.partition.v1.Partition
-	(*Topic)(nil),         // 2: rivven.partition.v1.Topic
-	(*CreateTopic)(nil),   // 3: rivven.partition.v1.CreateTopic
-	(*TopicCreated)(nil),  // 4: rivven.partition.v1.TopicCreated
-	(*DeleteTopic)(nil),   // 5: rivven.partition.v1.DeleteTopic
-	(*TopicDeleted)(nil),  // 6: rivven.partition.v1.TopicDeleted
-	(*ListTopics)(nil),    // 7: rivven.partition.v1.ListTopics
-	(*Topics)(nil),        // 8: rivven.partition.v1.Topics
-	(*DescribeTopic)(nil), // 9: rivven.partition.v1.DescribeTopic
-	(*ReportSettled)(nil), // 10: rivven.partition.v1.ReportSettled
-	(*SettledGroup)(nil),  // 11: rivven.partition.v1.SettledGroup
-	(*GetPlan)(nil),       // 12: rivven.partition.v1.GetPlan
-	(*Plan)(nil),          // 13: rivven.partition.v1.Plan
-	(*ReplicaMove)(nil),   // 14: rivven.partition.v1.ReplicaMove
-	(*Failed)(nil),        // 15: rivven.partition.v1.Failed
+	(Code)(0),              // 0: rivven.partition.v1.Code
+	(*Partition)(nil),      // 1: rivven.partition.v1.Partition
+	(*Topic)(nil),          // 2: rivven.partition.v1.Topic
+	(*CreateTopic)(nil),    // 3: rivven.partition.v1.CreateTopic
+	(*TopicCreated)(nil),   // 4: rivven.partition.v1.TopicCreated
+	(*DeleteTopic)(nil),    // 5: rivven.partition.v1.DeleteTopic
+	(*TopicDeleted)(nil),   // 6: rivven.partition.v1.TopicDeleted
+	(*ListTopics)(nil),     // 7: rivven.partition.v1.ListTopics
+	(*Topics)(nil),         // 8: rivven.partition.v1.Topics
+	(*DescribeTopic)(nil),  // 9: rivven.partition.v1.DescribeTopic
+	(*ReportSettled)(nil),  // 10: rivven.partition.v1.ReportSettled
+	(*UnsettledGroup)(nil), // 11: rivven.partition.v1.UnsettledGroup
+	(*SettledGroup)(nil),   // 12: rivven.partition.v1.SettledGroup
+	(*GetPlan)(nil),        // 13: rivven.partition.v1.GetPlan
+	(*Plan)(nil),           // 14: rivven.partition.v1.Plan
+	(*ReplicaMove)(nil),    // 15: rivven.partition.v1.ReplicaMove
+	(*Failed)(nil),         // 16: rivven.partition.v1.Failed
 }
 var file_actors_partition_partition_proto_depIdxs = []int32{
 	1,  // 0: rivven.partition.v1.Topic.partitions:type_name -> rivven.partition.v1.Partition
 	2,  // 1: rivven.partition.v1.TopicCreated.topic:type_name -> rivven.partition.v1.Topic
 	2,  // 2: rivven.partition.v1.Topics.topics:type_name -> rivven.partition.v1.Topic
-	11, // 3: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
-	14, // 4: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
-	0,  // 5: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	12, // 3: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
+	11, // 4: rivven.partition.v1.ReportSettled.unsettled:type_name -> rivven.partition.v1.UnsettledGroup
+	15, // 5: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
+	0,  // 6: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_actors_partition_partition_proto_init() }
@@ -1135,7 +1214,7 @@ func file_actors_partition_partition_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_actors_partition_partition_proto_rawDesc), len(file_actors_partition_partition_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

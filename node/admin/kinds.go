@@ -106,7 +106,7 @@ func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
 func (s kindHandlers) kindPartition(ctx context.Context, k *metadata.KindView, i int, addresses map[uint64]string) client.KindPartition {
 	p := k.GetPartitions()[i]
 	out := client.KindPartition{Partition: p.GetPartition(), Replicas: []uint64{}, Voters: []uint64{}, Moving: p.GetSettledVersion() < p.GetVersion(), Reason: p.GetReason()}
-	group := partition.Group{Kind: k.GetKind().GetName(), KindID: k.GetKind().GetId(), Partition: p.GetPartition()}.Name()
+	group := k.GetKind().Group(p).Name()
 	for _, r := range p.GetReplicas() {
 		out.Replicas = append(out.Replicas, r.GetNodeId())
 		if addresses[r.GetNodeId()] == "" {

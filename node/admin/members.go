@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
@@ -105,7 +104,7 @@ func (s memberHandlers) countHoldings(ctx context.Context, o *overview, out *cli
 			leaves := p.GetSettledVersion() < p.GetVersion() && p.GetReason() == placement.NodeDrained.String()
 			if wanted || leaves {
 				out.Replicas++
-				groups = append(groups, actors.RaftName(partition.Group{Kind: p.GetKind(), KindID: k.GetKind().GetId(), Partition: p.GetPartition()}.Name()))
+				groups = append(groups, actors.RaftName(k.GetKind().Group(p).Name()))
 			}
 		}
 	}

@@ -8,14 +8,20 @@ import (
 
 // FeatureLevel is the highest level of the commands that this version can apply. A command may be proposed only if State.MinFeatureLevel is at least its level, because a
 // replica stops at a command that it doesn't know.
-const FeatureLevel = LevelKinds
+const FeatureLevel = LevelRepair
 
 // LevelKinds is the feature level of kinds.
 const LevelKinds = 2
 
+// LevelRepair is the feature level at which a partition can be repaired and the replication
+// factor of a kind can be changed.
+const LevelRepair = 3
+
 // CommandLevel returns the feature level of a command, and false for any other message. A batch also needs the levels of its commands.
 func CommandLevel(command proto.Message) (uint32, bool) {
 	switch c := command.(type) {
+	case *UpdateKind, *RepairKindPartition:
+		return LevelRepair, true
 	case *CreateKind, *DeleteKind, *MoveKindPartition, *SettleKindPartition:
 		return LevelKinds, true
 	case *RegisterNode:
@@ -91,6 +97,10 @@ func (s *transition) apply(command proto.Message, inBatch bool) (proto.Message, 
 		return s.moveKindPartition(c)
 	case *SettleKindPartition:
 		return s.settleKindPartition(c)
+	case *UpdateKind:
+		return s.updateKind(c)
+	case *RepairKindPartition:
+		return s.repairKindPartition(c)
 	case *SetConfig:
 		return s.setConfig(c)
 	case *Batch:

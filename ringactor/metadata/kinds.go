@@ -100,7 +100,8 @@ func ValidKind(k *Kind) error {
 // replaceReplicas stores a partition with other replicas. Those that are new must be the replicas that their nodes have registered, because another data directory is
 // another replica.
 func (s *transition) replaceReplicas(k *Kind, p *KindPartition, replicas []*KindReplica) error {
-	if err := s.checkKindReplicas(k, p.Partition, replicas); err != nil {
+	most := max(int(k.ReplicationFactor), len(p.Replicas)) // the factor may have been lowered
+	if err := s.checkKindReplicas(k, p.Partition, replicas, most); err != nil {
 		return err
 	}
 	for _, r := range replicas {
@@ -118,9 +119,9 @@ func (s *transition) replaceReplicas(k *Kind, p *KindPartition, replicas []*Kind
 }
 
 // checkKindReplicas checks that the replicas of a partition are on distinct registered nodes.
-func (s *draft) checkKindReplicas(k *Kind, partition uint32, replicas []*KindReplica) error {
-	if len(replicas) == 0 || len(replicas) > int(k.ReplicationFactor) {
-		return refuse(ReasonInvalid, "partition %s/%d has %d replicas, want 1 to %d", k.Name, partition, len(replicas), k.ReplicationFactor)
+func (s *draft) checkKindReplicas(k *Kind, partition uint32, replicas []*KindReplica, most int) error {
+	if len(replicas) == 0 || len(replicas) > most {
+		return refuse(ReasonInvalid, "partition %s/%d has %d replicas, want 1 to %d", k.Name, partition, len(replicas), most)
 	}
 	for i, r := range replicas {
 		switch {
@@ -151,6 +152,20 @@ func (s *transition) currentKind(kind string, id uint64) (*Kind, error) {
 		return nil, refuse(ReasonNotFound, "kind %q with id %d does not exist", kind, id)
 	}
 	return k, nil
+}
+
+func (s *transition) updateKind(c *UpdateKind) (proto.Message, error) {
+	old, err := s.currentKind(c.Name, c.Id)
+	if err != nil {
+		return nil, err
+	}
+	k := proto.CloneOf(old)
+	k.ReplicationFactor = c.ReplicationFactor
+	if err := ValidKind(k); err != nil {
+		return nil, err
+	}
+	s.putKind(k)
+	return &KindChanged{Kind: s.kindView(k)}, nil
 }
 
 func (s *transition) deleteKind(c *DeleteKind) (proto.Message, error) {

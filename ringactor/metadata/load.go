@@ -161,7 +161,10 @@ func (l *loader) addKindPartition(p *KindPartition) error {
 	if err := checkText("reason", p.Reason, false); err != nil {
 		return err
 	}
-	if err := l.state.checkKindReplicas(k, p.Partition, p.Replicas); err != nil {
+	if p.GroupId != 0 && p.GroupId <= k.Id {
+		return refuse(ReasonInvalid, "partition %s/%d has group id %d, which is not above the kind's id %d", p.Kind, p.Partition, p.GroupId, k.Id)
+	}
+	if err := l.state.checkKindReplicas(k, p.Partition, p.Replicas, MaxReplicationFactor); err != nil {
 		return err
 	}
 	if l.state.kindPartitions.Len() >= MaxKindPartitionsTotal {

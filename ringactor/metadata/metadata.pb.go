@@ -586,7 +586,10 @@ type KindPartition struct {
 	// In ascending order of node ids.
 	Replicas []*KindReplica `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// Why the replicas were changed last.
-	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Takes the place of the kind's id in the name of the group, once a repair has replaced the
+	// partition's first group. It rises with each repair. 0: the partition was never repaired.
+	GroupId       uint64 `protobuf:"varint,7,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -661,6 +664,13 @@ func (x *KindPartition) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *KindPartition) GetGroupId() uint64 {
+	if x != nil {
+		return x.GroupId
+	}
+	return 0
 }
 
 type KindReplica struct {
@@ -2040,6 +2050,156 @@ func (x *SettleKindPartition) GetVersion() uint64 {
 	return 0
 }
 
+// UpdateKind changes the replication factor of a kind. The controller then adds or removes
+// replicas.
+type UpdateKind struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Name              string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id                uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	ReplicationFactor uint32                 `protobuf:"varint,3,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *UpdateKind) Reset() {
+	*x = UpdateKind{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateKind) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateKind) ProtoMessage() {}
+
+func (x *UpdateKind) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateKind.ProtoReflect.Descriptor instead.
+func (*UpdateKind) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *UpdateKind) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UpdateKind) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *UpdateKind) GetReplicationFactor() uint32 {
+	if x != nil {
+		return x.ReplicationFactor
+	}
+	return 0
+}
+
+// RepairKindPartition replaces the group of a partition by one that is already on the disk of its
+// only replica. The old group is fenced.
+type RepairKindPartition struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Id        uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Partition uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The command is refused unless the partition has this group id.
+	OldGroupId uint64 `protobuf:"varint,4,opt,name=old_group_id,json=oldGroupId,proto3" json:"old_group_id,omitempty"`
+	// An earlier log index of the metadata that no other repair of the partition uses.
+	GroupId       uint64       `protobuf:"varint,5,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	Replica       *KindReplica `protobuf:"bytes,6,opt,name=replica,proto3" json:"replica,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepairKindPartition) Reset() {
+	*x = RepairKindPartition{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepairKindPartition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepairKindPartition) ProtoMessage() {}
+
+func (x *RepairKindPartition) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepairKindPartition.ProtoReflect.Descriptor instead.
+func (*RepairKindPartition) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *RepairKindPartition) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *RepairKindPartition) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *RepairKindPartition) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *RepairKindPartition) GetOldGroupId() uint64 {
+	if x != nil {
+		return x.OldGroupId
+	}
+	return 0
+}
+
+func (x *RepairKindPartition) GetGroupId() uint64 {
+	if x != nil {
+		return x.GroupId
+	}
+	return 0
+}
+
+func (x *RepairKindPartition) GetReplica() *KindReplica {
+	if x != nil {
+		return x.Replica
+	}
+	return nil
+}
+
 // SetConfig writes or deletes one key.
 type SetConfig struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2054,7 +2214,7 @@ type SetConfig struct {
 
 func (x *SetConfig) Reset() {
 	*x = SetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2226,7 @@ func (x *SetConfig) String() string {
 func (*SetConfig) ProtoMessage() {}
 
 func (x *SetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[25]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2239,7 @@ func (x *SetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConfig.ProtoReflect.Descriptor instead.
 func (*SetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{25}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetConfig) GetKey() string {
@@ -2120,7 +2280,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2292,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[26]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2305,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{26}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Batch) GetCommands() []*anypb.Any {
@@ -2163,7 +2323,7 @@ type Noop struct {
 
 func (x *Noop) Reset() {
 	*x = Noop{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2335,7 @@ func (x *Noop) String() string {
 func (*Noop) ProtoMessage() {}
 
 func (x *Noop) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2348,7 @@ func (x *Noop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Noop.ProtoReflect.Descriptor instead.
 func (*Noop) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 type NodeChanged struct {
@@ -2200,7 +2360,7 @@ type NodeChanged struct {
 
 func (x *NodeChanged) Reset() {
 	*x = NodeChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2372,7 @@ func (x *NodeChanged) String() string {
 func (*NodeChanged) ProtoMessage() {}
 
 func (x *NodeChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2385,7 @@ func (x *NodeChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChanged.ProtoReflect.Descriptor instead.
 func (*NodeChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NodeChanged) GetNode() *Node {
@@ -2244,7 +2404,7 @@ type TopicChanged struct {
 
 func (x *TopicChanged) Reset() {
 	*x = TopicChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2256,7 +2416,7 @@ func (x *TopicChanged) String() string {
 func (*TopicChanged) ProtoMessage() {}
 
 func (x *TopicChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2269,7 +2429,7 @@ func (x *TopicChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicChanged.ProtoReflect.Descriptor instead.
 func (*TopicChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TopicChanged) GetTopic() *TopicView {
@@ -2288,7 +2448,7 @@ type PartitionChanged struct {
 
 func (x *PartitionChanged) Reset() {
 	*x = PartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2460,7 @@ func (x *PartitionChanged) String() string {
 func (*PartitionChanged) ProtoMessage() {}
 
 func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2473,7 @@ func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChanged.ProtoReflect.Descriptor instead.
 func (*PartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PartitionChanged) GetPartition() *Partition {
@@ -2332,7 +2492,7 @@ type KindChanged struct {
 
 func (x *KindChanged) Reset() {
 	*x = KindChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2504,7 @@ func (x *KindChanged) String() string {
 func (*KindChanged) ProtoMessage() {}
 
 func (x *KindChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2517,7 @@ func (x *KindChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindChanged.ProtoReflect.Descriptor instead.
 func (*KindChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KindChanged) GetKind() *KindView {
@@ -2376,7 +2536,7 @@ type KindPartitionChanged struct {
 
 func (x *KindPartitionChanged) Reset() {
 	*x = KindPartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2548,7 @@ func (x *KindPartitionChanged) String() string {
 func (*KindPartitionChanged) ProtoMessage() {}
 
 func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2561,7 @@ func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartitionChanged.ProtoReflect.Descriptor instead.
 func (*KindPartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KindPartitionChanged) GetPartition() *KindPartition {
@@ -2422,7 +2582,7 @@ type ConfigChanged struct {
 
 func (x *ConfigChanged) Reset() {
 	*x = ConfigChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2434,7 +2594,7 @@ func (x *ConfigChanged) String() string {
 func (*ConfigChanged) ProtoMessage() {}
 
 func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2447,7 +2607,7 @@ func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigChanged.ProtoReflect.Descriptor instead.
 func (*ConfigChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ConfigChanged) GetKey() string {
@@ -2473,7 +2633,7 @@ type BatchApplied struct {
 
 func (x *BatchApplied) Reset() {
 	*x = BatchApplied{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2645,7 @@ func (x *BatchApplied) String() string {
 func (*BatchApplied) ProtoMessage() {}
 
 func (x *BatchApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2658,7 @@ func (x *BatchApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchApplied.ProtoReflect.Descriptor instead.
 func (*BatchApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BatchApplied) GetResults() []*anypb.Any {
@@ -2518,7 +2678,7 @@ type TopicView struct {
 
 func (x *TopicView) Reset() {
 	*x = TopicView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2530,7 +2690,7 @@ func (x *TopicView) String() string {
 func (*TopicView) ProtoMessage() {}
 
 func (x *TopicView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2543,7 +2703,7 @@ func (x *TopicView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicView.ProtoReflect.Descriptor instead.
 func (*TopicView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TopicView) GetTopic() *Topic {
@@ -2569,7 +2729,7 @@ type GetTopic struct {
 
 func (x *GetTopic) Reset() {
 	*x = GetTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2741,7 @@ func (x *GetTopic) String() string {
 func (*GetTopic) ProtoMessage() {}
 
 func (x *GetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2754,7 @@ func (x *GetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopic.ProtoReflect.Descriptor instead.
 func (*GetTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetTopic) GetName() string {
@@ -2617,7 +2777,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2789,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2802,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListTopics) GetPrefix() string {
@@ -2676,7 +2836,7 @@ type TopicList struct {
 
 func (x *TopicList) Reset() {
 	*x = TopicList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2688,7 +2848,7 @@ func (x *TopicList) String() string {
 func (*TopicList) ProtoMessage() {}
 
 func (x *TopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2701,7 +2861,7 @@ func (x *TopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicList.ProtoReflect.Descriptor instead.
 func (*TopicList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TopicList) GetTopics() []*TopicView {
@@ -2728,7 +2888,7 @@ type KindView struct {
 
 func (x *KindView) Reset() {
 	*x = KindView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2740,7 +2900,7 @@ func (x *KindView) String() string {
 func (*KindView) ProtoMessage() {}
 
 func (x *KindView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2753,7 +2913,7 @@ func (x *KindView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindView.ProtoReflect.Descriptor instead.
 func (*KindView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KindView) GetKind() *Kind {
@@ -2779,7 +2939,7 @@ type GetKind struct {
 
 func (x *GetKind) Reset() {
 	*x = GetKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2791,7 +2951,7 @@ func (x *GetKind) String() string {
 func (*GetKind) ProtoMessage() {}
 
 func (x *GetKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2804,7 +2964,7 @@ func (x *GetKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKind.ProtoReflect.Descriptor instead.
 func (*GetKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetKind) GetName() string {
@@ -2826,7 +2986,7 @@ type ListKinds struct {
 
 func (x *ListKinds) Reset() {
 	*x = ListKinds{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +2998,7 @@ func (x *ListKinds) String() string {
 func (*ListKinds) ProtoMessage() {}
 
 func (x *ListKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +3011,7 @@ func (x *ListKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKinds.ProtoReflect.Descriptor instead.
 func (*ListKinds) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListKinds) GetAfter() string {
@@ -2878,7 +3038,7 @@ type KindList struct {
 
 func (x *KindList) Reset() {
 	*x = KindList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2890,7 +3050,7 @@ func (x *KindList) String() string {
 func (*KindList) ProtoMessage() {}
 
 func (x *KindList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2903,7 +3063,7 @@ func (x *KindList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindList.ProtoReflect.Descriptor instead.
 func (*KindList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KindList) GetKinds() []*KindView {
@@ -2928,7 +3088,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2940,7 +3100,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2953,7 +3113,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 type NodeList struct {
@@ -2965,7 +3125,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2977,7 +3137,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2990,7 +3150,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NodeList) GetNodes() []*Node {
@@ -3009,7 +3169,7 @@ type GetConfig struct {
 
 func (x *GetConfig) Reset() {
 	*x = GetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3021,7 +3181,7 @@ func (x *GetConfig) String() string {
 func (*GetConfig) ProtoMessage() {}
 
 func (x *GetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3034,7 +3194,7 @@ func (x *GetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfig.ProtoReflect.Descriptor instead.
 func (*GetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetConfig) GetKey() string {
@@ -3055,7 +3215,7 @@ type ListConfig struct {
 
 func (x *ListConfig) Reset() {
 	*x = ListConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +3227,7 @@ func (x *ListConfig) String() string {
 func (*ListConfig) ProtoMessage() {}
 
 func (x *ListConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3240,7 @@ func (x *ListConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfig.ProtoReflect.Descriptor instead.
 func (*ListConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListConfig) GetPrefix() string {
@@ -3114,7 +3274,7 @@ type ConfigList struct {
 
 func (x *ConfigList) Reset() {
 	*x = ConfigList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3286,7 @@ func (x *ConfigList) String() string {
 func (*ConfigList) ProtoMessage() {}
 
 func (x *ConfigList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3299,7 @@ func (x *ConfigList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigList.ProtoReflect.Descriptor instead.
 func (*ConfigList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ConfigList) GetEntries() []*ConfigEntry {
@@ -3165,7 +3325,7 @@ type GetDigest struct {
 
 func (x *GetDigest) Reset() {
 	*x = GetDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3337,7 @@ func (x *GetDigest) String() string {
 func (*GetDigest) ProtoMessage() {}
 
 func (x *GetDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3350,7 @@ func (x *GetDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDigest.ProtoReflect.Descriptor instead.
 func (*GetDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 type StateDigest struct {
@@ -3202,7 +3362,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3214,7 +3374,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3227,7 +3387,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StateDigest) GetDigest() uint64 {
@@ -3246,7 +3406,7 @@ type GetExport struct {
 
 func (x *GetExport) Reset() {
 	*x = GetExport{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3258,7 +3418,7 @@ func (x *GetExport) String() string {
 func (*GetExport) ProtoMessage() {}
 
 func (x *GetExport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3271,7 +3431,7 @@ func (x *GetExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExport.ProtoReflect.Descriptor instead.
 func (*GetExport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 type Export struct {
@@ -3290,7 +3450,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3302,7 +3462,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3315,7 +3475,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Export) GetNodes() []*Node {
@@ -3392,7 +3552,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3404,7 +3564,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3417,7 +3577,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -3528,14 +3688,15 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x01(\rR\n" +
 	"partitions\x12-\n" +
-	"\x12replication_factor\x18\x05 \x01(\rR\x11replicationFactor\"\xd9\x01\n" +
+	"\x12replication_factor\x18\x05 \x01(\rR\x11replicationFactor\"\xf4\x01\n" +
 	"\rKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12'\n" +
 	"\x0fsettled_version\x18\x04 \x01(\x04R\x0esettledVersion\x12;\n" +
 	"\breplicas\x18\x05 \x03(\v2\x1f.rivven.metadata.v1.KindReplicaR\breplicas\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"@\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x19\n" +
+	"\bgroup_id\x18\a \x01(\x04R\agroupId\"@\n" +
 	"\vKindReplica\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\"Q\n" +
@@ -3663,7 +3824,20 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x04R\aversion\"\x93\x01\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\"_\n" +
+	"\n" +
+	"UpdateKind\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12-\n" +
+	"\x12replication_factor\x18\x03 \x01(\rR\x11replicationFactor\"\xcf\x01\n" +
+	"\x13RepairKindPartition\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\rR\tpartition\x12 \n" +
+	"\fold_group_id\x18\x04 \x01(\x04R\n" +
+	"oldGroupId\x12\x19\n" +
+	"\bgroup_id\x18\x05 \x01(\x04R\agroupId\x129\n" +
+	"\areplica\x18\x06 \x01(\v2\x1f.rivven.metadata.v1.KindReplicaR\areplica\"\x93\x01\n" +
 	"\tSetConfig\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
@@ -3781,7 +3955,7 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(KindType)(0),                 // 1: rivven.metadata.v1.KindType
@@ -3810,35 +3984,37 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*DeleteKind)(nil),            // 24: rivven.metadata.v1.DeleteKind
 	(*MoveKindPartition)(nil),     // 25: rivven.metadata.v1.MoveKindPartition
 	(*SettleKindPartition)(nil),   // 26: rivven.metadata.v1.SettleKindPartition
-	(*SetConfig)(nil),             // 27: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 28: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 29: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 30: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 31: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 32: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 33: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 34: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 35: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 36: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 37: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 38: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 39: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 40: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 41: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 42: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 43: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 44: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 45: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 46: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 47: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 48: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 49: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 50: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 51: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 52: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 53: rivven.metadata.v1.Export
-	(*SnapshotEnd)(nil),           // 54: rivven.metadata.v1.SnapshotEnd
-	(*anypb.Any)(nil),             // 55: google.protobuf.Any
+	(*UpdateKind)(nil),            // 27: rivven.metadata.v1.UpdateKind
+	(*RepairKindPartition)(nil),   // 28: rivven.metadata.v1.RepairKindPartition
+	(*SetConfig)(nil),             // 29: rivven.metadata.v1.SetConfig
+	(*Batch)(nil),                 // 30: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 31: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 32: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 33: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 34: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 35: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 36: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 37: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 38: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 39: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 40: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 41: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 42: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 43: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 44: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 45: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 46: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 47: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 48: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 49: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 50: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 51: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 52: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 53: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 54: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 55: rivven.metadata.v1.Export
+	(*SnapshotEnd)(nil),           // 56: rivven.metadata.v1.SnapshotEnd
+	(*anypb.Any)(nil),             // 57: google.protobuf.Any
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
@@ -3856,32 +4032,33 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	23, // 12: rivven.metadata.v1.CreateKind.partitions:type_name -> rivven.metadata.v1.KindReplicas
 	7,  // 13: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
 	7,  // 14: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
-	55, // 15: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
-	2,  // 16: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	37, // 17: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
-	4,  // 18: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	41, // 19: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
-	6,  // 20: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	55, // 21: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
-	3,  // 22: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
-	4,  // 23: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	37, // 24: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
-	5,  // 25: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
-	6,  // 26: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	41, // 27: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
-	2,  // 28: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
-	8,  // 29: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
-	2,  // 30: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
-	3,  // 31: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
-	4,  // 32: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
-	8,  // 33: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
-	5,  // 34: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
-	6,  // 35: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	7,  // 15: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
+	57, // 16: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	2,  // 17: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
+	39, // 18: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	4,  // 19: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
+	43, // 20: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	6,  // 21: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
+	57, // 22: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	3,  // 23: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
+	4,  // 24: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
+	39, // 25: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	5,  // 26: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
+	6,  // 27: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
+	43, // 28: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	2,  // 29: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
+	8,  // 30: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
+	2,  // 31: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
+	3,  // 32: rivven.metadata.v1.Export.topics:type_name -> rivven.metadata.v1.Topic
+	4,  // 33: rivven.metadata.v1.Export.partitions:type_name -> rivven.metadata.v1.Partition
+	8,  // 34: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
+	5,  // 35: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
+	6,  // 36: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }
@@ -3892,14 +4069,14 @@ func file_ringactor_metadata_metadata_proto_init() {
 	file_ringactor_metadata_metadata_proto_msgTypes[8].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[12].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[14].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[25].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   53,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

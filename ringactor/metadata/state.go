@@ -177,12 +177,18 @@ func (s State) Digest() uint64 {
 	return s.digest + s.epochFloor*multiplier
 }
 
-// MinFeatureLevel is the highest command level that all nodes can apply, apart from those that left. It is 0 while no node is registered.
+// MinFeatureLevel is the highest command level that all nodes can apply. A node that has left
+// counts for the levels above LevelKinds, because it may start again with the same program. It is
+// 0 while no node is registered.
 func (s State) MinFeatureLevel() uint32 {
 	var least uint32
 	for n := range s.Nodes() {
-		if n.State != NodeLeft && (least == 0 || n.FeatureLevel < least) {
-			least = n.FeatureLevel
+		level := n.FeatureLevel
+		if n.State == NodeLeft {
+			level = max(level, LevelKinds) // existing clusters may use kinds without this node
+		}
+		if least == 0 || level < least {
+			least = level
 		}
 	}
 	return least
