@@ -21,6 +21,8 @@ const (
 	NameMetadataFeed = ReservedPrefix + "feed"
 	// NameGroups runs the Raft groups of kinds.
 	NameGroups = ReservedPrefix + "groups"
+	// NameHealth observes the replicas of all groups for the status.
+	NameHealth = ReservedPrefix + "health"
 	// NameRouter sends requests to the leaders of partitions.
 	NameRouter = ReservedPrefix + "router"
 	// DurablePrefix and the name of a partition's group form the id of the actor that serves its requests.

@@ -30,6 +30,7 @@ type snapshotter struct {
 	taking  bool
 	waiters []*actor.PID  // clients that asked for a snapshot
 	failed  uint64        // the applied index at the last failure; the next attempt comes a threshold later
+	failure string        // why the machine or the disk failed in the last attempt
 	bytes   uint64        // of the entries that were applied since the last attempt
 	large   bool          // the snapshot in progress is taken because of these bytes
 	freeing bool          // the log before the last snapshot is being removed, because the disk is full
@@ -91,6 +92,7 @@ func (s *snapshotter) captured(ctx actor.Context, m *applier.Captured) {
 	s.bytes = 0
 	switch {
 	case m.Err != nil:
+		s.failure = m.Err.Error()
 		s.takeFailed(ctx, fmt.Errorf("snapshot of the machine: %w", m.Err))
 	case m.Index <= s.snapshotIndex():
 		s.taken(ctx)
@@ -109,6 +111,7 @@ func (s *snapshotter) saved(ctx actor.Context, m *snapshots.Saved) {
 		return
 	}
 	if m.Err != nil {
+		s.failure = m.Err.Error()
 		s.takeFailed(ctx, m.Err)
 		return
 	}
@@ -127,6 +130,7 @@ func (s *snapshotter) saved(ctx actor.Context, m *snapshots.Saved) {
 
 func (s *snapshotter) taken(ctx actor.Context) {
 	s.meter.Snapshots.Add(1)
+	s.failure = ""
 	s.taking, s.large, s.diskFull = false, false, false
 	waiters := s.waiters
 	s.waiters = nil

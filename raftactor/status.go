@@ -85,6 +85,10 @@ func (g *group) status() *consensus.Status {
 	s.FirstIndex, s.LastIndex, s.SnapshotIndex = g.storage.First, g.view.Last, g.snapshotIndex()
 	g.addDiskStatus(s)
 	s.Voters, s.Learners = g.describe(g.config.Voters()), g.describe(g.config.Learners())
+	if g.config.Joint() {
+		s.IncomingVoters = slices.Clone(g.config.State.GetVoters())
+		s.OutgoingVoters = slices.Clone(g.config.State.GetVotersOutgoing())
+	}
 	for _, id := range slices.Sorted(maps.Keys(st.Progress)) {
 		pr := st.Progress[id]
 		s.Progress = append(s.Progress, &consensus.Progress{
@@ -109,6 +113,9 @@ func (g *group) status() *consensus.Status {
 
 func (g *group) addDiskStatus(s *consensus.Status) {
 	s.SnapshotAgeMs = -1
+	if g.snapshotIndex() < g.snapshots.failed {
+		s.SnapshotError = g.snapshots.failure
+	}
 	if ref := g.storage.Ref; ref != nil {
 		s.SnapshotBytes = ref.Size
 	}

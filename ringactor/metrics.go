@@ -12,11 +12,11 @@ import (
 )
 
 type instruments struct {
-	source                                        actors.Metrics
-	topics, partitions, led, servers, stuck, lost actors.Gauge
-	loads, overflows, withheld, invalidMembers    actors.Counter
-	observed                                      *metadata.State // the state that the gauges show
-	kinds                                         []string        // those that the gauges show
+	source                                     actors.Metrics
+	topics, partitions, led, servers, stuck    actors.Gauge
+	loads, overflows, withheld, invalidMembers actors.Counter
+	observed                                   *metadata.State // the state that the gauges show
+	kinds                                      []string        // those that the gauges show
 }
 
 func newInstruments(m actors.Metrics) instruments {
@@ -27,7 +27,6 @@ func newInstruments(m actors.Metrics) instruments {
 		led:            m.Gauge("rivven_ring_partitions_led", "Partitions that this node leads."),
 		servers:        m.Gauge("rivven_ring_servers", "Servers of kinds' partitions that run on this node."),
 		stuck:          m.Gauge("rivven_ring_partitions_stuck", "Partitions without an electable replica, or with fewer eligible nodes than replicas. Only the controller reports them."),
-		lost:           m.Gauge("rivven_ring_kind_partitions_lost", "Partitions of kinds of whose replicas the majority is away or has lost its data. Only the controller reports them."),
 		loads:          m.Counter("rivven_ring_metadata_reads_total", "Times the whole metadata was loaded from the local replica."),
 		overflows:      m.Counter("rivven_ring_metadata_overflows_total", "Loads of the metadata that were started again because more commands arrived than are buffered."),
 		withheld:       m.Counter("rivven_ring_commands_held_total", "Planned commands that were not proposed, because the metadata would refuse them or a node does not support them."),

@@ -30,7 +30,6 @@ type kindPlanner struct {
 	waiting map[string]time.Duration
 	// unserved has the kinds that no node runs.
 	unserved map[string]bool
-	lost     int // partitions without a majority in the last plan
 	// balancedState and balancedNodes are the last input for which there was nothing to move.
 	balancedState *metadata.State
 	balancedNodes []placement.Node
@@ -82,8 +81,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		return
 	}
 	runners := countRunners(nodes)
-	sets, lost := replicaSets(t.state, nodes, runners)
-	k.reportLost(t.state, lost)
+	sets := replicaSets(t.state, nodes, runners)
 	if created != nil {
 		for i := range created.Partitions {
 			sets = append(sets, placement.ReplicaSet{Name: created.Name, Index: i, Factor: int(created.ReplicationFactor), Kind: restriction(created, runners)})
@@ -163,10 +161,10 @@ func restriction(k *metadata.Kind, runners map[string]int) string {
 	return k.Name
 }
 
-// replicaSets returns the partitions of all kinds as placement sees them, and those whose groups have lost their majority. Such a group can't change its members. If only nodes are
+// replicaSets returns the partitions of all kinds as placement sees them. A group that has lost its majority can't change its members. If only nodes are
 // missing, its replicas stay, so that it continues when they return.
-func replicaSets(state metadata.State, nodes []placement.Node, runners map[string]int) (sets []placement.ReplicaSet, lost []*metadata.KindPartition) {
-	sets = make([]placement.ReplicaSet, 0, state.KindPartitionCount())
+func replicaSets(state metadata.State, nodes []placement.Node, runners map[string]int) []placement.ReplicaSet {
+	sets := make([]placement.ReplicaSet, 0, state.KindPartitionCount())
 	type replica struct {
 		id uint64
 		up bool
@@ -199,25 +197,12 @@ func replicaSets(state metadata.State, nodes []placement.Node, runners map[strin
 			}
 			set.Replicas = all[first:len(all):len(all)]
 			if p.SettledVersion == p.Version && 2*up <= len(p.Replicas) {
-				lost = append(lost, p)
 				set.Pinned = len(set.Wiped) == 0
 			}
 			sets = append(sets, set)
 		}
 	}
-	return sets, lost
-}
-
-// reportLost warns of partitions whose groups have lost their majority.
-func (k *kindPlanner) reportLost(state metadata.State, lost []*metadata.KindPartition) {
-	k.m.metrics.lost.Set(float64(len(lost)))
-	if len(lost) != k.lost && len(lost) > 0 {
-		p := lost[0]
-		id := partition.Group{Kind: p.Kind, KindID: state.Kind(p.Kind).Id, Partition: p.Partition}
-		k.m.log.Warn("the majority of the replicas of partitions are away or have lost their data: start their nodes, or restore a backup",
-			zap.Int("partitions", len(lost)), zap.String("group", id.Name()), zap.Uint64s("nodes", nodeIDs(p.Replicas)))
-	}
-	k.lost = len(lost)
+	return sets
 }
 
 func nodeIDs(replicas []*metadata.KindReplica) []uint64 {

@@ -50,7 +50,7 @@ func (c *controller) preview(drain []uint64) proto.Message {
 		}
 		nodes[i].Drain = true
 	}
-	sets, _ := replicaSets(state, nodes, countRunners(nodes))
+	sets := replicaSets(state, nodes, countRunners(nodes))
 	kinds, errKinds := placement.PlanReplicas(sets, nodes, placement.Unlimited)
 	topics, errTopics := placement.PlanReplicas(topicReplicaSets(state), nodes, placement.Unlimited)
 	if errKinds != nil || errTopics != nil {

@@ -983,8 +983,13 @@ type Status struct {
 	NowMs int64 `protobuf:"varint,21,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// Free bytes on the disk of the log. Not set if that is unknown.
 	DiskFreeBytes *uint64 `protobuf:"varint,22,opt,name=disk_free_bytes,json=diskFreeBytes,proto3,oneof" json:"disk_free_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Why the last snapshot could not be taken. Empty if it was taken.
+	SnapshotError string `protobuf:"bytes,30,opt,name=snapshot_error,json=snapshotError,proto3" json:"snapshot_error,omitempty"`
+	// The replica ids of the new and of the old voters while the configuration is a joint one.
+	IncomingVoters []uint64 `protobuf:"varint,31,rep,packed,name=incoming_voters,json=incomingVoters,proto3" json:"incoming_voters,omitempty"`
+	OutgoingVoters []uint64 `protobuf:"varint,32,rep,packed,name=outgoing_voters,json=outgoingVoters,proto3" json:"outgoing_voters,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Status) Reset() {
@@ -1169,6 +1174,27 @@ func (x *Status) GetDiskFreeBytes() uint64 {
 		return *x.DiskFreeBytes
 	}
 	return 0
+}
+
+func (x *Status) GetSnapshotError() string {
+	if x != nil {
+		return x.SnapshotError
+	}
+	return ""
+}
+
+func (x *Status) GetIncomingVoters() []uint64 {
+	if x != nil {
+		return x.IncomingVoters
+	}
+	return nil
+}
+
+func (x *Status) GetOutgoingVoters() []uint64 {
+	if x != nil {
+		return x.OutgoingVoters
+	}
+	return nil
 }
 
 type TransferLeadership struct {
@@ -1742,7 +1768,7 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\vlag_entries\x18\a \x01(\x04R\n" +
 	"lagEntries\x12\x15\n" +
 	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12\x1b\n" +
-	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\"\xb0\x06\n" +
+	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\"\xa9\a\n" +
 	"\x06Status\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12-\n" +
 	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\x12-\n" +
@@ -1768,7 +1794,10 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\bwrite_ms\x18\x13 \x01(\x03R\awriteMs\x12\x1a\n" +
 	"\bproblems\x18\x14 \x03(\tR\bproblems\x12\x15\n" +
 	"\x06now_ms\x18\x15 \x01(\x03R\x05nowMs\x12+\n" +
-	"\x0fdisk_free_bytes\x18\x16 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01B\x12\n" +
+	"\x0fdisk_free_bytes\x18\x16 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01\x12%\n" +
+	"\x0esnapshot_error\x18\x1e \x01(\tR\rsnapshotError\x12'\n" +
+	"\x0fincoming_voters\x18\x1f \x03(\x04R\x0eincomingVoters\x12'\n" +
+	"\x0foutgoing_voters\x18  \x03(\x04R\x0eoutgoingVotersB\x12\n" +
 	"\x10_disk_free_bytes\"Q\n" +
 	"\x12TransferLeadership\x12\x1d\n" +
 	"\n" +

@@ -842,6 +842,12 @@ components:
                   - certificate_expires
                   - clock_skew
                   - version_skew
+                  - under_replicated
+                  - unknown
+                  - move_stuck
+                  - snapshot_failing
+                  - replica_problem
+                  - kind_unserved
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}

@@ -27,10 +27,10 @@ type Finding struct {
 // Cause identifies a kind of problem. Causes are stable.
 type Cause string
 
-// The causes, with the exit code of "rivven-node status" for each, the most urgent first.
+// The causes, with the exit code of "rivven-node status" for each.
 const (
 	CauseLostQuorum         Cause = "lost_quorum"         // 10: a majority of the metadata's voters is down
-	CauseReplicaHalted      Cause = "replica_halted"      // 11: a node's replica of the metadata has stopped
+	CauseReplicaHalted      Cause = "replica_halted"      // 11: a replica of a group has stopped
 	CauseNotJoined          Cause = "not_joined"          // 12: the node waits to form or join a cluster
 	CauseStopping           Cause = "stopping"            // 13: the node is about to stop
 	CauseNoLeader           Cause = "no_leader"           // 14: no leader of the metadata is known
@@ -39,17 +39,24 @@ const (
 	CausePartitionDown      Cause = "partition_down"      // 17: a partition has no majority, or no electable leader
 	CauseNodeDown           Cause = "node_down"           // 18: a node of the cluster doesn't run or can't be reached
 	CauseMoveBlocked        Cause = "move_blocked"        // 19: replicas should move, but no node can take them
-	CauseCertificateExpires Cause = "certificate_expires" // 20: the certificate of the node expires soon
+	CauseCertificateExpires Cause = "certificate_expires" // 20: the certificate of the node expires soon, or has expired
 	CauseClockSkew          Cause = "clock_skew"          // 21: the clocks of nodes differ
 	CauseVersionSkew        Cause = "version_skew"        // 22: nodes run different versions
+	CauseUnderReplicated    Cause = "under_replicated"    // 23: a group works with fewer voters than it should have
+	CauseUnknown            Cause = "unknown"             // 24: the state of a group could not be observed
+	CauseMoveStuck          Cause = "move_stuck"          // 25: a move of replicas makes no progress
+	CauseSnapshotFailing    Cause = "snapshot_failing"    // 26: a replica can't take snapshots
+	CauseReplicaProblem     Cause = "replica_problem"     // 27: a replica runs, but reports a problem
+	CauseKindUnserved       Cause = "kind_unserved"       // 28: no leader handles the requests of a kind
 )
 
 const firstCauseExitCode = 10
 
-// Causes lists all causes, the most urgent first.
+// Causes lists all causes in the order of their exit codes. New ones are appended.
 var Causes = []Cause{
 	CauseLostQuorum, CauseReplicaHalted, CauseNotJoined, CauseStopping, CauseNoLeader, CauseDiskFull, CauseDiskSlow, CausePartitionDown, CauseNodeDown,
 	CauseMoveBlocked, CauseCertificateExpires, CauseClockSkew, CauseVersionSkew,
+	CauseUnderReplicated, CauseUnknown, CauseMoveStuck, CauseSnapshotFailing, CauseReplicaProblem, CauseKindUnserved,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

@@ -243,6 +243,7 @@ func (h *host) describe() *Groups {
 		if r.pid != nil || r.stored || r.wanted {
 			out.Groups = append(out.Groups, Group{
 				Name: r.group, Status: r.status, Wanted: r.wanted, Version: r.wants.Version, SettledVersion: r.wants.SettledVersion, Waits: r.waits,
+				Waited: h.env.Boot() - max(r.waitsSince, r.started),
 			})
 		}
 	}

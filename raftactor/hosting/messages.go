@@ -1,6 +1,8 @@
 package hosting
 
 import (
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -23,6 +25,8 @@ type Group struct {
 	Version, SettledVersion uint64
 	// Waits says what the replica or its group waits for, "" if for nothing.
 	Waits string
+	// Waited is the time since it last waited for nothing.
+	Waited time.Duration
 }
 
 // WireTypes returns the messages that the actor accepts from other nodes.

@@ -48,18 +48,24 @@ urgent problem:
 // causeTexts says what each cause means.
 var causeTexts = map[client.Cause]string{
 	client.CauseLostQuorum:         "a majority of the voters is down: no writes",
-	client.CauseReplicaHalted:      "a replica of the metadata has stopped",
+	client.CauseReplicaHalted:      "a replica of a group has stopped",
 	client.CauseNotJoined:          "the node waits to form or join a cluster",
 	client.CauseStopping:           "the node is about to stop",
 	client.CauseNoLeader:           "no leader of the metadata is known",
 	client.CauseDiskFull:           "the disk of a node is full, or nearly so",
 	client.CauseDiskSlow:           "a disk takes longer than a second for a write",
-	client.CausePartitionDown:      "too few nodes of a partition run",
+	client.CausePartitionDown:      "a partition has no quorum or no leader",
 	client.CauseNodeDown:           "a node does not run or can't be reached",
 	client.CauseMoveBlocked:        "too few nodes can take replicas that should move",
-	client.CauseCertificateExpires: "the certificate of the node expires soon",
+	client.CauseCertificateExpires: "the node's certificate expires soon, or has expired",
 	client.CauseClockSkew:          "clocks differ by more than a second",
 	client.CauseVersionSkew:        "the nodes run different versions",
+	client.CauseUnderReplicated:    "a group has too few voters that have caught up",
+	client.CauseUnknown:            "the state of a group could not be observed",
+	client.CauseMoveStuck:          "a move of replicas makes no progress",
+	client.CauseSnapshotFailing:    "a replica can't take snapshots",
+	client.CauseReplicaProblem:     "a replica runs, but reports a problem",
+	client.CauseKindUnserved:       "no leader handles the requests of a kind",
 }
 
 func causesHelp() string {
