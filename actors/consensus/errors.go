@@ -58,7 +58,12 @@ func (e *Error) Error() string {
 }
 
 // Is reports whether target is the error of the code.
-func (e *Error) Is(target error) bool { return target != nil && sentinels[e.Code] == target }
+func (e *Error) Is(target error) bool {
+	if target == ErrOverBudget {
+		return e.Code == CodeBusy && e.Reason == ReasonOverBudget
+	}
+	return target != nil && sentinels[e.Code] == target
+}
 
 // NewFailed returns a failure. An empty message becomes the text of the code's error.
 func NewFailed(code Code, message string, leader *Peer) *Failed {

@@ -25,6 +25,13 @@ var (
 	ErrPanicked       = errors.New("the handler panicked")
 )
 
+// ErrOverBudget means that a request would grow the state while a node with a replica is at its
+// budget. It is a case of [ErrBusy], so the request had no effect. Reads and deletes still work.
+var ErrOverBudget = errors.New("a node is at its budget, it had no effect")
+
+// reasonOverBudget is sent between nodes, and is the same in package consensus.
+const reasonOverBudget = "over_budget"
+
 var sentinels = map[Code]error{
 	CodeNoLeader:       ErrNoLeader,
 	CodeInvalid:        ErrInvalid,
@@ -50,7 +57,12 @@ type Error struct {
 func (e *Error) Error() string { return e.Message }
 
 // Is reports whether target is the error of the code.
-func (e *Error) Is(target error) bool { return target != nil && sentinels[e.Code] == target }
+func (e *Error) Is(target error) bool {
+	if target == ErrOverBudget {
+		return e.Code == CodeBusy && e.Reason == reasonOverBudget
+	}
+	return target != nil && sentinels[e.Code] == target
+}
 
 // AsError returns the failure as an *[Error].
 func (f *Failed) AsError() error {

@@ -33,6 +33,7 @@ type request struct {
 	size     int
 	trace    actors.TraceContext
 	stack    string // of the handler, if it has panicked
+	admitted bool   // by the budget, in an earlier evaluation
 }
 
 // batch evaluates requests on a state and collects what they change in one entry.
@@ -44,6 +45,8 @@ type batch struct {
 	keys    map[string]*Key // changed by this batch
 	removed map[uint64]bool // reminders that this batch removes
 	edits   int             // rises with each change of the entry
+
+	allowance allowance
 
 	requests []*request    // in order
 	replies  []*Reply      // nil if no answer is expected
@@ -190,6 +193,9 @@ func (b *batch) call(r *request) (*anypb.Any, error) {
 	if len(next) > MaxState || len(answer.GetValue()) > MaxMessage {
 		return nil, &partition.Error{Code: partition.CodeTooLarge,
 			Message: fmt.Sprintf("the new state has %d bytes and the answer %d, allowed are %d and %d", len(next), len(answer.GetValue()), MaxState, MaxMessage)}
+	}
+	if err := b.admit(r, effect{before: before, after: next, added: reminders, cancelled: turn.cancelled, answer: answer}); err != nil {
+		return nil, err
 	}
 	if !bytes.Equal(before, next) {
 		b.setKey(&Key{Key: r.key, State: next})

@@ -17,4 +17,5 @@
 //   - Each request takes effect at most once: its answer is part of the state, and a router that sends it again receives the same answer.
 //   - Requests are linearizable, also those that change nothing. The latter need no entry.
 //   - A reminder is removed by the entry that has its effects, so it takes effect once.
+//   - At the budget of a node, the leader refuses turns that grow the state before it proposes them.
 package durable

@@ -11,7 +11,10 @@ import (
 )
 
 // Replica holds the state that this node's replica of a partition has applied. The server of the partition reads it. Safe for concurrent use.
-type Replica struct{ state atomic.Pointer[State] }
+type Replica struct {
+	state  atomic.Pointer[State]
+	budget atomic.Pointer[consensus.Budget] // nil if the node has none
+}
 
 // State returns the state after the last entry that was applied here.
 func (r *Replica) State() State {
@@ -33,6 +36,8 @@ type machine struct {
 var (
 	_ consensus.Checker  = (*machine)(nil)
 	_ consensus.Digester = (*machine)(nil)
+	_ consensus.Sizer    = (*machine)(nil)
+	_ consensus.Budgeted = (*machine)(nil)
 )
 
 func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {

@@ -1,10 +1,13 @@
 package durable
 
 import (
+	"errors"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
 
 // remindersAtOnce is how many reminders are delivered before the next ones are looked for.
@@ -55,6 +58,9 @@ func (s *server) reminded(r *request, reply *Reply) {
 	s.metrics.reminders.Add(1)
 	if failed := reply.GetFailed(); failed != nil {
 		s.metrics.remindersFailed.Add(1)
+		if errors.Is(failed.AsError(), partition.ErrOverBudget) {
+			return // the node reports that once for all
+		}
 		s.log.Warn("the handler failed on a reminder, delivering it again later", zap.String("key", r.key), zap.String("message", r.message.GetTypeUrl()),
 			zap.String("reason", failed.GetMessage()))
 	}

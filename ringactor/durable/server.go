@@ -77,6 +77,7 @@ type server struct {
 
 	head        State    // after all entries in flight
 	inFlight    []*batch // in order
+	unshared    int      // entries since head was built on the replica's state
 	gathering   gathering
 	gatherAlarm actors.Alarm
 	// single limits batches to one request, because the group refused a larger entry.
@@ -113,6 +114,7 @@ func (s *server) Receive(ctx actor.Context) {
 		if m == s.renewal {
 			s.subscribe(ctx)
 			s.closeSessions()
+			s.expireIDs(ctx)
 		}
 	case *actor.DeadLetterResponse: // the group is not running yet, or no longer
 		s.renewIn(ctx, retryDelay)
@@ -174,6 +176,7 @@ func (s *server) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) 
 func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer) {
 	s.forgetInFlight()
 	s.term, s.leader = term, leader
+	s.head = State{} // it would keep records in memory that the replica has replaced
 	s.waiting, s.open, s.bytes, s.closed = nil, 0, 0, nil
 	for _, r := range s.sortedRouters() {
 		if len(r.open) > 0 {
@@ -229,6 +232,7 @@ func (s *server) restart(ctx actor.Context, err error, delay time.Duration) {
 func (s *server) flush(ctx actor.Context) {
 	for s.serving && len(s.waiting)+len(s.closed) > 0 && s.mayBegin(ctx) {
 		b := newBatch(s.head, s.cfg.Handler, s.env.Now())
+		b.allowance = s.cfg.Replica.allowance(s.head)
 		b.entry.Closed, s.closed = s.closed, nil
 		taken := 0
 		for taken < len(s.waiting) && !b.full() && (!s.single || taken == 0) {
@@ -310,10 +314,12 @@ func (s *server) committed(ctx actor.Context, b *batch) {
 		done.applied = true
 		s.answer(ctx, done)
 	}
-	s.inFlight = s.inFlight[i+1:]
+	s.inFlight = slices.Delete(s.inFlight, 0, i+1)
+	s.shareState()
 	s.answerReads(ctx)
 	s.setAlarm(ctx)
 	s.flush(ctx)
+	s.expireIDs(ctx)
 }
 
 // tooLarge fails a request whose entry the group doesn't accept, and evaluates the others again.

@@ -23,6 +23,7 @@ type State struct {
 	timeMs       int64  // of the last entry
 	nextReminder uint64 // the number of the last reminder
 	digest       uint64
+	memory       int64 // of all records, in bytes; see memoryOf
 
 	keys      tree.Tree[name, *Key]
 	sessions  tree.Tree[nodeID, *Session]
@@ -198,14 +199,17 @@ func recordHash(kind byte, r record) uint64 {
 func put[K tree.Key[K], V record](s *State, t *tree.Tree[K, V], kind byte, k K, v V) {
 	if old, ok := t.Get(k); ok {
 		s.digest -= recordHash(kind, old)
+		s.memory -= memoryOf(kind, old)
 	}
 	s.digest += recordHash(kind, v)
+	s.memory += memoryOf(kind, v)
 	*t = t.With(k, v)
 }
 
 func remove[K tree.Key[K], V record](s *State, t *tree.Tree[K, V], kind byte, k K) {
 	if old, ok := t.Get(k); ok {
 		s.digest -= recordHash(kind, old)
+		s.memory -= memoryOf(kind, old)
 		*t = t.Without(k)
 	}
 }
@@ -233,6 +237,7 @@ func (s *State) removeAnswers(node, upTo uint64) {
 			return
 		}
 		s.digest -= recordHash(kindAnswer, a)
+		s.memory -= memoryOf(kindAnswer, a)
 	}
 	s.answers = s.answers.Below(first)
 }

@@ -1,0 +1,151 @@
+package durable
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
+)
+
+// overhead is the memory of a record beside its data, by kind: its messages and its nodes in the
+// trees. It is no part of a format, because only leaders decide by it.
+var overhead = [...]int64{
+	kindKey:      144,
+	kindSession:  128,
+	kindReminder: 384,
+	kindID:       480,
+	kindAnswer:   272,
+}
+
+// memoryOf estimates the memory that a record takes in a state.
+func memoryOf(kind byte, r record) int64 { return overhead[kind] + records.HeapBytes(r.SizeVT()) }
+
+// memoryOfKey is memoryOf for the state of a key, which has no record if it is empty.
+func memoryOfKey(key string, state []byte) int64 {
+	if len(state) == 0 {
+		return 0
+	}
+	k := Key{Key: key, State: state}
+	return overhead[kindKey] + records.HeapBytes(k.SizeVT())
+}
+
+// StateBytes counts keys, reminders, request ids, sessions and their answers.
+func (m *machine) StateBytes() uint64 { return uint64(m.state.memory) }
+
+// UseBudget passes the budget on to the server.
+func (m *machine) UseBudget(b consensus.Budget) { m.replica.budget.Store(&b) }
+
+// allowance admits the growth of one batch. The zero value admits all.
+type allowance struct {
+	budget  consensus.Budget
+	pending int64 // growth by the entries in flight and by the batch so far
+}
+
+// allowance returns the allowance of a batch that is evaluated on head.
+func (r *Replica) allowance(head State) allowance {
+	budget := r.budget.Load()
+	if budget == nil {
+		return allowance{}
+	}
+	return allowance{budget: *budget, pending: head.memory - r.State().memory}
+}
+
+// effect is what one turn is about to change.
+type effect struct {
+	before    []byte // the state of the key
+	after     []byte
+	added     []*Reminder
+	cancelled bool // the earlier reminders of the key are removed
+	answer    *anypb.Any
+}
+
+// admit refuses a turn that grows the state while a node is at its budget. The answer in the
+// router's session is no growth, because the router's next request removes it.
+func (b *batch) admit(r *request, e effect) error {
+	growth := memoryOfKey(r.key, e.after) - memoryOfKey(r.key, e.before) + b.reminderGrowth(r, e)
+	deletes := growth < 0 && len(e.after) == 0 // it works with an id, too
+	if len(r.id) > 0 {
+		reply := &Reply{Number: r.number, Message: e.answer}
+		growth += memoryOf(kindID, &RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply})
+	}
+	// The entry of an earlier evaluation may still commit, so "no effect" could be false.
+	if a := b.allowance; growth > 0 && !deletes && !r.admitted && a.budget != nil {
+		if err := a.budget.Admit(uint64(max(a.pending, 0))); err != nil {
+			return &partition.Error{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget, Message: err.Error()}
+		}
+	}
+	r.admitted = true
+	b.allowance.pending += growth
+	return nil
+}
+
+// reminderGrowth is the memory of the reminders that a turn sets, less that of those it removes.
+func (b *batch) reminderGrowth(r *request, e effect) (growth int64) {
+	stored := func(id *ReminderID) int64 {
+		reminder, _ := b.base.reminders.Get(due{id.GetDueMs(), id.GetNumber()})
+		return memoryOfReminder(reminder)
+	}
+	for _, added := range e.added {
+		growth += memoryOfReminder(added)
+	}
+	if r.reminder != nil {
+		growth -= stored(r.reminder)
+	}
+	if !e.cancelled {
+		return growth
+	}
+	for id := range b.base.remindersOfKey(r.key) {
+		if !b.removed[id.GetNumber()] {
+			growth -= stored(id)
+		}
+	}
+	for _, added := range b.entry.Added {
+		if added.GetKey() == r.key {
+			growth -= memoryOfReminder(added)
+		}
+	}
+	return growth
+}
+
+// memoryOfReminder leaves out number and time, so that setting a reminder again is never growth.
+func memoryOfReminder(r *Reminder) int64 {
+	data := len(r.GetKey()) + len(r.GetMessage().GetTypeUrl()) + len(r.GetMessage().GetValue())
+	return overhead[kindReminder] + records.HeapBytes(data)
+}
+
+// expireIDs proposes an empty entry if request ids are overdue. Only an entry removes them, and a
+// partition has none while it is idle or refuses all requests.
+func (s *server) expireIDs(ctx actor.Context) {
+	if !s.serving || len(s.inFlight) > 0 {
+		return
+	}
+	for oldest := range s.head.idTimes.All() {
+		if now := s.env.Now(); oldest.timeMs < now.Add(-IDRetention-renewInterval).UnixMilli() {
+			s.propose(ctx, newBatch(s.head, s.cfg.Handler, now))
+		}
+		return
+	}
+}
+
+// shareAfter is the number of entries after which a server that always has some in flight builds
+// its head anew.
+const shareAfter = 16
+
+// shareState builds the head on the replica's state. Each has its own copy of the records that
+// were written since, so a leader would otherwise hold its state twice.
+func (s *server) shareState() {
+	if s.unshared++; len(s.inFlight) > 0 && s.unshared < shareAfter {
+		return
+	}
+	state := s.cfg.Replica.State()
+	for _, b := range s.inFlight {
+		if b.entry.Base == state.last {
+			state, _ = state.Apply(s.term, b.entry) // after an error it stays behind the head
+		}
+	}
+	if state.last == s.head.last {
+		s.head, s.unshared = state, 0
+	}
+}
