@@ -226,6 +226,7 @@ func (g *group) abandon(ctx actor.Context, code consensus.Code) {
 	g.proposals.abandon(ctx, code)
 	g.reads.abandon(ctx, code)
 	g.changes.abandon(ctx, code, "this replica stopped before the change was applied")
+	g.changes.abandonHandover(ctx)
 	g.leadership.abandonTransfer(ctx)
 	g.snapshots.abandon(ctx, code)
 	for _, r := range g.waitingForStart {

@@ -129,6 +129,15 @@ func (r *groupState) step(m *raftpb.Message) {
 	}
 }
 
+// proposeEmpty appends an entry without effect to a leader's log, and reports whether it could.
+func (r *groupState) proposeEmpty(ctx actor.Context) bool {
+	if !r.isLeader() || r.node.Propose(nil) != nil {
+		return false
+	}
+	r.scheduleFlush(ctx)
+	return true
+}
+
 // isLeader asks RawNode, because the view may be one message behind.
 func (r *groupState) isLeader() bool { return r.node.BasicStatus().RaftState == raft.StateLeader }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
-	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 
 // membershipChanges proposes and applies changes of the group's configuration, one at a time.
@@ -24,6 +23,8 @@ type membershipChanges struct {
 
 	requested *requestedChange
 	pending   *pendingChange
+	barrier   barrier
+	handover  *handover
 }
 
 // requestedChange is a valid change that this leader has not proposed yet. It waits until a majority of the voters that would remain have been heard
@@ -37,7 +38,7 @@ type requestedChange struct {
 }
 
 // pendingChange is the change that this leader has proposed. It is answered when the group is in the new configuration: a joint configuration
-// between the old and the new one has been left.
+// between the old and the new one has been left, and that is durable.
 type pendingChange struct {
 	from   *actor.PID
 	number uint64
@@ -128,7 +129,7 @@ func (mc *membershipChanges) votersAfter(r *requestedChange) (voters, heard int)
 
 // apply makes a committed change effective, unless a snapshot already contains it. The error says why it can't be applied; RawNode would panic at
 // it, on every replica.
-func (mc *membershipChanges) apply(ctx actor.Context, e *raftpb.Entry) error {
+func (mc *membershipChanges) apply(e *raftpb.Entry) error {
 	if e.GetIndex() <= mc.config.Index {
 		return nil
 	}
@@ -139,34 +140,24 @@ func (mc *membershipChanges) apply(ctx actor.Context, e *raftpb.Entry) error {
 	if err := members.CheckChange(mc.config.State, cc); err != nil {
 		return fmt.Errorf("membership change at index %d can't be applied: %w", e.GetIndex(), err)
 	}
+	voters, wasJoint := mc.config.Voters(), mc.config.Joint()
 	mc.config.Apply(e.GetIndex(), mc.node.ApplyConfChange(cc), cx.GetPeers())
 	mc.peers.SetMembers(cx.GetPeers())
 	mc.senders.roster.Set(&mc.config)
 	mc.log.Info("configuration changed", zap.Uint64("index", e.GetIndex()), zap.Uint64s("voters", mc.config.State.GetVoters()),
 		zap.Uint64s("outgoing", mc.config.State.GetVotersOutgoing()), zap.Uint64s("learners", mc.config.Learners()))
-	mc.answer(ctx, cx, e.GetIndex())
+	if !mc.config.Joint() && (wasJoint || !slices.Equal(voters, mc.config.Voters())) {
+		mc.votersChanged()
+	}
+	if mc.pending != nil && cx.GetOrigin() == mc.instance && cx.GetNumber() == mc.pending.number {
+		mc.pending.index = e.GetIndex()
+	}
 	return nil
-}
-
-// answer completes the pending change, if the applied one is it or ends its joint configuration.
-func (mc *membershipChanges) answer(ctx actor.Context, cx *wire.ChangeContext, index uint64) {
-	if mc.pending == nil {
-		return
-	}
-	if cx.GetOrigin() == mc.instance && cx.GetNumber() == mc.pending.number {
-		mc.pending.index = index
-	}
-	if mc.pending.index == 0 || mc.config.Joint() {
-		return
-	}
-	mc.reply(ctx, mc.pending.from, &consensus.MembershipChanged{
-		Index: mc.pending.index, Voters: mc.describe(mc.config.State.GetVoters()), Learners: mc.describe(mc.config.Learners()),
-	})
-	mc.pending = nil
 }
 
 // abandon answers the change in progress: with the code if it had no effect.
 func (mc *membershipChanges) abandon(ctx actor.Context, code consensus.Code, why string) {
+	mc.barrier = barrier{}
 	if mc.requested != nil {
 		mc.fail(ctx, mc.requested.from, code, "%s", why)
 		mc.requested = nil

@@ -39,7 +39,7 @@ type quiescence struct {
 func (g *group) isIdle() bool {
 	return g.phase == running && !g.view.Dirty && !g.node.HasReady() && len(g.writes.queue) == 0 && g.appends.Empty() &&
 		g.storage.Last == g.view.Last && g.applied == g.view.Last && g.node.BasicStatus().GetCommit() == g.view.Last &&
-		!g.changes.inProgress() && g.leadership.transfer == nil && !g.config.Joint() &&
+		!g.changes.inProgress() && g.changes.handover == nil && g.leadership.transfer == nil && !g.config.Joint() &&
 		g.proposals.idle() && g.forwarder.inFlight == 0 && g.reads.idle() && g.snapshots.idle()
 }
 

@@ -36,6 +36,8 @@ func (g *group) tick(ctx actor.Context, m *ticker.Tick) {
 	g.proposals.expire(ctx)
 	g.leadership.expireTransfer(ctx)
 	g.changes.check(ctx)
+	g.changes.complete(ctx)
+	g.changes.checkHandover(ctx)
 	g.slowDisk.check(ctx)
 	if g.node.HasReady() || g.reads.waiting() || len(g.proposals.batch) > 0 {
 		g.scheduleFlush(ctx)
@@ -128,7 +130,7 @@ func (g *group) handleReady(ctx actor.Context) {
 				write = m
 				g.traces.Appended(m.GetEntries()) // the appends to followers carry the traces
 			case m.GetTo() == raft.LocalApplyThread:
-				g.apply(ctx, m)
+				g.applyWhenDurable(ctx, m)
 				applied = true
 			case m.GetType() == raftpb.MsgVote:
 				votes = append(votes, m)
@@ -223,7 +225,9 @@ func (g *group) written(ctx actor.Context, m *logstore.Written) {
 		g.proposals.rounds.Written(m.Writes)
 		if err := g.writes.written(ctx, m); err != nil {
 			g.storeFailed(ctx, err)
+			return
 		}
+		g.applyHeld(ctx)
 	}
 }
 
@@ -283,7 +287,7 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 		if r.Entry.GetType() != raftpb.EntryNormal {
 			g.releaseAppends(ctx) // this replica may no longer be a member
 			g.appends.Reset(g.cfg.appendLimits())
-			if err := g.changes.apply(ctx, r.Entry); err != nil {
+			if err := g.changes.apply(r.Entry); err != nil {
 				g.halt(ctx, err.Error())
 				return
 			}
@@ -304,6 +308,7 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 	for _, response := range m.Responses {
 		g.step(response)
 	}
+	g.changes.complete(ctx)
 	g.proposals.answered(answered)
 	g.scheduleFlush(ctx)
 }

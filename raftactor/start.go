@@ -126,6 +126,7 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 	g.applying, g.applied = ref.Index, ref.Index
 	g.digests = peers.Digests{}
 	g.view.Last, g.writes.hard = g.storage.Last, state.HardState
+	g.writes.durableCommit = g.storage.Hard.GetCommit()
 	g.observe()
 	g.log.Log(g.routine, "replica running", zap.Uint64("replica", g.cfg.Replica), zap.Uint64("term", g.view.Term), zap.Uint64("commit", g.view.Commit),
 		zap.Uint64("last", g.view.Last), zap.Uint64("snapshot", ref.Index), zap.Uint64s("voters", g.config.State.GetVoters()))

@@ -75,6 +75,7 @@ func (g *group) status() *consensus.Status {
 	}
 	st := g.node.Status()
 	s.Quiesced = g.quiescence.quiesced
+	s.MembershipPending = g.membershipPending()
 	s.Role, s.Term, s.Commit, s.Applied = roles[st.RaftState], st.GetTerm(), st.GetCommit(), g.applied
 	if g.config.Learner(g.cfg.Replica) {
 		s.Role = consensus.RoleLearner

@@ -31,6 +31,9 @@ type logWriter struct {
 	notice   uint64
 	hard     *raftpb.HardState // the last one that was written, or is being written
 	appended peers.Lag
+
+	durableCommit uint64        // the commit index on disk
+	held          []heldEntries // limited by what RawNode hands out before any of it is applied
 }
 
 // logWrite is a MsgStorageAppend, or a change of the log's start by this replica, that is not durable yet. The messages of all writes are released
@@ -54,7 +57,10 @@ type logWrite struct {
 }
 
 // reset forgets the writes of an earlier instance. Tokens are never used twice.
-func (w *logWriter) reset() { w.queue, w.hard, w.notice = nil, nil, 0 }
+func (w *logWriter) reset() {
+	w.queue, w.hard, w.notice = nil, nil, 0
+	w.held = nil
+}
 
 func (w *logWriter) nextToken() uint64 {
 	w.lastToken++
@@ -120,6 +126,7 @@ func (w *logWriter) append(ctx actor.Context, m *raftpb.Message, votes []*raftpb
 // submit sends a write to the log store.
 func (w *logWriter) submit(ctx actor.Context, a *logWrite, write logstore.GroupWrite) {
 	a.token = w.nextToken()
+	a.hard = write.HardState
 	w.enqueue(a)
 	ctx.Request(w.cfg.Store.Writer, &logstore.Write{GroupWrite: write, Token: a.token})
 }
@@ -129,8 +136,8 @@ func (w *logWriter) enqueue(a *logWrite) {
 	w.queue = append(w.queue, a)
 }
 
-// mustWrite reports whether a write can't wait. A new commit index alone goes with the next write: no other replica relies on it, and Raft finds it
-// again. So a proposal costs its leader one sync.
+// mustWrite reports whether a write can't wait. A new commit index alone goes with the next write, so a proposal costs its leader one sync.
+// commit_index.go has the exceptions.
 func (w *logWriter) mustWrite(a *logWrite, write *logstore.GroupWrite) bool {
 	if len(write.Entries) > 0 || write.Snapshot != nil {
 		return true
@@ -159,6 +166,7 @@ func (w *logWriter) written(ctx actor.Context, m *logstore.Written) error {
 		}
 		if m.Err == nil {
 			a.done = true
+			w.durableCommit = max(w.durableCommit, a.hard.GetCommit())
 			w.release(ctx)
 		}
 		return m.Err

@@ -979,6 +979,13 @@ type Status struct {
 	WriteMs int64 `protobuf:"varint,19,opt,name=write_ms,json=writeMs,proto3" json:"write_ms,omitempty"`
 	// What an operator must look at, although the replica runs: a leader that it doesn't know, a state that differs from another replica's.
 	Problems []string `protobuf:"bytes,20,rep,name=problems,proto3" json:"problems,omitempty"`
+	// Set by the leader only: after a restart, its voters may still need the votes of earlier ones.
+	MembershipPending bool `protobuf:"varint,50,opt,name=membership_pending,json=membershipPending,proto3" json:"membership_pending,omitempty"`
+	// The replica halted because it has committed entries that its leader lacks. Its data may be the
+	// only copy of acknowledged writes.
+	Conflict bool `protobuf:"varint,51,opt,name=conflict,proto3" json:"conflict,omitempty"`
+	// The replica halted because its data is damaged, and waits for a snapshot of the leader.
+	Damaged bool `protobuf:"varint,52,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// The wall clock of the node, in milliseconds since 1970.
 	NowMs int64 `protobuf:"varint,21,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// Free bytes on the disk of the log. Not set if that is unknown.
@@ -1160,6 +1167,27 @@ func (x *Status) GetProblems() []string {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *Status) GetMembershipPending() bool {
+	if x != nil {
+		return x.MembershipPending
+	}
+	return false
+}
+
+func (x *Status) GetConflict() bool {
+	if x != nil {
+		return x.Conflict
+	}
+	return false
+}
+
+func (x *Status) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
 }
 
 func (x *Status) GetNowMs() int64 {
@@ -1768,7 +1796,7 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\vlag_entries\x18\a \x01(\x04R\n" +
 	"lagEntries\x12\x15\n" +
 	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12\x1b\n" +
-	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\"\xa9\a\n" +
+	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\"\x8e\b\n" +
 	"\x06Status\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12-\n" +
 	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\x12-\n" +
@@ -1792,7 +1820,10 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\x0fsnapshot_age_ms\x18\x11 \x01(\x03R\rsnapshotAgeMs\x12\x1b\n" +
 	"\tlog_bytes\x18\x12 \x01(\x04R\blogBytes\x12\x19\n" +
 	"\bwrite_ms\x18\x13 \x01(\x03R\awriteMs\x12\x1a\n" +
-	"\bproblems\x18\x14 \x03(\tR\bproblems\x12\x15\n" +
+	"\bproblems\x18\x14 \x03(\tR\bproblems\x12-\n" +
+	"\x12membership_pending\x182 \x01(\bR\x11membershipPending\x12\x1a\n" +
+	"\bconflict\x183 \x01(\bR\bconflict\x12\x18\n" +
+	"\adamaged\x184 \x01(\bR\adamaged\x12\x15\n" +
 	"\x06now_ms\x18\x15 \x01(\x03R\x05nowMs\x12+\n" +
 	"\x0fdisk_free_bytes\x18\x16 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01\x12%\n" +
 	"\x0esnapshot_error\x18\x1e \x01(\tR\rsnapshotError\x12'\n" +

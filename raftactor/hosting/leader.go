@@ -65,6 +65,8 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 	case len(p.changes) > 0:
 		h.confirmAll(ctx, r, st, p, p.changes)
 	case !p.settled:
+	case st.GetMembershipPending():
+		r.due = now + h.cfg.Interval/4
 	case r.leader.reached != r.wants.Version:
 		r.leader.reached, r.due = r.wants.Version, now+h.cfg.Interval/4
 	case r.wants.SettledVersion < r.wants.Version:

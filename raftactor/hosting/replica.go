@@ -255,7 +255,12 @@ func (h *host) askMember(ctx actor.Context, r *replica, st *consensus.Status) {
 		return
 	}
 	r.asked++
-	member := members[r.asked%len(members)]
+	h.confirmRemoval(ctx, r, members[r.asked%len(members)], true)
+}
+
+// confirmRemoval asks one member. Only the leader knows whether the removal is durable, so with
+// redirect the question goes on to the leader that a follower names.
+func (h *host) confirmRemoval(ctx actor.Context, r *replica, member *consensus.Peer, redirect bool) {
 	pid, probes := actor.NewPID(member.GetAddress(), actors.RaftName(r.group)), r.probes
 	r.busy, r.waits = true, fmt.Sprintf("node %d has not confirmed that the replica was removed from the group", member.GetNodeId())
 	actors.Ask(ctx, pid, &consensus.ReadIndex{}, statusTimeout, func(res any, err error) {
@@ -268,6 +273,12 @@ func (h *host) askMember(ctx actor.Context, r *replica, st *consensus.Status) {
 			r.busy = r.stopping
 			theirs, err := consensus.Reply[*consensus.Status](res, err)
 			if err != nil || theirs.GetApplied() < read.GetIndex() || !excludes(theirs, h.cfg.Replica.Replica) || r.wanted || r.probes != probes {
+				return
+			}
+			if theirs.GetRole() != consensus.RoleLeader || theirs.GetMembershipPending() {
+				if redirect && theirs.GetLeader().GetAddress() != "" {
+					h.confirmRemoval(ctx, r, theirs.GetLeader(), false)
+				}
 				return
 			}
 			r.removed, r.due = true, h.env.Boot()

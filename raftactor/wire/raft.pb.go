@@ -94,7 +94,9 @@ type Step struct {
 	// The leader looks for a successor.
 	Survey *Survey `protobuf:"bytes,6,opt,name=survey,proto3" json:"survey,omitempty"`
 	// The digest of the sender's state, from time to time.
-	State         *StateDigest `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
+	State *StateDigest `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
+	// The sender's data is damaged: it asks its leader for a new snapshot.
+	Rebuild       bool `protobuf:"varint,9,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,6 +178,13 @@ func (x *Step) GetState() *StateDigest {
 		return x.State
 	}
 	return nil
+}
+
+func (x *Step) GetRebuild() bool {
+	if x != nil {
+		return x.Rebuild
+	}
+	return false
 }
 
 // Quiesce contains the term and the last index of the leader. All members have all entries up to it, and know that they are committed.
@@ -980,7 +989,7 @@ var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
 const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\n" +
 	"\x19raftactor/wire/raft.proto\x12\x0erivven.raft.v1\x1a actors/consensus/consensus.proto\x1a\x19google/protobuf/any.proto\x1a\n" +
-	"raft.proto\"\xaa\x02\n" +
+	"raft.proto\"\xc4\x02\n" +
 	"\x04Step\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12\x1f\n" +
 	"\vto_instance\x18\x02 \x01(\x04R\n" +
@@ -989,7 +998,8 @@ const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\aquiesce\x18\x04 \x01(\v2\x17.rivven.raft.v1.QuiesceR\aquiesce\x12\x1c\n" +
 	"\tunquiesce\x18\x05 \x01(\bR\tunquiesce\x12.\n" +
 	"\x06survey\x18\x06 \x01(\v2\x16.rivven.raft.v1.SurveyR\x06survey\x121\n" +
-	"\x05state\x18\b \x01(\v2\x1b.rivven.raft.v1.StateDigestR\x05stateJ\x04\b\a\x10\b\"3\n" +
+	"\x05state\x18\b \x01(\v2\x1b.rivven.raft.v1.StateDigestR\x05state\x12\x18\n" +
+	"\arebuild\x18\t \x01(\bR\arebuildJ\x04\b\a\x10\b\"3\n" +
 	"\aQuiesce\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd3\x01\n" +

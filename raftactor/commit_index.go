@@ -1,0 +1,57 @@
+package raftactor
+
+import (
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+)
+
+// A new commit index usually goes with the next write, because Raft finds it again after a restart.
+// This file has the exceptions.
+
+// heldEntries are committed entries that are not applied before a commit index is durable.
+type heldEntries struct {
+	message *raftpb.Message // a MsgStorageApply
+	commit  uint64          // 0: they only wait for the entries before them
+}
+
+// applyWhenDurable applies committed entries. A configuration change waits until the commit index
+// on disk covers it. Otherwise a restart would bring back the configuration before it, and finding
+// the commit index again would take the votes of replicas that may no longer exist.
+func (g *group) applyWhenDurable(ctx actor.Context, m *raftpb.Message) {
+	var change uint64
+	for _, e := range m.GetEntries() {
+		if e.GetType() != raftpb.EntryNormal {
+			change = e.GetIndex()
+		}
+	}
+	if change <= g.writes.durableCommit && len(g.writes.held) == 0 {
+		g.apply(ctx, m)
+		return
+	}
+	g.writes.held = append(g.writes.held, heldEntries{message: m, commit: change})
+	g.writes.writeCommit(ctx, change)
+}
+
+// applyHeld applies the held entries whose commit index has become durable. Their write precedes
+// that of any later snapshot of the leader, so the state machine gets both in the right order.
+func (g *group) applyHeld(ctx actor.Context) {
+	w := &g.writes
+	for len(w.held) > 0 && w.held[0].commit <= w.durableCommit {
+		m := w.held[0].message
+		w.held = slices.Delete(w.held, 0, 1)
+		g.apply(ctx, m)
+	}
+}
+
+// writeCommit writes a commit index, unless a write that was submitted before covers it.
+func (w *logWriter) writeCommit(ctx actor.Context, index uint64) {
+	if index <= w.hard.GetCommit() {
+		return
+	}
+	w.hard = &raftpb.HardState{Term: new(w.hard.GetTerm()), Vote: new(w.hard.GetVote()), Commit: new(index)}
+	w.submit(ctx, &logWrite{}, logstore.GroupWrite{Group: w.cfg.Group, HardState: w.hard})
+}

@@ -1,0 +1,38 @@
+package hosting_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// Nothing is written after a move. All nodes lose power as soon as the old replica is deleted, and
+// a bare majority of the new replicas comes back.
+func TestMoveSurvivesAPowerFailure(t *testing.T) {
+	for name, c := range map[string]struct {
+		before    []int
+		after     []int
+		restarted []int
+	}{
+		"three replicas": {[]int{1, 2, 3}, []int{1, 2, 4}, []int{2, 3, 4}},
+		"one replica":    {[]int{3}, []int{4}, []int{1, 2, 3, 4}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, testkit.Scenario{Nodes: 4}, func(w *testkit.World, k *kinds) {
+				k.want(group, c.before...)
+				k.settled(group, 10*time.Second)
+				must(w, 1, w.Node(3), group, "a", "1")
+				k.want(group, c.after...)
+				gone(w, group, 30*time.Second, 3)
+				for _, n := range w.Nodes() {
+					n.Crash(testkit.LoseUnsynced)
+				}
+				for _, id := range c.restarted {
+					w.Node(id).Restart()
+				}
+				must(w, 1, w.Node(4), group, "a", "2")
+			})
+		})
+	}
+}
