@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -67,6 +68,8 @@ func (r *root) Receive(ctx actor.Context) {
 		}
 	case *handOverCheck:
 		r.drainer.checkHandOver(ctx, m)
+	case *ReadBackup:
+		ctx.Forward(r.pid(backup.Name))
 	case *Get:
 		ctx.Respond(r.node)
 	case *actor.Terminated:
@@ -111,7 +114,7 @@ func (r *root) start(ctx actor.Context) {
 
 // open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
 func (r *root) open(ctx actor.Context) error {
-	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, r.spawnStorage, r.spawnRouter, r.startHTTPServers} {
+	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
 		if err := step(ctx); err != nil {
 			return err
 		}

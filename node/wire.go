@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
+	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -30,6 +31,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameStore:        nil,
 		actors.NameBootstrap:    bootstrap.WireTypes(),
 		actors.NameSnapshots:    snapshots.WireTypes(),
+		backup.Name:             backup.WireTypes(),
 		actors.NameSwim:         swimactor.WireTypes(),
 		actors.NameRing:         ringactor.WireTypes(),
 		actors.NameRouter:       router.WireTypes(),

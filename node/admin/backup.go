@@ -2,150 +2,144 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
-	"sync"
+	"strings"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )
 
 const (
-	// backupStall limits one write to the client.
+	// backupStall limits one write to the client, and the wait for one part of a backup.
 	backupStall = 30 * time.Second
-	// backupReopen is the number of attempts to open a snapshot, which a newer one may replace before it is opened.
-	backupReopen = 3
-	applyPoll    = 5 * time.Millisecond
-	// backupPrepare limits the time for the snapshots of all groups. backupWorkers of them are taken at the same time.
-	backupPrepare = 10 * time.Minute
-	backupWorkers = 8
+	// trailerTextMax keeps the trailer with an error below the 4 KiB that Go's client accepts.
+	trailerTextMax = 2500
 )
 
-// getBackup streams the state of every group on this node, including all writes acknowledged before the request. Errors before the
-// first byte are answered as usual. Later ones abort the connection, and the client finds the backup truncated.
+// getBackup streams the state of every group of the cluster, including all writes acknowledged
+// before the request. Errors before the first byte are answered as usual. After a later one the
+// backup is truncated: a client that asked for progress gets the reason in a trailer, and the
+// connection of any other is aborted.
 func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error {
-	groups := logstore.GroupsWithState(s.cfg.Store.Reader)
-	if len(groups) == 0 {
+	partial, partialErr := flag(r, "partial")
+	progress, progressErr := flag(r, "progress")
+	if err := errors.Join(partialErr, progressErr); err != nil {
+		return err
+	}
+	if s.cfg.Self.ClusterID() == "" {
 		return &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}
 	}
-	control := http.NewResponseController(w)
-	if err := control.SetWriteDeadline(time.Now().Add(backupPrepare + backupStall)); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return err
-	}
-	if err := s.freshSnapshots(r.Context(), groups); err != nil {
-		return err
+	head := recovery.Header{ClusterID: s.cfg.Self.ClusterID(), ClusterName: s.cfg.Self.ClusterName, NodeID: s.cfg.Self.ID, Created: time.Now().UTC()}
+	out := &backupWriter{w: w, control: http.NewResponseController(w)}
+	pid, request := s.backupActor(), backup.Next{Partial: partial, Timeout: s.cfg.RequestTimeout}
+	defer func() { s.cfg.System.Root.Send(pid, &backup.Cancel{ID: request.ID}) }()
+	parts := &backupParts{part: &backup.Part{}, ask: func() (*backup.Part, error) {
+		ctx, cancel := context.WithTimeout(r.Context(), backupStall)
+		defer cancel()
+		part, err := backend.AskReplica[*backup.Part](ctx, s.backend, pid, new(request))
+		if err != nil {
+			return nil, err
+		}
+		request.ID = part.ID
+		return part, errors.Join(part.Err, out.extend())
+	}}
+	for parts.part.Snapshot == nil {
+		if progress && parts.part.Groups > 0 {
+			w.Header().Set("Rivven-Snapshots", fmt.Sprintf("%d/%d", parts.part.Ready, parts.part.Groups))
+			w.WriteHeader(http.StatusProcessing)
+		}
+		if err := parts.next(); err != nil {
+			return backupError(err)
+		}
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
-	out := &backupWriter{w: w, control: control}
-	if err := s.writeBackup(out, groups); err != nil {
+	if progress {
+		w.Header().Set("Trailer", "Rivven-Error")
+	}
+	w.WriteHeader(http.StatusOK)
+	if err := parts.write(out, head); err != nil {
 		s.log.Warn("backup aborted", zap.Error(err))
-		panic(http.ErrAbortHandler)
+		if !progress {
+			panic(http.ErrAbortHandler)
+		}
+		failure := backupError(err)
+		if len(failure.Message) > trailerTextMax {
+			failure.Message = failure.Message[:trailerTextMax] + " … (see the node's log)"
+		}
+		trailer, _ := json.Marshal(failure) // it has only strings and numbers
+		w.Header().Set("Rivven-Error", string(trailer))
 	}
 	return nil
 }
 
-// freshSnapshots takes a snapshot of every group, several at the same time, and stops at the first error.
-func (s backupHandlers) freshSnapshots(ctx context.Context, groups []string) error {
-	ctx, cancel := context.WithTimeout(ctx, backupPrepare)
-	defer cancel()
-	queue := make(chan string, len(groups))
-	for _, group := range groups {
-		queue <- group
+// backupActor returns the node's actor for backups. It starts one in a program that has made the
+// server without package node.
+func (s backupHandlers) backupActor() *actor.PID {
+	if _, runs := s.cfg.System.ProcessRegistry.GetLocal(backup.Name); !runs {
+		group := strings.TrimPrefix(s.cfg.PIDs.Meta.GetId(), actors.RaftPrefix)
+		cfg := backup.Config{NodeID: s.cfg.Self.ID, Store: s.cfg.Store, Group: group, HoldsMetadata: group == actors.GroupMeta}
+		_, _ = s.cfg.System.Root.SpawnNamed(backup.Props(cfg), backup.Name) // fails if another request was faster
 	}
-	close(queue)
-	failed := make(chan error, backupWorkers)
-	var workers sync.WaitGroup
-	for range min(len(groups), backupWorkers) {
-		workers.Go(func() {
-			for group := range queue {
-				if err := s.freshSnapshot(ctx, group); err != nil {
-					failed <- err
-					cancel()
-					return
-				}
+	return s.cfg.System.NewLocalPID(backup.Name)
+}
+
+// backupError has the code of the first group that failed, and the text about all of them.
+func backupError(err error) *client.Error {
+	return &client.Error{Code: backend.APIError(backend.GroupError("", err)).Code, Message: err.Error()}
+}
+
+// backupParts reads the parts of a backup one after the other.
+type backupParts struct {
+	ask  func() (*backup.Part, error)
+	part *backup.Part
+}
+
+func (p *backupParts) next() (err error) {
+	p.part, err = p.ask()
+	return err
+}
+
+// Read reads the data of the present part and of the following ones.
+func (p *backupParts) Read(b []byte) (int, error) {
+	for len(p.part.Data) == 0 {
+		if err := p.next(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(b, p.part.Data)
+	p.part.Data = p.part.Data[n:]
+	return n, nil
+}
+
+func (p *backupParts) write(out io.Writer, head recovery.Header) error {
+	w, err := recovery.NewWriter(out, head)
+	if err != nil {
+		return err
+	}
+	for !p.part.Done {
+		if ref := p.part.Snapshot; ref != nil {
+			if err := w.Add(ref, io.LimitReader(p, int64(ref.Size))); err != nil {
+				return err
 			}
-		})
-	}
-	workers.Wait()
-	select {
-	case err := <-failed: // the first error; later ones are caused by cancel
-		return err
-	default:
-		return nil
-	}
-}
-
-// freshSnapshot takes a snapshot of a group that contains all writes acknowledged before.
-func (s backupHandlers) freshSnapshot(ctx context.Context, group string) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.RequestTimeout)
-	defer cancel()
-	pid := s.backend.Replica(group)
-	read, err := backend.AskReplica[*consensus.ReadIndexed](ctx, s.backend, pid, &consensus.ReadIndex{})
-	if err != nil {
-		return backend.GroupError(group, err)
-	}
-	for {
-		status, err := backend.AskReplica[*consensus.Status](ctx, s.backend, pid, &consensus.GetStatus{})
-		if err != nil {
-			return backend.GroupError(group, err)
 		}
-		if status.GetApplied() >= read.GetIndex() {
-			break
-		}
-		if !backend.Sleep(ctx, applyPoll) {
-			return backend.GroupError(group, ctx.Err())
-		}
-	}
-	taken, err := backend.AskReplica[*consensus.SnapshotTaken](ctx, s.backend, pid, &consensus.TakeSnapshot{})
-	if err == nil && taken.GetIndex() < read.GetIndex() {
-		err = fmt.Errorf("its snapshot has index %d, but index %d is acknowledged", taken.GetIndex(), read.GetIndex())
-	}
-	return backend.GroupError(group, err)
-}
-
-func (s backupHandlers) writeBackup(out *backupWriter, groups []string) error {
-	w, err := recovery.NewWriter(out, recovery.Header{
-		ClusterID: s.cfg.Self.ClusterID(), ClusterName: s.cfg.Self.ClusterName, NodeID: s.cfg.Self.ID, Created: time.Now().UTC(),
-	})
-	if err != nil {
-		return err
-	}
-	for _, group := range groups {
-		if err := s.addSnapshot(w, group); err != nil {
+		if err := p.next(); err != nil {
 			return err
 		}
 	}
+	w.Omit(p.part.Omitted, p.part.SilentNodes)
 	return w.Close()
-}
-
-// addSnapshot adds the newest snapshot of a group, which may be newer than the one taken for this request.
-func (s backupHandlers) addSnapshot(w *recovery.Writer, group string) error {
-	for attempt := 1; ; attempt++ {
-		ref := s.cfg.Store.Reader.State(group).Snapshot
-		if ref == nil {
-			return fmt.Errorf("group %s was removed", group)
-		}
-		if ref.Size == 0 {
-			return w.Add(ref, http.NoBody)
-		}
-		data, err := s.cfg.Store.Files.Open(*ref)
-		if errors.Is(err, snapshots.ErrNotFound) && attempt < backupReopen {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		return errors.Join(w.Add(ref, data), data.Close())
-	}
 }
 
 // backupWriter sets a new deadline for each write to the client.
@@ -154,8 +148,15 @@ type backupWriter struct {
 	control *http.ResponseController
 }
 
+func (p *backupWriter) extend() error {
+	if err := p.control.SetWriteDeadline(time.Now().Add(backupStall)); !errors.Is(err, http.ErrNotSupported) {
+		return err
+	}
+	return nil
+}
+
 func (p *backupWriter) Write(b []byte) (int, error) {
-	if err := p.control.SetWriteDeadline(time.Now().Add(backupStall)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	if err := p.extend(); err != nil {
 		return 0, err
 	}
 	return p.w.Write(b)

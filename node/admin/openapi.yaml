@@ -540,13 +540,23 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
   /v1/backup:
     get:
-      summary: A backup of every Raft group on this node, including all writes acknowledged before the request.
+      summary: A backup of every Raft group of the cluster, including all writes acknowledged before the request.
       description: |
+        The node collects the groups from the nodes that have them. If groups can't be read, the error names them.
         The stream is checksummed and has an end: one that was cut off is refused by rivven-node backup inspect and restore.
+      parameters:
+        - {name: partial, in: query, description: Leave out the groups that can't be read., schema: {type: boolean}}
+        - name: progress
+          in: query
+          description: |
+            While the groups take their snapshots, send an interim response 102 every second, with the header
+            Rivven-Snapshots: READY/ALL. Report an error during the transfer as JSON in the trailer Rivven-Error.
+          schema: {type: boolean}
       responses:
         "200":
-          description: The backup. If an error occurs while it is sent, the connection is closed early.
+          description: The backup. If an error occurs while it is sent, the connection is closed early, unless progress is set.
           content: {application/octet-stream: {schema: {type: string, format: binary}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}

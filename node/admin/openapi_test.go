@@ -411,7 +411,8 @@ var exchanges = []exchange{
 	{operation: "POST /v1/performance", want: 200},
 	{operation: "POST /v1/performance", fault: mute, want: 503, code: client.CodeUnavailable},
 	{operation: "GET /debug/bundle", want: 200},
-	{operation: "GET /v1/backup", want: 200},
+	{operation: "GET /v1/backup", fault: snapshotted, want: 200},
+	{operation: "GET /v1/backup", path: "/v1/backup?partial=perhaps", want: 400, code: client.CodeInvalid},
 	{operation: "GET /v1/backup", fault: halted, want: 503, code: client.CodeHalted},
 	{operation: "GET /v1/backup", fault: mute, want: 504, code: client.CodeTimeout},
 }

@@ -392,6 +392,7 @@ func TestRolesAndAudit(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newWorld(t, withTokens(t, "admin alice a-token\nread-only grafana g-token\n"), func(c *admin.Config) { c.Audit = audit })
+	w.on(snapshotted) // for the backup
 	const body = `{"value":"1"}`
 	var want []string
 	for _, c := range []struct {

@@ -2,15 +2,52 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
 )
 
-// Backup copies a backup of the cluster's state to w, from the first node that answers. Only ctx limits the time. Check the result
-// with recovery.Inspect: if the connection ends early, the backup is truncated, and Backup may not return an error.
+// Backup copies a backup of all groups of the cluster to w, through the first node that can collect
+// one. If groups can't be read, the error names them. Only ctx limits the time. Check the result
+// with recovery.Inspect: a node of an earlier version sends only the groups that it has itself.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
-	return c.download(ctx, "/v1/backup", w)
+	return c.BackupWith(ctx, w, BackupOptions{})
+}
+
+// BackupOptions are the options of [Client.BackupWith].
+type BackupOptions struct {
+	// Partial leaves out the groups that can't be read. recovery.Inspect names them.
+	Partial bool
+	// Preparing is called about once a second before the first byte, on another goroutine, with the
+	// number of groups that have taken their snapshot and that of all groups. With it, an error
+	// during the transfer has its reason, too. A proxy must pass interim responses on. Optional.
+	Preparing func(ready, groups int)
+}
+
+// BackupWith is [Client.Backup] with options.
+func (c *Client) BackupWith(ctx context.Context, w io.Writer, o BackupOptions) error {
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(_ int, h textproto.MIMEHeader) error {
+		var ready, groups int
+		if n, _ := fmt.Sscanf(h.Get("Rivven-Snapshots"), "%d/%d", &ready, &groups); n == 2 && o.Preparing != nil {
+			o.Preparing(ready, groups)
+		}
+		return nil
+	}})
+	return c.download(ctx, fmt.Sprintf("/v1/backup?progress=%t&partial=%t", o.Preparing != nil, o.Partial), w)
+}
+
+// trailerError returns the error that a node reported after it had begun its answer, or nil.
+func trailerError(res *http.Response) error {
+	text := res.Trailer.Get("Rivven-Error")
+	if text == "" {
+		return nil
+	}
+	failure := &Error{Code: CodeInternal, Message: text, Status: res.StatusCode}
+	_ = json.Unmarshal([]byte(text), failure) // otherwise the text is the message
+	return failure
 }
 
 // download copies the body of an answer to w, from the first node that answers. Only ctx limits the time, because a node may have to prepare the
@@ -32,7 +69,9 @@ func (n *nodes) download(ctx context.Context, path string, w io.Writer) error {
 		}
 		res, err := withoutTimeout.Do(req)
 		if err != nil {
-			last = lost(call{}, false, 0, err)
+			if last == nil || last.Status == 0 { // the answer of another node says more
+				last = lost(call{}, false, 0, err)
+			}
 			continue
 		}
 		if res.StatusCode == http.StatusOK {
@@ -41,7 +80,7 @@ func (n *nodes) download(ctx context.Context, path string, w io.Writer) error {
 			if err != nil {
 				return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: the answer was cut off: %v", target, err), Cause: err}
 			}
-			return nil
+			return trailerError(res)
 		}
 		answer, err := readAnswer(res.Body)
 		_ = res.Body.Close()

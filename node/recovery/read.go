@@ -24,6 +24,10 @@ type Reader struct {
 	seen   map[string]bool
 	bytes  uint64
 	failed error
+	ending endBody
+
+	partitions  []string // the groups that the metadata name
+	metadataErr error
 }
 
 // NewReader reads the header of a backup. The error wraps ErrDamaged or ErrNewerFormat.
@@ -96,7 +100,7 @@ func (r *Reader) end(body []byte) error {
 	if _, err := r.in.ReadByte(); err != io.EOF {
 		return r.damaged("data follows its end (%v)", err)
 	}
-	r.failed = io.EOF
+	r.ending, r.failed = end, io.EOF
 	return io.EOF
 }
 
@@ -191,7 +195,7 @@ func (g *groupData) next() error {
 	return nil
 }
 
-// Inspect reads and checks a whole backup, and returns what it contains.
+// Inspect reads and checks a whole backup, and returns what it contains and what it lacks.
 func Inspect(in io.Reader) (*Summary, error) {
 	r, err := NewReader(in)
 	if err != nil {
@@ -199,14 +203,15 @@ func Inspect(in io.Reader) (*Summary, error) {
 	}
 	s := &Summary{Header: r.Header(), Groups: []GroupHeader{}}
 	for {
-		head, _, err := r.Next()
+		head, data, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			s.Bytes = r.bytes
+			s.Bytes, s.Gaps = r.bytes, r.gaps()
 			return s, nil
 		}
 		if err != nil {
 			return nil, err
 		}
+		r.notePartitions(head, data)
 		s.Groups = append(s.Groups, *head)
 	}
 }

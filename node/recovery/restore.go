@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -60,13 +61,25 @@ func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
 		if err != nil {
 			return nil, err
 		}
-		ref := &logstore.SnapshotRef{Group: head.Group, Index: head.Index, Term: head.Term, Size: head.Size, Checksum: head.Checksum}
-		if err := st.addSnapshot(ref, data); err != nil {
+		if err := st.addSnapshot(head.ref(), data); err != nil {
 			return nil, err
+		}
+		if head.Group == actors.GroupMeta && head.Size > 0 {
+			staged, err := st.files.Open(*head.ref())
+			if err != nil {
+				return nil, err
+			}
+			r.notePartitions(head, staged)
+			_ = staged.Close() // it was only read
 		}
 	}
 	if len(st.groups) == 0 {
 		return nil, errors.New("the backup contains no group")
 	}
-	return st.writeIdentity()
+	cluster, err := st.writeIdentity()
+	if err != nil {
+		return nil, err
+	}
+	cluster.Gaps = r.gaps()
+	return cluster, nil
 }

@@ -50,6 +50,7 @@ type NewCluster struct {
 	Groups        []string `json:"groups"`
 	WithoutGroups []string `json:"without_groups,omitempty"` // see Target.WithoutGroups
 	Archive       string   `json:"archive,omitempty"`        // path of the old data
+	Gaps
 }
 
 // staging is the new state while it is prepared in a directory of its own, beside the old state.

@@ -85,6 +85,7 @@ type Summary struct {
 	Header
 	Groups []GroupHeader `json:"groups"`
 	Bytes  uint64        `json:"bytes"` // size of the data of all groups
+	Gaps
 }
 
 type sumBody struct {
@@ -95,6 +96,9 @@ type sumBody struct {
 type endBody struct {
 	Groups int    `json:"groups"`
 	Bytes  uint64 `json:"bytes"`
+	// Omitted and SilentNodes are optional, and earlier versions ignore them. See [Writer.Omit].
+	Omitted     []string `json:"omitted,omitempty"`
+	SilentNodes []uint64 `json:"silent_nodes,omitempty"`
 }
 
 func frameChecksum(number uint64, kind frameKind, body []byte) uint32 {

@@ -7,6 +7,7 @@ import (
 	"hash/crc64"
 	"io"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 )
@@ -15,8 +16,7 @@ import (
 type Writer struct {
 	out    io.Writer
 	number uint64
-	groups int
-	bytes  uint64
+	ending endBody
 }
 
 // NewWriter writes the header. It sets header.Format.
@@ -40,7 +40,7 @@ func (w *Writer) Add(ref *logstore.SnapshotRef, data io.Reader) error {
 		return err
 	}
 	sum, size := crc64.New(dataTable), uint64(0)
-	buf := make([]byte, maxFrameBytes)
+	buf := make([]byte, max(min(ref.Size, maxFrameBytes), 1))
 	for {
 		n, err := io.ReadFull(data, buf)
 		if n > 0 {
@@ -61,13 +61,24 @@ func (w *Writer) Add(ref *logstore.SnapshotRef, data io.Reader) error {
 		return fmt.Errorf("snapshot of group %q at index %d has %d bytes with checksum %016x instead of %d with %016x",
 			ref.Group, ref.Index, size, sum.Sum64(), ref.Size, ref.Checksum)
 	}
-	w.groups++
-	w.bytes += size
+	w.ending.Groups++
+	w.ending.Bytes += size
 	return w.json(frameSum, sumBody{Size: size, Checksum: sum.Sum64()})
 }
 
+// Omit records the groups that a partial backup leaves out, and the nodes that could not be asked
+// for their groups. [Inspect] and [Restore] report them in [Gaps].
+func (w *Writer) Omit(groups []string, silentNodes []uint64) {
+	for _, group := range groups {
+		if _, ofKind := partition.ParseGroup(group); !ofKind { // the metadata name the others
+			w.ending.Omitted = append(w.ending.Omitted, group)
+		}
+	}
+	w.ending.SilentNodes = append(w.ending.SilentNodes, silentNodes...)
+}
+
 // Close writes the end frame. It does not close the underlying writer.
-func (w *Writer) Close() error { return w.json(frameEnd, endBody{Groups: w.groups, Bytes: w.bytes}) }
+func (w *Writer) Close() error { return w.json(frameEnd, w.ending) }
 
 func (w *Writer) json(kind frameKind, body any) error {
 	b, err := json.Marshal(body)

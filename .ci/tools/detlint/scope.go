@@ -14,6 +14,7 @@ const module = "github.com/hupe1980/rivven-cluster"
 
 // deterministic lists the files that are checked.
 var deterministic = []string{
+	"node/internal/backup/**",
 	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "node/bootstrap/**", "testkit/**",
 }
 

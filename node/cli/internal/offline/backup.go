@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 func (a program) backup() *cobra.Command {
@@ -26,13 +27,26 @@ func (a program) backup() *cobra.Command {
 func (a program) backupSave() *cobra.Command {
 	var o command.Connection
 	var timeout time.Duration
+	var partial, quiet bool
 	c := &cobra.Command{
-		Use: "save FILE", Short: "Save the state of all Raft groups of a running node, with all that was acknowledged before", Args: cobra.ExactArgs(1),
-		Long: "Save the state of all Raft groups of a running node to FILE, which must not exist. The backup contains every write that was\nacknowledged before the command started. FILE appears once the backup is complete and verified.",
+		Use: "save FILE", Short: "Save the state of the whole cluster, with all that was acknowledged before", Args: cobra.ExactArgs(1),
+		Long: `Save the state of all Raft groups of the cluster to FILE, which must not exist. Any node
+collects them from the others. The backup contains every write that was acknowledged before
+the command started. FILE appears once the backup is complete and verified.
+
+If a group can't be read, the command fails and names it. With --partial it saves the others.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			summary, err := saveBackup(ctx, c, args[0])
+			options, progress := client.BackupOptions{Partial: partial}, io.Discard
+			if !quiet {
+				p := &backupProgress{out: a.Err, now: time.Now, last: time.Now()}
+				if a.Output != command.FormatTable { // programs read an error from there
+					p.out = io.Discard
+				}
+				options.Preparing, progress = p.preparing, p
+			}
+			summary, err := saveBackup(ctx, c, args[0], options, progress)
 			if err != nil {
 				return err
 			}
@@ -41,39 +55,58 @@ func (a program) backupSave() *cobra.Command {
 	}
 	o.Flags(c)
 	c.Flags().DurationVar(&timeout, "backup-timeout", time.Hour, "how long all of it may take")
+	c.Flags().BoolVar(&partial, "partial", false, "save the backup even if groups are missing")
+	c.Flags().BoolVar(&quiet, "no-progress", false, "neither ask for the progress nor print it")
 	return c
 }
 
-// saveBackup writes to a temporary file in the same directory, verifies it, and then renames it.
-func saveBackup(ctx context.Context, c *client.Client, path string) (*recovery.Summary, error) {
+// saveBackup downloads and verifies a backup. progress gets a copy of it.
+func saveBackup(ctx context.Context, c *client.Client, path string, options client.BackupOptions, progress io.Writer) (summary *recovery.Summary, err error) {
+	err = createWhole(path, func(f *os.File) error {
+		if err := c.BackupWith(ctx, io.MultiWriter(f, progress), options); err != nil {
+			return err
+		}
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		if summary, err = recovery.Inspect(f); err != nil {
+			return err
+		}
+		if len(summary.Missing) > 0 && !options.Partial {
+			return fmt.Errorf("the backup lacks the groups %s, because node %d runs a version that sends only its own: ask a node that is upgraded, or use --partial",
+				groupList(summary.Missing), summary.NodeID)
+		}
+		return nil
+	})
+	return summary, err
+}
+
+// createWhole creates a file that appears only if write succeeds, and is durable then.
+func createWhole(path string, write func(*os.File) error) error {
 	if _, err := os.Lstat(path); err == nil {
-		return nil, command.Usage("%s exists already", path)
+		return command.Usage("%s exists already", path)
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
-		return nil, command.Usage("%w", err)
+		return command.Usage("%w", err)
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // renamed, where all went well
 	defer func() { _ = f.Close() }()
-	if err := c.Backup(ctx, f); err != nil {
-		return nil, err
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return nil, err
-	}
-	summary, err := recovery.Inspect(f)
-	if err != nil {
-		return nil, err
+	if err := write(f); err != nil {
+		return err
 	}
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return nil, err
+		return err
 	}
-	return summary, os.Rename(f.Name(), path)
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	return logstore.SyncDirectory(filepath.Dir(path))
 }
 
 func (a program) backupInspect() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect FILE", Short: "Check a backup and show what it holds", Args: cobra.ExactArgs(1),
+		Use: "inspect FILE", Short: "Check a backup and show what it holds and what it lacks", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := os.Open(args[0])
 			if err != nil {
@@ -95,6 +128,11 @@ func (a program) backupTable(b *bytes.Buffer, s *recovery.Summary) {
 		t.Row(g.Group, g.Index, g.Term, g.Size, nodeList(g.Voters))
 	}
 	t.Write(b, a.Color)
+	b.WriteByte('\n')
+	if len(s.Missing) == 0 && s.Unchecked == "" {
+		b.WriteString("the backup has every partition of every kind\n")
+	}
+	writeGaps(b, "the backup", s.Gaps)
 }
 
 func nodeList(members []recovery.Member) string {
@@ -158,5 +196,9 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target) erro
 			fmt.Fprintf(b, "the old data is in %s\n", f.Archive)
 		}
 		b.WriteString("start it, then run \"recover reset\" on each other node and start it: it joins\n")
+		writeGaps(b, "the new cluster", f.Gaps)
+		if len(f.Missing) > 0 {
+			b.WriteString("missing partitions don't answer until they are repaired: once the cluster runs, see \"repair plan\"\n")
+		}
 	})
 }

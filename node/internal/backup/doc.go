@@ -1,0 +1,14 @@
+// Package backup collects the state of all Raft groups of a cluster from the nodes that have them.
+//
+// Every node runs one actor ([Props]). It serves the node's snapshots to other nodes, and starts a
+// collector for each backup that a local caller reads with [Next]. A collector works in two phases:
+//
+//  1. It reads the metadata, asks all nodes which groups they store, and has one replica of each
+//     group take a snapshot at or after a read index. It repeats this while groups are missing, so
+//     it follows kinds that are created, moved, repaired or deleted in the meantime.
+//  2. It passes the snapshots to the caller, one chunk for each request. If a snapshot can't be
+//     opened, it goes back to the first phase for that group, but keeps the metadata.
+//
+// A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
+// change its source after its first chunk: if that node stays away, the backup fails.
+package backup

@@ -1,0 +1,113 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/raftactor"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/wire"
+)
+
+// reader reads one snapshot file. It is an actor of its own, because opening verifies the whole
+// file. The open file stays readable when the group replaces it with a newer snapshot.
+type reader struct {
+	store raftactor.NodeStorage
+	key   transferKey
+
+	ref      *logstore.SnapshotRef
+	snapshot []byte        // ref as messages have it
+	file     io.ReadCloser // nil for a snapshot without data
+	offset   uint64
+}
+
+// chunkRead is what a reader sends to its parent. After the last one the transfer ends.
+type chunkRead struct {
+	key   transferKey
+	chunk *Chunk
+	last  bool
+}
+
+func (r *reader) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case *ReadChunk:
+		data, err := r.read(m)
+		if err != nil {
+			ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Error: strings.ToValidUTF8(err.Error(), "?")}, true})
+			return
+		}
+		ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Snapshot: r.snapshot, Data: data}, r.offset == r.ref.Size})
+	case *actor.Stopping, *actor.Restarting:
+		r.close()
+	}
+}
+
+func (r *reader) read(m *ReadChunk) ([]byte, error) {
+	_, seeks := r.file.(io.Seeker)
+	if r.file == nil || !bytes.Equal(m.GetSnapshot(), r.snapshot) || !seeks && m.GetOffset() < r.offset {
+		if err := r.open(m); err != nil {
+			return nil, err
+		}
+	}
+	if m.GetOffset() > r.ref.Size {
+		return nil, fmt.Errorf("offset %d in a snapshot of %d bytes", m.GetOffset(), r.ref.Size)
+	}
+	if r.file == nil {
+		return nil, nil
+	}
+	var err error
+	if seeker, ok := r.file.(io.Seeker); ok {
+		_, err = seeker.Seek(int64(m.GetOffset()), io.SeekStart)
+	} else {
+		_, err = io.CopyN(io.Discard, r.file, int64(m.GetOffset()-r.offset))
+	}
+	if err != nil {
+		return nil, err
+	}
+	data := make([]byte, min(chunkBytes, r.ref.Size-m.GetOffset()))
+	_, err = io.ReadFull(r.file, data)
+	r.offset = m.GetOffset() + uint64(len(data))
+	return data, err
+}
+
+func (r *reader) open(m *ReadChunk) (err error) {
+	r.close()
+	if r.ref = r.store.Reader.State(m.GetGroup()).Snapshot; r.ref == nil {
+		return errors.New("the node has no snapshot of the group")
+	}
+	if r.snapshot = m.GetSnapshot(); len(r.snapshot) > 0 {
+		r.ref, err = decodeSnapshot(m.GetGroup(), r.snapshot)
+	} else {
+		r.snapshot, err = proto.Marshal(wire.EncodeSnapshot(r.ref))
+	}
+	if err == nil && r.ref.Size > 0 {
+		r.file, err = r.store.Files.Open(*r.ref)
+	}
+	return err
+}
+
+func (r *reader) close() {
+	if r.file != nil {
+		_ = r.file.Close() // it was only read
+	}
+	r.file, r.offset = nil, 0
+}
+
+func decodeSnapshot(group string, encoded []byte) (*logstore.SnapshotRef, error) {
+	s := &raftpb.Snapshot{}
+	if err := proto.Unmarshal(encoded, s); err != nil {
+		return nil, err
+	}
+	ref, err := wire.DecodeSnapshot(group, s)
+	if err != nil {
+		return nil, err
+	}
+	return ref, ref.Check()
+}

@@ -1,0 +1,66 @@
+package recovery
+
+import (
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// Gaps says what a backup or a new cluster lacks. The zero value means nothing.
+type Gaps struct {
+	// Missing names the groups that it should have and has not: the partitions of kinds in its
+	// metadata, and the groups of apps that a partial backup left out.
+	Missing []string `json:"missing,omitempty"`
+	// SilentNodes did not answer when the backup was taken. If an app runs Raft groups of its own
+	// on these nodes only, they are missing, too. Kinds are not affected.
+	SilentNodes []uint64 `json:"silent_nodes,omitempty"`
+	// Unchecked says why the metadata can't be read. It is then unknown which partitions are missing.
+	Unchecked string `json:"unchecked,omitempty"`
+}
+
+// partitionGroups returns the groups of all partitions of kinds in a replica of the metadata.
+func partitionGroups(ref *logstore.SnapshotRef, data io.Reader, log iter.Seq2[[]*raftpb.Entry, error]) ([]string, error) {
+	machine := &metadata.Machine{}
+	if err := applier.Replay(machine, ref, data, log); err != nil {
+		return nil, fmt.Errorf("read the metadata: %w", err)
+	}
+	var groups []string
+	state := machine.State()
+	for p := range state.KindPartitions() {
+		groups = append(groups, state.Kind(p.GetKind()).Group(p).Name())
+	}
+	return groups, nil
+}
+
+// notePartitions reads the snapshot of the metadata, for gaps.
+func (r *Reader) notePartitions(head *GroupHeader, data io.Reader) {
+	if head.Group == actors.GroupMeta {
+		r.partitions, r.metadataErr = partitionGroups(head.ref(), data, nil)
+	}
+}
+
+// gaps returns what a backup lacks that was read to its end.
+func (r *Reader) gaps() Gaps {
+	gaps := Gaps{SilentNodes: r.ending.SilentNodes}
+	for _, group := range slices.Concat(r.partitions, r.ending.Omitted) {
+		if !r.seen[group] {
+			gaps.Missing = append(gaps.Missing, group)
+		}
+	}
+	if r.metadataErr != nil {
+		gaps.Unchecked = r.metadataErr.Error()
+	}
+	return gaps
+}
+
+func (h *GroupHeader) ref() *logstore.SnapshotRef {
+	return &logstore.SnapshotRef{Group: h.Group, Index: h.Index, Term: h.Term, Size: h.Size, Checksum: h.Checksum}
+}
