@@ -15,7 +15,10 @@ import (
 // The data of a snapshot is the same in files, transfers and backups: a magic number with the version of the format, the length of the session table,
 // the session table, the state machine's own data. Package snapshots adds the head of the file.
 const (
-	snapshotMagic   = "RVDATA01"
+	// The magic numbers are part of the stored format. Never change them.
+	snapshotMagic    = "RVDATA01"
+	oldSnapshotMagic = "rvsnap01" // the same format, as version ed7cc7e wrote it
+
 	sessionTableMax = 256 << 20
 )
 
@@ -73,7 +76,7 @@ func (a *applier) read(ref *logstore.SnapshotRef) (err error) {
 	if _, err := io.ReadFull(in, head); err != nil {
 		return fmt.Errorf("head: %w", err)
 	}
-	if string(head[:len(snapshotMagic)]) != snapshotMagic {
+	if magic := string(head[:len(snapshotMagic)]); magic != snapshotMagic && magic != oldSnapshotMagic {
 		return fmt.Errorf("format %q, this version knows %q", head[:len(snapshotMagic)], snapshotMagic)
 	}
 	size := binary.BigEndian.Uint32(head[len(snapshotMagic):])

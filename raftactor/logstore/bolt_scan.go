@@ -28,6 +28,7 @@ const (
 	smallRecord    = 2048
 )
 
+// These names are part of the stored format. Never change them.
 var (
 	metaBucket  = []byte("meta")
 	formatKey   = []byte("format")
@@ -35,6 +36,10 @@ var (
 	extentKey   = []byte("extent")
 	journalKey  = []byte("journal")
 	recordKey   = []byte("r")
+
+	// oldExtentKey is the name of the extent in files of version ed7cc7e. The first transaction
+	// replaces it.
+	oldExtentKey = []byte("tail")
 )
 
 func segmentName(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte{'s'}, id) }
@@ -158,6 +163,9 @@ func (s *fileScan) meta(key, value []byte, bucket bool) error {
 	body, err := openMeta(key, value)
 	if err != nil {
 		return err
+	}
+	if string(key) == string(oldExtentKey) {
+		key = extentKey
 	}
 	s.found[string(key)] = true
 	switch string(key) {

@@ -93,7 +93,7 @@ func (t *transaction) write(tx *bbolt.Tx) error {
 	if err := t.writeFormat(meta); err != nil {
 		return err
 	}
-	return meta.Put(extentKey, t.extent.encode())
+	return errors.Join(meta.Delete(oldExtentKey), meta.Put(extentKey, t.extent.encode()))
 }
 
 func (t *transaction) writeFormat(meta *bbolt.Bucket) error {
