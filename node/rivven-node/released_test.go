@@ -1,0 +1,146 @@
+package main
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/hupe1980/rivven-cluster/node/cli"
+)
+
+var recordRelease = flag.String("release", "", "record the commands, flags, settings and routes under this name")
+
+// TestReleasedNamesStay fails if a command, flag, setting, route, parameter or JSON field of a
+// release is missing or has another type, or if a command requires other flags than it did.
+func TestReleasedNamesStay(t *testing.T) {
+	present := slices.Concat(commandNames(cli.Command()), settingNames(t), routeNames(t))
+	slices.Sort(present)
+	dir := filepath.Join("testdata", "released")
+	if *recordRelease != "" {
+		path := filepath.Join(dir, *recordRelease+".list")
+		if _, err := os.Stat(path); err == nil {
+			t.Fatalf("%s exists, and a release never changes", path)
+		}
+		if err := os.WriteFile(path, []byte(strings.Join(present, "\n")+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	releases, err := os.ReadDir(dir)
+	if err != nil || len(releases) == 0 {
+		t.Fatalf("no release in %s: %v", dir, err)
+	}
+	for _, release := range releases {
+		b, err := os.ReadFile(filepath.Join(dir, release.Name()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.Lines(string(b)) {
+			if line = strings.TrimSpace(line); !slices.Contains(present, line) {
+				t.Errorf("%s has %q, and this version doesn't", release.Name(), line)
+			}
+		}
+	}
+}
+
+// commandNames lists inherited flags with each command, so that a flag may move to a parent.
+func commandNames(c *cobra.Command) []string {
+	var out []string
+	command := "command " + c.CommandPath()
+	c.InheritedFlags() // adds them to Flags
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		out = append(out, fmt.Sprintf("flag %s --%s %s", c.CommandPath(), f.Name, f.Value.Type()))
+		if f.Shorthand != "" {
+			out = append(out, fmt.Sprintf("flag %s -%s --%s", c.CommandPath(), f.Shorthand, f.Name))
+		}
+		if f.Annotations[cobra.BashCompOneRequiredFlag] != nil {
+			command += " --" + f.Name
+		}
+	})
+	for _, alias := range c.Aliases {
+		out = append(out, "alias "+c.CommandPath()+" "+alias)
+	}
+	for _, child := range c.Commands() {
+		out = append(out, commandNames(child)...)
+	}
+	return append(out, command)
+}
+
+// settingLine matches a section, a key with its default, or a key with an example in a comment.
+var settingLine = regexp.MustCompile(`(?m)^( +)(?:# )?([a-z0-9_]+):( \S+| \[.*\]| \{.*\})?$`)
+
+func settingNames(t *testing.T) []string {
+	t.Helper()
+	var text bytes.Buffer
+	if code := cli.Main(t.Context(), []string{"config", "print", "--defaults"}, &text, &text); code != 0 {
+		t.Fatalf("exit code %d: %s", code, &text)
+	}
+	var out, path []string
+	for _, match := range settingLine.FindAllStringSubmatch(text.String(), -1) {
+		path = append(path[:len(match[1])/2-1], match[2])
+		if match[3] != "" {
+			out = append(out, "setting "+strings.Join(path, "."))
+		}
+	}
+	return out
+}
+
+// apiItem has what the test reads of an operation, a parameter or a schema in openapi.yaml.
+type apiItem struct {
+	Ref        string `yaml:"$ref"`
+	Name       string
+	Type       yaml.Node
+	Parameters []apiItem
+	Properties map[string]apiItem
+}
+
+// routeNames reads openapi.yaml, which the tests of package admin compare with the server.
+func routeNames(t *testing.T) []string {
+	t.Helper()
+	var api struct {
+		Paths      map[string]map[string]yaml.Node
+		Components struct{ Parameters, Schemas map[string]apiItem }
+	}
+	b, err := os.ReadFile(filepath.Join("..", "admin", "openapi.yaml"))
+	if err == nil {
+		err = yaml.Unmarshal(b, &api)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out []string
+	for path, methods := range api.Paths {
+		for method, body := range methods {
+			if body.Kind != yaml.MappingNode {
+				continue // the parameters in the path
+			}
+			var operation apiItem
+			if err := body.Decode(&operation); err != nil {
+				t.Fatal(err)
+			}
+			route := "route " + strings.ToUpper(method) + " " + path
+			out = append(out, route)
+			for _, p := range operation.Parameters {
+				if p.Ref != "" {
+					p = api.Components.Parameters[filepath.Base(p.Ref)]
+				}
+				out = append(out, route+" "+p.Name)
+			}
+		}
+	}
+	for name, schema := range api.Components.Schemas {
+		for field, of := range schema.Properties {
+			out = append(out, strings.TrimSpace("field "+name+"."+field+" "+of.Type.Value))
+		}
+	}
+	return out
+}
