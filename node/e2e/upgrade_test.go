@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,57 +18,49 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// previousVersion is the commit that TestUpgrade upgrades from: with every release, set it to the one before.
-const previousVersion = "29cf036a01b800604e42382c15a2713ba5b075a2"
-
-// upgradeWrites are acknowledged between two steps of an upgrade.
-const upgradeWrites = 300
-
-// TestUpgrade replaces the processes of a cluster one by one with those of this version, as node/DESIGN.md tells operators, and then goes
-// back to the previous version if both have the same feature level. Clients write meanwhile: no request may fail, and no write may be lost.
+// TestUpgrade replaces the processes of the last release one by one with those of this version, as
+// docs/upgrades.md tells operators. Before the last one it takes a node back, which is possible
+// until then. Callers write all the time: no request may fail, be lost or take effect twice.
 func TestUpgrade(t *testing.T) {
-	c := newCluster(t, 3)
-	previous := buildPrevious(t)
-	for _, m := range c.members {
-		m.binary = previous
+	c := newAppCluster(t, 3)
+	last := releases[len(releases)-1]
+	previous, next := last.build(t), c.programs
+	c.programs = previous
+	c.start(c.members...)
+	c.wait(c.members[0], 3)
+	if got := c.featureLevel(c.members[0]); got != last.level {
+		t.Fatalf("release %s has feature level %d, want %d", last.commit, got, last.level)
 	}
-	c.startAll()
-	c.createTopic()
-	level := c.featureLevel(c.members[0])
-	w := c.startWriters(restartClients)
+	batches := []batch{{"before", last.level}}
+	c.store(batches[0])
+	load := c.startLoad(last.level)
+	load.served()
 
-	c.replaceEach(w, "")
+	restart := func(m *member, with programs, level uint64) {
+		t.Helper()
+		c.stop(m)
+		load.served() // so that the node has to catch up
+		c.programs = with
+		c.start(m)
+		c.wait(m, 3)
+		load.served()
+		b := batch{fmt.Sprint("restart", len(batches)), level}
+		c.store(b)
+		batches = append(batches, b)
+		c.has(batches...)
+	}
+	restart(c.members[0], next, last.level)
+	restart(c.members[1], next, last.level)
+	restart(c.members[0], previous, last.level)
+	restart(c.members[2], next, last.level)
+	restart(c.members[0], next, metadata.FeatureLevel)
 	if got := c.featureLevel(c.members[0]); got != metadata.FeatureLevel {
 		t.Errorf("feature level %d after the upgrade, want %d", got, metadata.FeatureLevel)
 	}
-	if level == metadata.FeatureLevel {
-		c.replaceEach(w, previous)
-	} else {
-		t.Logf("no way back: the feature level was %d and is %d", level, metadata.FeatureLevel)
-	}
-	w.end()
-	t.Logf("%d writes, %d failed; longest time without an acknowledged write: %v", w.writes, len(w.failures), w.gap.Round(time.Millisecond))
-	for _, failure := range w.failures {
-		t.Error(failure)
-	}
-	c.keepsLast(w)
+	c.command(c.members[0], "status")
+	load.end()
+	t.Logf("%d increments", load.answers())
 	c.noPanics()
-}
-
-// replaceEach restarts every node with another program, in the order and with the pauses of a careful operator.
-func (c *cluster) replaceEach(w *writers, program string) {
-	c.t.Helper()
-	for _, m := range c.members {
-		w.await(upgradeWrites)
-		m.signal(interrupt)
-		if code := m.wait(time.Minute); code != 0 {
-			c.t.Fatalf("node %d exits with %d:\n%s", m.id, code, m.log.tail(3000))
-		}
-		m.binary = program
-		m.start()
-		c.ready(c.members...)
-	}
-	w.await(upgradeWrites)
 }
 
 // featureLevel returns the feature level that all members announce, as one of them sees it.
@@ -98,31 +89,36 @@ func (c *cluster) featureLevel(seenBy *member) uint64 {
 	return level
 }
 
-// buildPrevious builds rivven-node from previousVersion. It skips the test if this is not a clone with that commit.
-func buildPrevious(t *testing.T) string {
+// build builds the programs of a release. It skips the test if this is no clone with that commit.
+func (r release) build(t *testing.T) programs {
 	t.Helper()
-	root, err := stdoutOf("git", "rev-parse", "--show-toplevel")
+	source, err := stdoutOf("git", "-C", repositoryRoot(t), "archive", r.commit)
 	if err != nil {
-		t.Skipf("the previous version can't be built here: %v", err)
+		report := t.Skipf
+		if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
+			report = t.Fatalf
+		}
+		report("release %s is needed from the history (git fetch --unshallow): %v", r.commit, err)
 	}
-	dir := strings.TrimSpace(string(root))
-	if _, err := stdoutOf("git", "-C", dir, "cat-file", "-e", previousVersion+"^{commit}"); err != nil {
-		t.Skipf("this clone does not have commit %s (fetch the whole history with \"git fetch --unshallow\"): %v", previousVersion, err)
-	}
-	source, err := stdoutOf("git", "-C", dir, "archive", previousVersion, "--", "go.mod", "go.sum", "*.go")
+	tree, bin := t.TempDir(), t.TempDir()
+	app, err := os.ReadFile(filepath.Join("internal", "app", "main.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree := t.TempDir()
-	extract(t, source, tree)
-	path := filepath.Join(tree, "rivven-node-previous")
+	writeFile(t, filepath.Join(tree, "node", "e2e", "internal", "app", "main.go"), app)
+	extract(t, source, tree) // a release that has the app replaces that file
+	built := programs{node: filepath.Join(bin, "rivven-node")}
 	// The flags are those of releases, so that CI compiles the dependencies once. With -trimpath the cache also works for another directory.
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path, "./node/rivven-node")
+	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", bin, "./node/rivven-node")
+	if r.level >= metadata.LevelKinds {
+		built.app = filepath.Join(bin, "app")
+		build.Args = append(build.Args, "./node/e2e/internal/app")
+	}
 	build.Dir, build.Env = tree, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the previous version: %v\n%s", err, out)
+		t.Fatalf("build release %s: %v\n%s", r.commit, err, out)
 	}
-	return path
+	return built
 }
 
 func extract(t *testing.T, archive []byte, dir string) {

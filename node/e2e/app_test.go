@@ -1,0 +1,151 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+// patience limits each wait for something that must happen.
+const patience = 2 * time.Minute
+
+// appProgram builds internal/app once for all tests.
+var appProgram = sync.OnceValues(func() (string, error) {
+	beside, err := program()
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(filepath.Dir(beside), "app")
+	_, err = stdoutOf("go", "build", "-o", path, "github.com/hupe1980/rivven-cluster/node/e2e/internal/app")
+	return path, err
+})
+
+// programs are the paths of the programs of one version.
+type programs struct {
+	node string
+	app  string // "" for a release without kinds
+}
+
+func thisVersion(t *testing.T) programs {
+	t.Helper()
+	app, err := appProgram()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return programs{node: mustProgram(t), app: app}
+}
+
+// appCluster is a cluster of internal/app, with its operator and its clients.
+type appCluster struct {
+	*cluster
+	programs programs // for the next start or command
+	flags    []string // of the app
+	ports    []int    // of the app's routes, by member
+	api      *client.Client
+	http     *http.Client
+	calls    atomic.Uint32
+}
+
+func newAppCluster(t *testing.T, count int) *appCluster {
+	t.Helper()
+	c := &appCluster{cluster: newCluster(t, count), programs: thisVersion(t), ports: freePorts(t, count)}
+	c.api = c.clientOf(c.members...)
+	// A connection that was opened and never used would delay the app's shutdown.
+	c.http = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32, IdleConnTimeout: 200 * time.Millisecond}}
+	for _, m := range c.members {
+		m.app = true // for the default election timeouts
+	}
+	return c
+}
+
+func (c *appCluster) start(members ...*member) {
+	c.t.Helper()
+	for _, m := range members {
+		writeFile(c.t, m.config, []byte(m.yaml()))
+		if c.programs.app == "" {
+			m.runProgram(c.programs.node, m.environment, "run", "--config", m.config)
+			continue
+		}
+		args := []string{"-config", m.config, "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1])}
+		m.runProgram(c.programs.app, m.environment, append(args, c.flags...)...)
+	}
+}
+
+// stop drains a node, which must exit with 0.
+func (c *appCluster) stop(m *member) {
+	c.t.Helper()
+	m.signal(interrupt)
+	if code := m.wait(patience); code != 0 {
+		c.t.Fatalf("node %d exits with %d:\n%s", m.id, code, m.log.tail(3000))
+	}
+}
+
+// command runs rivven-node, which must succeed. If it asks a node, that is m.
+func (c *appCluster) command(m *member, args ...string) {
+	c.t.Helper()
+	if out, err := c.try(m, args...); err != nil {
+		status, _ := c.try(m, "status")
+		c.t.Fatalf("node %d: rivven-node %s: %v\n%s\nstatus:\n%s", m.id, strings.Join(args, " "), err, out, status)
+	}
+}
+
+func (c *appCluster) try(m *member, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience+10*time.Second)
+	defer cancel()
+	if !slices.Contains(args, "--config") && !slices.Contains(args, "inspect") {
+		args = append(args, "--server", fmt.Sprint("127.0.0.1:", m.admin))
+	}
+	cmd := exec.CommandContext(ctx, c.programs.node, args...)
+	cmd.Dir = c.dir
+	return cmd.CombinedOutput()
+}
+
+// wait runs the command of that name.
+func (c *appCluster) wait(m *member, nodes int) {
+	c.t.Helper()
+	c.command(m, "wait", "--nodes", strconv.Itoa(nodes), "--timeout", patience.String())
+}
+
+// call sends a request to a route of the app. Like a load balancer it takes the nodes in turn, and
+// tries the next one if a node gives no answer.
+func (c *appCluster) call(ctx context.Context, route, key string, id, amount int64) (int64, error) {
+	body := fmt.Sprintf(`{"Key": %q, "ID": %d, "Amount": %d}`, key, id, amount)
+	first := int(c.calls.Add(1))
+	var failures error
+	for i := range c.ports {
+		port := c.ports[(first+i)%len(c.ports)]
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/%s", port, route), strings.NewReader(body))
+		if err != nil {
+			return 0, err
+		}
+		res, err := c.http.Do(request)
+		if err != nil {
+			failures = errors.Join(failures, err)
+			continue
+		}
+		answer, err := io.ReadAll(res.Body)
+		_ = res.Body.Close()
+		if err != nil {
+			return 0, err
+		}
+		if res.StatusCode != http.StatusOK {
+			return 0, fmt.Errorf("%s %s on node %d: %s", route, key, (first+i)%len(c.ports)+1, bytes.TrimSpace(answer))
+		}
+		return strconv.ParseInt(string(answer), 10, 64)
+	}
+	return 0, failures
+}

@@ -1,0 +1,165 @@
+package e2e
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+var recordReleases = flag.Bool("e2e.record", false, "let the releases that have no data in testdata/released write it")
+
+type release struct {
+	commit string
+	level  uint64 // its feature level
+}
+
+// releases are all released versions, the oldest first.
+var releases = []release{
+	{"ed7cc7e", 1},
+	{"8264f03", 2},
+}
+
+// recordedAt is what the app's clock shows when a release writes its data.
+var recordedAt = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// archive has the data directories "killed" and "stopped", and the file "backup".
+func (r release) archive() string { return filepath.Join("testdata", "released", r.commit+".zip") }
+
+// batches returns what the release wrote before its snapshots, and after them.
+func (r release) batches() []batch { return []batch{{"snapshot", r.level}, {"log", r.level}} }
+
+// TestReleasedDataOpens runs this version on what the programs of each release wrote. It reads all
+// of it, writes more, and reads both after a crash.
+func TestReleasedDataOpens(t *testing.T) {
+	for _, r := range releases {
+		if _, err := os.Stat(r.archive()); err != nil && *recordReleases {
+			r.record(t)
+		}
+		for _, source := range []string{"stopped", "killed", "backup"} {
+			t.Run(r.commit+"/"+source, func(t *testing.T) {
+				t.Parallel()
+				c, m := newRecordedCluster(t)
+				r.unpack(c, source)
+				c.startAfter(2 * time.Minute)
+				c.has(r.batches()...)
+				more := batch{"more", metadata.FeatureLevel}
+				c.store(more)
+				m.kill()
+				c.startAfter(5 * time.Minute)
+				c.has(append(r.batches(), more)...)
+				c.noPanics()
+			})
+		}
+	}
+}
+
+func (r release) unpack(c *appCluster, source string) {
+	files, err := zip.OpenReader(r.archive())
+	if err != nil {
+		c.t.Fatalf("%v: a new release writes its data with -e2e.record", err)
+	}
+	defer func() { _ = files.Close() }()
+	m := c.members[0]
+	if source == "backup" {
+		backup, err := fs.ReadFile(files, source)
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		writeFile(c.t, filepath.Join(c.dir, source), backup)
+		writeFile(c.t, m.config, []byte(m.yaml()))
+		c.command(m, "backup", "inspect", source)
+		c.command(m, "backup", "restore", source, "--config", m.config)
+		return
+	}
+	directory, err := fs.Sub(files, source)
+	if err == nil {
+		err = os.CopyFS(m.dataDir(), directory)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// newRecordedCluster returns one node whose certificate is valid now and at recordedAt.
+func newRecordedCluster(t *testing.T) (*appCluster, *member) {
+	t.Helper()
+	const year = 365 * 24 * time.Hour
+	c := newAppCluster(t, 1)
+	ca, err := certs.NewCA("rivven", recordedAt.Add(-year), 100*year)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, err := ca.IssueNode(1, recordedAt.Add(-year), 99*year, "127.0.0.1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := c.members[0]
+	m.environment = []string{"RIVVEN_NODE_NAME=node1"}
+	writeCertificate(t, filepath.Join(m.dataDir(), "tls"), ca, certificate)
+	return c, m
+}
+
+// startAfter starts the only node with its clock at this time after recordedAt.
+func (c *appCluster) startAfter(d time.Duration) {
+	c.t.Helper()
+	c.flags = []string{"-replicas", "1", "-clock", fmt.Sprint(recordedAt.Add(d).Unix())}
+	c.start(c.members...)
+	c.ready(c.members...)
+	if c.programs.app != "" {
+		c.until("the app listens", patience, func(ctx context.Context) error {
+			_, err := c.call(ctx, "counter", "any", 0, 0)
+			return err
+		})
+	}
+}
+
+// record builds the release from the history and lets it write its archive.
+func (r release) record(t *testing.T) {
+	c, m := newRecordedCluster(t)
+	c.programs = r.build(t)
+	out := t.TempDir()
+	keep := func(name string) {
+		replace(t, filepath.Join(out, name), m.dataDir())
+		if err := os.RemoveAll(filepath.Join(out, name, "tls")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.startAfter(0)
+	c.store(r.batches()[0])
+	raft, err := c.api.Raft(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, group := range raft.Groups {
+		c.command(m, "raft", "snapshot", group)
+	}
+	c.store(r.batches()[1])
+	m.kill()
+	keep("killed")
+	c.startAfter(30 * time.Second)
+	c.has(r.batches()...)
+	c.stop(m)
+	keep("stopped")
+	c.startAfter(time.Minute)
+	c.has(r.batches()...)
+	c.command(m, "backup", "save", filepath.Join(out, "backup"))
+	c.stop(m)
+
+	var packed bytes.Buffer
+	w := zip.NewWriter(&packed)
+	if err := errors.Join(w.AddFS(os.DirFS(out)), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, r.archive(), packed.Bytes())
+}

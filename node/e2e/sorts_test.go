@@ -1,0 +1,181 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+// stateSort is one sort of state that users entrust to a cluster. A row in stateSorts puts it into
+// TestLifecycle, TestUpgrade and the released data of later versions.
+//
+// Released data contains what the rows wrote, so add rows and don't change them.
+type stateSort struct {
+	name  string
+	level uint64 // the lowest feature level that has it
+	items int64  // in each batch
+	// write stores an item, and check returns an error unless it is there.
+	write, check func(context.Context, *appCluster, item) error
+	// increment, which is optional, is the load. It adds 1 to the counter item.key and returns the
+	// sum. item.value is a growing id: a repeated call has no further effect.
+	increment func(context.Context, *appCluster, item) (int64, error)
+}
+
+type item struct {
+	key   string
+	value int64 // from 1
+}
+
+var stateSorts = []stateSort{
+	{name: "key", level: 1, items: 10, write: writeKey, check: checkKey, increment: incrementKey},
+	{name: "topic", level: 1, items: 2, write: writeTopic, check: checkTopic},
+	{name: "durable", level: 2, items: 64, write: addTo("counter"), check: readFrom("counter"), increment: incrementAt("counter")},
+	{name: "machine", level: 2, items: 8, write: addTo("tally"), check: readFrom("tally"), increment: incrementAt("tally")},
+	{name: "request-id", level: 2, items: 16, write: addTo("counter"), check: checkRequestID},
+	{name: "reminder", level: 2, items: 4, write: startTicks, check: checkTicks},
+}
+
+// batch is a set of items of all sorts that a feature level has.
+type batch struct {
+	name  string
+	level uint64
+}
+
+func (c *appCluster) store(b batch) {
+	c.t.Helper()
+	c.eachItem([]batch{b}, func(ctx context.Context, s stateSort, i item) error { return s.write(ctx, c, i) })
+}
+
+func (c *appCluster) has(batches ...batch) {
+	c.t.Helper()
+	c.eachItem(batches, func(ctx context.Context, s stateSort, i item) error { return s.check(ctx, c, i) })
+}
+
+// eachItem tries each item once, and ends the test if any fails.
+func (c *appCluster) eachItem(batches []batch, do func(context.Context, stateSort, item) error) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+	var running sync.WaitGroup
+	slots := make(chan struct{}, 32)
+	for _, s := range stateSorts {
+		for _, b := range batches {
+			for value := int64(1); value <= s.items && s.level <= b.level && !c.t.Failed(); value++ {
+				slots <- struct{}{}
+				running.Go(func() {
+					defer func() { <-slots }()
+					i := item{fmt.Sprintf("%s.%s.%d", s.name, b.name, value), value}
+					if err := do(ctx, s, i); err != nil {
+						c.t.Errorf("%s: %v", i.key, err)
+					}
+				})
+			}
+		}
+	}
+	running.Wait()
+	if c.t.Failed() {
+		c.t.FailNow()
+	}
+}
+
+func (i item) is(got int64, err error) error {
+	if err == nil && got != i.value {
+		return fmt.Errorf("got %d, want %d", got, i.value)
+	}
+	return err
+}
+
+func writeKey(ctx context.Context, c *appCluster, i item) error {
+	_, err := c.api.PutConfig(ctx, i.key, fmt.Append(nil, i.value))
+	return err
+}
+
+func checkKey(ctx context.Context, c *appCluster, i item) error {
+	entry, err := c.api.GetConfig(ctx, i.key)
+	if err != nil {
+		return err
+	}
+	var got int64
+	_, err = fmt.Sscan(string(entry.Value), &got)
+	return i.is(got, err)
+}
+
+func incrementKey(ctx context.Context, c *appCluster, i item) (int64, error) {
+	entry, err := c.api.GetConfig(ctx, i.key)
+	if failure, ok := errors.AsType[*client.Error](err); ok && failure.Code == client.CodeNotFound {
+		entry = &client.ConfigEntry{Value: []byte("0 0")}
+	} else if err != nil {
+		return 0, err
+	}
+	var sum, last int64
+	if _, err := fmt.Sscan(string(entry.Value), &sum, &last); err != nil || last == i.value {
+		return sum, err
+	}
+	_, err = c.api.CompareAndSetConfig(ctx, i.key, fmt.Append(nil, sum+1, i.value), entry.Revision)
+	return sum + 1, err
+}
+
+func writeTopic(ctx context.Context, c *appCluster, i item) error {
+	_, err := c.api.CreateTopic(ctx, client.CreateTopic{Name: i.key, Partitions: uint32(i.value), ReplicationFactor: 1})
+	return err
+}
+
+func checkTopic(ctx context.Context, c *appCluster, i item) error {
+	topic, err := c.api.Topic(ctx, i.key)
+	if err != nil {
+		return err
+	}
+	return i.is(int64(len(topic.Partitions)), nil)
+}
+
+func addTo(route string) func(context.Context, *appCluster, item) error {
+	return func(ctx context.Context, c *appCluster, i item) error {
+		return i.is(c.call(ctx, route, i.key, 1, i.value))
+	}
+}
+
+func readFrom(route string) func(context.Context, *appCluster, item) error {
+	return func(ctx context.Context, c *appCluster, i item) error {
+		return i.is(c.call(ctx, route, i.key, 0, 0))
+	}
+}
+
+func incrementAt(route string) func(context.Context, *appCluster, item) (int64, error) {
+	return func(ctx context.Context, c *appCluster, i item) (int64, error) {
+		return c.call(ctx, route, i.key, i.value, 1)
+	}
+}
+
+// checkRequestID repeats the request. It reads first, because a key that was lost together with its
+// id would give the right answer.
+func checkRequestID(ctx context.Context, c *appCluster, i item) error {
+	return errors.Join(readFrom("counter")(ctx, c, i), addTo("counter")(ctx, c, i))
+}
+
+func startTicks(ctx context.Context, c *appCluster, i item) error {
+	_, err := c.call(ctx, "tick", i.key, 1, 0)
+	return err
+}
+
+// checkTicks waits for the next reminder of a counter.
+func checkTicks(ctx context.Context, c *appCluster, i item) error {
+	poll := time.NewTicker(100 * time.Millisecond)
+	defer poll.Stop()
+	first, err := c.call(ctx, "counter", i.key, 0, 0)
+	ticks := first
+	for err == nil && ticks == first && ticks >= 0 {
+		<-poll.C
+		ticks, err = c.call(ctx, "counter", i.key, 0, 0)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("no reminder after number %d: %w", first, err)
+	case ticks < 0:
+		return errors.New("a reminder took effect twice")
+	}
+	return nil
+}
