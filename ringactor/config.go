@@ -34,6 +34,8 @@ type Config struct {
 	Membership *actor.PID
 	// Members are the nodes that belong to the cluster. Only these are registered. nil: all members.
 	Members *actors.Members
+	// Draining, if set, is kept up to date with the nodes that drain.
+	Draining *actors.Members
 	// Kinds are the kinds that this node runs. Its membership must announce them with [KindTags].
 	Kinds []Kind
 	// InitialVoters is the number of nodes that formed the cluster. A new kind waits up to 10 s for as many nodes as it has replicas, but not for more than that. Default 0: no such

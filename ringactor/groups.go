@@ -35,8 +35,8 @@ type kindGroups struct {
 	retryNeeded bool
 	// openedCount is the number of opened replicas when syncServers last ran.
 	openedCount int
-	// unreported has the groups that have reached the wanted replicas and are not reported yet. While it isn't empty, a reportDue is in the mailbox.
-	unreported []*partition.SettledGroup
+	// unreported has the groups that are not reported yet. While it isn't nil, a reportDue is in the mailbox.
+	unreported *partition.ReportSettled
 	// comparedKinds has the ids of the kinds whose settings were compared with those of this node.
 	comparedKinds map[string]uint64
 }
@@ -53,7 +53,7 @@ type reportDue struct{}
 func (g *kindGroups) update(ctx actor.Context, again bool) {
 	cache := &g.m.cache
 	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState)
-	if !cache.loaded {
+	if !g.m.freshness.confirmed {
 		return
 	}
 	if g.sentIndex = cache.index; !changed && !again {
@@ -104,9 +104,13 @@ func isWantedOn(n *metadata.Node, p *metadata.KindPartition) bool {
 // locate implements Locate of [consensus.HostGroups].
 func (w wantedGroups) locate(group string) (consensus.HostedGroup, bool) {
 	id, ok := partition.ParseGroup(group)
-	if k := w.state.Kind(id.Kind); ok && k != nil && k.Id == id.KindID {
-		if p := w.state.KindPartition(id.Kind, id.Partition); p != nil {
+	if k := w.state.Kind(id.Kind); ok && k != nil && k.Id <= id.KindID {
+		switch p := w.state.KindPartition(id.Kind, id.Partition); {
+		case p == nil:
+		case k.Group(p) == id:
 			return w.hostedGroup(k, p), true
+		default: // a repair has replaced it, or has written it and is not complete
+			return consensus.HostedGroup{Group: group, Fenced: id.KindID < p.GroupId}, true
 		}
 	}
 	// The id of a kind is the log index of its creation: if the state contains that, the kind was deleted.
@@ -114,7 +118,7 @@ func (w wantedGroups) locate(group string) (consensus.HostedGroup, bool) {
 }
 
 func (w wantedGroups) hostedGroup(k *metadata.Kind, p *metadata.KindPartition) consensus.HostedGroup {
-	id := partition.Group{Kind: k.Name, KindID: k.Id, Partition: p.Partition}
+	id := k.Group(p)
 	hosted := consensus.HostedGroup{Group: id.Name(), Version: p.Version, SettledVersion: p.SettledVersion, Machine: w.opened.machine(k, id)}
 	leaders := w.leaders[k.Name]
 	for _, r := range p.Replicas {
@@ -141,7 +145,7 @@ func (g *kindGroups) compareSettings() {
 		case own.Type != created.Type:
 			g.m.log.Error("kind has another type in the cluster, this node doesn't run it: give one of the two another name", fields...)
 		case own.Partitions != created.Partitions || own.ReplicationFactor != created.ReplicationFactor:
-			g.m.log.Warn("kind was created with other settings, which stay", fields...)
+			g.m.log.Warn(`kind was created with other settings, which stay: "kinds update" changes the replicas`, fields...)
 		}
 	}
 }
@@ -168,7 +172,7 @@ func (g *kindGroups) syncServers(ctx actor.Context) {
 		}
 		for p := range state.KindPartitionsOf(k.Name) {
 			if isWantedOn(self, p) {
-				id := partition.Group{Kind: k.Name, KindID: k.Id, Partition: p.Partition}
+				id := k.Group(p)
 				wanted[id.Name()] = true
 				g.startServer(ctx, id)
 			}
@@ -183,7 +187,7 @@ func (g *kindGroups) syncServers(ctx actor.Context) {
 			continue
 		}
 		p := state.KindPartition(id.Kind, id.Partition)
-		switch deleted := state.Kind(id.Kind).GetId() != id.KindID; {
+		switch deleted := state.Kind(id.Kind).Group(p) != id; {
 		case deleted:
 			g.opened.forget(group)
 			g.stopServer(ctx, group)
@@ -244,20 +248,32 @@ func (g *kindGroups) onTerminated(ctx actor.Context, who *actor.PID) {
 
 // onSettled reports a group to the controller, together with those whose events are in the mailbox. If a report is lost, the group sends its event again.
 func (g *kindGroups) onSettled(ctx actor.Context, e *consensus.GroupSettled) {
-	if len(g.unreported) == 0 {
-		ctx.Send(ctx.Self(), &reportDue{})
-	}
-	g.unreported = append(g.unreported, &partition.SettledGroup{Group: e.Group, Version: e.Version})
-	if len(g.unreported) == maxReported {
+	report := g.nextReport(ctx)
+	report.Groups = append(report.Groups, &partition.SettledGroup{Group: e.Group, Version: e.Version})
+}
+
+func (g *kindGroups) onUnsettled(ctx actor.Context, e *consensus.GroupUnsettled) {
+	report := g.nextReport(ctx)
+	report.Unsettled = append(report.Unsettled, &partition.UnsettledGroup{Group: e.Group, Version: e.Version, Voters: e.Voters})
+}
+
+// nextReport returns a report that has room for another group.
+func (g *kindGroups) nextReport(ctx actor.Context) *partition.ReportSettled {
+	if len(g.unreported.GetGroups())+len(g.unreported.GetUnsettled()) == maxReported {
 		g.report(ctx)
 	}
+	if g.unreported == nil {
+		g.unreported = &partition.ReportSettled{}
+		ctx.Send(ctx.Self(), &reportDue{})
+	}
+	return g.unreported
 }
 
 func (g *kindGroups) report(ctx actor.Context) {
-	report := &partition.ReportSettled{Groups: g.unreported}
+	report := g.unreported
 	g.unreported = nil
 	switch {
-	case len(report.Groups) == 0:
+	case report == nil:
 	case g.m.isController():
 		g.m.controller.kinds.onReport(ctx, g.m.cfg.NodeID, report)
 	case g.m.leader != nil:

@@ -47,3 +47,17 @@ func (m *manager) successor(status *consensus.Status) *consensus.Peer {
 	}
 	return best.GetPeer()
 }
+
+// publishDraining tells the autopilot of the metadata group which nodes are about to go.
+func (m *manager) publishDraining() {
+	if m.cfg.Draining == nil {
+		return
+	}
+	var draining []uint64
+	for n := range m.cache.state.Nodes() {
+		if n.Drain {
+			draining = append(draining, n.NodeId)
+		}
+	}
+	m.cfg.Draining.Set(draining)
+}

@@ -39,6 +39,7 @@ type manager struct {
 	handingOver bool
 
 	cache      metadataCache
+	freshness  freshness
 	monitor    nodeMonitor
 	controller controller
 	requests   topicRequests
@@ -87,6 +88,8 @@ func (m *manager) Receive(ctx actor.Context) {
 	// Events of the groups that this node leads.
 	case *consensus.GroupSettled:
 		m.groups.onSettled(ctx, msg)
+	case *consensus.GroupUnsettled:
+		m.groups.onUnsettled(ctx, msg)
 	case *reportDue:
 		m.groups.report(ctx)
 
@@ -98,6 +101,7 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.onLeaderChanged(ctx, msg)
 	case *consensus.Applied:
 		m.cache.onApplied(ctx, msg)
+		m.confirmFreshness(ctx)
 	case *consensus.Restored:
 		m.cache.load(ctx, msg.Index)
 
@@ -146,6 +150,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	if m.ticks%membershipRenewalTicks == 0 || m.monitor.view == nil {
 		ctx.Request(m.cfg.Membership, &membership.Subscribe{})
 	}
+	m.confirmFreshness(ctx)
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
 	m.ticks++
@@ -167,12 +172,15 @@ func (m *manager) onMembership(ctx actor.Context, event any) {
 func (m *manager) onTableChanged(ctx actor.Context) {
 	m.controller.planNeeded = true
 	m.monitor.updateDownNodes(ctx)
+	m.publishDraining()
+	m.confirmFreshness(ctx)
 	m.groups.update(ctx, false)
 }
 
 func (m *manager) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) {
 	wasController := m.isController()
 	m.leader = e.GetLeader()
+	m.confirmFreshness(ctx)
 	switch {
 	case m.isController() && !wasController:
 		m.log.Info("became the partition controller", zap.Uint64("term", e.GetTerm()))

@@ -301,19 +301,29 @@ func TestRandomEventsHeal(t *testing.T) {
 		if slices.Max(counts)-slices.Min(counts) > 1 {
 			rt.Fatalf("leaders are uneven: %v", leaders)
 		}
+		if state.KindPartitionCount() != 4 {
+			rt.Fatalf("the kind has %d partitions, want 4", state.KindPartitionCount())
+		}
+		servers := map[uint64]int{}
 		for p := range state.KindPartitions() {
-			if len(p.Replicas) != 3 || p.SettledVersion != p.Version {
-				rt.Fatalf("a partition lacks replicas, or its group has others: %v", p)
-			}
+			lost := 0
 			for _, r := range p.Replicas {
 				if r.Replica != state.Node(r.NodeId).Replica {
-					rt.Fatalf("the replica on node %d is in a lost directory: %v", r.NodeId, p)
+					lost++
+				} else {
+					servers[r.NodeId]++
 				}
+			}
+			if len(p.Replicas) != 3 || lost == 0 && p.SettledVersion != p.Version {
+				rt.Fatalf("a partition lacks replicas, or its group has others: %v", p)
+			}
+			if lost == 1 { // without a majority, a partition waits for its repair
+				rt.Fatalf("a replica is in a lost directory: %v", p)
 			}
 		}
 		for _, n := range w.nodes {
-			if len(n.running) != 4 {
-				rt.Fatalf("node %d runs %d servers, want 4", n.id, len(n.running))
+			if len(n.running) != servers[n.id] {
+				rt.Fatalf("node %d runs %d servers, want %d", n.id, len(n.running), servers[n.id])
 			}
 			if p := n.routes.KindPartition("cart", 3); !proto.Equal(p, state.KindPartition("cart", 3)) {
 				rt.Fatalf("the router of node %d knows %v", n.id, p)

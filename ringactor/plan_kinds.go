@@ -26,6 +26,8 @@ type kindPlanner struct {
 	m *manager
 	// reported has, by group, the version of the wanted replicas that the group has reached and that the metadata doesn't record as settled yet.
 	reported map[string]uint64
+	// stranded has, by group, the voters of groups whose wanted replicas have no majority.
+	stranded map[string]*partition.UnsettledGroup
 	// waiting has the kinds that wait for more nodes, and since when on the boot clock.
 	waiting map[string]time.Duration
 	// unserved has the kinds that no node runs.
@@ -36,12 +38,12 @@ type kindPlanner struct {
 }
 
 func newKindPlanner(m *manager) kindPlanner {
-	return kindPlanner{m: m, reported: map[string]uint64{}, waiting: map[string]time.Duration{}, unserved: map[string]bool{}}
+	return kindPlanner{m: m, reported: map[string]uint64{}, stranded: map[string]*partition.UnsettledGroup{}, waiting: map[string]time.Duration{}, unserved: map[string]bool{}}
 }
 
 // onReport notes which groups have reached the wanted replicas. A report that doesn't fit the metadata is ignored: the node sends it again while it is true.
 func (k *kindPlanner) onReport(ctx actor.Context, from uint64, report *partition.ReportSettled) {
-	if !k.m.isController() || !k.m.cache.loaded || len(report.GetGroups()) > maxReported {
+	if !k.m.isController() || !k.m.cache.loaded || len(report.GetGroups())+len(report.GetUnsettled()) > maxReported {
 		return
 	}
 	state := k.m.cache.state
@@ -51,16 +53,25 @@ func (k *kindPlanner) onReport(ctx actor.Context, from uint64, report *partition
 			k.reported[g.GetGroup()] = g.GetVersion()
 		}
 	}
-	if len(k.reported) > 0 {
+	k.noteStranded(state, from, report.GetUnsettled())
+	if len(k.reported)+len(k.stranded) > 0 {
 		k.m.controller.schedulePlan(ctx)
 	}
 }
 
 // unsettled returns the partition of a group if version is its current one and the metadata doesn't record it as settled yet. Otherwise it returns nil.
 func (k *kindPlanner) unsettled(state metadata.State, group string, version uint64) *metadata.KindPartition {
+	if p := partitionAt(state, group, version); p.GetSettledVersion() != version {
+		return p
+	}
+	return nil
+}
+
+// partitionAt returns the partition of a group if version is its current one, and otherwise nil.
+func partitionAt(state metadata.State, group string, version uint64) *metadata.KindPartition {
 	id, ok := partition.ParseGroup(group)
 	p := state.KindPartition(id.Kind, id.Partition)
-	if !ok || p == nil || state.Kind(id.Kind).Id != id.KindID || p.Version != version || p.SettledVersion == version {
+	if !ok || p == nil || state.Kind(id.Kind).Group(p) != id || p.Version != version {
 		return nil
 	}
 	return p
@@ -72,6 +83,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		return
 	}
 	k.settle(t)
+	k.adoptStranded(t)
 	if t.isFull() { // with more urgent commands
 		return
 	}
@@ -80,6 +92,9 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 	if created == nil && k.isBalanced(t.state, nodes) {
 		return
 	}
+	if k.shrink(t) {
+		return // the other moves are planned after it
+	}
 	runners := countRunners(nodes)
 	sets := replicaSets(t.state, nodes, runners)
 	if created != nil {
@@ -87,7 +102,7 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 			sets = append(sets, placement.ReplicaSet{Name: created.Name, Index: i, Factor: int(created.ReplicationFactor), Kind: restriction(created, runners)})
 		}
 	}
-	moves, err := placement.PlanReplicas(sets, nodes, movesPerNode*len(nodes))
+	moves, err := placement.PlanReplicas(sets, nodes, movesPerNode*len(nodes)+countStalled(sets, nodes))
 	if err != nil {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
@@ -161,8 +176,8 @@ func restriction(k *metadata.Kind, runners map[string]int) string {
 	return k.Name
 }
 
-// replicaSets returns the partitions of all kinds as placement sees them. A group that has lost its majority can't change its members. If only nodes are
-// missing, its replicas stay, so that it continues when they return.
+// replicaSets returns the partitions of all kinds as placement sees them. A group that has lost its majority can't change its members, so its
+// replicas stay until their nodes return or the partition is repaired.
 func replicaSets(state metadata.State, nodes []placement.Node, runners map[string]int) []placement.ReplicaSet {
 	sets := make([]placement.ReplicaSet, 0, state.KindPartitionCount())
 	type replica struct {
@@ -172,7 +187,7 @@ func replicaSets(state metadata.State, nodes []placement.Node, runners map[strin
 	registered := make(map[uint64]replica, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]
-		registered[n.ID] = replica{state.Node(n.ID).Replica, n.Status == placement.Alive || n.Status == placement.Unreachable}
+		registered[n.ID] = replica{state.Node(n.ID).Replica, n.Status == placement.Alive}
 	}
 	var all []uint64 // the replicas of many partitions, to save allocations
 	for k := range state.Kinds() {
@@ -196,13 +211,29 @@ func replicaSets(state metadata.State, nodes []placement.Node, runners map[strin
 				}
 			}
 			set.Replicas = all[first:len(all):len(all)]
-			if p.SettledVersion == p.Version && 2*up <= len(p.Replicas) {
-				set.Pinned = len(set.Wiped) == 0
+			if 2*up <= len(p.Replicas) {
+				set.Pinned = true
 			}
 			sets = append(sets, set)
 		}
 	}
 	return sets
+}
+
+// countStalled counts the moves that may wait for a node that is down. They must not keep other
+// partitions from moving.
+func countStalled(sets []placement.ReplicaSet, nodes []placement.Node) int {
+	down := map[uint64]bool{}
+	for i := range nodes {
+		down[nodes[i].ID] = nodes[i].Status != placement.Alive
+	}
+	stalled := 0
+	for i := range sets {
+		if s := &sets[i]; s.InFlight && (s.Pinned || slices.ContainsFunc(s.Replicas, func(id uint64) bool { return down[id] })) {
+			stalled++
+		}
+	}
+	return stalled
 }
 
 func nodeIDs(replicas []*metadata.KindReplica) []uint64 {

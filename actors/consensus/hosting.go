@@ -24,6 +24,9 @@ type HostedGroup struct {
 	// Machine returns a new state machine. It is nil if this node can't run a replica. It is also set where no replica is wanted on this node, because one that is no
 	// longer wanted votes until it has been removed from the group, also after a restart.
 	Machine func() Machine
+	// Fenced is true if a repair has replaced the group. Its replica never runs again, and its data
+	// stays on the disk. Only Group is set with it.
+	Fenced bool
 }
 
 // HostedReplica is a wanted replica.
@@ -40,4 +43,12 @@ type HostedReplica struct {
 type GroupSettled struct {
 	Group   string
 	Version uint64
+}
+
+// GroupUnsettled reports the voters of a group that this node leads, from time to time while its
+// members are not the replicas that a version wants.
+type GroupUnsettled struct {
+	Group   string
+	Version uint64
+	Voters  []uint64 // replica ids, that of the leader first
 }

@@ -23,6 +23,9 @@ type Config struct {
 	Membership *actor.PID
 	// Members are the nodes that belong to the cluster. Others get no replica. nil: all nodes belong to it.
 	Members *actors.Members
+	// Draining are the nodes that are about to be stopped for good. They get no vote, and lose
+	// theirs if the other voters are no majority. nil: none.
+	Draining *actors.Members
 	// TargetVoters is the number of voters to keep, odd and at most 7. Default 3.
 	TargetVoters int
 	// MaxReplicas is the size up to which the autopilot adds replicas to the group. Default 64.
@@ -178,6 +181,7 @@ func (a *autopilot) replicas(st *consensus.Status, now time.Duration) []replica 
 		r := replica{
 			peer: p.GetPeer(), voter: !p.GetLearner(), self: id == st.GetSelf().GetReplica(),
 			caughtUp: p.GetMatch() >= a.commit && !p.GetSnapshotting(), silent: a.silent(p, now),
+			drains: a.cfg.Draining != nil && a.cfg.Draining.Has(p.GetPeer().GetNodeId()),
 		}
 		if m := a.members[p.GetPeer().GetNodeId()]; m != nil {
 			r.zone = m.Zone()

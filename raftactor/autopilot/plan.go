@@ -15,6 +15,7 @@ type replica struct {
 	voter    bool
 	self     bool // this node's replica, which leads
 	caughtUp bool // it has all entries that were committed at the last check
+	drains   bool // its node is about to be stopped for good
 	silent   time.Duration
 	stable   time.Duration // for how long it has been in contact
 	zone     string        // empty: unknown
@@ -40,6 +41,7 @@ func next(members []replica, newcomers []*consensus.Peer, l limits) plan {
 		func() plan { return replaceSuperseded(members, l) },
 		func() plan { return replaceDead(members, l) },
 		func() plan { return promote(members, l) },
+		func() plan { return releaseDraining(members, l) },
 		func() plan { return cleanUp(members, l) },
 		func() plan { return add(members, newcomers, l) },
 		func() plan { return spread(members, l) },
@@ -138,7 +140,7 @@ func voters(members []replica) []replica {
 func candidate(members, beside []replica, l limits) (replica, bool) {
 	var out []replica
 	for _, r := range members {
-		if r.ready(l) && !slices.ContainsFunc(beside, func(v replica) bool { return v.peer.GetNodeId() == r.peer.GetNodeId() }) {
+		if r.ready(l) && !r.drains && !slices.ContainsFunc(beside, func(v replica) bool { return v.peer.GetNodeId() == r.peer.GetNodeId() }) {
 			out = append(out, r)
 		}
 	}
@@ -171,6 +173,24 @@ func promote(members []replica, l limits) plan {
 		return plan{}
 	}
 	return plan{changes: []*consensus.Change{promotion(r)}, reason: fmt.Sprintf("%d voters, the target is %d", len(now), l.target)}
+}
+
+// releaseDraining takes the vote from a node that drains if the group would lose its quorum when
+// all such nodes stop. It changes nothing while one of the other voters is silent.
+func releaseDraining(members []replica, l limits) plan {
+	now := voters(members)
+	staying := slices.DeleteFunc(slices.Clone(now), func(r replica) bool { return r.drains })
+	i := slices.IndexFunc(now, func(r replica) bool { return r.drains && !r.self })
+	if i < 0 || 2*len(staying) > len(now) || slices.ContainsFunc(staying, func(r replica) bool { return !r.inContact(l) }) {
+		return plan{}
+	}
+	p := plan{changes: []*consensus.Change{change(consensus.ChangeDemote, now[i])}, reason: fmt.Sprintf("node %d drains", now[i].peer.GetNodeId())}
+	if r, ok := candidate(members, now, l); ok {
+		p.changes = append(p.changes, promotion(r))
+	} else if len(staying) == 0 {
+		return plan{}
+	}
+	return p
 }
 
 // cleanUp removes a learner that was silent for long, or whose node has another replica.

@@ -124,6 +124,8 @@ func (h *host) Receive(ctx actor.Context) {
 		h.scheduleCheck(ctx)
 	case *NodeStopping:
 		h.nodeStops = true
+	case *DeleteFenced:
+		h.deleteFenced(ctx)
 	case *GetGroups:
 		ctx.Respond(h.describe())
 	case *actors.Inbound:
@@ -137,14 +139,22 @@ func (h *host) Receive(ctx actor.Context) {
 func (h *host) start(ctx actor.Context) {
 	s := actors.Of(ctx)
 	h.env, h.log, h.meter = s.Env(), s.Log().Named("hosting"), newMeters(s.Metrics())
+	h.update(ctx)
+	h.scheduleCheck(ctx)
+}
+
+// findStored adds the replicas that only the store knows: all at the start, and later those that a
+// repair has written.
+func (h *host) findStored() {
 	for _, name := range h.cfg.Replica.Store.Reader.Groups() {
+		if _, known := h.find(name); known {
+			continue
+		}
 		if _, ok := partition.ParseGroup(name); ok {
 			r := h.replica(name)
 			r.stored, r.voted = hasState(h.cfg.Replica.Store.Reader.State(name)), true
 		}
 	}
-	h.scheduleCheck(ctx)
-	h.update(ctx)
 }
 
 func (h *host) find(group string) (int, bool) {
@@ -162,6 +172,7 @@ func (h *host) replica(group string) *replica {
 
 // update compares the replicas with the last list.
 func (h *host) update(ctx actor.Context) {
+	h.findStored()
 	if h.last.list == nil {
 		return
 	}
@@ -183,7 +194,10 @@ func (h *host) update(ctx actor.Context) {
 // want notes which replicas of a group are wanted. Older versions than the newest one are ignored, and so is version 0, which means that the metadata don't know the
 // group yet.
 func (h *host) want(ctx actor.Context, r *replica, g consensus.HostedGroup) {
-	if g.Version < r.wants.Version || g.Version == 0 {
+	if g.Fenced {
+		h.fence(r)
+	}
+	if r.fenced || g.Version < r.wants.Version || g.Version == 0 {
 		return
 	}
 	changed := g.Version > r.wants.Version || g.SettledVersion != r.wants.SettledVersion || r.wants.Machine == nil && g.Machine != nil
@@ -240,7 +254,7 @@ func (h *host) work(ctx actor.Context) {
 func (h *host) describe() *Groups {
 	out := &Groups{}
 	for _, r := range h.replicas {
-		if r.pid != nil || r.stored || r.wanted {
+		if !r.fenced && (r.pid != nil || r.stored || r.wanted) {
 			out.Groups = append(out.Groups, Group{
 				Name: r.group, Status: r.status, Wanted: r.wanted, Version: r.wants.Version, SettledVersion: r.wants.SettledVersion, Waits: r.waits,
 				Waited: h.env.Boot() - max(r.waitsSince, r.started),

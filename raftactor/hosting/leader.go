@@ -34,6 +34,8 @@ type leaderState struct {
 	// preferred is the replica that gets the leadership at balanceAt, 0 if there is none.
 	preferred uint64
 	balanceAt time.Duration
+	// reportAt is when the voters of a group that has not settled are reported next.
+	reportAt time.Duration
 }
 
 // lead does the next step towards the wanted replicas of a group that this node leads.
@@ -47,9 +49,10 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 	s := h.situation(r, st, now)
 	p := next(s)
 	r.leader.commit = st.GetCommit()
-	r.leader.copies = slices.ContainsFunc(st.GetProgress(), func(m *consensus.Progress) bool {
-		return m.GetLearner() && m.GetSilentMs() < silentAfter.Milliseconds()
-	})
+	r.leader.copies = s.hasLearner()
+	if !p.settled {
+		h.reportVoters(ctx, r, s)
+	}
 	if r.waits = p.reason; p.settled {
 		r.waits = ""
 	}
@@ -58,12 +61,20 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 		h.transfer(ctx, r, p)
 	case p.add != nil:
 		h.probe(ctx, r, p.add, func(uint64) {
+			// The slot is taken only now, so that a node that doesn't answer holds none.
+			if !r.leader.copies && !h.hasCopySlot(r) {
+				r.due = h.env.Boot() + h.cfg.Interval/4
+				return
+			}
+			r.leader.copies = true
 			h.change(ctx, r, p.reason, []*consensus.Change{{Kind: consensus.ChangeAddLearner, Peer: p.add}})
 		})
 	case p.copies != nil:
 		h.confirm(ctx, r, st, p.copies, func() { r.due = h.env.Boot() + h.cfg.Interval/4 })
 	case len(p.changes) > 0:
 		h.confirmAll(ctx, r, st, p, p.changes)
+	case !p.settled && s.busy:
+		r.due = now + h.cfg.Interval/4
 	case !p.settled:
 	case st.GetMembershipPending():
 		r.due = now + h.cfg.Interval/4
@@ -106,14 +117,38 @@ func (h *host) situation(r *replica, st *consensus.Status, now time.Duration) si
 			s.avoid[id] = true
 		}
 	}
+	s.busy = !s.hasLearner() && !h.hasCopySlot(r) // a group that holds a slot never waits for one
+	return s
+}
+
+// hasCopySlot reports whether the other groups leave room for one more that copies its state.
+func (h *host) hasCopySlot(r *replica) bool {
 	copies := 0
 	for _, other := range h.replicas {
 		if other != r && other.leader.copies {
 			copies++
 		}
 	}
-	s.busy = copies >= h.cfg.MaxCopies
-	return s
+	return copies < h.cfg.MaxCopies
+}
+
+// reportVoters tells the partition manager where a group is that has not settled. The wanted
+// replicas may be gone, as after a restore.
+func (h *host) reportVoters(ctx actor.Context, r *replica, s situation) {
+	if r.manager == nil || h.env.Boot() < r.leader.reportAt {
+		return
+	}
+	r.leader.reportAt = h.env.Boot() + h.cfg.Interval
+	report := &consensus.GroupUnsettled{Group: r.group, Version: r.wants.Version}
+	for _, m := range s.members {
+		switch {
+		case m.voter && m.self:
+			report.Voters = slices.Insert(report.Voters, 0, m.id())
+		case m.voter:
+			report.Voters = append(report.Voters, m.id())
+		}
+	}
+	ctx.Send(r.manager, report)
 }
 
 func (h *host) transfer(ctx actor.Context, r *replica, p plan) {

@@ -58,6 +58,11 @@ func (s situation) want(id uint64) (consensus.HostedReplica, bool) {
 	return s.wanted[i], true
 }
 
+// hasLearner reports whether a new replica copies the state, or waits for its vote.
+func (s situation) hasLearner() bool {
+	return slices.ContainsFunc(s.members, func(m member) bool { return !m.voter && !m.silent && !s.avoid[m.id()] })
+}
+
 // next returns the next step. The order matters: callers of a group whose leader doesn't serve it get errors, so leadership moves first. Then replicas are added, and
 // when these have caught up, one change gives them their votes and removes those that are no longer wanted.
 func next(s situation) plan {

@@ -31,6 +31,7 @@ type replica struct {
 	manager *actor.PID            // who sent it, and is told when the members have reached it
 	wanted  bool                  // this node should have a replica
 	deleted bool                  // the group was deleted
+	fenced  bool                  // a repair has replaced the group
 
 	pid     *actor.PID // nil while it doesn't run
 	stored  bool       // there may be a log
@@ -57,11 +58,13 @@ func hasState(s logstore.GroupState) bool { return s.Snapshot != nil || s.FirstI
 // advance does the next step of a replica: it starts, stops, checks or removes it.
 func (h *host) advance(ctx actor.Context, r *replica) {
 	switch {
-	case r.pid != nil && (r.deleted || r.removed):
+	case r.pid != nil && (r.deleted || r.removed || r.fenced):
 		r.busy, r.stopping = true, true
 		ctx.Stop(r.pid)
 	case r.pid != nil:
 		h.check(ctx, r)
+	case r.fenced && !r.deleted:
+		r.waits, r.due = "", never
 	case r.deleted && !r.stored && !r.voted:
 		h.forget(r)
 	case r.deleted || r.removed:
@@ -208,7 +211,7 @@ func (h *host) check(ctx actor.Context, r *replica) {
 		}
 		r.status = st
 		switch {
-		case r.deleted:
+		case r.deleted || r.fenced:
 			r.due = h.env.Boot()
 			h.scheduleWork(ctx)
 		case st.GetRole() == consensus.RoleLeader:

@@ -119,6 +119,8 @@ const (
 	NodeJoined
 	// ReplicaBalance moves a replica to spread the load evenly.
 	ReplicaBalance
+	// ReplicaSurplus removes replicas after the replication factor was lowered.
+	ReplicaSurplus
 )
 
 // String returns the reason in words.
@@ -142,6 +144,8 @@ func (r Reason) String() string {
 		return "balance leaders"
 	case NodeDown:
 		return "node down too long"
+	case ReplicaSurplus:
+		return "too many replicas"
 	case NodeLeft:
 		return "node left"
 	case NewDirectory:

@@ -96,7 +96,7 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 }
 
 func (k *kindRoute) groupName(index uint32) string {
-	return partition.Group{Kind: k.name, KindID: k.kind.GetId(), Partition: index}.Name()
+	return k.kind.Group(k.r.table.KindPartition(k.name, index)).Name()
 }
 
 func (k *kindRoute) replicas(index uint32) []*metadata.KindReplica {
@@ -167,6 +167,7 @@ func (r *router) onTable(ctx actor.Context, table Metadata) {
 func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 	if k.kind.GetId() == kind.GetId() {
 		k.kind = kind
+		k.dropRepaired(ctx)
 		return
 	}
 	maps.DeleteFunc(k.r.groups, func(_ string, p *partitionRoute) bool { return p.kind == k })
@@ -174,12 +175,38 @@ func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 	k.kind = kind
 	k.metrics = newKindMetrics(k.r.metrics.source, kind)
 	for _, q := range k.open() {
-		q.to = nil
-		if q.ambiguous {
-			k.r.fail(ctx, q, fmt.Sprintf("kind %q was deleted", k.name))
-		} else {
-			k.accept(ctx, q)
+		k.reroute(ctx, q, fmt.Sprintf("kind %q was deleted", k.name))
+	}
+}
+
+// dropRepaired discards the routes to groups that a repair has replaced.
+func (k *kindRoute) dropRepaired(ctx actor.Context) {
+	for _, index := range slices.Sorted(maps.Keys(k.partitions)) {
+		to := k.partitions[index]
+		if k.r.table.KindPartition(k.name, index).GetGroupId() == 0 || to.groupName() == k.groupName(index) {
+			continue
 		}
+		delete(k.partitions, index)
+		if p := k.r.groups[to.groupName()]; p != nil {
+			p.open, p.next = nil, 0
+			delete(k.r.groups, p.group)
+		}
+		for _, q := range k.open() {
+			if q.to == to {
+				k.reroute(ctx, q, to.String()+" was repaired")
+			}
+		}
+	}
+}
+
+// reroute handles a request whose group is gone. One that the group may have received is not sent
+// to another.
+func (k *kindRoute) reroute(ctx actor.Context, q *request, why string) {
+	q.to = nil
+	if q.ambiguous {
+		k.r.fail(ctx, q, why)
+	} else {
+		k.accept(ctx, q)
 	}
 }
 

@@ -57,6 +57,8 @@ func newMachineRoute(k *kindRoute, index uint32) *machineRoute {
 func (m *machineRoute) String() string  { return m.kind.partitionName(m.index) }
 func (m *machineRoute) waiting() *Limit { return &m.usage }
 
+func (m *machineRoute) groupName() string { return m.group }
+
 func (m *machineRoute) whyWaiting() string {
 	if m.lastErr == nil {
 		return fmt.Sprintf("%s did not answer in time", m)

@@ -72,6 +72,8 @@ func (p *partitionRoute) String() string {
 
 func (p *partitionRoute) waiting() *Limit { return &p.usage }
 
+func (p *partitionRoute) groupName() string { return p.group }
+
 func (p *partitionRoute) add(ctx actor.Context, q *request) {
 	p.open = append(p.open, q)
 	p.r.scheduleSend(ctx, p)

@@ -70,6 +70,7 @@ type destination interface {
 	// whyWaiting says why requests have no answer.
 	whyWaiting() string
 	waiting() *Limit
+	groupName() string
 }
 
 // newMessage encodes a message to a key. It returns the failure to answer with if that isn't possible.
