@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -36,6 +37,7 @@ type root struct {
 	generations      *bootstrap.Generations // generations of the peers' data directories
 	refusals         *eventstream.Subscription
 	clusterMembers   *actors.Members // nodes whose messages are accepted; nil without a Raft group: then every node with a certificate is accepted
+	drainingNodes    actors.Members  // as the metadata says
 	observedReplicas []string        // addresses of replicas of the metadata if this node has none
 	replacing        map[string]bool // actors that must stop before the replica replaces the observer, or the other way round
 	quorum           quorumMonitor
@@ -70,6 +72,8 @@ func (r *root) Receive(ctx actor.Context) {
 		r.drainer.checkHandOver(ctx, m)
 	case *ReadBackup:
 		ctx.Forward(r.pid(backup.Name))
+	case *Repair:
+		ctx.Forward(r.pid(repair.Name))
 	case *Get:
 		ctx.Respond(r.node)
 	case *actor.Terminated:
@@ -141,6 +145,7 @@ func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 		spawn func(actor.Context) error
 	}{
 		{run.swim, r.spawnSwim}, {run.raft, r.spawnGroup}, {r.history != nil, r.spawnEvents}, {run.raft && run.ring, r.spawnHosting}, {run.ring, r.spawnRing},
+		{run.raft && run.ring, r.spawnRepair},
 	} {
 		if !step.runs {
 			continue

@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -38,6 +39,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameMetadataFeed: observer.WireTypes(),
 		actors.NameTicks:        ticker.WireTypes(),
 		actors.NameGroups:       hosting.WireTypes(),
+		repair.Name:             repair.WireTypes(),
 		actors.RaftPrefix:       raftactor.WireTypes(),
 		actors.DurablePrefix:    durable.WireTypes(),
 		actors.NameActivator:    {&remote.ActorPidRequest{}},

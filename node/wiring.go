@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/autopilot"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
@@ -297,6 +298,12 @@ func (r *root) spawnHosting(ctx actor.Context) error {
 	return r.spawn(ctx, props, err, actors.NameGroups)
 }
 
+// spawnRepair starts the actor that gives partitions without a quorum new groups.
+func (r *root) spawnRepair(ctx actor.Context) error {
+	self := raftactor.Peer{NodeID: r.node.cfg.ID, Replica: actors.ReplicaID(r.identity.DirectoryID), Address: r.node.Address()}
+	return r.spawn(ctx, repair.Props(repair.Config{Self: self, Store: r.node.Store(), Meta: r.node.Group()}), nil, repair.Name)
+}
+
 // spawnAutopilot starts the autopilot, which keeps the number of voters at its target.
 func (r *root) spawnAutopilot(ctx actor.Context) error {
 	cfg := r.node.cfg
@@ -315,6 +322,7 @@ func (r *root) spawnAutopilot(ctx actor.Context) error {
 	}
 	props, err := autopilot.Props(autopilot.Config{
 		Name: r.node.opts.group, Group: r.node.Group(), Membership: r.membership(), Members: r.clusterMembers, TargetVoters: target, MaxReplicas: r.node.opts.limits.MetadataReplicas, DeadVoterGrace: cfg.Raft.DeadVoterGrace,
+		Draining: &r.drainingNodes,
 	})
 	return r.spawn(ctx, props, err, "autopilot")
 }
@@ -345,6 +353,7 @@ func (r *root) spawnRing(ctx actor.Context) error {
 	props, err := ringactor.Props(ringactor.Config{
 		NodeID: cfg.ID, Meta: r.node.Group(), Membership: r.node.Swim(), Members: r.clusterMembers, Kinds: r.node.opts.kinds, InitialVoters: len(initialVoters.GetVoters()),
 		ReplicationFactor: cfg.Partitioning.ReplicationFactor, FailoverGrace: cfg.Partitioning.FailoverGrace, ReplacementDelay: cfg.Partitioning.ReplacementDelay,
+		Draining: &r.drainingNodes,
 	})
 	return r.spawn(ctx, props, err, actors.NameRing)
 }

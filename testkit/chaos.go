@@ -11,7 +11,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
@@ -28,6 +27,11 @@ type Plan struct {
 	Leave, Join, Transfer, Snapshot, Demote time.Duration
 	// Move gives a partition of a kind to other nodes, all at once. Drain lets an operator drain a node of its replicas for a while.
 	Move, Drain time.Duration
+	// Factor changes the replication factor of a kind.
+	Factor time.Duration
+	// Lose takes up to two disks, although partitions lose their quorum by that, and an operator
+	// repairs them. One replica with all acknowledged writes survives.
+	Lose time.Duration
 	// OnEvent is the probability, each time that a node is about to handle a vote or an append, that the sender or the node itself crashes at
 	// that moment. While a snapshot is sent it is higher, and half of the faults cut the link instead.
 	OnEvent float64
@@ -109,6 +113,8 @@ func (p Plan) draw(w *World) []Fault {
 	add("demote", p.Demote, func(f *Fault) { other(f); f.Arg = r.IntN(2) })
 	add("move", p.Move, func(f *Fault) { f.Arg = r.IntN(1 << 16) })
 	add("drain", p.Drain, func(f *Fault) { length(f, 2*time.Second, 8*time.Second) })
+	add("factor", p.Factor, func(f *Fault) { f.Arg = r.IntN(1 << 16) })
+	add("lose", p.Lose, func(f *Fault) { other(f); f.During = down.Draw(r) })
 	return out
 }
 
@@ -118,6 +124,7 @@ type chaos struct {
 	injected   []Fault // in the order in which they were made
 	byStep     []Fault // that a protocol event triggered in an earlier run, and that are still to be made
 	faultsOver bool
+	repairing  bool // partitions may have lost their quorum
 	healedAt   time.Duration
 	drainRand  *rand.Rand
 }
@@ -201,6 +208,10 @@ func (c *chaos) runOperatorAction(f Fault) {
 		c.demote(f)
 	case "move":
 		c.move(f)
+	case "factor":
+		c.changeFactor(f)
+	case "lose":
+		c.lose(f)
 	case "drain":
 		c.drain(n, true)
 		w.After(f.During, func() { c.drain(n, false) })
@@ -276,16 +287,9 @@ func (c *chaos) wipe(n *Node, down time.Duration) {
 		if err != nil || status.GetRole() != consensus.RoleLeader || c.faultsOver || !c.canSpare(n) {
 			return
 		}
-		complete := 0
-		for _, p := range status.GetProgress() {
-			has := p.GetMatch() >= status.GetCommit() || p.GetPeer().GetReplica() == leader.Replica()
-			if holder := w.NodeOf(p.GetPeer().GetReplica()); has && !p.GetLearner() && holder != nil && holder != n {
-				complete++
-			}
-		}
 		switch {
-		case complete <= len(status.GetVoters())/2:
-		case c.kindsCanSpare(n):
+		case !c.metadataCanSpare(status, n):
+		case !c.repairing && c.kindsCanSpare(n):
 			n.Wipe()
 			c.reviveAfter(n, down)
 		default: // some partition is being moved
@@ -294,12 +298,25 @@ func (c *chaos) wipe(n *Node, down time.Duration) {
 	})
 }
 
+// metadataCanSpare reports whether, by the status of the metadata's leader, a majority of its
+// voters has all that is committed without the disks of some nodes.
+func (c *chaos) metadataCanSpare(status *consensus.Status, nodes ...*Node) bool {
+	complete := 0
+	for _, p := range status.GetProgress() {
+		has := p.GetMatch() >= status.GetCommit() || p.GetPeer().GetReplica() == status.GetSelf().GetReplica()
+		if holder := c.world.NodeOf(p.GetPeer().GetReplica()); has && !p.GetLearner() && holder != nil && !slices.Contains(nodes, holder) {
+			complete++
+		}
+	}
+	return len(status.GetOutgoingVoters()) == 0 && complete > len(status.GetVoters())/2
+}
+
 // kindsCanSpare reports whether the partitions of all kinds keep their state without a node's disk.
 func (c *chaos) kindsCanSpare(n *Node) bool {
 	w := c.world
 	table := w.observed.table().State()
 	for p := range table.KindPartitions() {
-		group := partition.Group{Kind: p.GetKind(), KindID: table.Kind(p.GetKind()).GetId(), Partition: p.GetPartition()}.Name()
+		group := table.Kind(p.GetKind()).Group(p).Name()
 		if !slices.Contains(n.disk.Groups(), group) {
 			continue
 		}

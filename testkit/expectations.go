@@ -6,7 +6,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -75,7 +74,7 @@ func Placed(v View) error {
 	up := slices.DeleteFunc(v.Nodes(), func(n *Node) bool { return !n.Up() })
 	for p := range table.KindPartitions() {
 		kind := table.Kind(p.GetKind())
-		group := partition.Group{Kind: kind.GetName(), KindID: kind.GetId(), Partition: p.GetPartition()}.Name()
+		group := kind.Group(p).Name()
 		switch want := min(int(kind.GetReplicationFactor()), len(up)); {
 		case p.GetSettledVersion() != p.GetVersion():
 			return fmt.Errorf("group %s has reached version %d of its replicas, wanted is %d: %s", group, p.GetSettledVersion(), p.GetVersion(), p.GetReason())

@@ -48,7 +48,7 @@ func placed(kind ringactor.Kind, nodes ...*testkit.Node) func(testkit.View) erro
 func askPartition(w *testkit.World, kind string, index uint32, request any) (answer any) {
 	until(w, fmt.Sprintf("partition %d answers", index), 20*time.Second, func() error {
 		table := w.View().Table()
-		group := partition.Group{Kind: kind, KindID: table.Kind(kind).GetId(), Partition: index}
+		group := table.Kind(kind).Group(table.KindPartition(kind, index))
 		var err error
 		for _, r := range table.KindPartition(kind, index).GetReplicas() {
 			answer, err = w.Node(int(r.NodeId)).Ask(actors.RaftName(group.Name()), request, time.Second) //nolint:gosec // small

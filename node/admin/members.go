@@ -75,13 +75,31 @@ func (s memberHandlers) getDrain(w http.ResponseWriter, r *http.Request) error {
 	out := client.DrainStatus{Node: n.GetNodeId(), Draining: n.GetDrain()}
 	led := s.countHoldings(r.Context(), o, &out)
 	out.Leaders += led
-	out.Done = out.Draining && out.Replicas == 0 && out.Leaders == 0
-	for _, f := range diagnose.Diagnose(s.cluster.facts(o)).Findings {
+	facts := s.cluster.facts(o)
+	out.VoteNeeded = isVoteNeeded(facts.Nodes, out.Node)
+	out.Done = out.Draining && out.Replicas == 0 && out.Leaders == 0 && !out.VoteNeeded
+	for _, f := range diagnose.Diagnose(facts).Findings {
 		if f.Cause == client.CauseMoveBlocked && slices.Contains(f.Nodes, out.Node) {
 			out.Blocked = f.Message + ": " + f.NextStep
 		}
 	}
 	return s.answer(w, http.StatusOK, out)
+}
+
+// isVoteNeeded reports whether a node that drains votes in the metadata group, and the voters that
+// don't drain are no majority.
+func isVoteNeeded(nodes []diagnose.Node, id uint64) bool {
+	margin, votes := 0, false
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case n.Voter && n.Drains:
+			margin--
+			votes = votes || n.ID == id
+		case n.Voter:
+			margin++
+		}
+	}
+	return votes && margin <= 0
 }
 
 // countHoldings counts the replicas of a node, and the partitions of topics that it leads. It returns the number of Raft groups that the
@@ -101,7 +119,7 @@ func (s memberHandlers) countHoldings(ctx context.Context, o *overview, out *cli
 	for _, k := range o.kinds {
 		for _, p := range k.GetPartitions() {
 			wanted := slices.ContainsFunc(p.GetReplicas(), func(r *metadata.KindReplica) bool { return r.GetNodeId() == out.Node })
-			leaves := p.GetSettledVersion() < p.GetVersion() && p.GetReason() == placement.NodeDrained.String()
+			leaves := p.GetSettledVersion() < p.GetVersion() && (p.GetReason() == placement.NodeDrained.String() || p.GetReason() == placement.ReplicaSurplus.String())
 			if wanted || leaves {
 				out.Replicas++
 				groups = append(groups, actors.RaftName(k.GetKind().Group(p).Name()))

@@ -372,6 +372,80 @@ paths:
         "409": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
+    patch:
+      summary: Change the replication factor of a kind. The cluster then adds or removes replicas.
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, additionalProperties: false, required: [replication_factor], properties: {replication_factor: {type: integer, minimum: 1}}}}}
+      responses:
+        "200":
+          description: The kind.
+          content: {application/json: {schema: {$ref: "#/components/schemas/KindStatus"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/repair/plan:
+    post:
+      summary: What a repair would do now. Nothing changes.
+      parameters:
+        - {name: lost, in: query, description: The stopped nodes whose data is gone., schema: {type: array, items: {type: integer, minimum: 1}}}
+        - {name: empty, in: query, description: Partitions without a copy start empty., schema: {type: boolean}}
+        - {name: other_cluster, in: query, description: The backup may have another cluster id., schema: {type: boolean}}
+        - {name: group, in: query, description: Replace one partition by a copy of this group that is set aside or has halted., schema: {type: string}}
+        - {name: node, in: query, description: The node that has that copy., schema: {type: integer, minimum: 1}}
+      requestBody:
+        description: A backup.
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses:
+        "200":
+          description: The plan.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Repair"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/repair:
+    post:
+      summary: Give the partitions that have lost their quorum new groups. Acknowledged writes may be lost.
+      parameters:
+        - {name: lost, in: query, description: The stopped nodes whose data is gone., schema: {type: array, items: {type: integer, minimum: 1}}}
+        - {name: empty, in: query, description: Partitions without a copy start empty., schema: {type: boolean}}
+        - {name: other_cluster, in: query, description: The backup may have another cluster id., schema: {type: boolean}}
+        - {name: group, in: query, description: Replace one partition by a copy of this group that is set aside or has halted., schema: {type: string}}
+        - {name: node, in: query, description: The node that has that copy., schema: {type: integer, minimum: 1}}
+        - {name: confirm_stopped, in: query, required: true, description: The lost nodes are stopped., schema: {type: boolean}}
+      requestBody:
+        description: A backup.
+        content: {application/octet-stream: {schema: {type: string, format: binary}}}
+      responses:
+        "200":
+          description: The result. Partitions with a problem are not repaired.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Repair"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/repair/set-aside:
+    delete:
+      summary: Delete the copies that repairs have set aside.
+      parameters:
+        - {name: lost, in: query, description: The stopped nodes whose data is gone., schema: {type: array, items: {type: integer, minimum: 1}}}
+      responses:
+        "200":
+          description: The copies that the nodes delete.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Repair"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
 
   /v1/config:
     get:
@@ -861,6 +935,38 @@ components:
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}
+    Repair:
+      type: object
+      additionalProperties: false
+      required: [partitions, set_aside]
+      properties:
+        partitions:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [kind, partition, source]
+            properties:
+              kind: {type: string}
+              partition: {type: integer, minimum: 0}
+              source: {type: string, enum: [replica, backup, empty, none]}
+              node: {$ref: "#/components/schemas/NodeID"}
+              index: {type: integer, description: The last log entry that is kept.}
+              may_lose: {type: string}
+              problem: {type: string, description: Why the partition is not repaired.}
+        set_aside:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [group, node, term, index, bytes]
+            properties:
+              group: {type: string}
+              node: {$ref: "#/components/schemas/NodeID"}
+              term: {type: integer}
+              index: {type: integer}
+              bytes: {type: integer}
+        backup_created: {type: string, format: date-time}
     DrainStatus:
       type: object
       additionalProperties: false
@@ -871,6 +977,7 @@ components:
         replicas: {type: integer, minimum: 0, description: Replicas of topics and kinds on the node.}
         leaders: {type: integer, minimum: 0, description: Partitions and Raft groups that the node leads.}
         done: {type: boolean, description: The node drains and has neither replicas nor leaderships.}
+        vote_needed: {type: boolean, description: The metadata would lose its quorum without the nodes that drain.}
         blocked: {type: string, description: Why the remaining replicas can't move.}
     Condition:
       type: object

@@ -19,6 +19,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/repair"
+	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -59,7 +61,7 @@ func (s spec) operations() map[string]object {
 	out := map[string]object{}
 	for path, item := range s.root["paths"].(object) {
 		for method, op := range item.(object) {
-			if slices.Contains([]string{"get", "put", "post", "delete"}, method) {
+			if slices.Contains([]string{"get", "put", "patch", "post", "delete"}, method) {
 				out[strings.ToUpper(method)+" "+path] = op.(object)
 			}
 		}
@@ -310,6 +312,19 @@ var exchanges = []exchange{
 	{operation: "GET /v1/kinds/{name}", path: "/v1/kinds/nil", want: 404, code: client.CodeNotFound},
 	{operation: "GET /v1/kinds/{name}", path: "/v1/kinds/cart", fault: closing, want: 503, code: client.CodeShuttingDown},
 	{operation: "GET /v1/kinds/{name}", path: "/v1/kinds/cart", fault: muteChanges, want: 504, code: client.CodeTimeout},
+	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replicas":5}`, want: 400, code: client.CodeInvalid},
+	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/nil", body: `{"replication_factor":5}`, want: 404, code: client.CodeNotFound},
+	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replication_factor":5}`, want: 409, code: client.CodeRefused},
+	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replication_factor":5}`, fault: muteChanges, want: 504, code: client.CodeTimeout},
+	{operation: "POST /v1/repair/plan", path: "/v1/repair/plan?lost=2&lost=3", want: 200},
+	{operation: "POST /v1/repair/plan", path: "/v1/repair/plan?lost=2&lost=3", body: "no backup", want: 400, code: client.CodeInvalid},
+	{operation: "POST /v1/repair/plan", path: "/v1/repair/plan?lost=9", want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/repair", path: "/v1/repair?confirm_stopped&lost=2&lost=3", want: 200},
+	{operation: "POST /v1/repair", path: "/v1/repair?lost=2&lost=3", want: 400, code: client.CodeInvalid},
+	{operation: "POST /v1/repair", path: "/v1/repair?confirm_stopped&lost=2", want: 409, code: client.CodeRefused},
+	{operation: "DELETE /v1/repair/set-aside", path: "/v1/repair/set-aside?lost=2&lost=3", want: 200},
+	{operation: "DELETE /v1/repair/set-aside", path: "/v1/repair/set-aside?lost=two", want: 400, code: client.CodeInvalid},
+	{operation: "DELETE /v1/repair/set-aside", want: 409, code: client.CodeRefused},
 	{operation: "DELETE /v1/kinds/{name}", path: "/v1/kinds/a%20b", want: 400, code: client.CodeInvalid},
 	{operation: "DELETE /v1/kinds/{name}", path: "/v1/kinds/nil", want: 404, code: client.CodeNotFound},
 	{operation: "DELETE /v1/kinds/{name}", path: "/v1/kinds/cart", want: 409, code: client.CodeRefused},
@@ -463,6 +478,10 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	w.setUp(t, newKind("unused"))
 	w.setUp(t, &metadata.UpdateNode{NodeId: 1, Generation: 1, Kinds: &metadata.KindNames{Names: []string{"cart"}}})
 	w.setUp(t, &metadata.RegisterNode{Node: &metadata.Node{NodeId: 4, Replica: 40, Address: "node4:9093", Weight: 1, Generation: 1, FeatureLevel: 2}})
+	repairs := repair.Config{Self: raftactor.Peer{NodeID: 1, Replica: 10}, Store: w.cfg.Store, Meta: w.cfg.PIDs.Meta}
+	if _, err := w.system.Root.SpawnNamed(repair.Props(repairs), repair.Name); err != nil {
+		t.Fatal(err)
+	}
 	hasty := w.cfg // for what ends by its time; the others have as long as they need
 	hasty.RequestTimeout = 600 * time.Millisecond
 	server, err := admin.New(hasty)
@@ -483,6 +502,11 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		judge(e.operation, base, request{method: method, path: path, body: e.body, header: e.header}, e.want, e.code)
 	}
 	w.on(nil)
+	for id := uint64(1); id <= 3; id++ {
+		w.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, FeatureLevel: new(uint32(metadata.LevelRepair))})
+	}
+	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":5}`}, 200, "")
+	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":99}`}, 400, client.CodeInvalid)
 	judge("PUT /v1/certificate", w.url, request{method: "PUT", path: "/v1/certificate", body: w.signedCertificate(t)}, 200, "")
 	judge("POST /v1/certificate", newWorld(t, func(c *admin.Config) { c.Renewer = nil }).url, request{method: "POST", path: "/v1/certificate"}, 409, client.CodeRefused)
 	w.mu.Lock()

@@ -23,7 +23,10 @@ type route struct {
 }
 
 // slowPaths set their own time limits.
-var slowPaths = map[string]bool{"/v1/backup": true, "/debug/bundle": true, "/v1/events": true, "/v1/watch": true}
+var slowPaths = map[string]bool{
+	"/v1/repair": true, "/v1/repair/plan": true, "/v1/repair/set-aside": true,
+	"/v1/backup": true, "/debug/bundle": true, "/v1/events": true, "/v1/watch": true,
+}
 
 // The handlers of the API, by resource.
 type (
@@ -71,6 +74,10 @@ func (s *Server) routeTable() []route {
 		{http.MethodGet, "/v1/kinds", kinds.listKinds},
 		{http.MethodGet, "/v1/kinds/{name}", kinds.getKind},
 		{http.MethodDelete, "/v1/kinds/{name}", kinds.deleteKind},
+		{http.MethodPatch, "/v1/kinds/{name}", kinds.updateKind},
+		{http.MethodPost, "/v1/repair/plan", repairHandlers{s}.planRepair},
+		{http.MethodPost, "/v1/repair", repairHandlers{s}.applyRepair},
+		{http.MethodDelete, "/v1/repair/set-aside", repairHandlers{s}.deleteSetAside},
 		{http.MethodGet, "/v1/config", configs.listConfig},
 		{http.MethodGet, configPath + "{key...}", configs.getConfig},
 		{http.MethodPut, configPath + "{key...}", configs.putConfig},

@@ -67,6 +67,16 @@ func (c *Client) DeleteKind(ctx context.Context, name string) error {
 	return c.do(ctx, call{method: http.MethodDelete, path: "/v1/kinds/" + segment(name), write: true}, nil)
 }
 
+// KindUpdate has the settings of a kind that can be changed.
+type KindUpdate struct {
+	ReplicationFactor uint32 `json:"replication_factor"`
+}
+
+// UpdateKind changes a kind. It returns at once, and the cluster then adds or removes replicas.
+func (c *Client) UpdateKind(ctx context.Context, name string, update KindUpdate) (*KindStatus, error) {
+	return send[KindStatus](ctx, c, call{method: http.MethodPatch, path: "/v1/kinds/" + segment(name), body: update})
+}
+
 // DeleteTopic deletes a topic and its partitions.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 	return c.do(ctx, call{method: http.MethodDelete, path: "/v1/topics/" + segment(name), write: true}, nil)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -136,6 +137,8 @@ type call struct {
 	query  url.Values
 	body   any
 	write  bool
+	upload io.ReaderAt // in place of body
+	slow   bool        // only the context limits the time
 }
 
 func (n *nodes) do(ctx context.Context, r call, out any) error {
@@ -167,8 +170,15 @@ func (n *nodes) do(ctx context.Context, r call, out any) error {
 }
 
 func (n *nodes) attempt(ctx context.Context, base *url.URL, r call, body []byte, out any) *Error {
-	ctx, cancel := context.WithTimeout(ctx, n.timeout)
-	defer cancel()
+	sender := n.http
+	if r.slow {
+		sender = n.withoutTimeout()
+		defer sender.CloseIdleConnections()
+	} else {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, n.timeout)
+		defer cancel()
+	}
 	// If the connection fails, nothing was sent. Later, the transport retries a write only if it has not sent a single byte.
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
@@ -176,7 +186,7 @@ func (n *nodes) attempt(ctx context.Context, base *url.URL, r call, body []byte,
 	if err != nil {
 		return &Error{Code: CodeInvalid, Message: err.Error(), Cause: err}
 	}
-	res, err := n.http.Do(req)
+	res, err := sender.Do(req)
 	if err != nil {
 		return lost(r, connected.Load(), 0, err)
 	}
@@ -188,6 +198,13 @@ func (n *nodes) attempt(ctx context.Context, base *url.URL, r call, body []byte,
 	return r.classifyError(res, answer, out)
 }
 
+// withoutTimeout returns a client for answers that take long. The caller closes its connections.
+func (n *nodes) withoutTimeout() *http.Client {
+	transport := n.transport.Clone()
+	transport.ResponseHeaderTimeout = 0
+	return &http.Client{Transport: transport, CheckRedirect: n.http.CheckRedirect}
+}
+
 func (n *nodes) newRequest(ctx context.Context, base *url.URL, r call, body []byte) (*http.Request, error) {
 	target := base.Scheme + "://" + base.Host + r.path
 	if len(r.query) > 0 {
@@ -196,6 +213,10 @@ func (n *nodes) newRequest(ctx context.Context, base *url.URL, r call, body []by
 	req, err := http.NewRequestWithContext(ctx, r.method, target, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
+	}
+	if r.upload != nil {
+		req.Body, req.GetBody, req.ContentLength = io.NopCloser(io.NewSectionReader(r.upload, 0, math.MaxInt64)), nil, -1
+		req.Header.Set("Content-Type", "application/octet-stream")
 	}
 	if n.headers != nil {
 		n.headers(ctx, req.Header)

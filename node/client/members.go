@@ -13,6 +13,9 @@ type DrainStatus struct {
 	Replicas int    `json:"replicas"` // replicas of topics and kinds
 	Leaders  int    `json:"leaders"`  // partitions and Raft groups that the node leads
 	Done     bool   `json:"done"`     // the node drains and has neither
+	// VoteNeeded is true while the metadata would lose its quorum if all nodes that drain were
+	// stopped, and this one votes. The drain is not done until the autopilot has taken the vote.
+	VoteNeeded bool `json:"vote_needed,omitempty"`
 	// Blocked says why the remaining replicas can't move, with the remedy. Empty if they can.
 	Blocked string `json:"blocked,omitempty"`
 }

@@ -14,6 +14,6 @@ func Commands(p *command.Program) []*cobra.Command {
 	return []*cobra.Command{
 		a.wait(), a.status(), a.members(), a.peers(), a.events(), a.ring(),
 		topicCommands{a}.command(), kindCommands{a}.command(), a.partitions(), kvCommands{a}.command(), raftCommands{a}.command(),
-		a.log(), a.check(), a.debug(),
+		a.repair(), a.log(), a.check(), a.debug(),
 	}
 }

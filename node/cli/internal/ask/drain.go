@@ -92,6 +92,9 @@ type drainProgress struct {
 
 func (p drainProgress) line(s *client.DrainStatus, now time.Time) string {
 	line := fmt.Sprintf("node %d: %d replicas and %d leaderships left", s.Node, s.Replicas, s.Leaders)
+	if s.VoteNeeded {
+		line += ", and the metadata needs its vote"
+	}
 	if moved := p.replicas - s.Replicas; moved > 0 && s.Replicas > 0 {
 		left := now.Sub(p.began) * time.Duration(s.Replicas) / time.Duration(moved)
 		line += fmt.Sprintf(", about %v", left.Round(time.Second))

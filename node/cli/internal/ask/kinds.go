@@ -17,7 +17,7 @@ type kindCommands struct{ program }
 
 func (a kindCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("kinds", "List, describe and delete kinds of replicated actors", a.list(&o), a.describe(&o), a.delete(&o))
+	c := command.Group("kinds", "List, describe, update and delete kinds of replicated actors", a.list(&o), a.describe(&o), a.update(&o), a.delete(&o))
 	c.Long = c.Short + ".\nApps define kinds, such as ringactor.Durable(\"cart\", …). The cluster creates a kind when a node that runs it joins."
 	o.Flags(c)
 	return c
@@ -87,6 +87,31 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 		}),
 	}
 	c.Flags().StringVar(&key, "key", "", "show only the partition of this key")
+	return c
+}
+
+func (a kindCommands) update(o *command.Connection) *cobra.Command {
+	var update client.KindUpdate
+	c := &cobra.Command{
+		Use: "update NAME --replicas N", Short: "Change the number of replicas of a kind while it runs", Args: cobra.ExactArgs(1),
+		Long: `Change the number of replicas of each partition of a kind while it runs. The
+command returns at once; "wait" returns when the partitions have them. With
+fewer nodes than replicas, a partition has one on each node. The number in the
+app's code counts only when the kind is created.`,
+		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			if update.ReplicationFactor == 0 {
+				return command.Usage("give the number of replicas with --replicas, at least 1")
+			}
+			kind, err := c.UpdateKind(ctx, args[0], update)
+			if err != nil {
+				return err
+			}
+			return a.Print(kind, func(b *bytes.Buffer) {
+				fmt.Fprintf(b, "kind %s has replication factor %d\n", kind.Name, kind.ReplicationFactor)
+			})
+		}),
+	}
+	c.Flags().Uint32Var(&update.ReplicationFactor, "replicas", 0, "replicas of each partition")
 	return c
 }
 

@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/recovery"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/members"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// readBackup makes a backup the source of the partitions of which it has more than any replica.
+// Nothing of a damaged backup is used.
+func (r *repairRun) readBackup(in io.Reader) error {
+	files, ok := r.cfg.Store.Files.(snapshots.Files)
+	if !ok {
+		return &client.Error{Code: client.CodeRefused, Message: "this node can't write snapshots: ask another one"}
+	}
+	err := r.takeGroups(in, files)
+	if err == nil {
+		return nil
+	}
+	for _, step := range r.steps {
+		if step.Snapshot != nil {
+			_ = files.Remove(*step.Snapshot) // otherwise the next start removes it
+		}
+	}
+	if errors.Is(err, recovery.ErrDamaged) || errors.Is(err, recovery.ErrNewerFormat) {
+		return invalid("nothing has changed: %v", err)
+	}
+	return err
+}
+
+func (r *repairRun) takeGroups(in io.Reader, files snapshots.Files) error {
+	backup, err := recovery.NewReader(in)
+	if err != nil {
+		return err
+	}
+	head := backup.Header()
+	own := head.ClusterID == r.cfg.Self.ClusterID()
+	if !own && !r.options.OtherCluster {
+		return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf(
+			"the backup is of cluster %.64q, and this is %q: if this cluster was restored or recovered from that one, add --other-cluster", head.ClusterID, r.cfg.Self.ClusterID())}
+	}
+	r.out.BackupCreated = head.Created
+	positions := make(map[*metadata.KindPartition]int, len(r.steps))
+	for i, step := range r.steps {
+		positions[step.Partition] = i
+	}
+	for {
+		group, data, err := backup.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		i, lost := positions[r.plan.PartitionOf(group.Group)]
+		if !lost {
+			continue
+		}
+		// Only logs of the same group in the same cluster can be compared.
+		c := r.steps[i].From.Copy
+		newer := group.Term > c.GetLastTerm() || group.Term == c.GetLastTerm() && group.Index > c.GetLastIndex()
+		if c == nil || own && group.Group == c.GetGroup() && newer {
+			if err := r.takeGroup(i, group, data, files); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// takeGroup makes a group of the backup the source of a step, and stores it unless this is a plan.
+func (r *repairRun) takeGroup(i int, group *recovery.GroupHeader, data io.Reader, files snapshots.Files) error {
+	out := &r.out.Partitions[i]
+	out.Source, out.Node, out.Index, out.Problem = client.RepairFromBackup, r.cfg.Self.ID, group.Index, ""
+	out.MayLose = "writes since " + r.out.BackupCreated.UTC().Format(time.RFC3339)
+	if !r.apply {
+		return nil
+	}
+	ref := members.SoleVoter(&logstore.SnapshotRef{
+		Group: r.plan.NewGroup(r.steps[i].Partition), Index: group.Index, Term: group.Term, Size: group.Size, Checksum: group.Checksum,
+	}, r.plan.Self)
+	r.steps[i].Snapshot = ref
+	w, err := files.Create(*ref)
+	if err != nil {
+		return err
+	}
+	if _, err := io.Copy(w, data); err != nil {
+		w.Abort()
+		return err
+	}
+	_, err = w.Commit()
+	return err
+}

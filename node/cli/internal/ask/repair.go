@@ -1,0 +1,173 @@
+package ask
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+type repairCommands struct {
+	program
+	connection command.Connection
+	options    client.RepairOptions
+	lost       []string
+	backup     string
+}
+
+func (a program) repair() *cobra.Command {
+	r := &repairCommands{program: a}
+	c := command.Group("repair", "Repair partitions that have lost their quorum", r.plan(), r.apply(), r.purge())
+	c.Long = `Repair the partitions of kinds that have lost the majority of their replicas for
+good, while the cluster runs. Each continues from its most complete surviving
+replica, else from a backup, else without state. Acknowledged writes may be
+lost: if a node still has its data, start it instead.
+
+The metadata must have a quorum. If it hasn't, see "recover".`
+	r.connection.ServerFlags(c)
+	c.PersistentFlags().StringSliceVar(&r.lost, "lost", nil, "ids of the stopped nodes whose data is gone;\nall other nodes must run")
+	return c
+}
+
+func (r *repairCommands) sourceFlags(c *cobra.Command) *cobra.Command {
+	f := c.Flags()
+	f.StringVar(&r.backup, "backup", "", "backup for the partitions without a newer replica")
+	f.BoolVar(&r.options.OtherCluster, "other-cluster", false, "accept a backup from before a restore or recovery")
+	f.BoolVar(&r.options.Empty, "empty", false, "let partitions of which no copy is left start empty")
+	f.StringVar(&r.options.Group, "from-group", "", "replace one partition, even a working one, by a copy\nof this group that is set aside or has halted")
+	f.Uint64Var(&r.options.Node, "from-node", 0, "node that has the copy of --from-group")
+	return c
+}
+
+// asking completes the options from the flags.
+func (r *repairCommands) asking(run func(context.Context, *client.Client) error) func(*cobra.Command, []string) error {
+	return r.connection.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
+		for _, text := range r.lost {
+			id, err := strconv.ParseUint(text, 10, 64)
+			if err != nil {
+				return command.Usage("--lost has %q, want ids of nodes, such as 4,5", text)
+			}
+			r.options.Lost = append(r.options.Lost, id)
+		}
+		if r.backup != "" {
+			f, err := os.Open(r.backup)
+			if err != nil {
+				return command.Usage("read the backup: %w", err)
+			}
+			defer func() { _ = f.Close() }() // only read
+			if _, err := f.ReadAt(make([]byte, 1), 0); err != nil {
+				return command.Usage("the backup %s must be a file that is not empty: %w", r.backup, err)
+			}
+			r.options.Backup = f
+		}
+		return run(ctx, c)
+	})
+}
+
+func (r *repairCommands) plan() *cobra.Command {
+	return r.sourceFlags(&cobra.Command{
+		Use: "plan", Short: "Show what a repair would do, and what may be lost", Args: cobra.NoArgs,
+		RunE: r.asking(func(ctx context.Context, c *client.Client) error {
+			plan, err := c.PlanRepair(ctx, r.options)
+			if err != nil {
+				return err
+			}
+			return r.Print(plan, func(b *bytes.Buffer) {
+				r.partitionTable(b, plan.Partitions)
+				if len(plan.Partitions) > 0 {
+					b.WriteString("\nNothing has changed. Make sure that the lost nodes are stopped, then run\n\"repair apply --confirm-stopped\" with the same flags.\n")
+				}
+				if len(plan.SetAside) > 0 {
+					b.WriteString("\nSet aside by earlier repairs, until \"repair purge\":\n")
+					r.copyTable(b, plan.SetAside)
+				}
+			})
+		}),
+	})
+}
+
+func (r *repairCommands) apply() *cobra.Command {
+	var confirmed bool
+	c := &cobra.Command{
+		Use: "apply", Short: "Give the partitions of the plan new groups", Args: cobra.NoArgs,
+		Long: `Give the partitions that "repair plan" shows new groups. They serve at once with
+one replica; "wait" returns when they have all again. The old replicas never run
+again, also if their nodes return, and their data is set aside.
+
+The command fails if a partition is left without repair. It can be repeated.`,
+		RunE: r.asking(func(ctx context.Context, c *client.Client) error {
+			if !confirmed {
+				return command.Usage(`a repair can lose writes: read "repair plan", stop the lost nodes, and add --confirm-stopped`)
+			}
+			result, err := c.ApplyRepair(ctx, r.options)
+			if err != nil {
+				return err
+			}
+			return r.report(result)
+		}),
+	}
+	c.Flags().BoolVar(&confirmed, "confirm-stopped", false, "confirm that no process runs on the lost nodes' data")
+	return r.sourceFlags(c)
+}
+
+func (r *repairCommands) report(result *client.Repair) error {
+	left := 0
+	for _, p := range result.Partitions {
+		if p.Problem != "" {
+			left++
+		}
+	}
+	err := r.Print(result, func(b *bytes.Buffer) {
+		r.partitionTable(b, result.Partitions)
+		if len(result.Partitions) > left {
+			fmt.Fprintf(b, "\n%d partitions are repaired. Start the lost nodes with empty disks, or drain and\nremove them. Then run \"wait\", and save a backup.\n", len(result.Partitions)-left)
+		}
+	})
+	if err == nil && left > 0 {
+		return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("%d of %d partitions are not repaired", left, len(result.Partitions))}
+	}
+	return err
+}
+
+func (r *repairCommands) purge() *cobra.Command {
+	return &cobra.Command{
+		Use: "purge", Short: "Delete the data that repairs have set aside", Args: cobra.NoArgs,
+		RunE: r.asking(func(ctx context.Context, c *client.Client) error {
+			result, err := c.DeleteSetAside(ctx, r.options.Lost...)
+			if err != nil {
+				return err
+			}
+			return r.Print(result, func(b *bytes.Buffer) { fmt.Fprintf(b, "the nodes delete %d copies\n", len(result.SetAside)) })
+		}),
+	}
+}
+
+func (r *repairCommands) partitionTable(b *bytes.Buffer, partitions []client.PartitionRepair) {
+	if len(partitions) == 0 {
+		b.WriteString("no partition has lost its quorum\n")
+		return
+	}
+	t := command.Table{Header: []string{"KIND", "PARTITION", "FROM", "NODE", "INDEX", "MAY LOSE"}}
+	for _, p := range partitions {
+		if p.Problem != "" {
+			t.Row(p.Kind, p.Partition, "-", "-", "-", command.Cell{Text: "not repaired: " + p.Problem, Color: command.Red})
+		} else {
+			t.Row(p.Kind, p.Partition, p.Source, p.Node, p.Index, p.MayLose)
+		}
+	}
+	t.Write(b, r.Color)
+}
+
+func (r *repairCommands) copyTable(b *bytes.Buffer, copies []client.SetAsideCopy) {
+	t := command.Table{Header: []string{"GROUP", "NODE", "TERM", "INDEX", "BYTES"}}
+	for _, c := range copies {
+		t.Row(c.Group, c.Node, c.Term, c.Index, c.Bytes)
+	}
+	t.Write(b, r.Color)
+}
