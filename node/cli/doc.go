@@ -31,7 +31,8 @@
 // Repair a cluster that can't repair itself, on stopped nodes:
 //
 //	backup restore           make the first node of a new cluster from a backup
-//	recover plan, apply      make the first node of a new cluster from a node that is left, if a majority is permanently lost
+//	recover export           write the replicas of a stopped node to a file, for a recovery on another node
+//	recover plan, apply      make the first node of a new cluster from the nodes that are left, if a majority is permanently lost
 //	recover reset            archive a node's state, so that it joins again as a new replica
 //	recover skip             remove a command at which all replicas of a group halted
 //

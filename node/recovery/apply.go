@@ -3,7 +3,6 @@ package recovery
 import (
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 
@@ -18,8 +17,8 @@ import (
 // copyBatchBytes limits the log entries that are copied in one step.
 const copyBatchBytes = 4 << 20
 
-// Apply makes the surviving node that the plan describes the first node of a new cluster, with the data of all its groups. The old data
-// moves to an archive within the data directory. Apply returns ErrChanged if the node ran since the plan was made, and ErrUnusable if
+// Apply makes the surviving node that the plan describes the first node of a new cluster, with the groups of its [Selection]. The old data
+// moves to an archive within the data directory. Apply returns ErrChanged if the node ran or an export changed since the plan was made, and ErrUnusable if
 // a group can't be recovered and is not listed in t.WithoutGroups.
 // If an earlier call was interrupted while it replaced the data, Apply finishes that instead.
 func (p *Plan) Apply(t Target) (*NewCluster, error) {
@@ -61,13 +60,21 @@ func finishInterrupted(dir string) (*NewCluster, error) {
 	return cluster, errors.Join(err, lock.Close())
 }
 
-// stage creates the new state from the surviving node's groups.
+// stage creates the new state from the groups of the surviving nodes.
 func (p *Plan) stage(s *dataDirectory, t Target) (*staging, *NewCluster, error) {
-	now, err := s.plan(t.Now)
+	var exports []ExportFile
+	if p.Selection != nil {
+		exports = p.Selection.Exports
+	}
+	paths := make([]string, len(exports))
+	for i, f := range exports {
+		paths[i] = f.Path
+	}
+	now, err := s.planWith(t.Now, paths)
 	if err != nil {
 		return nil, nil, err
 	}
-	if now.State != p.State {
+	if now.State != p.State || !slices.Equal(now.Selection.Exports, exports) {
 		return nil, nil, fmt.Errorf("%w: make a new one", ErrChanged)
 	}
 	kept, err := now.groupsToRecover(t.WithoutGroups)
@@ -78,37 +85,37 @@ func (p *Plan) stage(s *dataDirectory, t Target) (*staging, *NewCluster, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	bases := make(map[string]*logstore.SnapshotRef, len(kept))
-	for _, g := range kept {
-		bases[g.Group], _ = s.baseSnapshot(g.Group, s.store.State(g.Group))
-		if err := st.copySnapshot(s, bases[g.Group]); err != nil {
-			return st, nil, err
-		}
-	}
 	cluster, err := st.writeIdentity()
 	if err != nil {
 		return st, nil, err
 	}
 	cluster.Archive = filepath.Join(t.DataDir, "archive-"+t.Now.UTC().Format("20060102T150405Z")+"-"+now.DirectoryID[:8])
 	cluster.WithoutGroups = slices.Compact(slices.Sorted(slices.Values(t.WithoutGroups)))
-	for _, g := range kept {
-		if err := st.copyEntries(s, bases[g.Group]); err != nil {
-			return st, nil, err
+	cluster.Gaps = now.Selection.Gaps
+	return st, cluster, s.withSurvivors(now, paths, func(all *survivors) error {
+		for _, g := range kept {
+			if err := all.readReplica(g, func(r replica) error { return st.copyReplica(g.GroupPlan, r) }); err != nil {
+				return err
+			}
+			cluster.Groups = append(cluster.Groups, g.Group)
 		}
-	}
-	return st, cluster, nil
+		return nil
+	})
 }
 
 // groupsToRecover returns the groups of the new cluster: all but those that are left out, which must be those with a problem.
-func (p *Plan) groupsToRecover(withoutGroups []string) ([]GroupPlan, error) {
-	var kept []GroupPlan
+func (p *Plan) groupsToRecover(withoutGroups []string) ([]SelectedGroup, error) {
+	var kept []SelectedGroup
 	var faults []error
 	for _, name := range withoutGroups {
-		if g, ok := p.group(name); !ok || g.Problem == "" {
+		if g, ok := p.group(name); (!ok || g.Problem == "") && !slices.Contains(p.Selection.Missing, name) && !slices.Contains(p.Selection.Unused, name) {
 			faults = append(faults, fmt.Errorf("group %q is to be left out, but the plan names no problem with it", name))
 		}
 	}
-	for _, g := range p.Groups {
+	if _, ok := p.group(actors.GroupMeta); !ok && p.Selection.Unchecked != "" {
+		faults = append(faults, fmt.Errorf("%w: add the export of a node that has one, or restore a backup", errNoMetadata))
+	}
+	for _, g := range p.Selection.Groups {
 		switch {
 		case g.Problem == "":
 			kept = append(kept, g)
@@ -124,34 +131,26 @@ func (p *Plan) groupsToRecover(withoutGroups []string) ([]GroupPlan, error) {
 	return kept, errors.Join(faults...)
 }
 
-func (st *staging) copySnapshot(s *dataDirectory, ref *logstore.SnapshotRef) (err error) {
-	var data io.ReadCloser
-	if ref.Size > 0 {
-		if data, err = s.files.Open(*ref); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, data.Close()) }()
+// copyReplica copies a group's snapshot and the log after it. Membership changes become empty
+// entries, because the new group has its own members.
+func (st *staging) copyReplica(g GroupPlan, r replica) error {
+	if err := st.addSnapshot(r.snapshot, r.data); err != nil {
+		return err
 	}
-	return st.addSnapshot(ref, data)
-}
-
-// copyEntries copies a group's log after its snapshot. Membership changes become empty entries, because the new group has its own
-// members.
-func (st *staging) copyEntries(s *dataDirectory, base *logstore.SnapshotRef) error {
-	state := s.store.State(base.Group)
-	for next := base.Index + 1; next <= state.LastIndex; {
-		entries, err := s.store.Entries(base.Group, next, state.LastIndex+1, copyBatchBytes)
+	if err := st.write(st.groups[len(st.groups)-1]); err != nil {
+		return err
+	}
+	for entries, err := range r.log {
 		if err != nil {
 			return err
 		}
 		kept, _ := members.WithoutChanges(entries)
-		if err := st.appendLog(base.Group, kept, nil); err != nil {
+		if err := st.write(logstore.GroupWrite{Group: g.Group, Entries: kept}); err != nil {
 			return err
 		}
-		next += uint64(len(entries))
 	}
 	// The vote was cast by another replica.
-	return st.appendLog(base.Group, nil, &raftpb.HardState{
-		Term: proto.Uint64(state.HardState.GetTerm()), Vote: proto.Uint64(0), Commit: proto.Uint64(state.HardState.GetCommit()),
-	})
+	return st.write(logstore.GroupWrite{Group: g.Group, HardState: &raftpb.HardState{
+		Term: proto.Uint64(g.Term), Vote: proto.Uint64(0), Commit: proto.Uint64(g.Commit),
+	}})
 }

@@ -4,13 +4,15 @@
 //
 //	backup    the snapshots of all groups ─▶ Writer ─▶ checksummed stream ─▶ Inspect
 //	restore   stream ─▶ Restore ─▶ data directory of the first node of a new cluster
-//	recover   data directory of a surviving node ─▶ MakePlan ─▶ Plan.Apply ─▶ the same directory as the first node of a new cluster
+//	export    data directory of a surviving node ─▶ Export ─▶ file with its snapshots and logs
+//	recover   data directory of another one, and these files ─▶ MakePlanWith ─▶ Plan.Apply ─▶ the same directory as the first node of a new cluster
 //	reset     data directory of another node ─▶ Reset ─▶ no state: the node joins the new cluster
 //	skip      data directory ─▶ Skip ─▶ the same directory without one command that makes every replica halt
 //
 // Guarantees:
 //
-//   - A truncated or changed backup is refused, and none of it is used.
+//   - A truncated or changed backup is refused, and none of it is used. So is an export.
+//   - Inspect, Restore and plans name the partitions that the metadata have and the data lack ([Gaps]).
 //   - Restore and Plan.Apply create a new directory id, a new cluster id and groups with a single voter. Nodes of the old cluster and
 //     the new one refuse each other, so the old cluster can't continue beside the new one under the same id.
 //   - The state in a data directory is replaced as a whole. The new state is completed in a staging directory first. If the replacement is

@@ -1,7 +1,10 @@
 package recovery
 
 import (
+	"bytes"
+	"compress/gzip"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -61,4 +64,32 @@ func (l unreadableEntry) Entries(group string, lo, hi, maxBytes uint64) ([]*raft
 		return nil, &logstore.DamageError{Group: group, Index: l.index, Detail: "checksum does not match"}
 	}
 	return l.Store.Entries(group, lo, hi, maxBytes)
+}
+
+// UnpackExport returns what the checksum of an export covers.
+func UnpackExport(export []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(export[len(exportMagic):]))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
+}
+
+// PackExport reverses UnpackExport.
+func PackExport(content []byte) []byte {
+	out := bytes.NewBufferString(exportMagic)
+	w := gzip.NewWriter(out)
+	_, _ = w.Write(content)
+	_ = w.Close()
+	return out.Bytes()
+}
+
+// ReadExport reads an export as a plan does.
+func ReadExport(export []byte) error {
+	r, err := newExportReader("test", bytes.NewReader(export))
+	if err != nil {
+		return err
+	}
+	(&survivors{plans: []*Plan{r.plan}, exports: map[uint64]*exportReader{r.plan.NodeID: r}}).selectGroups()
+	return r.verify()
 }

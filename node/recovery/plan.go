@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -34,6 +35,9 @@ type Plan struct {
 	Groups      []GroupPlan `json:"groups"`
 	// State is a hash of everything that the plan was made from. It differs if the node ran since.
 	State string `json:"state"`
+	// Selection is what the new cluster would have. It is nil in an export, and in the plans of
+	// earlier versions, which use the groups of this node.
+	Selection *Selection `json:"selection,omitempty"`
 }
 
 // GroupPlan describes one group's replica on the surviving node. A recovery keeps all its log entries, including those that were not known
@@ -66,12 +70,32 @@ var ErrUnusable = errors.New("the replica can't be recovered")
 
 // MakePlan reads the data directory of a stopped node. It does not change the node's state.
 func MakePlan(dir string, nodeID uint64, now time.Time) (plan *Plan, err error) {
+	return MakePlanWith(dir, nodeID, now, nil)
+}
+
+// MakePlanWith is [MakePlan] with the files that [Export] wrote on the other surviving nodes. The
+// plan takes each group from the node that has most of it. The files must stay until it is applied.
+func MakePlanWith(dir string, nodeID uint64, now time.Time, exports []string) (plan *Plan, err error) {
 	s, err := openDataDirectory(dir, nodeID, now)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.store.Close()) }()
-	return s.plan(now)
+	return s.planWith(now, exports)
+}
+
+func (s *dataDirectory) planWith(now time.Time, exports []string) (*Plan, error) {
+	p, err := s.plan(now)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.withSurvivors(p, exports, func(all *survivors) error {
+		p.Selection = all.selectGroups()
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	return p, nil
 }
 
 // dataDirectory is the open data directory of a stopped node.
@@ -195,23 +219,27 @@ func (p *Plan) CheckMostComplete(other *Plan) error {
 		}
 		mine, ok := p.group(o.Group)
 		switch {
+		case p.Selection.ignores(o.Group):
 		case !ok || mine.Problem != "":
 			faults = append(faults, fmt.Errorf("%w: node %d has group %q, node %d has not", ErrBehind, other.NodeID, o.Group, p.NodeID))
-		case o.LastTerm > mine.LastTerm || o.LastTerm == mine.LastTerm && o.LastIndex > mine.LastIndex:
+		case o.hasMoreThan(mine.GroupPlan):
 			faults = append(faults, fmt.Errorf("%w: the log of group %q ends at term %d, index %d on node %d, and at %d, %d on node %d",
-				ErrBehind, o.Group, o.LastTerm, o.LastIndex, other.NodeID, mine.LastTerm, mine.LastIndex, p.NodeID))
+				ErrBehind, o.Group, o.LastTerm, o.LastIndex, other.NodeID, mine.LastTerm, mine.LastIndex, mine.NodeID))
 		}
 	}
 	return errors.Join(faults...)
 }
 
-func (p *Plan) group(name string) (GroupPlan, bool) {
-	for _, g := range p.Groups {
-		if g.Group == name {
-			return g, true
+// group returns the replica that the plan uses for a group.
+func (p *Plan) group(name string) (SelectedGroup, bool) {
+	if s := p.Selection; s != nil && len(s.Exports) > 0 {
+		if i := slices.IndexFunc(s.Groups, func(g SelectedGroup) bool { return g.Group == name }); i >= 0 {
+			return s.Groups[i], true
 		}
+	} else if i := slices.IndexFunc(p.Groups, func(g GroupPlan) bool { return g.Group == name }); i >= 0 {
+		return SelectedGroup{p.NodeID, p.Groups[i]}, true
 	}
-	return GroupPlan{}, false
+	return SelectedGroup{}, false
 }
 
 // Write writes the plan as JSON.

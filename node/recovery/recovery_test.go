@@ -42,7 +42,12 @@ type disk struct {
 
 func openDisk(t *testing.T, dir string) *disk {
 	t.Helper()
-	store, err := logstore.OpenBolt(dir, logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, NowMs: 1, PreallocateBytes: 4096})
+	return openDiskOf(t, dir, 1)
+}
+
+func openDiskOf(t *testing.T, dir string, node uint64) *disk {
+	t.Helper()
+	store, err := logstore.OpenBolt(dir, logstore.BoltOptions{NodeID: node, DirectoryID: actors.ID{1}, NowMs: 1, PreallocateBytes: 4096})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/raftactor"
@@ -30,7 +28,8 @@ type Target struct {
 	DirectoryID actors.ID // a new, random id
 	Now         time.Time
 	// WithoutGroups lists the groups that the new cluster starts without. It must contain exactly the groups for which the plan names a
-	// problem. Their data stays in the archive, and a group of the same name starts empty. The metadata can't be left out. Only
+	// problem. Their data stays in the archive, and an app's group of the same name starts empty.
+	// A partition of a kind needs a repair. The metadata can't be left out. Only
 	// [Plan.Apply] uses it.
 	WithoutGroups []string
 }
@@ -121,9 +120,9 @@ func (st *staging) writeIdentity() (*NewCluster, error) {
 	return out, nil
 }
 
-// appendLog adds log entries after a group's snapshot.
-func (st *staging) appendLog(group string, entries []*raftpb.Entry, hard *raftpb.HardState) error {
-	st.store.Submit([]logstore.GroupWrite{{Group: group, Entries: entries, HardState: hard}}, 1)
+// write changes a group's log, after the identity was written.
+func (st *staging) write(w logstore.GroupWrite) error {
+	st.store.Submit([]logstore.GroupWrite{w}, 1)
 	d := <-st.done
 	if d.Err == nil && len(d.Refused) > 0 {
 		d.Err = d.Refused[0].Err

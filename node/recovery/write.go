@@ -7,7 +7,6 @@ import (
 	"hash/crc64"
 	"io"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 )
@@ -70,7 +69,7 @@ func (w *Writer) Add(ref *logstore.SnapshotRef, data io.Reader) error {
 // for their groups. [Inspect] and [Restore] report them in [Gaps].
 func (w *Writer) Omit(groups []string, silentNodes []uint64) {
 	for _, group := range groups {
-		if _, ofKind := partition.ParseGroup(group); !ofKind { // the metadata name the others
+		if !isPartition(group) { // the metadata name the others
 			w.ending.Omitted = append(w.ending.Omitted, group)
 		}
 	}

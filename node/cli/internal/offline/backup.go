@@ -190,7 +190,7 @@ func (a program) printNewCluster(f *recovery.NewCluster, t recovery.Target) erro
 	return a.Print(f, func(b *bytes.Buffer) {
 		fmt.Fprintf(b, "node %d in %s is the first node of the new cluster %s, groups %v\n", f.NodeID, t.DataDir, f.ClusterID, f.Groups)
 		if len(f.WithoutGroups) > 0 {
-			fmt.Fprintf(b, "groups %v were not recovered: they start empty, and their old data is in the archive\n", f.WithoutGroups)
+			fmt.Fprintf(b, "groups %v were not recovered: those of an app start empty, and their old data is in the archive\n", f.WithoutGroups)
 		}
 		if f.Archive != "" {
 			fmt.Fprintf(b, "the old data is in %s\n", f.Archive)

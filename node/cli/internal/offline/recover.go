@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,21 +18,23 @@ import (
 type recoverCommands struct{ program }
 
 func (a recoverCommands) command() *cobra.Command {
-	c := command.Group("recover", "Recover a cluster that permanently lost a majority of its nodes", a.plan(), a.apply(), a.reset(), a.skip())
+	c := command.Group("recover", "Recover a cluster that permanently lost a majority of its nodes", a.export(), a.plan(), a.apply(), a.reset(), a.skip())
 	c.Long = `Recover a cluster that permanently lost a majority of its nodes. If a majority can still be started, start it instead.
 
- 1. Stop the remaining nodes. On each, run
-    "recover plan --config FILE --out nodeN.json".
- 2. On one of them, run "recover plan --config FILE --compare nodeM.json …". It
-    says whether another node has newer data.
- 3. On the node with the newest data, run
-    "recover apply --config FILE --plan nodeN.json". It becomes the first node
-    of a new cluster, and its old data is archived. If the plan names a problem
-    with a group, use a node whose data of the group is complete, or recover
-    without the group: --without-groups GROUP. The group meta can't be left out.
+ 1. Stop the remaining nodes, and choose one to begin the new cluster. On each
+    of the others, run "recover export nodeN.export --config FILE", and copy
+    the file to the chosen node.
+ 2. There, run "recover plan --config FILE --from nodeN.export,… --out plan.json".
+    It takes each group from the node that has most of it, and names the
+    partitions that no node has.
+ 3. Run "recover apply --config FILE --plan plan.json". The node becomes the
+    first one of a new cluster, and its old data is archived. Partitions that no
+    node has need --accept-loss, and groups whose replicas all have a problem
+    need --without-groups GROUP. The group meta can't be left out.
  4. Start it. On each of the others, run "recover reset --config FILE", and then
     start it. It archives the node's old state and keeps its certificates, so
     that the node joins the new cluster.
+ 5. If partitions are missing, see "repair plan".
 
 Acknowledged writes may be lost if none of the remaining nodes has them.`
 	return c
@@ -39,15 +42,15 @@ Acknowledged writes may be lost if none of the remaining nodes has them.`
 
 func (a recoverCommands) plan() *cobra.Command {
 	var file, out string
-	var compare []string
+	var compare, from []string
 	c := &cobra.Command{
-		Use: "plan --config CONFIG", Short: "Steps 1 and 2: show the data of a stopped node and what can be recovered from it", Args: cobra.NoArgs,
+		Use: "plan --config CONFIG", Short: "Step 2: show what can be recovered from a stopped node and the exports of the others", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			cfg, err := config.Load(file)
 			if err != nil {
 				return command.Usage("%w", err)
 			}
-			plan, err := recovery.MakePlan(cfg.DataDir, cfg.ID, time.Now())
+			plan, err := recovery.MakePlanWith(cfg.DataDir, cfg.ID, time.Now(), from)
 			if err != nil {
 				return err
 			}
@@ -68,6 +71,7 @@ func (a recoverCommands) plan() *cobra.Command {
 	}
 	configFlag(c, &file)
 	c.Flags().StringVar(&out, "out", "", "file for the plan, which apply asks for")
+	c.Flags().StringSliceVar(&from, "from", nil, "what recover export wrote on the other nodes that are left")
 	c.Flags().StringSliceVar(&compare, "compare", nil, "plans of the other nodes that are left; fails where one of them has more")
 	return c
 }
@@ -104,16 +108,36 @@ func compared(plan *recovery.Plan, paths []string) (behind, err error) {
 	return errors.Join(faults...), nil
 }
 
+// unacceptedLoss returns the missing partitions that the operator has not left out by name.
+func unacceptedLoss(plan *recovery.Plan, withoutGroups []string) []string {
+	if plan.Selection == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(plan.Selection.Missing), func(g string) bool { return slices.Contains(withoutGroups, g) })
+}
+
 func (a recoverCommands) planTable(b *bytes.Buffer, p *recovery.Plan, out string) {
+	a.replicaTable(b, p, p.Selection.Groups)
+	writeGaps(b, "the new cluster", p.Selection.Gaps)
+	if unused := p.Selection.Unused; len(unused) > 0 {
+		fmt.Fprintf(b, "left out, because the metadata don't name them: %s\n", groupList(unused))
+	}
+	if len(p.Selection.Exports) == 0 {
+		b.WriteString("the plan uses only this node: if others are left, pass their exports with --from\n")
+	}
+	if out != "" {
+		fmt.Fprintf(b, "nothing has changed yet; next: recover apply --plan %s\n", out)
+	}
+}
+
+func (a recoverCommands) replicaTable(b *bytes.Buffer, p *recovery.Plan, groups []recovery.SelectedGroup) {
 	fmt.Fprintf(b, "node %d of cluster %s\n\n", p.NodeID, p.ClusterID)
-	t := command.Table{Header: []string{"GROUP", "LAST TERM", "LAST INDEX", "COMMIT", "SNAPSHOT", "ENTRIES", "VOTERS", "PROBLEM"}}
-	for _, g := range p.Groups {
-		t.Row(g.Group, g.LastTerm, g.LastIndex, g.Commit, g.Snapshot, g.Entries, nodeList(g.Voters), command.Cell{Text: g.Problem, Color: command.Red})
+	t := command.Table{Header: []string{"GROUP", "LAST TERM", "LAST INDEX", "COMMIT", "SNAPSHOT", "ENTRIES", "VOTERS", "FROM NODE", "PROBLEM"}}
+	for _, g := range groups {
+		t.Row(g.Group, g.LastTerm, g.LastIndex, g.Commit, g.Snapshot, g.Entries, nodeList(g.Voters), g.NodeID, command.Cell{Text: g.Problem, Color: command.Red})
 	}
 	t.Write(b, a.Color)
-	if out != "" {
-		fmt.Fprintf(b, "\nnothing has changed yet; compare with the plans of the other nodes that are left, then: recover apply --plan %s\n", out)
-	}
+	b.WriteByte('\n')
 }
 
 func (a recoverCommands) apply() *cobra.Command {
@@ -133,7 +157,10 @@ func (a recoverCommands) apply() *cobra.Command {
 				return err
 			}
 			if behind != nil && !acceptLoss {
-				return fmt.Errorf("%w: apply that node's plan, or say --accept-loss", behind)
+				return fmt.Errorf("%w: make a plan --from that node's export, or say --accept-loss", behind)
+			}
+			if lost := unacceptedLoss(plan, withoutGroups); len(lost) > 0 && !acceptLoss {
+				return fmt.Errorf("no node of the plan has the groups %s: make a plan --from the exports of all nodes that are left, or say --accept-loss", groupList(lost))
 			}
 			target, err := targetOf(file)
 			if err != nil {
@@ -153,7 +180,7 @@ func (a recoverCommands) apply() *cobra.Command {
 	configFlag(c, &file)
 	c.Flags().StringVar(&planFile, "plan", "", "what recover plan wrote")
 	c.Flags().StringSliceVar(&compare, "compare", nil, "plans of the other nodes that are left; refuses where one of them has more")
-	c.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go on although another node has more")
+	c.Flags().BoolVar(&acceptLoss, "accept-loss", false, "go on although another node has more, or partitions are missing")
 	c.Flags().StringSliceVar(&withoutGroups, "without-groups", nil, "groups with a problem that the new cluster begins without; their data stays in the archive")
 	command.Must(c.MarkFlagRequired("plan"))
 	return c

@@ -1,0 +1,44 @@
+package offline
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/recovery"
+)
+
+func (a recoverCommands) export() *cobra.Command {
+	var file string
+	c := &cobra.Command{
+		Use: "export FILE --config CONFIG", Short: "Step 1: write the replicas of a stopped node to a file, for a recovery on another node", Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			cfg, err := config.Load(file)
+			if err != nil {
+				return command.Usage("%w", err)
+			}
+			var plan *recovery.Plan
+			if err := createWhole(args[0], func(f *os.File) (err error) {
+				plan, err = recovery.Export(cfg.DataDir, cfg.ID, time.Now(), f)
+				return err
+			}); err != nil {
+				return err
+			}
+			return a.Print(plan, func(b *bytes.Buffer) {
+				groups := make([]recovery.SelectedGroup, len(plan.Groups))
+				for i, g := range plan.Groups {
+					groups[i] = recovery.SelectedGroup{NodeID: plan.NodeID, GroupPlan: g}
+				}
+				a.replicaTable(b, plan, groups)
+				fmt.Fprintf(b, "copy %s to the node that will begin the new cluster, and pass it to \"recover plan --from\" there\n", args[0])
+			})
+		},
+	}
+	configFlag(c, &file)
+	return c
+}

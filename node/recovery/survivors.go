@@ -1,0 +1,215 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+)
+
+// Selection says from which surviving node a recovery takes each group.
+type Selection struct {
+	// Exports are the files of the other surviving nodes. [Plan.Apply] reads them again.
+	Exports []ExportFile `json:"exports,omitempty"`
+	// Groups has the best replica of each group, in the order of their names. It has a problem only
+	// if all replicas have one.
+	Groups []SelectedGroup `json:"groups"`
+	// Unused are partitions that a node stores and that the metadata don't name: their kind was
+	// deleted, a repair replaced them, or they are newer than all surviving metadata.
+	Unused []string `json:"unused,omitempty"`
+	// Gaps has the partitions of which no surviving node has a usable replica.
+	Gaps
+}
+
+// ignores reports whether a group is a partition that the metadata don't name.
+func (s *Selection) ignores(group string) bool {
+	return s != nil && s.Unchecked == "" && isPartition(group) && !slices.Contains(s.Missing, group) &&
+		!slices.ContainsFunc(s.Groups, func(g SelectedGroup) bool { return g.Group == group })
+}
+
+// ExportFile identifies a file that [Export] wrote.
+type ExportFile struct {
+	Path   string `json:"path"`
+	NodeID uint64 `json:"node_id"`
+	State  string `json:"state"` // see Plan.State
+}
+
+// SelectedGroup is a replica and the node that has it.
+type SelectedGroup struct {
+	NodeID uint64 `json:"node_id"`
+	GroupPlan
+}
+
+// replica is the content of a replica: a snapshot, and the log after it in batches.
+type replica struct {
+	snapshot *logstore.SnapshotRef
+	data     io.Reader
+	log      iter.Seq2[[]*raftpb.Entry, error]
+}
+
+func (s *dataDirectory) readReplica(g GroupPlan, use func(replica) error) error {
+	base, problem := s.baseSnapshot(g.Group, s.store.State(g.Group))
+	if problem != "" {
+		return fmt.Errorf("%w: group %q: %s", ErrUnusable, g.Group, problem)
+	}
+	r := replica{snapshot: base, data: strings.NewReader("")}
+	r.log = func(yield func([]*raftpb.Entry, error) bool) {
+		for next := base.Index + 1; next <= g.LastIndex; {
+			entries, err := s.store.Entries(g.Group, next, g.LastIndex+1, copyBatchBytes)
+			if !yield(entries, err) || err != nil {
+				return
+			}
+			next += uint64(len(entries))
+		}
+	}
+	if base.Size == 0 {
+		return use(r)
+	}
+	data, err := s.files.Open(*base)
+	if err != nil {
+		return err
+	}
+	r.data = data
+	return errors.Join(use(r), data.Close())
+}
+
+// survivors are the data directory of one node and the open exports of the others.
+type survivors struct {
+	own     *dataDirectory
+	plans   []*Plan // the first is that of the data directory
+	files   []ExportFile
+	exports map[uint64]*exportReader // by node id
+}
+
+// withSurvivors calls use, which may read groups in the order of their names. It returns nil only
+// if all exports are intact.
+func (s *dataDirectory) withSurvivors(own *Plan, paths []string, use func(*survivors) error) error {
+	all := &survivors{own: s, plans: []*Plan{own}, exports: map[uint64]*exportReader{}}
+	for _, path := range paths {
+		f, err := os.Open(path) //nolint:gosec // a path of the operator's own
+		if err != nil {
+			return err
+		}
+		defer func() { _ = f.Close() }() // it was only read
+		if err := all.add(path, f); err != nil {
+			return err
+		}
+	}
+	if err := use(all); err != nil {
+		return err
+	}
+	for _, f := range all.files {
+		if err := all.exports[f.NodeID].verify(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *survivors) add(path string, in io.Reader) error {
+	r, err := newExportReader(path, in)
+	if err != nil {
+		return err
+	}
+	switch own := s.plans[0]; {
+	case r.plan.ClusterID != own.ClusterID:
+		return fmt.Errorf("the export %s is of cluster %q, and node %d of %q", path, r.plan.ClusterID, own.NodeID, own.ClusterID)
+	case r.plan.NodeID == own.NodeID || s.exports[r.plan.NodeID] != nil:
+		return fmt.Errorf("the export %s is of node %d, whose data the plan has already: leave it out", path, r.plan.NodeID)
+	}
+	if path, err = filepath.Abs(path); err != nil {
+		return err
+	}
+	s.plans, s.exports[r.plan.NodeID] = append(s.plans, r.plan), r
+	s.files = append(s.files, ExportFile{Path: path, NodeID: r.plan.NodeID, State: r.plan.State})
+	return nil
+}
+
+func (s *survivors) readReplica(g SelectedGroup, use func(replica) error) error {
+	if r := s.exports[g.NodeID]; r != nil {
+		return r.readReplica(g.GroupPlan, use)
+	}
+	return s.own.readReplica(g.GroupPlan, use)
+}
+
+// selectGroups chooses the best replicas, and compares them with the best replica of the metadata.
+func (s *survivors) selectGroups() *Selection {
+	best := map[string]SelectedGroup{}
+	for _, p := range s.plans {
+		for _, g := range p.Groups {
+			if have, ok := best[g.Group]; !ok || g.hasMoreThan(have.GroupPlan) {
+				best[g.Group] = SelectedGroup{p.NodeID, g}
+			}
+		}
+	}
+	out := &Selection{Exports: s.files, Groups: []SelectedGroup{}}
+	partitions, err := s.partitions(best)
+	if err != nil {
+		out.Unchecked = err.Error()
+	}
+	named := make(map[string]bool, len(partitions))
+	for _, name := range partitions {
+		named[name] = true
+		if g, ok := best[name]; !ok || g.Problem != "" {
+			out.Missing = append(out.Missing, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(best)) {
+		if isPartition(name) && err == nil && !named[name] {
+			out.Unused = append(out.Unused, name)
+		} else {
+			out.Groups = append(out.Groups, best[name])
+		}
+	}
+	return out
+}
+
+var errNoMetadata = errors.New("no node of the plan has a usable replica of the metadata")
+
+// partitions returns the groups that the metadata name after their whole log, because the new
+// cluster commits all of it.
+func (s *survivors) partitions(best map[string]SelectedGroup) (groups []string, err error) {
+	meta, ok := best[actors.GroupMeta]
+	switch {
+	case !ok && !slices.ContainsFunc(slices.Collect(maps.Keys(best)), isPartition):
+		return nil, nil // a node that runs only the group of an app
+	case !ok || meta.Problem != "":
+		return nil, errNoMetadata
+	}
+	err = s.readReplica(meta, func(r replica) (err error) {
+		groups, err = partitionGroups(r.snapshot, r.data, r.log)
+		return err
+	})
+	return groups, err
+}
+
+func isPartition(group string) bool {
+	_, ok := partition.ParseGroup(group)
+	return ok
+}
+
+// hasMoreThan compares two replicas of a group as Raft compares candidates (section 5.4.1). That
+// rule relies on a majority: without one, the log of a deposed leader may have the higher term and
+// end before entries that the other replica knows to be committed.
+func (g GroupPlan) hasMoreThan(o GroupPlan) bool {
+	switch {
+	case g.Problem != "" || o.Problem != "":
+		return g.Problem == ""
+	case g.Commit > o.LastIndex || o.Commit > g.LastIndex:
+		return g.Commit > o.Commit
+	case g.LastTerm != o.LastTerm:
+		return g.LastTerm > o.LastTerm
+	}
+	return g.LastIndex > o.LastIndex
+}
