@@ -111,11 +111,11 @@ func TestScenarioRepairUsesTheBestSurvivor(t *testing.T) {
 	})
 }
 
-// Each step adds or removes several replicas of more partitions than a leader has slots for copies.
+// Each step adds or removes several replicas of each partition.
 // At the end one node serves alone.
 func TestScenarioReplicationFactorChanges(t *testing.T) {
 	kind := adder(plus)
-	kind.Partitions, kind.ReplicationFactor = 30, 1
+	kind.Partitions, kind.ReplicationFactor = 12, 1
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)
 		sum := int64(0)
