@@ -100,6 +100,7 @@ var laws = []law{
 	{"node/enroll", []string{"node/client", "remote/certs"}, nil, "certificates are issued without a node"},
 	{"node/client", nil, nil, "programs that only use the HTTP API don't link a node"},
 	{"node/diagnose", []string{"node/client"}, nil, "the diagnosis is a pure function of facts"},
+	{"node/internal/survey", allow(actors, []string{"node/bootstrap", "node/client", "node/diagnose", "raftactor/hosting", "remote", "ringactor", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "the survey knows the subsystems by their messages, and never waits"},
 	{"node/events", allow(actors, []string{"node/bootstrap", "node/client", "remote", "ringactor/metadata"}, protoactor, protobuf), nil, "the recorder knows the subsystems by their messages"},
 	{"node/bootstrap", allow([]string{"actors", "actors/consensus", "actors/live", "raftactor/logstore", "ringactor/metadata"}, protoactor, zap, protobuf), nil, "bootstrap reaches the group and the remote through messages"},
 	{"testkit", anything, []string{"node/cli/...", "testkit/versus/..."}, "the kit simulates nodes, not the command line"},
@@ -114,7 +115,8 @@ var laws = []law{
 
 // testsOf is what the tests of single packages import beside that.
 var testsOf = map[string][]string{
-	"ringactor/observer": {"node"}, // they observe whole clusters that the test kit simulates
+	"node/internal/survey": {"node", "actors/live"}, // they survey whole clusters
+	"ringactor/observer":   {"node"},                // they observe whole clusters that the test kit simulates
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -94,10 +95,25 @@ func (h health) readyConditions() []client.Condition {
 	} else {
 		behind = h.waitUntilCaughtUp(ctx, status)
 	}
-	return append(conditions,
+	conditions = append(conditions,
 		client.Condition{Name: "leader", OK: leaderless == "", Detail: leaderless},
 		client.Condition{Name: "caught_up", OK: behind == "", Detail: behind},
 		client.Condition{Name: "healthy", OK: status.GetHalted() == "", Detail: status.GetHalted()})
+	if !h.node.opts.components.ring || leaderless != "" || behind != "" || f.draining {
+		return conditions
+	}
+	missing := h.missingReplicas(ctx)
+	return append(conditions, client.Condition{Name: "replicas", OK: missing == "", Detail: missing})
+}
+
+// missingReplicas says why the node's replicas don't let it be ready, or returns "".
+func (h health) missingReplicas(ctx context.Context) string {
+	system := h.node.system
+	res, err := live.Ask(ctx, system.ActorSystem, system.NewLocalPID(actors.NameHealth), &survey.GetReadiness{})
+	if readiness, ok := res.(*survey.Readiness); ok {
+		return readiness.Missing
+	}
+	return fmt.Sprintf("unknown, because not all replicas have answered yet: %v", err)
 }
 
 // localState returns what the diagnosis needs to know from the node itself.

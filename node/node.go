@@ -53,6 +53,7 @@ type nodeState struct {
 	clusterID     string
 	peers         []raftactor.Peer
 	draining      bool
+	targetVoters  int      // of the autopilot; 0 without it
 	waitingFor    []string // why the node does not belong to a cluster yet
 }
 

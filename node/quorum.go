@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -13,38 +11,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 )
-
-// quorum is the state of a Raft group's voters according to this node's membership.
-type quorum struct {
-	voters  int
-	missing []string // voters that are not up, with address and state
-}
-
-func quorumOf(voters []*consensus.Peer, members membership.View) quorum {
-	q := quorum{voters: len(voters)}
-	for _, v := range voters {
-		m := members[v.GetNodeId()]
-		if m.Up() {
-			continue
-		}
-		state := "not seen yet"
-		if m != nil {
-			state = strings.ToLower(strings.TrimPrefix(m.GetState().String(), "STATE_"))
-		}
-		q.missing = append(q.missing, fmt.Sprintf("node %d at %s (%s)", v.GetNodeId(), v.GetAddress(), state))
-	}
-	return q
-}
-
-func (q quorum) up() int     { return q.voters - len(q.missing) }
-func (q quorum) needed() int { return q.voters/2 + 1 }
-func (q quorum) lost() bool  { return q.voters > 0 && q.up() < q.needed() }
-
-func (q quorum) String() string {
-	return fmt.Sprintf("the quorum is lost and writes are impossible: %d of %d voters are up, %d are needed; missing: %s",
-		q.up(), q.voters, q.needed(), strings.Join(q.missing, ", "))
-}
 
 // lostQuorum describes a lost quorum of the node's group and the missing voters. It returns "" if enough voters are up, or if that is
 // unknown.
@@ -65,7 +33,7 @@ func (h health) lostQuorum() string {
 	}
 	members := make(membership.View)
 	members.Apply(&membership.Snapshot{Members: known.GetMembers()})
-	if q := quorumOf(status.GetVoters(), members); q.lost() {
+	if q := survey.QuorumOf(status.GetVoters(), members); q.Lost() {
 		return q.String()
 	}
 	return ""
@@ -98,14 +66,14 @@ func (m *quorumMonitor) check(ctx actor.Context, members membership.View) {
 		if err != nil {
 			return // the group logs its own failures
 		}
-		q := quorumOf(status.GetVoters(), members)
+		q := survey.QuorumOf(status.GetVoters(), members)
 		switch {
-		case q.lost():
+		case q.Lost():
 			m.log.Warn("quorum lost, writes are impossible", zap.String("group", m.node.opts.group),
-				zap.Int("voters", q.voters), zap.Int("up", q.up()), zap.Strings("missing", q.missing))
+				zap.Int("voters", q.Voters), zap.Int("up", q.Up()), zap.Strings("missing", q.Missing))
 		case m.lost:
-			m.log.Info("quorum regained", zap.String("group", m.node.opts.group), zap.Int("voters", q.voters), zap.Int("up", q.up()))
+			m.log.Info("quorum regained", zap.String("group", m.node.opts.group), zap.Int("voters", q.Voters), zap.Int("up", q.Up()))
 		}
-		m.lost = q.lost()
+		m.lost = q.Lost()
 	})
 }

@@ -74,6 +74,8 @@ func (r *root) Receive(ctx actor.Context) {
 		ctx.Forward(r.pid(backup.Name))
 	case *Repair:
 		ctx.Forward(r.pid(repair.Name))
+	case *GetDiagnosis:
+		r.diagnose(ctx)
 	case *Get:
 		ctx.Respond(r.node)
 	case *actor.Terminated:
@@ -118,7 +120,7 @@ func (r *root) start(ctx actor.Context) {
 
 // open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
 func (r *root) open(ctx actor.Context) error {
-	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
+	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, r.spawnSurvey, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -40,6 +41,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameTicks:        ticker.WireTypes(),
 		actors.NameGroups:       hosting.WireTypes(),
 		repair.Name:             repair.WireTypes(),
+		actors.NameHealth:       survey.WireTypes(),
 		actors.RaftPrefix:       raftactor.WireTypes(),
 		actors.DurablePrefix:    durable.WireTypes(),
 		actors.NameActivator:    {&remote.ActorPidRequest{}},

@@ -320,6 +320,7 @@ func (r *root) spawnAutopilot(ctx actor.Context) error {
 			target = 5
 		}
 	}
+	r.publish(func(f *nodeState) { f.targetVoters = target })
 	props, err := autopilot.Props(autopilot.Config{
 		Name: r.node.opts.group, Group: r.node.Group(), Membership: r.membership(), Members: r.clusterMembers, TargetVoters: target, MaxReplicas: r.node.opts.limits.MetadataReplicas, DeadVoterGrace: cfg.Raft.DeadVoterGrace,
 		Draining: &r.drainingNodes,

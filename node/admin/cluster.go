@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -23,12 +23,13 @@ type cluster struct {
 	cfg       *Config
 	backend   *backend.Client
 	diagnosed lastDiagnosis
+	ownSurvey *actor.PID // of startSurvey, or nil
 }
 
 // overview is what this node knows about the cluster, from its own actors and from the other nodes.
 type overview struct {
 	members []*membership.Member // by id
-	raft    map[uint64]replicaAnswer
+	view    *survey.View         // nil only with an error
 	nodes   []*metadata.Node
 	topics  []*metadata.TopicView
 	kinds   []*metadata.KindView
@@ -36,35 +37,36 @@ type overview struct {
 	err error
 }
 
-// own returns the status of this node's replica of the metadata, or nil.
-func (o *overview) own(self uint64) *consensus.Status { return o.raft[self].status }
+// startSurvey starts an actor that collects views, for a server that was given none.
+func (c *cluster) startSurvey() {
+	cfg := c.cfg
+	live.Install(cfg.System)
+	c.ownSurvey = cfg.System.Root.SpawnPrefix(survey.Props(survey.Config{
+		NodeID: cfg.Self.ID, Meta: cfg.PIDs.Meta, Swim: cfg.PIDs.Swim, Remote: cfg.PIDs.Remote, Groups: cfg.Store.Reader.Groups,
+		Local: func() survey.Local {
+			local := cfg.Health.Local()
+			return survey.Local{Joined: cfg.Self.ClusterID() != "", Stopping: local.Stopping, Waits: local.Waits}
+		},
+	}), actors.NameHealth)
+	cfg.PIDs.Health = c.ownSurvey
+}
 
 // overview asks the actors of this node and the replicas of the others. It returns what it learned, even if the node does not belong to a
 // cluster yet.
 func (c *cluster) overview(ctx context.Context) *overview {
-	o := &overview{}
-	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
 	defer cancel()
-	if c.cfg.Self.ClusterID() == "" {
-		o.members = c.withSelf(nil)
-		return o
+	if c.cfg.Self.ClusterID() != "" {
+		if _, err := c.members(ctx); err != nil { // says sooner that the node starts or stops
+			return &overview{err: err}
+		}
 	}
-	members, err := c.members(ctx)
-	if err != nil {
-		o.members, o.err = c.withSelf(nil), err
-		return o
+	res, err := live.Ask(ctx, c.cfg.System, c.cfg.PIDs.Health, &survey.GetView{})
+	v, ok := res.(*survey.View)
+	if !ok {
+		return &overview{err: &client.Error{Code: client.CodeTimeout, Message: "the replicas did not answer in time: try again", Cause: err}}
 	}
-	o.members = members.GetMembers()
-	o.raft = c.askReplicas(ctx, o.members, c.cfg.PIDs.Meta.GetId())
-	nodes, err := backend.Query[*metadata.NodeList](ctx, c.backend, &metadata.ListNodes{}, true)
-	o.nodes, o.err = nodes.GetNodes(), err
-	if o.err == nil {
-		o.topics, o.err = c.backend.AppliedTopics(ctx)
-	}
-	if o.err == nil {
-		o.kinds, o.err = c.backend.AppliedKinds(ctx)
-	}
-	return o
+	return &overview{members: c.withSelf(v.Members), view: v, nodes: v.Records, topics: v.Topics, kinds: v.Kinds, err: v.Err}
 }
 
 // members returns the members that the membership knows. This node is always among them, even before it belongs to a cluster.
@@ -93,27 +95,14 @@ func (c *cluster) withSelf(members []*membership.Member) []*membership.Member {
 	return sorted
 }
 
-// replicaAnswer is the status of a replica, with the times at which this node asked for it and got it.
-type replicaAnswer struct {
-	status         *consensus.Status
-	sent, received time.Time
-}
-
-// clock returns the clock of the replica's node minus that of this node, and the largest possible error: the answer was given at an
-// unknown moment between the question and its arrival.
-func (a replicaAnswer) clock(nowMs int64) (offset, uncertainty time.Duration) {
-	half := a.received.Sub(a.sent) / 2
-	return time.UnixMilli(nowMs).Sub(a.sent.Add(half)), half + time.Millisecond
-}
-
 // askReplicas asks all alive members for the status of their replica of a group, at the same time and within statusTimeout. The result
 // contains those that answered.
-func (c *cluster) askReplicas(ctx context.Context, members []*membership.Member, id string) map[uint64]replicaAnswer {
+func (c *cluster) askReplicas(ctx context.Context, members []*membership.Member, id string) map[uint64]*consensus.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var (
 		mu      sync.Mutex
-		out     = make(map[uint64]replicaAnswer, len(members))
+		out     = make(map[uint64]*consensus.Status, len(members))
 		workers sync.WaitGroup
 		queue   = make(chan *membership.Member, len(members))
 	)
@@ -130,25 +119,16 @@ func (c *cluster) askReplicas(ctx context.Context, members []*membership.Member,
 				if m.GetNodeId() == c.cfg.Self.ID {
 					pid = actor.NewPID(c.cfg.PIDs.Meta.GetAddress(), id)
 				}
-				sent := c.now()
 				status, err := consensus.Reply[*consensus.Status](live.Ask(ctx, c.cfg.System, pid, &consensus.GetStatus{}))
 				if err != nil {
 					continue // the member is reported with an unknown role
 				}
 				mu.Lock()
-				out[m.GetNodeId()] = replicaAnswer{status, sent, c.now()}
+				out[m.GetNodeId()] = status
 				mu.Unlock()
 			}
 		})
 	}
 	workers.Wait()
 	return out
-}
-
-// now returns the wall clock of the node. Replicas report the same clock.
-func (c *cluster) now() time.Time {
-	if system, ok := actors.From(c.cfg.System); ok {
-		return system.Env().Now()
-	}
-	return time.Now()
 }

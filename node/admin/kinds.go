@@ -1,31 +1,26 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
-	leaderTimeout = 2 * time.Second // for finding the leaders of all partitions of a kind
+	leaderTimeout = 2 * time.Second // for finding the groups that a node leads
 	leaderWorkers = 32
 )
 
@@ -71,68 +66,17 @@ func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	members, err := s.cluster.members(r.Context())
-	if err != nil {
-		return err
+	o := s.cluster.overview(r.Context())
+	if o.err != nil {
+		return o.err
 	}
-	addresses := map[uint64]string{}
-	for _, m := range members.GetMembers() {
-		if m.Up() {
-			addresses[m.GetNodeId()] = m.GetAddress()
-		}
+	groups := o.view.Partitions(name)
+	out := client.Kind{KindStatus: kindStatusOf(k), PartitionList: make([]client.KindPartition, len(groups))}
+	out.Groups = survey.Count(groups)
+	for i, g := range groups {
+		out.PartitionList[i] = g.Describe()
 	}
-	addresses[s.cfg.Self.ID] = s.cfg.PIDs.Meta.GetAddress()
-	out := client.Kind{KindStatus: kindStatusOf(k), PartitionList: make([]client.KindPartition, len(k.GetPartitions()))}
-	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
-	defer cancel()
-	var workers sync.WaitGroup
-	queue := make(chan int, len(k.GetPartitions()))
-	for i := range k.GetPartitions() {
-		queue <- i
-	}
-	close(queue)
-	for range min(len(queue), leaderWorkers) {
-		workers.Go(func() {
-			for i := range queue {
-				out.PartitionList[i] = s.kindPartition(ctx, k, i, addresses)
-			}
-		})
-	}
-	workers.Wait()
 	return s.answer(w, http.StatusOK, out)
-}
-
-// kindPartition describes a partition: what the metadata wants, and what the members of its group say.
-func (s kindHandlers) kindPartition(ctx context.Context, k *metadata.KindView, i int, addresses map[uint64]string) client.KindPartition {
-	p := k.GetPartitions()[i]
-	out := client.KindPartition{Partition: p.GetPartition(), Replicas: []uint64{}, Voters: []uint64{}, Moving: p.GetSettledVersion() < p.GetVersion(), Reason: p.GetReason()}
-	group := k.GetKind().Group(p).Name()
-	for _, r := range p.GetReplicas() {
-		out.Replicas = append(out.Replicas, r.GetNodeId())
-		if addresses[r.GetNodeId()] == "" {
-			out.Down = append(out.Down, r.GetNodeId())
-		}
-	}
-	var term uint64
-	for _, r := range p.GetReplicas() {
-		address := addresses[r.GetNodeId()]
-		if address == "" {
-			continue
-		}
-		status, err := consensus.Reply[*consensus.Status](live.Ask(ctx, s.cfg.System, actor.NewPID(address, actors.RaftName(group)), &consensus.GetStatus{}))
-		if err != nil || status.GetTerm() < term || status.GetLeader() == nil {
-			continue
-		}
-		term, out.Leader, out.Voters = status.GetTerm(), status.GetLeader().GetNodeId(), []uint64{}
-		for _, v := range status.GetVoters() {
-			out.Voters = append(out.Voters, v.GetNodeId())
-		}
-		slices.Sort(out.Voters)
-		if out.Leader == r.GetNodeId() {
-			break
-		}
-	}
-	return out
 }
 
 // getPlan returns the moves of replicas that the cluster would make now. With drain=ID, which may be repeated, it plans as if these nodes were draining.
@@ -212,7 +156,7 @@ func (s kindHandlers) getExplanation(w http.ResponseWriter, r *http.Request) err
 	if o.err != nil {
 		return o.err
 	}
-	facts := s.cluster.facts(o)
+	facts := o.view.Facts()
 	out := diagnose.Explain(facts, name, topic)
 	if out == nil && !topic {
 		out = diagnose.Explain(facts, name, true)

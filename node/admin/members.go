@@ -75,7 +75,7 @@ func (s memberHandlers) getDrain(w http.ResponseWriter, r *http.Request) error {
 	out := client.DrainStatus{Node: n.GetNodeId(), Draining: n.GetDrain()}
 	led := s.countHoldings(r.Context(), o, &out)
 	out.Leaders += led
-	facts := s.cluster.facts(o)
+	facts := o.view.Facts()
 	out.VoteNeeded = isVoteNeeded(facts.Nodes, out.Node)
 	out.Done = out.Draining && out.Replicas == 0 && out.Leaders == 0 && !out.VoteNeeded
 	for _, f := range diagnose.Diagnose(facts).Findings {

@@ -84,6 +84,21 @@ paths:
         "409": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
+  /v1/members/{node}/can-stop:
+    parameters:
+      - {name: node, in: path, required: true, schema: {type: integer, minimum: 1}}
+    get:
+      summary: Whether every group keeps its quorum if the node stops now.
+      responses:
+        "200":
+          description: The answer. Only "safe" permits a stop.
+          content: {application/json: {schema: {$ref: "#/components/schemas/StopCheck"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
   /v1/members/{node}/drain:
     parameters:
       - {name: node, in: path, required: true, schema: {type: integer, minimum: 1}}
@@ -1011,6 +1026,7 @@ components:
               raft_role: {type: string, enum: [leader, follower, candidate, pre_candidate, learner, observer, unknown]}
               applied_index: {type: integer, minimum: 0, description: Of the metadata group; 0 if the role is unknown.}
         diagnosis: {$ref: "#/components/schemas/Diagnosis"}
+        redundancy: {$ref: "#/components/schemas/Redundancy"}
         kinds: {type: array, items: {$ref: "#/components/schemas/KindStatus"}}
         topics:
           type: array
@@ -1197,6 +1213,34 @@ components:
               moving: {type: boolean, description: The last change is not complete yet.}
               next: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: The replicas after the next move.}
               reason: {type: string, description: Of the next move.}
+    GroupCounts:
+      type: object
+      additionalProperties: false
+      required: [healthy, moving, under_replicated, leaderless, lost, unknown]
+      properties:
+        healthy: {type: integer, minimum: 0}
+        moving: {type: integer, minimum: 0}
+        under_replicated: {type: integer, minimum: 0}
+        leaderless: {type: integer, minimum: 0}
+        lost: {type: integer, minimum: 0}
+        unknown: {type: integer, minimum: 0}
+    Redundancy:
+      type: object
+      additionalProperties: false
+      required: [groups, missing, missing_on_running_nodes]
+      properties:
+        groups: {$ref: "#/components/schemas/GroupCounts"}
+        missing: {type: string, description: What is missing or unknown; empty if every group has its voters.}
+        missing_on_running_nodes: {type: string, description: The same without the replicas on nodes that don't answer.}
+    StopCheck:
+      type: object
+      additionalProperties: false
+      required: [node, answer, reasons, more]
+      properties:
+        node: {$ref: "#/components/schemas/NodeID"}
+        answer: {type: string, enum: [safe, unsafe, unknown]}
+        reasons: {type: array, items: {type: string}, description: One for each group at risk; at most 20.}
+        more: {type: integer, minimum: 0, description: The number of further reasons.}
     KindStatus:
       type: object
       additionalProperties: false
@@ -1207,6 +1251,7 @@ components:
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0, description: Partitions whose replicas are being created or moved.}
+        groups: {$ref: "#/components/schemas/GroupCounts"}
     Kinds:
       type: object
       additionalProperties: false
@@ -1224,6 +1269,7 @@ components:
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0}
+        groups: {$ref: "#/components/schemas/GroupCounts"}
         partition_list: {type: array, items: {$ref: "#/components/schemas/KindPartition"}}
     KindPartition:
       type: object
@@ -1237,6 +1283,10 @@ components:
         down: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: Those of the replicas whose nodes are dead or have left.}
         moving: {type: boolean}
         reason: {type: string, description: Of the last move.}
+        state: {type: string, enum: [healthy, moving, under_replicated, leaderless, lost, unknown]}
+        caught_up: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: The voters that follow the leader and have its log.}
+        halted: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
+        detail: {type: string, description: Why the partition is not healthy.}
     Topics:
       type: object
       additionalProperties: false

@@ -68,6 +68,7 @@ type PIDs struct {
 	Swim   *actor.PID // membership
 	Ring   *actor.PID // partition manager
 	Remote *actor.PID // connections to the peers
+	Health *actor.PID // observes all groups; if nil, the server starts such an actor
 }
 
 // Self identifies the node.
@@ -104,7 +105,6 @@ const (
 	defaultMaxRequests    = 256
 	maxHealthRequests     = 32
 	statusTimeout         = time.Second // for the Raft status of all members together
-	overviewTimeout       = 3 * time.Second
 	statusWorkers         = 64
 )
 

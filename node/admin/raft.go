@@ -53,10 +53,7 @@ func (s raftHandlers) getRaftGroup(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	statuses := map[uint64]*consensus.Status{}
-	for node, answer := range s.cluster.askReplicas(r.Context(), members.GetMembers(), actors.RaftName(group)) {
-		statuses[node] = answer.status
-	}
+	statuses := s.cluster.askReplicas(r.Context(), members.GetMembers(), actors.RaftName(group))
 	if len(statuses) == 0 {
 		return &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("no replica of group %s answers", group)}
 	}

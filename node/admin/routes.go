@@ -56,6 +56,7 @@ func (s *Server) routeTable() []route {
 		{http.MethodGet, "/v1/members/{node}/drain", members.getDrain},
 		{http.MethodPut, "/v1/members/{node}/drain", members.drainMember},
 		{http.MethodDelete, "/v1/members/{node}/drain", members.undrainMember},
+		{http.MethodGet, "/v1/members/{node}/can-stop", members.canStop},
 		{http.MethodGet, "/v1/peers", status.getPeers},
 		{http.MethodGet, "/v1/blocked", blocks.listBlocked},
 		{http.MethodPut, "/v1/blocked/{node}", blocks.blockNode},

@@ -53,6 +53,9 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.streams = sse.New(s.metrics)
 	s.cluster = &cluster{cfg: &s.cfg, backend: s.backend}
+	if cfg.PIDs.Health == nil {
+		s.cluster.startSurvey()
+	}
 	failures := errorLog(s.log)
 	s.api = s.httpServer(s.limitRequests(console.Handler(s.authorize(s.routes())), cfg.MaxRequests), failures)
 	s.api.ConnState = s.countConnections
@@ -89,6 +92,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		if err := server.Shutdown(ctx); err != nil {
 			faults = append(faults, err, server.Close())
 		}
+	}
+	if s.cluster.ownSurvey != nil {
+		s.cfg.System.Root.Stop(s.cluster.ownSurvey)
 	}
 	return errors.Join(faults...)
 }

@@ -6,30 +6,33 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/diagnose"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 )
 
 // getStatus also answers if the node has not joined a cluster, or has lost its quorum or its leader: the diagnosis says so.
 func (s statusHandlers) getStatus(w http.ResponseWriter, r *http.Request) error {
 	o := s.cluster.overview(r.Context())
-	diagnosis := diagnose.Diagnose(s.cluster.facts(o))
-	own := o.own(s.cfg.Self.ID)
+	if o.view == nil {
+		return o.err
+	}
+	diagnosis := s.cluster.diagnose(o)
+	own := o.view.Meta(s.cfg.Self.ID)
 	if o.err != nil && (own == nil || diagnosis.Verdict != client.VerdictUnavailable) {
 		return o.err
 	}
 	status := client.Status{
 		ClusterID: s.cfg.Self.ClusterID(), Leader: own.GetLeader().GetNodeId(), Term: own.GetTerm(), Diagnosis: diagnosis,
-		Nodes: []client.Node{}, Topics: []client.TopicStatus{}, Kinds: []client.KindStatus{},
+		Nodes: []client.Node{}, Topics: []client.TopicStatus{}, Kinds: []client.KindStatus{}, Redundancy: o.view.Redundancy(),
 	}
 	draining := map[uint64]bool{}
 	for _, n := range o.nodes {
 		draining[n.GetNodeId()] = n.GetDrain()
 	}
 	for _, m := range o.members {
-		raft := o.raft[m.GetNodeId()].status
+		raft := o.view.Meta(m.GetNodeId())
 		status.Nodes = append(status.Nodes, client.Node{
 			ID: m.GetNodeId(), Name: m.GetName(), Address: m.GetAddress(), GossipAddress: m.GetGossipAddress(), Draining: draining[m.GetNodeId()],
-			State: stateName(m.GetState()), RaftRole: roleName(raft.GetRole()), AppliedIndex: raft.GetApplied(),
+			State: survey.StateName(m.GetState()), RaftRole: roleName(raft.GetRole()), AppliedIndex: raft.GetApplied(),
 		})
 	}
 	for _, t := range o.topics {
@@ -37,7 +40,9 @@ func (s statusHandlers) getStatus(w http.ResponseWriter, r *http.Request) error 
 		status.Topics = append(status.Topics, client.TopicStatus{Name: topic.Name, Partitions: topic.Partitions})
 	}
 	for _, k := range o.kinds {
-		status.Kinds = append(status.Kinds, kindStatusOf(k))
+		kind := kindStatusOf(k)
+		kind.Groups = survey.Count(o.view.Partitions(kind.Name))
+		status.Kinds = append(status.Kinds, kind)
 	}
 	return s.answer(w, http.StatusOK, status)
 }
@@ -61,7 +66,7 @@ func memberOf(m *membership.Member) client.Member {
 	}
 	return client.Member{
 		ID: m.GetNodeId(), Name: m.GetName(), Address: m.GetAddress(), GossipAddress: m.GetGossipAddress(),
-		State: stateName(m.GetState()), Generation: m.GetGeneration(), Incarnation: m.GetIncarnation(),
+		State: survey.StateName(m.GetState()), Generation: m.GetGeneration(), Incarnation: m.GetIncarnation(),
 		Tags: tags, RTTMicros: m.GetRttUs(),
 	}
 }
@@ -79,20 +84,6 @@ func (s statusHandlers) getKeyOwner(w http.ResponseWriter, r *http.Request) erro
 		return &client.Error{Code: client.CodeUnavailable, Message: "the hash ring has no members yet: the node is starting, see /readyz?verbose", Cause: err}
 	}
 	return s.answer(w, http.StatusOK, memberOf(owner))
-}
-
-func stateName(s membership.State) client.State {
-	switch s {
-	case membership.StateAlive:
-		return client.StateAlive
-	case membership.StateSuspect:
-		return client.StateSuspect
-	case membership.StateDead:
-		return client.StateDead
-	case membership.StateLeft:
-		return client.StateLeft
-	}
-	return client.StateUnknown
 }
 
 func roleName(r consensus.Role) client.Role {

@@ -11,6 +11,8 @@ type Status struct {
 	Topics    []TopicStatus `json:"topics"` // by name
 	Kinds     []KindStatus  `json:"kinds"`  // by name
 	Diagnosis Diagnosis     `json:"diagnosis"`
+	// Redundancy is nil if the node has a version that doesn't observe groups.
+	Redundancy *Redundancy `json:"redundancy,omitempty"`
 }
 
 // Node is one member in a Status.
@@ -113,6 +115,8 @@ type KindStatus struct {
 	ReplicationFactor uint32 `json:"replication_factor"`
 	Partitions        uint32 `json:"partitions"`
 	Moving            uint32 `json:"moving"` // partitions whose replicas are being created or moved
+	// Groups counts the partitions by state. It is zero in a list of kinds.
+	Groups GroupCounts `json:"groups,omitzero"`
 }
 
 // Kinds is one page of the kinds, by name.
@@ -136,6 +140,11 @@ type KindPartition struct {
 	Down      []uint64 `json:"down,omitempty"` // those of Replicas whose nodes are dead or have left
 	Moving    bool     `json:"moving"`         // the voters are not the wanted replicas yet
 	Reason    string   `json:"reason"`         // of the last move
+
+	State    GroupState `json:"state,omitempty"`
+	CaughtUp []uint64   `json:"caught_up,omitempty"` // those of Voters that follow the leader and have its log
+	Halted   []uint64   `json:"halted,omitempty"`    // nodes whose replicas have halted
+	Detail   string     `json:"detail,omitempty"`    // why the state is not GroupHealthy
 }
 
 // Plan has the moves of replicas that the cluster would make now, the most urgent first.

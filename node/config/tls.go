@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -83,15 +84,19 @@ func (c Config) checkCertificate(now time.Time) error {
 // it: programs such as cert-manager should have renewed it by then.
 const warningTime = 30 * 24 * time.Hour
 
-// TLSWarnings returns a warning if the certificate expires within 30 days after the time now. It returns none if the certificate is not
-// usable: see [Config.CheckTLSFiles].
+// TLSWarnings returns a warning if the certificate has expired, or expires within 30 days after
+// the time now. It returns none if the files can't be read: see [Config.CheckTLSFiles].
 func (c Config) TLSWarnings(now time.Time) []string {
 	pair, err := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key)
 	if err != nil {
 		return nil
 	}
 	left, lifetime := pair.Leaf.NotAfter.Sub(now), pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore)
-	if left <= 0 || left > min(warningTime, lifetime/4) {
+	if left <= 0 {
+		return []string{fmt.Sprintf("tls.cert %s expired at %s, so new connections fail: %s",
+			c.TLS.Cert, pair.Leaf.NotAfter.UTC().Format(time.RFC3339), strings.ReplaceAll(c.renewHint(), "\n", " "))}
+	}
+	if left > min(warningTime, lifetime/4) {
 		return nil
 	}
 	remedy := "renew it with \"rivven-node tls cert renew\" where the CA's key is"

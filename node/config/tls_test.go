@@ -76,6 +76,9 @@ func TestCheckTLSFilesRefusesWhatNoPeerWouldAccept(t *testing.T) {
 					t.Errorf("warnings %q", w)
 				}
 				end := now.Add(certs.DefaultNodeValidity)
+				if w := c.TLSWarnings(end.Add(time.Second)); len(w) != 1 || !strings.Contains(w[0], "expired at 2027-12-17T12:00:00Z") {
+					t.Errorf("warnings a second after: %q", w)
+				}
 				if w := c.TLSWarnings(end.Add(-31 * 24 * time.Hour)); len(w) != 0 {
 					t.Errorf("warnings 31 days before: %q", w)
 				}

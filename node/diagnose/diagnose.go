@@ -28,19 +28,38 @@ var unavailable = []client.Cause{client.CauseLostQuorum, client.CauseNotJoined, 
 
 // Diagnose returns the problems that the facts show, the most urgent first.
 func Diagnose(f Facts) client.Diagnosis {
+	if f.Blocked != "" { // it reaches no other node, so all else that it sees would mislead
+		step := fmt.Sprintf(`stop it; or, to let it join again, run "rivven-node members unblock %d" on a member`, f.Self)
+		found := one(client.CauseNotJoined, []uint64{f.Self}, step, "the cluster has blocked node %d: %s", f.Self, f.Blocked)
+		return client.Diagnosis{Verdict: client.VerdictUnavailable, Findings: found}
+	}
 	d := client.Diagnosis{Verdict: client.VerdictHealthy, Findings: []client.Finding{}}
 	for _, check := range checks {
 		d.Findings = append(d.Findings, check(f)...)
 	}
-	slices.SortStableFunc(d.Findings, func(a, b client.Finding) int { return a.Cause.ExitCode() - b.Cause.ExitCode() })
 	for _, found := range d.Findings {
 		if slices.Contains(unavailable, found.Cause) || found.Cause == client.CauseReplicaHalted && slices.Contains(found.Nodes, f.Self) {
 			d.Verdict = client.VerdictUnavailable
-		} else if d.Verdict == client.VerdictHealthy {
-			d.Verdict = client.VerdictDegraded
 		}
 	}
+	d.Findings = append(d.Findings, f.Findings...)
+	if len(d.Findings) > 0 && d.Verdict == client.VerdictHealthy {
+		d.Verdict = client.VerdictDegraded
+	}
+	slices.SortStableFunc(d.Findings, func(a, b client.Finding) int { return rank(a.Cause) - rank(b.Cause) })
 	return d
+}
+
+// advisory has the causes that come last whatever their exit codes are. A script that tolerates
+// different versions during an upgrade must still see that redundancy is missing.
+var advisory = []client.Cause{client.CauseCertificateExpires, client.CauseClockSkew, client.CauseVersionSkew}
+
+// rank orders the causes by urgency.
+func rank(c client.Cause) int {
+	if i := slices.Index(client.Causes, c); i >= 0 && !slices.Contains(advisory, c) {
+		return i
+	}
+	return len(client.Causes) + 1 + slices.Index(advisory, c)
 }
 
 func one(cause client.Cause, nodes []uint64, nextStep, format string, args ...any) []client.Finding {
@@ -108,6 +127,11 @@ func checkNodes(f Facts) []client.Finding {
 		}
 		if n.up() && n.State != client.StateSuspect || !n.Registered && !n.Voter || n.State == client.StateLeft && !n.Voter && !holds[n.ID] {
 			continue // a node that was stopped and has nothing is only listed
+		}
+		if n.Blocked {
+			step := fmt.Sprintf(`run "rivven-node members remove %d", or let it back with "rivven-node members unblock %[1]d"`, n.ID)
+			out = append(out, one(client.CauseNodeDown, []uint64{n.ID}, step, "node %d at %s is blocked", n.ID, n.Address)...)
+			continue
 		}
 		what := map[client.State]string{client.StateDead: "does not answer any more", client.StateSuspect: "does not answer at the moment", client.StateLeft: "was stopped"}[n.State]
 		if what == "" {

@@ -5,6 +5,6 @@
 //		fmt.Println(f.Message, "→", f.NextStep)
 //	}
 //
-// [Diagnose] is a pure function. The admin API collects the [Facts] and serves the result at /v1/status and /readyz?verbose. To add a
+// [Diagnose] is a pure function. A node collects the [Facts], and the admin API serves the result at /v1/status and /readyz?verbose. To add a
 // check, add its cause to package client, a function here, and an entry in the list of checks.
 package diagnose

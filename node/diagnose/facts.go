@@ -22,6 +22,10 @@ type Facts struct {
 
 	// Certificate is a warning of package config about the node's certificate, or "".
 	Certificate string
+	// Blocked is the refusal by a peer that says that this node is blocked, or "".
+	Blocked string
+	// Findings are problems that the caller has found itself, such as those of observed groups.
+	Findings []client.Finding
 }
 
 // Node is one node of the cluster.
@@ -34,6 +38,7 @@ type Node struct {
 	// These come from the metadata.
 	Registered bool
 	Voter      bool // in the metadata group
+	Blocked    bool
 	Drains     bool
 	Zone       string
 	Weight     uint32
@@ -67,6 +72,7 @@ type Partition struct {
 	Leader   uint64   // of a topic's partition; 0: none
 	Founding bool     // the replicas of a kind's partition form their group
 	Moving   bool     // the last change of the replicas is not complete
+	Observed bool     // its replicas were asked, and Facts.Findings says if it is down
 	Moved    string   // why the replicas changed last; empty if that is unknown
 }
 

@@ -27,7 +27,7 @@ func checkPartitions(f Facts) []client.Finding {
 		if !p.Kind {
 			lost = len(down) == len(p.Replicas) || p.Leader == 0
 		}
-		if !lost || p.Founding {
+		if !lost || p.Founding || p.Observed {
 			continue
 		}
 		if count++; first == nil {
@@ -42,7 +42,10 @@ func checkPartitions(f Facts) []client.Finding {
 	missing = slices.Compact(missing)
 	step := "wait for the partition controller; \"rivven-node partitions explain " + first.Name + "\" shows the replicas"
 	if len(missing) > 0 {
-		step = fmt.Sprintf("start %s; if the data there is lost, restore a backup", nodeList(missing))
+		step = "start " + nodeList(missing)
+	}
+	if first.Kind {
+		step += `; if the data there is gone for good, see "rivven-node repair plan --help"`
 	}
 	return one(client.CausePartitionDown, missing, step, "%s can't be used because too few nodes with a replica run, such as %s on %s", partitionCount(count), partitionName(first), nodeList(first.Replicas))
 }

@@ -175,8 +175,10 @@ type Replica struct {
 	SnapshotError string `protobuf:"bytes,16,opt,name=snapshot_error,json=snapshotError,proto3" json:"snapshot_error,omitempty"`
 	Problem       string `protobuf:"bytes,17,opt,name=problem,proto3" json:"problem,omitempty"`
 	// What the replica or its group waits for, and for how long it has.
-	Waits         string `protobuf:"bytes,18,opt,name=waits,proto3" json:"waits,omitempty"`
-	WaitedMs      int64  `protobuf:"varint,19,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
+	Waits    string `protobuf:"bytes,18,opt,name=waits,proto3" json:"waits,omitempty"`
+	WaitedMs int64  `protobuf:"varint,19,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
+	// Set by a leader whose last change of the voters is not yet durable on a majority.
+	ChangePending bool `protobuf:"varint,20,opt,name=change_pending,json=changePending,proto3" json:"change_pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,6 +346,13 @@ func (x *Replica) GetWaitedMs() int64 {
 	return 0
 }
 
+func (x *Replica) GetChangePending() bool {
+	if x != nil {
+		return x.ChangePending
+	}
+	return false
+}
+
 // Problem is an actors.Problem.
 type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -425,7 +434,7 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
 	"\bstopping\x18\x03 \x01(\bR\bstopping\x125\n" +
 	"\bproblems\x18\x04 \x03(\v2\x19.rivven.survey.v1.ProblemR\bproblems\x12\x16\n" +
-	"\x06failed\x18\x05 \x01(\bR\x06failed\"\xf7\x03\n" +
+	"\x06failed\x18\x05 \x01(\bR\x06failed\"\x9e\x04\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x12\n" +
@@ -448,7 +457,8 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x0esnapshot_error\x18\x10 \x01(\tR\rsnapshotError\x12\x18\n" +
 	"\aproblem\x18\x11 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05waits\x18\x12 \x01(\tR\x05waits\x12\x1b\n" +
-	"\twaited_ms\x18\x13 \x01(\x03R\bwaitedMs\"l\n" +
+	"\twaited_ms\x18\x13 \x01(\x03R\bwaitedMs\x12%\n" +
+	"\x0echange_pending\x18\x14 \x01(\bR\rchangePending\"l\n" +
 	"\aProblem\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +

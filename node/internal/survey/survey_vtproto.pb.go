@@ -176,6 +176,18 @@ func (m *Replica) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ChangePending {
+		i--
+		if m.ChangePending {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.WaitedMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.WaitedMs))
 		i--
@@ -512,6 +524,9 @@ func (m *Replica) SizeVT() (n int) {
 	}
 	if m.WaitedMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.WaitedMs))
+	}
+	if m.ChangePending {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1433,6 +1448,26 @@ func (m *Replica) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 20:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ChangePending", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.ChangePending = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -2,9 +2,11 @@ package ask
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -46,10 +48,52 @@ func (a kindCommands) list(o *command.Connection) *cobra.Command {
 
 func kindTable(b *bytes.Buffer, kinds []client.KindStatus, color bool) {
 	t := command.Table{Header: []string{"KIND", "TYPE", "PARTITIONS", "REPLICATION", "MOVING"}}
+	observed := slices.ContainsFunc(kinds, func(k client.KindStatus) bool { return k.Groups != client.GroupCounts{} })
+	if observed {
+		t.Header = append(t.Header, "STATE")
+	}
 	for _, k := range kinds {
-		t.Row(k.Name, k.Type, k.Partitions, k.ReplicationFactor, k.Moving)
+		row := []any{k.Name, k.Type, k.Partitions, k.ReplicationFactor, k.Moving}
+		if observed {
+			row = append(row, countsCell(k.Groups))
+		}
+		t.Row(row...)
 	}
 	t.Write(b, color)
+}
+
+func groupColor(state client.GroupState) command.Color {
+	switch state {
+	case client.GroupHealthy:
+		return command.Green
+	case client.GroupLost, client.GroupLeaderless:
+		return command.Red
+	default:
+		return command.Yellow
+	}
+}
+
+// countsCell lists the states that groups are in, in the color of the worst.
+func countsCell(c client.GroupCounts) command.Cell {
+	var cell command.Cell
+	add := func(n int, state client.GroupState) {
+		if n > 0 {
+			cell.Text = strings.TrimPrefix(fmt.Sprintf("%s, %d %s", cell.Text, n, state), ", ")
+			cell.Color = groupColor(state)
+		}
+	}
+	add(c.Healthy, client.GroupHealthy)
+	add(c.Moving, client.GroupMoving)
+	add(c.UnderReplicated, client.GroupUnderReplicated)
+	add(c.Unknown, client.GroupUnknown)
+	add(c.Leaderless, client.GroupLeaderless)
+	add(c.Lost, client.GroupLost)
+	return cell
+}
+
+func groupCell(p client.KindPartition) command.Cell {
+	state := cmp.Or(p.State, client.GroupUnknown) // earlier versions report none
+	return command.Cell{Text: strings.TrimSuffix(string(state)+": "+p.Detail, ": "), Color: groupColor(state)}
 }
 
 func (a kindCommands) describe(o *command.Connection) *cobra.Command {
@@ -67,7 +111,7 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 			return a.Print(kind, func(b *bytes.Buffer) {
 				kindTable(b, []client.KindStatus{kind.KindStatus}, a.Color)
 				b.WriteByte('\n')
-				t := command.Table{Header: []string{"PARTITION", "LEADER", "VOTERS", "WANTED", "DOWN", "MOVE"}}
+				t := command.Table{Header: []string{"PARTITION", "LEADER", "VOTERS", "WANTED", "DOWN", "MOVE", "CAUGHT-UP", "STATE"}}
 				for _, p := range kind.PartitionList {
 					move := command.Cell{Text: "-"}
 					if p.Moving {
@@ -80,7 +124,7 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 					if len(p.Down) > 0 {
 						down = command.Cell{Text: command.IDList(p.Down), Color: command.Red}
 					}
-					t.Row(p.Partition, command.LeaderCell(p.Leader), command.IDList(p.Voters), command.IDList(p.Replicas), down, move)
+					t.Row(p.Partition, command.LeaderCell(p.Leader), command.IDList(p.Voters), command.IDList(p.Replicas), down, move, orDash(command.IDList(p.CaughtUp)), groupCell(p))
 				}
 				t.Write(b, a.Color)
 			})

@@ -158,7 +158,7 @@ func (a program) members() *cobra.Command {
 		}),
 	}
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "then show each change until Ctrl-C")
-	c.AddCommand(a.membersDrain(&o), a.membersUndrain(&o), a.membersRemove(&o), a.membersBlock(&o), a.membersUnblock(&o), a.membersBlocked(&o))
+	c.AddCommand(a.membersCanStop(&o), a.membersDrain(&o), a.membersUndrain(&o), a.membersRemove(&o), a.membersBlock(&o), a.membersUnblock(&o), a.membersBlocked(&o))
 	o.Flags(c)
 	return c
 }

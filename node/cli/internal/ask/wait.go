@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,7 @@ import (
 
 const (
 	waitPoll          = 200 * time.Millisecond
-	waitAnswerTimeout = 5 * time.Second // for one request
+	waitAnswerTimeout = 15 * time.Second // for one request
 )
 
 // waitResult is what the wait command prints.
@@ -32,10 +33,12 @@ func (a program) wait() *cobra.Command {
 	var limit time.Duration
 	c := &cobra.Command{
 		Use: "wait", Short: "Wait until the cluster is ready", Args: cobra.NoArgs,
-		Long: `Wait until the cluster is ready: the node that is asked is ready, the metadata has a leader, and all members of the cluster are
-alive and answer. A node that was stopped remains a member until "members remove", so this command can run between the restarts of two
-nodes. With --nodes N it is enough that N members answer, so that a cluster which lost a node can be waited for, too. What is missing
-is written to the standard error whenever it changes.
+		Long: `Wait until it is safe to stop the next node: the node that is asked is ready, all members are alive and answer, and every Raft group
+has a leader and the voters that it should have, all of which have caught up. A node that was stopped remains a member until "members
+remove". The progress is written to the standard error. Copying the replicas of a replaced disk may take longer than the default timeout.
+
+With --nodes N it is enough that N members answer, so that a cluster which lost a node can be waited for, too. Every group must still
+have a leader, and its replicas on the members that answer. "members can-stop" says whether a further node can stop then.
 
 Exit codes: 0 the cluster is ready, 2 wrong usage, 5 it was not ready within --timeout, 7 the token is missing or wrong.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -117,10 +120,48 @@ func (w *waiter) check(ctx context.Context) (*waitResult, error) {
 		return nil, withoutURL(err)
 	}
 	group, err := w.client.Group(metaGroup).Status(ctx)
-	if err != nil {
+	if errors.Is(err, client.CodeNotFound) { // an observer has no replica
+		group = &client.RaftGroup{}
+	} else if err != nil {
 		return nil, withoutURL(err)
 	}
-	return checkCluster(status, group, w.nodes)
+	result, err := checkCluster(status, group, w.nodes)
+	if err != nil {
+		return nil, err
+	}
+	return result, w.checkRedundancy(ctx, status)
+}
+
+// checkRedundancy returns an error that names what the groups lack.
+func (w *waiter) checkRedundancy(ctx context.Context, status *client.Status) error {
+	if status.Redundancy == nil {
+		return w.checkEachGroup(ctx, status)
+	}
+	missing := status.Redundancy.Missing
+	if w.nodes > 0 {
+		missing = status.Redundancy.MissingOnRunningNodes
+	}
+	if missing != "" {
+		return errors.New(missing)
+	}
+	return nil
+}
+
+// checkEachGroup is for a node of an earlier version, which is asked during an upgrade. It only
+// knows the leaders and the voters of partitions, not whether they have caught up.
+func (w *waiter) checkEachGroup(ctx context.Context, status *client.Status) error {
+	for _, k := range status.Kinds {
+		kind, err := w.client.Kind(ctx, k.Name)
+		if err != nil {
+			return withoutURL(err)
+		}
+		for _, p := range kind.PartitionList {
+			if p.Leader == 0 || len(p.Down) == 0 && (p.Moving || !slices.Equal(p.Voters, p.Replicas)) {
+				return fmt.Errorf("%s/%d has no leader, or not the wanted voters", k.Name, p.Partition)
+			}
+		}
+	}
+	return nil
 }
 
 // checkCluster returns an error that names what a cluster lacks to be ready; nodes is the number of members that have to be alive and

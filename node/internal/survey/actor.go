@@ -1,0 +1,152 @@
+package survey
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+)
+
+const (
+	// maxWaiting limits the requests that wait for the next view.
+	maxWaiting = 1024
+	// pausePerReplica is the pause after a collection for each replica in it. It limits the share
+	// of the processors that views take, however many clients ask.
+	pausePerReplica = 50 * time.Microsecond
+	// metricsInterval, and metricsPauses pauses, pass between two views for the metrics.
+	metricsInterval = 10 * time.Second
+	metricsPauses   = 10
+)
+
+// Config has the parts of the node that the actor uses. Its functions must not block.
+type Config struct {
+	NodeID uint64
+	Meta   *actor.PID // this node's replica of the metadata, or its observer
+	Swim   *actor.PID
+	Remote *actor.PID
+	// Groups returns the groups in the node's log store.
+	Groups func() []string
+	// Local returns the present state of the node.
+	Local func() Local
+	// Metrics makes the actor keep the cluster's metrics current while its node is the controller.
+	Metrics bool
+}
+
+// Local is what only the node itself knows.
+type Local struct {
+	Joined       bool
+	Stopping     bool
+	Waits        []string // what prevents the node from forming or joining a cluster
+	TargetVoters int      // of the metadata; 0 if the operator chooses the voters
+}
+
+// GetView asks for a [*View] whose collection begins after the request has arrived.
+type GetView struct{}
+
+// WireTypes returns the messages that the actor accepts from other nodes.
+func WireTypes() []proto.Message { return []proto.Message{&GetReport{}} }
+
+// Props returns the Props of the actor. Other nodes reach it as [actors.NameHealth].
+func Props(cfg Config) *actor.Props {
+	reported := new(problems) // outlives a restart, because nobody would report them again
+	return actor.PropsFromProducer(func() actor.Actor {
+		return &surveyor{cfg: cfg, reporter: reporter{cfg: cfg, problems: reported}}
+	})
+}
+
+// surveyor collects one view at a time, for all requests that arrived before it began.
+type surveyor struct {
+	cfg      Config
+	reporter reporter
+	meters   meters
+
+	waiting  []func(*View)
+	busy     bool          // a collection, or the pause after it, is in progress
+	pause    time.Duration // after the last collection
+	caughtUp bool          // the node's replicas have caught up since it started
+}
+
+// The timers name their actor, so that one that has restarted ignores them.
+type (
+	pauseOver  struct{ of *surveyor }
+	metricsDue struct{ of *surveyor }
+)
+
+func (s *surveyor) Receive(ctx actor.Context) {
+	sender := ctx.Sender()
+	switch m := ctx.Message().(type) {
+	case *actor.Started:
+		s.meters = newMeters(actors.Of(ctx))
+		s.reporter.refused = s.meters.refused
+		if s.cfg.Metrics {
+			actors.EnvOf(ctx).After(metricsInterval, ctx.Self(), &metricsDue{s})
+		}
+	case *GetView:
+		s.withView(ctx, func(v *View) { ctx.Send(sender, v) })
+	case *GetReadiness:
+		s.checkReadiness(ctx, func(missing string) { ctx.Send(sender, &Readiness{Missing: missing}) })
+	case *actors.Problem:
+		s.reporter.note(ctx, m)
+	case *actors.Inbound:
+		if request, ok := m.Message.(*GetReport); ok && sender != nil {
+			s.reporter.report(ctx, request, func(r *Report) { ctx.Send(sender, r) })
+		}
+	case *resume:
+		if m.of == &s.reporter {
+			m.then()
+		}
+	case *pauseOver:
+		if m.of == s {
+			s.busy = false
+			s.collect(ctx)
+		}
+	case *metricsDue:
+		if m.of == s {
+			s.refreshMetrics(ctx)
+		}
+	}
+}
+
+func (s *surveyor) withView(ctx actor.Context, then func(*View)) {
+	if len(s.waiting) >= maxWaiting {
+		s.meters.refused.Add(1)
+		v := newView(s.cfg.NodeID, s.cfg.Local())
+		v.Err = consensus.NewFailed(consensus.CodeBusy, "too many requests wait for the status", nil).AsError()
+		v.judge()
+		then(v)
+		return
+	}
+	s.waiting = append(s.waiting, then)
+	s.collect(ctx)
+}
+
+func (s *surveyor) collect(ctx actor.Context) {
+	if s.busy || len(s.waiting) == 0 {
+		return
+	}
+	waiting := s.waiting
+	s.waiting = nil
+	s.busy = true
+	collect(ctx, s.cfg, &s.reporter, func(v *View) {
+		s.pause = time.Duration(v.replicaCount) * pausePerReplica
+		actors.EnvOf(ctx).After(s.pause, ctx.Self(), &pauseOver{s})
+		s.meters.show(v)
+		for _, then := range waiting {
+			then(v)
+		}
+	})
+}
+
+func (s *surveyor) refreshMetrics(ctx actor.Context) {
+	actors.EnvOf(ctx).After(metricsInterval+metricsPauses*s.pause, ctx.Self(), &metricsDue{s})
+	askStatus(ctx, s.cfg.Meta, func(st *consensus.Status, _ error) {
+		if st.GetRole() == consensus.RoleLeader && !s.cfg.Local().Stopping {
+			s.withView(ctx, func(*View) {})
+		} else {
+			s.meters.set(nil, nil)
+		}
+	})
+}

@@ -1,0 +1,228 @@
+package survey
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+const (
+	// stuckAfter is how long a move may wait. While the node of its leader sends a snapshot, which
+	// may be large and which other moves wait for, that is stuckCopyAfter.
+	stuckAfter     = time.Minute
+	stuckCopyAfter = 30 * time.Minute
+)
+
+// findings returns the problems of groups, and those that nodes have reported. Groups with the same
+// problem share a finding, which names one of them.
+func (v *View) findings() []client.Finding {
+	if !v.local.Joined || v.local.Stopping {
+		return nil
+	}
+	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.reportedFindings())
+}
+
+func groupCount(n int) string {
+	if n == 1 {
+		return "1 group"
+	}
+	return fmt.Sprintf("%d groups", n)
+}
+
+func idList(ids []uint64) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
+}
+
+func nodeList(ids []uint64) string {
+	if len(ids) == 1 {
+		return "node " + idList(ids)
+	}
+	return "nodes " + strings.ReplaceAll(idList(ids), ",", ", ")
+}
+
+func nodesOf(groups []*Group, matches func(member) bool) []uint64 {
+	var all []member
+	for _, g := range groups {
+		all = append(all, g.members()...)
+	}
+	return nodeIDs(all, matches)
+}
+
+// inspection returns the command that shows the group.
+func (g *Group) inspection() string {
+	if g.Kind != nil {
+		return fmt.Sprintf("%q", "rivven-node kinds describe "+g.Kind.GetName())
+	}
+	return fmt.Sprintf("%q", "rivven-node raft status "+g.Name)
+}
+
+// inState returns the groups in a state, without the metadata, which has findings of its own.
+func (v *View) inState(state client.GroupState) []*Group {
+	return v.filter(func(g *Group) bool { return g.State == state && g.Name != actors.GroupMeta })
+}
+
+// summarize returns one finding for the groups, or none if there are none.
+func summarize(cause client.Cause, groups []*Group, affected func(member) bool, problem, step string) []client.Finding {
+	if len(groups) == 0 {
+		return nil
+	}
+	return []client.Finding{{
+		Cause:    cause,
+		Nodes:    nodesOf(groups, affected),
+		Message:  fmt.Sprintf("%s in %s, such as %s", problem, groupCount(len(groups)), groups[0].example()),
+		NextStep: fmt.Sprintf("%s; %s shows the replicas", step, groups[0].inspection()),
+	}}
+}
+
+func (v *View) lostFindings() []client.Finding {
+	lost := v.inState(client.GroupLost)
+	var steps []string
+	if ids := nodesOf(lost, func(m member) bool { return m.standing == nodeDown && m.node.blocked }); len(ids) > 0 {
+		steps = append(steps, "unblock "+nodeList(ids))
+	}
+	if ids := nodesOf(lost, func(m member) bool { return m.standing == nodeDown }); len(ids) > 0 {
+		steps = append(steps, "start "+nodeList(ids))
+	}
+	if ids := nodesOf(lost, func(m member) bool { return m.standing == halted }); len(ids) > 0 {
+		steps = append(steps, "find out from the log of "+nodeList(ids)+" why replicas have halted")
+	}
+	gone := nodesOf(lost, below(halted))
+	if len(gone) > 0 && lost[0].Kind != nil || len(steps) == 0 {
+		steps = append(steps, fmt.Sprintf("if the data is gone for good, run %q", "rivven-node repair plan --lost "+cmp.Or(idList(gone), "IDS")))
+	}
+	return summarize(client.CausePartitionDown, lost, below(unobserved), "the quorum is lost", strings.Join(steps, "; "))
+}
+
+func (v *View) stateFindings() []client.Finding {
+	const askAgain = "ask again in ten seconds, or ask another node"
+	weak := v.inState(client.GroupUnderReplicated)
+	if meta := v.Groups[0]; meta.State == client.GroupUnderReplicated && !meta.lacksOnlyAbsentNodes() {
+		weak = append(weak, meta)
+	}
+	out := slices.Concat(
+		summarize(client.CausePartitionDown, v.inState(client.GroupLeaderless), below(leaving), "no leader is elected",
+			`wait some seconds for an election, then look at the connections with "rivven-node peers"`),
+		summarize(client.CauseUnderReplicated, weak, below(caughtUp), "redundancy is reduced",
+			`stop no further node until "rivven-node wait" returns`),
+		summarize(client.CauseUnknown, v.inState(client.GroupUnknown), below(detached), "the state is unknown", askAgain),
+	)
+	// That the node knows no leader is a finding already.
+	if doubt := cmp.Or(v.doubt(), v.unreported()); doubt != "" && v.Meta(v.self).GetLeader() != nil {
+		out = append(out, client.Finding{Cause: client.CauseUnknown, Message: doubt, NextStep: askAgain})
+	}
+	if kind := v.uncreated(); kind != "" && v.current {
+		out = append(out, client.Finding{
+			Cause: client.CauseKindUnserved, Message: kind, NextStep: "wait ten seconds, then look at the log of the metadata's leader",
+		})
+	}
+	return out
+}
+
+// leaderFindings finds the moves that are stuck, and the leaders that can't handle requests.
+func (v *View) leaderFindings() []client.Finding {
+	var out []client.Finding
+	if stuck := v.filter((*Group).isStuck); len(stuck) > 0 {
+		g := stuck[0]
+		out = append(out, client.Finding{
+			Cause: client.CauseMoveStuck,
+			Nodes: nodesOf(stuck, below(caughtUp)),
+			Message: fmt.Sprintf("a move makes no progress in %s, such as %s, for %v: %s",
+				groupCount(len(stuck)), g.title(), g.waited().Round(time.Second), clip(g.leader.Waits)),
+			NextStep: fmt.Sprintf("look at the log of node %d; %s shows the replicas", g.leader.node.id, g.inspection()),
+		})
+	}
+	unserved := v.filter(func(g *Group) bool { return g.Kind != nil && g.works() && !g.leader.node.serves(g.Kind) })
+	if len(unserved) > 0 {
+		g := unserved[0]
+		out = append(out, client.Finding{
+			Cause:    client.CauseKindUnserved,
+			Message:  fmt.Sprintf("the leader doesn't run the kind in %s, such as %s on node %d", groupCount(len(unserved)), g.title(), g.leader.node.id),
+			NextStep: fmt.Sprintf("start nodes with a program that has the kind %s, or delete the kind if it is no longer needed", g.Kind.GetName()),
+		})
+	}
+	return out
+}
+
+func (g *Group) waited() time.Duration {
+	return time.Duration(g.leader.GetWaitedMs()) * time.Millisecond
+}
+
+func (g *Group) isStuck() bool {
+	return g.works() && g.moves() && g.waited() >= stuckAfter && (!g.leader.node.copying || g.waited() >= stuckCopyAfter)
+}
+
+// replicaChecks are the problems that a replica names in its status.
+var replicaChecks = []struct {
+	cause   client.Cause
+	text    func(*Replica) string
+	problem string
+	step    string
+}{
+	{client.CauseReplicaHalted, (*Replica).GetHalted, "a replica has halted", "remove the cause, and restart the node"},
+	{client.CauseSnapshotFailing, (*Replica).GetSnapshotError, "snapshots fail", "check its disk; the Raft log grows until a snapshot succeeds"},
+	{client.CauseReplicaProblem, (*Replica).GetProblem, "a replica reports a problem", `compare the replicas with "rivven-node raft status"`},
+}
+
+func (v *View) replicaFindings() []client.Finding {
+	var out []client.Finding
+	for _, check := range replicaChecks {
+		var example string
+		var nodes []uint64
+		groups := v.filter(func(g *Group) bool {
+			if g.Name == actors.GroupMeta && check.cause == client.CauseReplicaHalted {
+				return false // package diagnose reports it
+			}
+			before := len(nodes)
+			for _, s := range g.seen {
+				if text := check.text(s.Replica); text != "" {
+					if nodes = append(nodes, s.node.id); example == "" {
+						example = fmt.Sprintf("%s on node %d: %s", g.title(), s.node.id, clip(text))
+					}
+				}
+			}
+			return len(nodes) > before
+		})
+		if len(groups) > 0 {
+			out = append(out, client.Finding{
+				Cause:    check.cause,
+				Nodes:    slices.Compact(slices.Sorted(slices.Values(nodes))),
+				Message:  fmt.Sprintf("%s in %s, such as %s", check.problem, groupCount(len(groups)), example),
+				NextStep: fmt.Sprintf("look at the log of node %d, %s", nodes[0], check.step),
+			})
+		}
+	}
+	return out
+}
+
+// reportedFindings returns a finding for each node and cause of [actors.ReportProblem].
+func (v *View) reportedFindings() []client.Finding {
+	var out []client.Finding
+	for _, n := range v.nodes {
+		left := map[string]int{}
+		for _, p := range n.problems {
+			left[p.Cause]++
+		}
+		for _, p := range n.problems {
+			if left[p.Cause] == 0 {
+				continue
+			}
+			where := fmt.Sprintf("node %d", n.id)
+			if p.Group != "" {
+				where += ", group " + clip(p.Group)
+			}
+			if more := left[p.Cause] - 1; more > 0 {
+				where += fmt.Sprintf(" and %d more", more)
+			}
+			delete(left, p.Cause)
+			out = append(out, client.Finding{
+				Cause: client.Cause(clip(p.Cause)), Nodes: []uint64{n.id}, Message: where + ": " + clip(p.Message), NextStep: clip(p.NextStep),
+			})
+		}
+	}
+	return out
+}

@@ -1,0 +1,155 @@
+package survey
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+const (
+	// maxRisks limits the groups that a StopCheck names.
+	maxRisks = 20
+	// kindTag and the name of a kind form the tag by which a member announces the kind.
+	kindTag = "kind."
+)
+
+// doubt says why the metadata in the view may be outdated. It returns "" if it is current.
+func (v *View) doubt() string {
+	switch {
+	case v.current:
+		return ""
+	case !v.local.Joined:
+		return fmt.Sprintf("node %d does not belong to a cluster yet", v.self)
+	case v.Err != nil:
+		return fmt.Sprintf("node %d can't read the metadata: %s", v.self, clip(v.Err.Error()))
+	case !v.Groups[0].works():
+		return "no quorum confirms a leader of " + v.Groups[0].example()
+	}
+	return fmt.Sprintf("node %d has not caught up with the metadata", v.self)
+}
+
+// unregistered names a running node of which the metadata has no record, or an outdated one.
+// Replicas may be placed or replaced once it has.
+func (v *View) unregistered() string {
+	for _, n := range v.nodes {
+		if n.meta != nil && (n.record == nil || n.hasLost(n.record.GetReplica()) || n.record.GetGeneration() < n.member.GetGeneration()) {
+			return fmt.Sprintf("node %d has started, and is not registered yet", n.id)
+		}
+	}
+	return ""
+}
+
+// unreported names a node that runs, but has not described all its replicas.
+func (v *View) unreported() string {
+	for _, n := range v.nodes {
+		if n.meta != nil && !n.reported {
+			return fmt.Sprintf("node %d has not described its replicas", n.id)
+		}
+	}
+	return ""
+}
+
+// uncreated names a kind that a node waits for.
+func (v *View) uncreated() string {
+	exists := map[string]bool{}
+	for _, k := range v.Kinds {
+		exists[k.GetKind().GetName()] = true
+	}
+	for _, n := range v.nodes {
+		if n.meta == nil || n.record.GetWeight() == 0 || n.record.GetDrain() {
+			continue
+		}
+		for _, tag := range slices.Sorted(maps.Keys(n.member.GetTags())) {
+			if name, ok := strings.CutPrefix(tag, kindTag); ok && !exists[name] && metadata.ValidKindName(name) == nil {
+				return fmt.Sprintf("kind %s is not created yet", name)
+			}
+		}
+	}
+	return ""
+}
+
+// Redundancy says whether all groups have the voters that they should have.
+func (v *View) Redundancy() *client.Redundancy {
+	doubt, pending := v.doubt(), cmp.Or(v.unregistered(), v.unreported(), v.uncreated())
+	missing := func(lacks func(*Group) bool) string {
+		groups := v.filter(lacks)
+		if doubt != "" || len(groups) == 0 {
+			return cmp.Or(doubt, pending)
+		}
+		first := groups[max(slices.IndexFunc(groups, (*Group).isDown), 0)]
+		return fmt.Sprintf("%d of %d groups have their replicas, but not %s", len(v.Groups)-len(groups), len(v.Groups), first.example())
+	}
+	return &client.Redundancy{
+		Groups:                Count(v.Groups),
+		Missing:               missing(func(g *Group) bool { return g.State != client.GroupHealthy }),
+		MissingOnRunningNodes: missing(func(g *Group) bool { return g.State != client.GroupHealthy && !g.lacksOnlyAbsentNodes() }),
+	}
+}
+
+// lacksOnlyAbsentNodes reports whether the group works, misses a node that doesn't answer, and has
+// all that it should have on the others.
+func (g *Group) lacksOnlyAbsentNodes() bool {
+	return g.works() && slices.ContainsFunc(g.wanted, func(m member) bool { return m.node.meta == nil }) &&
+		!slices.ContainsFunc(g.wanted, func(m member) bool { return m.node.meta != nil && m.standing != caughtUp })
+}
+
+// CanStop says whether each group keeps a quorum of voters that have caught up if a node stops.
+func (v *View) CanStop(id uint64) client.StopCheck {
+	out := client.StopCheck{Node: id, Answer: client.StopSafe, Reasons: []string{}}
+	add := func(answer client.StopAnswer, reason string) {
+		if out.Answer != client.StopUnsafe {
+			out.Answer = answer
+		}
+		if len(out.Reasons) < maxRisks {
+			out.Reasons = append(out.Reasons, reason)
+		} else {
+			out.More++
+		}
+	}
+	if doubt := cmp.Or(v.doubt(), v.unreported()); doubt != "" {
+		add(client.StopUnknown, doubt)
+		return out
+	}
+	for _, g := range v.Groups {
+		if answer, reason := g.without(id); answer != client.StopSafe {
+			add(answer, reason)
+		}
+	}
+	for _, t := range v.Topics {
+		for _, p := range t.GetPartitions() {
+			takesOver := func(other uint64) bool { return other != id && v.node(other).meta != nil && !v.node(other).stopping }
+			if slices.Contains(p.GetIsr(), id) && !slices.ContainsFunc(p.GetIsr(), takesOver) {
+				add(client.StopUnsafe, fmt.Sprintf("topic %s/%d has no other replica in sync", p.GetTopic(), p.GetPartition()))
+			}
+		}
+	}
+	return out
+}
+
+// without says what becomes of the group if a node stops.
+func (g *Group) without(id uint64) (client.StopAnswer, string) {
+	remains := func(least standing) func(member) bool {
+		return func(m member) bool { return m.node.id != id && !m.node.stopping && m.standing >= least }
+	}
+	needed := slices.ContainsFunc(g.members(), func(m member) bool { return m.node.id == id })
+	switch {
+	case g.State == client.GroupUnknown && (needed || g.Partition.GetSettledVersion() < g.Partition.GetVersion()):
+		return client.StopUnknown, g.example() + " could not be observed"
+	case !needed:
+	case !g.works():
+		return client.StopUnsafe, g.example() + " is down, and may need the node"
+	case !g.hasQuorum(remains(caughtUp)):
+		reason := fmt.Sprintf("%s would keep %d of %d voters", g.title(), count(g.voters, remains(caughtUp)), len(g.voters))
+		return client.StopUnsafe, strings.TrimSuffix(reason+": "+g.detail(), ": ")
+	case g.leader.ChangePending:
+		return client.StopUnsafe, g.title() + " has changed its voters, and that is not durable yet"
+	case !isMajority(g.wanted, remains(detached)): // the move may end before the node has stopped
+		return client.StopUnsafe, g.title() + " moves to replicas that have no quorum without the node"
+	}
+	return client.StopSafe, ""
+}

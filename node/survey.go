@@ -1,0 +1,46 @@
+package node
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
+)
+
+// GetDiagnosis asks the root actor ([actors.NameNode]) what is wrong with the cluster, also on a
+// node without an admin API. The answer is the *client.Diagnosis that "rivven-node status" shows,
+// without the warning about the node's certificate. It may take some seconds if nodes are down.
+type GetDiagnosis struct{}
+
+const diagnosisTimeout = time.Minute
+
+// spawnSurvey starts the actor that observes all groups. It starts before those that report
+// problems to it.
+func (r *root) spawnSurvey(ctx actor.Context) error {
+	n := r.node
+	props := survey.Props(survey.Config{
+		NodeID:  n.cfg.ID,
+		Meta:    n.Group(),
+		Swim:    n.Swim(),
+		Remote:  r.pid(actors.NameRemote),
+		Groups:  r.storage.Store.Groups,
+		Metrics: n.opts.components.ring,
+		Local: func() survey.Local {
+			f := n.state.Load()
+			return survey.Local{Joined: f.clusterID != "", Stopping: f.draining, Waits: f.waitingFor, TargetVoters: f.targetVoters}
+		},
+	})
+	return r.spawn(ctx, props.Configure(actors.Named(actors.NameHealth)), nil, actors.NameHealth)
+}
+
+func (r *root) diagnose(ctx actor.Context) {
+	actors.Ask(ctx, r.pid(actors.NameHealth), &survey.GetView{}, diagnosisTimeout, func(res any, err error) {
+		diagnosis := survey.Unobserved(r.node.cfg.ID, err)
+		if view, ok := res.(*survey.View); ok {
+			diagnosis = view.Diagnosis("")
+		}
+		ctx.Respond(&diagnosis)
+	})
+}
