@@ -16,6 +16,7 @@ func TestDurable(t *testing.T) {
 			s.Workload = testkit.Workload{Sums: 1 + r.IntN(12), Rate: 2 + 20*r.Float64(), Keys: 1 + r.IntN(20)}
 			s.Chaos.Move, s.Chaos.Drain = time.Duration(r.IntN(3))*4*time.Second, time.Duration(r.IntN(3))*5*time.Second
 			s.Chaos.Factor, s.Chaos.Lose = time.Duration(r.IntN(3))*4*time.Second, time.Duration(r.IntN(3))*5*time.Second
+			s.Workload.Backups, s.Workload.Restore = time.Duration(r.IntN(4))*3*time.Second, r.IntN(2) == 0
 		},
 		Setup: func(w *testkit.World) {
 			w.Eventually("all replicas agree", 60*time.Second, testkit.SameIndexes)

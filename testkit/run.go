@@ -257,6 +257,9 @@ func (w *World) run() {
 			w.checks.checkLinearizable(model)
 		}
 	}
+	if w.backups != nil && w.scenario.Workload.Restore && w.Failure() == nil && !w.Stopped() {
+		w.backups.restore()
+	}
 	if w.Stopped() {
 		w.Fail("stopped", "as -testkit.stop asks for")
 	}

@@ -29,6 +29,10 @@ type Workload struct {
 	Groups int
 	// Sums is how many clients add to durable actors, and read them.
 	Sums int
+	// Backups is the mean time between two backups. Each must fail, or have all that was acknowledged.
+	Backups time.Duration
+	// Restore destroys the cluster after all other checks, and restores one of the Backups.
+	Restore bool
 }
 
 // start begins the workload.
@@ -60,6 +64,9 @@ func (l Workload) start(w *World) {
 	if l.Sums > 0 {
 		w.sums = load.StartSums(&w.load, l.Sums, max(l.Keys, 3), l.Rate)
 		w.Eventually("kinds: the replicas are the wanted ones", 2*time.Minute, Placed)
+	}
+	if l.Backups > 0 {
+		w.backups = startBackups(w, l.Backups)
 	}
 }
 

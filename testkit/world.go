@@ -106,6 +106,7 @@ type World struct {
 	load      load.Cluster
 	traffic   *load.Traffic // nil where none was asked for
 	sums      *load.Sums
+	backups   *backups
 	reader    reader
 }
 

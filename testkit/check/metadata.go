@@ -23,6 +23,9 @@ func NewMetadata(fail Fail) *Metadata { return &Metadata{fail: fail} }
 // State is the metadata after the last command.
 func (t *Metadata) State() metadata.State { return t.state }
 
+// Restored begins with the metadata of a backup.
+func (t *Metadata) Restored(state metadata.State) { t.state = state }
+
 // Applied applies a command to the copy and checks both the command and what it changed.
 func (t *Metadata) Applied(m *consensus.Applied) {
 	if m.Err != nil || t.lost {

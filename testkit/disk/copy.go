@@ -64,6 +64,11 @@ func copyFile(to, from snapshots.Files, ref logstore.SnapshotRef) error {
 
 // PutBack replaces what the disk holds with an earlier copy, once. The node must be down.
 func (d *Disk) PutBack(c *Copy) {
+	d.replace(c)
+	d.host.World().Count("old copy put back")
+}
+
+func (d *Disk) replace(c *Copy) {
 	d.Format()
 	d.durable = logstore.NewMemory(logstore.Identity{NodeID: c.identity.NodeID, DirectoryID: c.identity.DirectoryID})
 	d.durable.Attach(func(done logstore.Completion) { d.result = done })
@@ -71,5 +76,4 @@ func (d *Disk) PutBack(c *Copy) {
 		d.fail(err)
 	}
 	d.files, d.opened, d.small = c.files, c.opened, c.small
-	d.host.World().Count("old copy put back")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )
 
 // fileStore is the product's log store on a real file. It writes in a goroutine of its own; every call waits for that, so the world stays
@@ -72,3 +73,27 @@ func (f *fileStore) crash() error {
 }
 
 func (f *fileStore) close() error { return errors.Join(f.Store.Close(), os.RemoveAll(f.dir)) }
+
+// Install replaces what the disk holds with the real data directory that an offline tool, such as a
+// restore, writes to dir. The node must be down.
+func (d *Disk) Install(write func(dir string) error) error {
+	dir, err := os.MkdirTemp("", "testkit")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	if err := write(dir); err != nil {
+		return err
+	}
+	written := &Disk{host: d.host}
+	if written.files, err = snapshots.OpenDirectory(filepath.Join(dir, "snapshots")); err != nil {
+		return err
+	}
+	if written.durable, err = logstore.OpenBolt(dir, logstore.BoltOptions{NodeID: d.nodeID, NowMs: 1}); err != nil {
+		return err
+	}
+	c := written.Copy()
+	c.identity.Generation, c.identity.PreviousGeneration = 0, 0 // Open sets them
+	d.replace(c)
+	return written.durable.Close()
+}
