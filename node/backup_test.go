@@ -75,4 +75,30 @@ func TestBackupHasThePartitionsOfOtherNodes(t *testing.T) {
 	if err != nil || len(created.Groups) != 7 {
 		t.Fatalf("want the metadata and 6 partitions: %+v, %v", created, err)
 	}
+	f.ready(f.start(1, node.WithKinds(blobs)))
+	checkBlobs(t, f.nodes[1], false)
+}
+
+func TestRecoveryHasThePartitionsOfOtherNodes(t *testing.T) {
+	f := blobFleet(t)
+	var exports []string
+	for i := range 2 {
+		f.stop(i)
+		var export bytes.Buffer
+		if _, err := recovery.Export(f.dataDir(i), uint64(i+1), time.Now(), &export); err != nil {
+			t.Fatal(err)
+		}
+		exports = append(exports, f.dataDir(i)+".export")
+		writeFile(t, exports[i], export.Bytes())
+	}
+	f.stop(2)
+	plan, err := recovery.MakePlanWith(f.dataDir(2), 3, time.Now(), exports)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if created, err := plan.Apply(f.target(2)); err != nil || len(created.Missing) > 0 || created.Unchecked != "" {
+		t.Fatalf("%+v, %v", created, err)
+	}
+	f.ready(f.start(2, node.WithKinds(blobs)))
+	checkBlobs(t, f.nodes[2], false)
 }
