@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -76,6 +77,8 @@ type bolt struct {
 	index    *index
 	pending  pendingRecords
 	identity Identity
+
+	damaged atomic.Uint64 // the newest segment in which a read may have met damage; 0: none
 
 	queue    jobQueue
 	done     chan struct{}
@@ -303,6 +306,7 @@ func (s *bolt) Entries(group string, lo, hi, maxBytes uint64) ([]*raftpb.Entry, 
 	_ = tx.Rollback()
 	var damage *DamageError
 	if errors.As(err, &damage) {
+		s.noteDamage(runs)
 		err = &DamageError{Group: group, Index: max(lo, damage.Index), Detail: damage.Detail}
 	}
 	return entries, err

@@ -27,7 +27,7 @@ func (s *bolt) planCleaning(plan batchPlan) cleaning {
 		return step
 	}
 	segments := s.index.segments[len(s.index.unusedSegments()):]
-	if len(segments) < 2 || !shouldClean(segments, s.opts.SegmentBytes) {
+	if len(segments) < 2 || segments[0].id > s.damaged.Load() && !shouldClean(segments, s.opts.SegmentBytes) {
 		s.w.cleaned = true
 		return step
 	}
@@ -94,6 +94,7 @@ func (s *bolt) relocateRuns(batch *recordBatch, step cleaning) error {
 		}
 		if err != nil {
 			s.w.cleaningBlocked = true
+			s.noteDamage([]locatedRun{{run: c.run}})
 			return nil
 		}
 	}

@@ -188,6 +188,9 @@ func (s *bolt) process(job *boltJob) {
 	if err != nil && !errors.Is(err, ErrNoSpace) && !errors.Is(err, errIdentity) {
 		s.w.failed = ErrStopped
 	}
+	if err == nil {
+		s.w.fail(s.dropDamaged(job.batch))
+	}
 	if due := s.dueRecords(); due > 0 {
 		s.startWriteBack(due)
 		if s.opts.Synchronous {
@@ -310,7 +313,7 @@ func (s *bolt) segmentForWrite() uint64 {
 	if s.w.full {
 		limit /= fullDiskDivisor // a segment can be dropped only as a whole
 	}
-	if active := s.index.segment(s.w.segment); active == nil || active.bytes >= limit {
+	if active := s.index.segment(s.w.segment); active == nil || active.bytes >= limit || active.id <= s.damaged.Load() {
 		return s.index.lastSegment() + 1
 	}
 	return s.w.segment

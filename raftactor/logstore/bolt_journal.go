@@ -174,7 +174,7 @@ func (s *bolt) openJournal(found *fileScan) error {
 	if err == nil {
 		frames, err = s.journal.Recover(found.identity.DirectoryID, found.identity.Generation, found.journaled)
 	}
-	if !needed {
+	if !needed && !errors.Is(err, journal.ErrOlderDatabase) {
 		if err != nil && s.journal != nil {
 			_ = s.journal.Close()
 			s.journal = nil // another one is created

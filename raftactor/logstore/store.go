@@ -162,5 +162,8 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("group %q: damage at index %d: %s: rebuild this replica from the others", e.Group, e.Index, e.Detail)
+	if e.Group == "" {
+		return fmt.Sprintf("damage: %s: if the other nodes have a quorum, rebuild this one from them: rivven-node recover reset", e.Detail)
+	}
+	return fmt.Sprintf("group %q: damage at index %d: %s", e.Group, e.Index, e.Detail)
 }

@@ -80,10 +80,11 @@ func CreateFile(path string, size int64) (err error) {
 			err = fmt.Errorf("create the journal %s: %w", path, err)
 		}
 	}()
-	// The zeros are written, and not only reserved: otherwise the first write of each block would change file system metadata.
-	zeros := make([]byte, 256<<10)
+	// The sectors are written, and not only reserved: otherwise the first write of each block would change file system metadata.
+	blanks := make([]byte, blankChunk)
+	fillBlank(blanks)
 	for left := headerBytes + 2*regionBytes(size); left > 0; {
-		n, err := f.Write(zeros[:min(int64(len(zeros)), left)])
+		n, err := f.Write(blanks[:min(int64(len(blanks)), left)])
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,8 @@ var (
 	ErrDamaged = errors.New("journal is damaged")
 	// ErrMismatch: the journal and the database are not from the same directory, or not from the same time.
 	ErrMismatch = errors.New("journal doesn't belong to this state of the database")
+	// ErrOlderDatabase: the database was replaced by a copy from an earlier generation. It wraps ErrMismatch.
+	ErrOlderDatabase = fmt.Errorf("%w: the database is an old copy", ErrMismatch)
 	// ErrNewer: the journal was written by a newer version.
 	ErrNewer = errors.New("journal has a newer format")
 )
@@ -24,6 +26,7 @@ type Frame struct {
 // Journal appends frames to a file. It is not safe for concurrent use.
 type Journal struct {
 	file       File
+	size       int64 // of the file
 	regionSize int64
 	generation uint64
 
@@ -41,13 +44,16 @@ func Open(file File, size int64) (*Journal, error) {
 	if region <= 0 {
 		return nil, fmt.Errorf("%w: the file has %d bytes", ErrDamaged, size)
 	}
-	return &Journal{file: file, regionSize: region}, nil
+	return &Journal{file: file, size: size, regionSize: region}, nil
 }
 
 // Begin starts a generation, which must be higher than all before it. previous is the one that the database has now. It keeps its frames until
 // the first Append, so the database must begin the new generation, with everything that Recover returned, before that.
 func (j *Journal) Begin(directory [16]byte, generation, previous uint64) error {
-	if err := j.file.WriteSync(header{directory, generation, previous}.encode(), 0); err != nil {
+	if err := j.replaceZeros(); err != nil {
+		return err
+	}
+	if err := j.file.WriteSync(header{directory, generation, previous, j.size}.encode(), 0); err != nil {
 		return fmt.Errorf("write the header of the journal: %w", err)
 	}
 	j.generation, j.region, j.at, j.lastOf, j.last, j.released = generation, 0, 0, [2]uint64{}, 0, 0

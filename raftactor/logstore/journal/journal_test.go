@@ -269,3 +269,42 @@ func FuzzRecover(f *testing.F) {
 		_, _ = recovered(content, 7, 0)
 	})
 }
+
+// A journal without the header's extension has zeros in its unused sectors. It keeps its frames if
+// the power fails while these are replaced, and afterwards zeros are damage.
+func TestJournalWithoutExtension(t *testing.T) {
+	j, f := begin(t)
+	if err := j.Append([]byte("a")); err != nil {
+		t.Fatal(err)
+	}
+	clear(f.content[48:4096])
+	clear(f.content[4096+512:])
+	if _, err := recovered(append(slices.Clone(f.content), 0), 7, 0); !errors.Is(err, journal.ErrDamaged) {
+		t.Fatalf("a size that no journal has: %v", err)
+	}
+	f.tape = storetest.NewTape(map[string][]byte{"": slices.Clone(f.content)})
+	if err := j.Begin(directory, 8, 7); err != nil {
+		t.Fatal(err)
+	}
+	rng := rand.New(rand.NewPCG(3, 4))
+	for at := range f.tape.Len() + 1 {
+		image := f.tape.Image(at, func() bool { return rng.IntN(2) == 0 })[""]
+		if got, err := recovered(image, 7, 0); err != nil || got != "1:61 " {
+			t.Fatalf("power failed after %d events: %q, %v", at, got, err)
+		}
+	}
+	clear(f.content[4096:])
+	if _, err := recovered(f.content, 8, 0); !errors.Is(err, journal.ErrDamaged) {
+		t.Fatalf("zeros: %v", err)
+	}
+}
+
+// The bytes of the header and of a blank sector are stored formats.
+func TestGoldenBytes(t *testing.T) {
+	_, f := begin(t)
+	const want = "2e7f43eb72766a6f75726e6c010000000100000000000000000000000000000007000000000000000000000000000000" +
+		"761811bb010000000030000000000000 b0034d8801000000ffffffffffffffff0000000000000000"
+	if got := fmt.Sprintf("%x %x", f.content[:64], f.content[4096:4096+24]); got != want {
+		t.Fatalf("got %s", got)
+	}
+}

@@ -31,13 +31,14 @@ func (s sector) seal(b []byte) {
 	binary.LittleEndian.PutUint32(b, crc32.Checksum(b[4:sectorBytes], table))
 }
 
-// readSector returns false if the sector is damaged. A sector that was never written is the zero value.
-func readSector(b []byte) (sector, bool) {
+// readSector returns false if the sector is damaged. Zeros are damage, unless the journal's unused
+// sectors contain zeros.
+func readSector(b []byte, zeros bool) (sector, bool) {
 	s := sector{left: binary.LittleEndian.Uint32(b[4:]), generation: binary.LittleEndian.Uint64(b[8:]), number: binary.LittleEndian.Uint64(b[16:])}
 	if crc32.Checksum(b[4:sectorBytes], table) == binary.LittleEndian.Uint32(b) && s.left > 0 {
 		return s, true
 	}
-	return sector{}, isZero(b[:sectorBytes])
+	return sector{}, zeros && isZero(b[:sectorBytes])
 }
 
 func isZero(b []byte) bool {
@@ -58,12 +59,18 @@ func isZero(b []byte) bool {
 type header struct {
 	directory            [16]byte
 	generation, previous uint64
+	// size is that of the file. It is 0 in a header without the extension: the unused sectors of such
+	// a journal may contain zeros.
+	size int64
 }
 
 const (
 	magic         = "rvjournl"
 	formatVersion = 1
 	headerFields  = 48
+
+	extensionVersion = 1
+	extensionBytes   = 16
 )
 
 func (h header) encode() []byte {
@@ -74,6 +81,10 @@ func (h header) encode() []byte {
 	binary.LittleEndian.PutUint64(b[32:], h.generation)
 	binary.LittleEndian.PutUint64(b[40:], h.previous)
 	binary.LittleEndian.PutUint32(b, crc32.Checksum(b[4:headerFields], table))
+	x := b[headerFields : headerFields+extensionBytes]
+	binary.LittleEndian.PutUint32(x[4:], extensionVersion)
+	binary.LittleEndian.PutUint64(x[8:], uint64(h.size))
+	binary.LittleEndian.PutUint32(x, crc32.Checksum(x[4:], table))
 	return b
 }
 
@@ -81,5 +92,10 @@ func decodeHeader(b []byte) (h header, version uint32, valid bool) {
 	copy(h.directory[:], b[16:])
 	h.generation, h.previous = binary.LittleEndian.Uint64(b[32:]), binary.LittleEndian.Uint64(b[40:])
 	valid = string(b[4:12]) == magic && binary.LittleEndian.Uint32(b) == crc32.Checksum(b[4:headerFields], table)
+	// A later version of the extension may only add to it: anything else needs a new formatVersion.
+	if x := b[headerFields : headerFields+extensionBytes]; !isZero(x) {
+		h.size = int64(binary.LittleEndian.Uint64(x[8:]))
+		valid = valid && binary.LittleEndian.Uint32(x) == crc32.Checksum(x[4:], table)
+	}
 	return h, binary.LittleEndian.Uint32(b[12:]), valid
 }
