@@ -55,3 +55,17 @@ func (w *logWriter) writeCommit(ctx actor.Context, index uint64) {
 	w.hard = &raftpb.HardState{Term: new(w.hard.GetTerm()), Vote: new(w.hard.GetVote()), Commit: new(index)}
 	w.submit(ctx, &logWrite{}, logstore.GroupWrite{Group: w.cfg.Group, HardState: w.hard})
 }
+
+// commitUnwritten reports whether the commit index still has to be written.
+func (w *logWriter) commitUnwritten() bool {
+	return w.view.Commit > w.hard.GetCommit() && !w.diskFull
+}
+
+// writeIdleCommit writes the commit index of a group that has written nothing for a heartbeat
+// interval. Without it, a restarted replica would take its last entries for uncommitted ones, and
+// let a leader that has lost them replace them silently.
+func (w *logWriter) writeIdleCommit(ctx actor.Context) {
+	if w.commitUnwritten() && len(w.queue) == 0 && w.ticks > w.lastWritten+uint64(w.cfg.heartbeatTicks()) {
+		w.writeCommit(ctx, w.view.Commit)
+	}
+}

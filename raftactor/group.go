@@ -47,6 +47,8 @@ type group struct {
 	network    network
 	appends    outbox.Appends
 	senders    senders
+	conflict   conflictCheck
+	rebuild    rebuild
 }
 
 // request is a message of package consensus, and the actor that waits for the answer.
@@ -201,13 +203,13 @@ func (g *group) haltOnDamage(ctx actor.Context, f func()) {
 				return
 			}
 			_ = recover()
-			g.halt(ctx, g.storage.Failed.Error())
+			g.haltOrRebuild(ctx, g.storage.Failed.Error(), g.storage.Failed)
 		}()
 	}
 	f()
 }
 
-// halt stops this replica for good. Without it the others elect a leader if they need one; the node's other groups are not affected.
+// halt stops this replica. Without it the others elect a leader if they need one; the node's other groups are not affected.
 func (g *group) halt(ctx actor.Context, reason string) {
 	if g.phase == halted {
 		return

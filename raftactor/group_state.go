@@ -28,7 +28,7 @@ const (
 	opening  phase = iota // the log store is asked for the state of the log
 	creating              // the other initial voters are asked for the group, or its initial state is being written
 	running
-	halted // for good: a command can't be applied, or the log store failed
+	halted // a command can't be applied, the log store failed, or the data is damaged or in conflict
 )
 
 // groupState is the state that all parts of a group share. Each part embeds a pointer to it, and has a field for each other part that it uses.
@@ -55,7 +55,8 @@ type groupState struct {
 	config  members.Configuration
 	peers   peers.Table
 
-	digests peers.Digests
+	digests   peers.Digests
+	termStart uint64 // on a leader, the index of the first entry of its term
 
 	applier *actor.PID // the state machine's actor
 	// applying is the highest index that was given to the applier, applied the highest whose result came back.

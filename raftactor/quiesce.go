@@ -40,7 +40,7 @@ func (g *group) isIdle() bool {
 	return g.phase == running && !g.view.Dirty && !g.node.HasReady() && len(g.writes.queue) == 0 && g.appends.Empty() &&
 		g.storage.Last == g.view.Last && g.applied == g.view.Last && g.node.BasicStatus().GetCommit() == g.view.Last &&
 		!g.changes.inProgress() && g.changes.handover == nil && g.leadership.transfer == nil && !g.config.Joint() &&
-		g.proposals.idle() && g.forwarder.inFlight == 0 && g.reads.idle() && g.snapshots.idle()
+		g.proposals.idle() && g.forwarder.inFlight == 0 && g.reads.idle() && g.snapshots.idle() && !g.writes.commitUnwritten()
 }
 
 // due reports whether this replica leads a group that has had no work for long enough.

@@ -39,6 +39,8 @@ func (g *group) tick(ctx actor.Context, m *ticker.Tick) {
 	g.changes.complete(ctx)
 	g.changes.checkHandover(ctx)
 	g.slowDisk.check(ctx)
+	g.snapshots.advanceRenewals(ctx)
+	g.writes.writeIdleCommit(ctx)
 	if g.node.HasReady() || g.reads.waiting() || len(g.proposals.batch) > 0 {
 		g.scheduleFlush(ctx)
 	}
@@ -166,6 +168,7 @@ func (g *group) observe() {
 	if st.GetTerm() != g.view.Term || st.RaftState != g.view.Role {
 		g.meter.CommitTime.Cancel() // another leader may replace the entries
 		g.view.ReadsSent = 0
+		g.termStart = g.view.Last + 1
 		g.appends.Reset(g.cfg.appendLimits())
 		g.reads.roleChanged(st.RaftState == raft.StateLeader)
 	}
@@ -221,6 +224,8 @@ func (g *group) written(ctx actor.Context, m *logstore.Written) {
 	switch g.phase {
 	case creating:
 		g.created(ctx, m)
+	case halted:
+		g.rebuilt(ctx, m)
 	case running:
 		g.proposals.rounds.Written(m.Writes)
 		if err := g.writes.written(ctx, m); err != nil {
@@ -251,6 +256,9 @@ func (g *group) apply(ctx actor.Context, m *raftpb.Message) {
 
 // handleApplier handles an answer of the state machine's actor. Answers to an earlier instance are dropped.
 func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
+	if verified, ok := m.(*applier.Verified); ok && g.rebuild.waiting {
+		g.rebuildFrom(ctx, verified)
+	}
 	if m.ToInstance() != g.instance || g.phase != running {
 		return
 	}
@@ -272,7 +280,7 @@ func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
 	case *applier.Unreadable:
 		g.fallBack(ctx, m)
 	case *applier.Stopped:
-		g.halt(ctx, m.Reason)
+		g.haltOrRebuild(ctx, m.Reason, m.Err)
 	}
 }
 

@@ -32,7 +32,7 @@ func (g *group) receive(ctx actor.Context, m *actors.Inbound, r request) {
 }
 
 func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.Step) {
-	if g.phase != running {
+	if g.phase != running && !g.rebuild.waiting {
 		g.meter.Dropped.Add(uint64(len(s.GetMessages())))
 		return
 	}
@@ -43,6 +43,15 @@ func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.St
 	}
 	if !g.senders.accepts(peer) {
 		g.senders.refuseNonMember(ctx, peer, s)
+		return
+	}
+	if g.rebuild.waiting {
+		g.receiveDamaged(ctx, peer, s)
+		return
+	}
+	if s.GetRebuild() { // its sender takes no part in the group, and doesn't count as heard
+		g.quiescence.unquiesce(ctx, from)
+		g.snapshots.renew(ctx, from)
 		return
 	}
 	g.noteInstance(ctx, peer, s.GetInstance())
@@ -73,6 +82,9 @@ func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.St
 				g.haltWithLostEntries(ctx, m)
 			}
 			continue
+		}
+		if g.haltAtConflict(ctx, m) {
+			return
 		}
 		g.quiescence.noteMessage(ctx, from, m)
 		g.stepFromPeer(ctx, m)

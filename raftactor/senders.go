@@ -78,7 +78,7 @@ func (se *senders) accepts(peer *actors.PeerInfo) bool {
 // configuration.
 func (se *senders) refuseNonMember(ctx actor.Context, peer *actors.PeerInfo, s *wire.Step) {
 	now := se.env.Boot()
-	if se.applied < se.replayed {
+	if se.applied < se.replayed && se.phase == running {
 		se.meter.Dropped.Add(uint64(len(s.GetMessages())))
 		return
 	}

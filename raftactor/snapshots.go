@@ -38,6 +38,7 @@ type snapshotter struct {
 
 	tokens    uint64
 	sends     snapshots.Sends
+	renewals  renewals
 	verifying *raftpb.Message // the leader's snapshot whose file is being checked
 
 	fallback *fallback // outlives an instance
@@ -161,6 +162,8 @@ func (s *snapshotter) abandon(ctx actor.Context, code consensus.Code) {
 // configuration at once.
 func (s *snapshotter) send(ctx actor.Context, m *raftpb.Message) {
 	to := m.GetTo()
+	// RawNode ignores these fields of a MsgSnap. The follower checks them for a conflict.
+	m.Index, m.LogTerm = new(s.termStart), new(s.view.Term)
 	if s.fallback != nil { // this one can't be read, and the next one is about to be taken
 		s.node.ReportSnapshot(to, raft.SnapshotFailure)
 		return
@@ -201,6 +204,9 @@ func (s *snapshotter) sent(ctx actor.Context, m *snapshots.Sent) {
 	if m.Err != nil {
 		s.log.Warn("snapshot not sent", zap.Uint64("to", to), zap.Uint64("index", done.Ref.Index), zap.Error(m.Err))
 		s.node.ReportSnapshot(to, raft.SnapshotFailure)
+		if isDamage(m.Err) && done.Ref.Index == s.snapshotIndex() {
+			s.renew(ctx, to)
+		}
 	} else {
 		s.meter.Sent.Add(1)
 		s.sends.Received(done, s.env.Boot())

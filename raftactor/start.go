@@ -92,7 +92,7 @@ func (g *group) opened(ctx actor.Context, m *logstore.Opened) {
 	case m.Err != nil:
 		g.storeFailed(ctx, m.Err)
 	case m.State.Snapshot == nil && m.State.LastIndex == 0:
-		g.openedEmpty(ctx, m.State)
+		g.openedEmpty(ctx, withoutStaleMark(m.State))
 	default:
 		g.run(ctx, m.State)
 	}
@@ -110,10 +110,7 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 		g.halt(ctx, fmt.Sprintf("snapshot at index %d: %v", ref.Index, err))
 		return
 	}
-	if err := g.senders.reset(g.storage); err != nil {
-		g.halt(ctx, fmt.Sprintf("membership changes in the log: %v", err))
-		return
-	}
+	unreadable := g.senders.reset(g.storage) // a damaged replica needs the rest to be rebuilt
 	g.senders.roster.Set(&g.config)
 	g.senders.roster.Confirm(g.confirmedMembers)
 	g.peers.SetMembers(g.config.Peers())
@@ -128,6 +125,14 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 	g.view.Last, g.writes.hard = g.storage.Last, state.HardState
 	g.writes.durableCommit = g.storage.Hard.GetCommit()
 	g.observe()
+	if state.HardState.GetVote() == conflictVote {
+		g.haltInConflict(ctx)
+		return
+	}
+	if unreadable != nil {
+		g.haltOrRebuild(ctx, fmt.Sprintf("membership changes in the log: %v", unreadable), unreadable)
+		return
+	}
 	g.log.Log(g.routine, "replica running", zap.Uint64("replica", g.cfg.Replica), zap.Uint64("term", g.view.Term), zap.Uint64("commit", g.view.Commit),
 		zap.Uint64("last", g.view.Last), zap.Uint64("snapshot", ref.Index), zap.Uint64s("voters", g.config.State.GetVoters()))
 

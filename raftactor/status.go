@@ -70,6 +70,7 @@ var roles = map[raft.StateType]consensus.Role{
 // status describes this replica for operators. Before the first start of RawNode it contains little.
 func (g *group) status() *consensus.Status {
 	s := &consensus.Status{Group: g.cfg.Group, Self: g.peer(g.cfg.Replica), Halted: g.reason, NowMs: g.env.Now().UnixMilli()}
+	s.Conflict, s.Damaged = g.conflict.found, g.rebuild.waiting
 	if g.node == nil {
 		return s
 	}

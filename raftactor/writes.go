@@ -33,6 +33,7 @@ type logWriter struct {
 	appended peers.Lag
 
 	durableCommit uint64        // the commit index on disk
+	lastWritten   uint64        // in ticks
 	held          []heldEntries // limited by what RawNode hands out before any of it is applied
 }
 
@@ -166,6 +167,7 @@ func (w *logWriter) written(ctx actor.Context, m *logstore.Written) error {
 		}
 		if m.Err == nil {
 			a.done = true
+			w.lastWritten = w.ticks
 			w.durableCommit = max(w.durableCommit, a.hard.GetCommit())
 			w.release(ctx)
 		}

@@ -285,12 +285,22 @@ func TestScenarioHardStateDamage(t *testing.T) {
 	damaged(t, func(_ *testkit.World, n *testkit.Node) { n.Disk().DamageHardState(meta) })
 }
 
-// A damaged snapshot must not become the state of a machine, its own or another's.
+// A damaged snapshot must not become the state of a machine. The replica gets the leader's.
 func TestScenarioSnapshotDamage(t *testing.T) {
-	damaged(t, func(w *testkit.World, n *testkit.Node) {
+	play(t, testkit.Scenario{}, func(w *testkit.World) {
+		leader := formed(w)
+		w.PutEventually(1, leader, "k", "1", 5*time.Second)
+		w.Await("the log is everywhere", 5*time.Second, testkit.SameIndexes)
+		n := w.NodesWithout(leader)[0]
 		taken, err := consensus.Reply[*consensus.SnapshotTaken](n.Ask(metaActor, &consensus.TakeSnapshot{}, time.Second))
 		w.Require("a snapshot is taken", err == nil, "%v", err)
 		n.Disk().DamageSnapshot(meta, taken.GetIndex())
+		n.Restart()
+		read(w, n, "k", "1")
+		w.Require("it has a new snapshot", n.Status().GetSnapshotIndex() > taken.GetIndex(), "%v", n.Status())
+		leader.Crash(testkit.LoseUnsynced)
+		w.PutEventually(1, n, "k", "2", 10*time.Second)
+		leader.Restart()
 	})
 }
 
@@ -332,8 +342,7 @@ func TestScenarioLogDamageOnLeader(t *testing.T) {
 			}
 			return nil
 		})
-		leader.Wipe()
-		leader.Restart()
 		read(w, leader, "k", "1")
+		w.Require("the damaged replica was rebuilt", !leader.Disk().Damaged(), "%v", leader.Status())
 	})
 }

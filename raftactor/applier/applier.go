@@ -79,8 +79,9 @@ func (a *applier) accepts(instance uint64) bool { return instance == a.instance 
 
 // stop ends applying for good. The command would fail again at every start, so the group halts with the reason.
 func (a *applier) stop(ctx actor.Context, format string, args ...any) {
-	a.reason = fmt.Sprintf(format, args...)
-	ctx.Send(ctx.Parent(), &Stopped{instance(a.instance), a.reason})
+	err := fmt.Errorf(format, args...)
+	a.reason = err.Error()
+	ctx.Send(ctx.Parent(), &Stopped{instance(a.instance), a.reason, err})
 }
 
 // begin restores the snapshot that the log starts at. If its file is damaged or missing, an earlier snapshot can replace it. Any other failure would
@@ -99,13 +100,13 @@ func (a *applier) begin(ctx actor.Context, m *Begin) {
 			return
 		}
 	}
-	a.stop(ctx, "snapshot at index %d can't be restored: %v", m.Ref.Index, err)
+	a.stop(ctx, "snapshot at index %d can't be restored: %w", m.Ref.Index, err)
 }
 
 // load restores a snapshot, or stops the applier.
 func (a *applier) load(ctx actor.Context, ref *logstore.SnapshotRef) bool {
 	if err := a.restore(ref); err != nil {
-		a.stop(ctx, "snapshot at index %d can't be restored: %v", ref.Index, err)
+		a.stop(ctx, "snapshot at index %d can't be restored: %w", ref.Index, err)
 		return false
 	}
 	return true

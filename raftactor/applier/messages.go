@@ -103,6 +103,7 @@ type (
 	Stopped struct {
 		instance
 		Reason string
+		Err    error // the reason as an error
 	}
 	// QueriesAnswered says that the next queries are answered, in the order in which they were sent.
 	QueriesAnswered struct{ Count int }

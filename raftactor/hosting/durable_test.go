@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
@@ -35,4 +37,23 @@ func TestMoveSurvivesAPowerFailure(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDamagedReplicaIsRebuiltUnderLoad(t *testing.T) {
+	play(t, testkit.Scenario{Nodes: 3}, func(w *testkit.World, k *kinds) {
+		k.want(group, 1, 2, 3)
+		k.settled(group, 10*time.Second)
+		n := w.Node(3)
+		must(w, 1, n, group, "a", "1")
+		stop := load(w, group, 10, 11)
+		taken, err := consensus.Reply[*consensus.SnapshotTaken](n.Ask(actors.RaftName(group), &consensus.TakeSnapshot{}, time.Second))
+		w.Require("a snapshot is taken", err == nil, "%v", err)
+		n.Disk().DamageSnapshot(group, taken.GetIndex())
+		n.Restart()
+		must(w, 1, n, group, "a", "2")
+		w.Node(1).Crash(testkit.LoseUnsynced)
+		must(w, 1, n, group, "a", "3")
+		stop()
+		w.RunFor(4 * time.Second)
+	})
 }

@@ -216,7 +216,7 @@ func (h *host) check(ctx actor.Context, r *replica) {
 			h.scheduleWork(ctx)
 		case st.GetRole() == consensus.RoleLeader:
 			h.lead(ctx, r, st)
-		case !r.wanted:
+		case !r.wanted && !st.GetConflict(): // that one may have the only copy of acknowledged writes
 			r.leader = leaderState{}
 			h.askMember(ctx, r, st)
 		default:

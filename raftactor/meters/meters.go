@@ -46,6 +46,9 @@ type Meters struct {
 	Leader, Term, Commit, Applied, Halted                                                                                                  actors.Gauge
 	CommitTime, ApplyTime                                                                                                                  Stopwatch
 
+	Rebuilds  actors.Counter
+	Conflicts actors.Counter
+
 	refused map[string]actors.Counter
 	logged  map[string]time.Duration // when a refusal was last logged, by reason
 	make    func(reason string) actors.Counter
@@ -75,6 +78,8 @@ func New(m actors.Metrics, group string) *Meters {
 		Overdue:    counter("commits_overdue_total", "Times this leader sent deferred appends because a commit took longer than usual."),
 		Exits:      counter("leader_exits_total", "Leaders that this replica stopped following before the election timeout, because their process had exited."),
 		Differing:  counter("state_differences_total", "Digests of another replica that differ from this replica's at the same index: one of them is wrong."),
+		Rebuilds:   counter("rebuilds_total", "Times a damaged replica was rebuilt from a snapshot of its leader."),
+		Conflicts:  counter("conflicts_total", "Replicas that halted because they have committed entries that their leader lacks."),
 		Leader:     gauge("leader", "1 on the leader."),
 		Term:       gauge("term", "The current term."),
 		Commit:     gauge("commit_index", "The highest index known to be committed."),

@@ -36,6 +36,9 @@ type sendEnd struct {
 // Idle reports whether no snapshot is being sent.
 func (s *Sends) Idle() bool { return len(s.open) == 0 }
 
+// InProgress reports whether a snapshot is being sent to a follower.
+func (s *Sends) InProgress(to uint64) bool { return s.open[to] != nil }
+
 // Begin notes a snapshot that is being sent. It replaces the one that its receiver was sent before.
 func (s *Sends) Begin(sending *Sending) {
 	if s.open == nil {
