@@ -109,7 +109,10 @@ func (g *group) rebuildFrom(ctx actor.Context, m *applier.Verified) {
 		return
 	}
 	g.rebuild.token = g.writes.nextToken()
-	write := logstore.GroupWrite{Group: g.cfg.Group, Snapshot: m.Ref, Compact: m.Ref.Index}
+	write := logstore.GroupWrite{Group: g.cfg.Group, Snapshot: m.Ref}
+	if term, err := g.cfg.Store.Reader.Term(g.cfg.Group, m.Ref.Index); err == nil && term == m.Ref.Term {
+		write.Compact = m.Ref.Index // any other log is replaced as a whole
+	}
 	ctx.Request(g.cfg.Store.Writer, &logstore.Write{GroupWrite: write, Token: g.rebuild.token})
 }
 

@@ -152,6 +152,9 @@ func TestApplyPanicHaltsTheGroupAndNamesTheCommand(t *testing.T) {
 		w.nodes[1].crash()
 		w.nodes[1].start(nil)
 		w.until("halt after restart", 5*time.Second, func() bool { return w.nodes[0].status().GetHalted() != "" })
+		if w.nodes[0].status().GetDamaged() {
+			t.Fatal("a replica that halted at a command waits for a rebuild")
+		}
 	}
 }
 

@@ -1,11 +1,15 @@
 package hosting_test
 
 import (
+	"math"
 	"testing"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
@@ -55,5 +59,26 @@ func TestDamagedReplicaIsRebuiltUnderLoad(t *testing.T) {
 		must(w, 1, n, group, "a", "3")
 		stop()
 		w.RunFor(4 * time.Second)
+	})
+}
+
+// The mark is written as it is stored: a real conflict would break the test kit's invariants.
+func TestReplicaInConflictIsKeptWhenItsGroupMoves(t *testing.T) {
+	play(t, testkit.Scenario{Nodes: 4}, func(w *testkit.World, k *kinds) {
+		k.want(group, 1, 2, 3)
+		k.settled(group, 10*time.Second)
+		n := w.Node(3)
+		must(w, 1, n, group, "a", "1")
+		w.RunFor(time.Second)
+		before := n.Disk().State(group)
+		mark := &raftpb.HardState{Term: new(before.HardState.GetTerm() + 1), Vote: new(uint64(math.MaxUint64)), Commit: new(before.LastIndex)}
+		_, err := n.Ask(actors.NameStore, &logstore.Write{GroupWrite: logstore.GroupWrite{Group: group, HardState: mark}}, time.Second)
+		w.Require("the mark is written", err == nil, "%v", err)
+		n.Restart()
+		k.want(group, 1, 2, 4)
+		k.settled(group, 30*time.Second)
+		w.RunFor(10 * time.Second)
+		st := status(n, group)
+		w.Require("the replica is kept", st.GetConflict() && n.Disk().State(group).LastIndex == before.LastIndex, "%v", st)
 	})
 }
