@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -35,6 +36,18 @@ func (g *group) committedOnDisk() uint64 {
 	return min(max(g.writes.durableCommit, g.applied), g.storage.Last)
 }
 
+// committedTerm returns the term of a committed entry, 0 if the log has no such entry.
+func (g *group) committedTerm(index uint64) uint64 {
+	if index == 0 || g.node == nil || index > g.committedOnDisk() {
+		return 0
+	}
+	term, err := g.storage.Term(index)
+	if err != nil {
+		return 0
+	}
+	return term
+}
+
 // haltAtConflict compares an append or a snapshot of the leader with the log. It reports whether
 // they are in conflict.
 func (g *group) haltAtConflict(ctx actor.Context, m *raftpb.Message) bool {
@@ -54,14 +67,11 @@ func (g *group) haltAtConflict(ctx actor.Context, m *raftpb.Message) bool {
 
 // contradicts reports whether the committed entry at an index can't have that term.
 func (g *group) contradicts(index, term uint64) bool {
-	if index == 0 || index > g.committedOnDisk() {
-		return false
-	}
-	if own, err := g.storage.Term(index); err == nil {
+	if own := g.committedTerm(index); own != 0 {
 		return own != term
 	}
-	ref := g.storage.Ref // the entry was compacted, and terms never decrease along a log
-	return ref != nil && index <= ref.Index && term > ref.Term
+	ref := g.storage.Ref // it covers compacted entries, and terms never decrease along a log
+	return ref != nil && index > 0 && index <= ref.Index && term > ref.Term
 }
 
 // entriesDiffer compares the entries of an append with those that the log already has. Their data
@@ -125,10 +135,12 @@ func (g *group) markConflict(ctx actor.Context) {
 }
 
 func (g *group) haltInConflict(ctx actor.Context) {
-	reason := fmt.Sprintf("conflict: the leader lacks entries that this replica has committed (up to index %d), so the disk of another "+
-		"node has lost acknowledged writes; this node keeps them: stop it and copy its data directory, then either accept the loss "+
-		"(rivven-node recover reset on it), or go on from its data and lose what was written since (rivven-node recover --help)",
-		g.committedOnDisk())
+	keep := "rivven-node recover --help"
+	if _, ofKind := partition.ParseGroup(g.cfg.Group); ofKind {
+		keep = fmt.Sprintf("rivven-node repair apply --from-group %s --from-node %d", g.cfg.Group, g.cfg.NodeID)
+	}
+	reason := fmt.Sprintf("conflict: the group has lost acknowledged writes that this replica keeps (up to index %d): go on from its "+
+		"data and lose later writes (%s), or accept the loss (rivven-node recover reset on this node)", g.committedOnDisk(), keep)
 	g.conflict.found = true
 	g.rebuild.waiting = false
 	g.meter.Conflicts.Add(1)

@@ -33,6 +33,10 @@ func (escalate) HandleFailure(_ *actor.ActorSystem, s actor.Supervisor, _ *actor
 // that it knows is left to ask. Local message.
 type ConfirmMembers struct{ Peers []*consensus.Peer }
 
+// ReportConflict tells a replica that its group has lost entries which the replica has committed.
+// It halts, also for later starts, and keeps its data. Local message.
+type ReportConflict struct{}
+
 // Step carries Raft messages between the replicas of a group. Test kits inspect it.
 type Step = wire.Step
 

@@ -803,7 +803,9 @@ func (x *Session) GetId() uint64 {
 }
 
 type GetStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The index of an entry whose term is wanted, see Status.entry_term. 0: none.
+	EntryIndex    uint64 `protobuf:"varint,1,opt,name=entry_index,json=entryIndex,proto3" json:"entry_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -836,6 +838,13 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
 	return file_actors_consensus_consensus_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GetStatus) GetEntryIndex() uint64 {
+	if x != nil {
+		return x.EntryIndex
+	}
+	return 0
 }
 
 type Progress struct {
@@ -986,6 +995,8 @@ type Status struct {
 	Conflict bool `protobuf:"varint,51,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	// The replica halted because its data is damaged, and waits for a snapshot of the leader.
 	Damaged bool `protobuf:"varint,52,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// The term of the entry at GetStatus.entry_index. 0 unless it is committed and still in the log.
+	EntryTerm uint64 `protobuf:"varint,53,opt,name=entry_term,json=entryTerm,proto3" json:"entry_term,omitempty"`
 	// The wall clock of the node, in milliseconds since 1970.
 	NowMs int64 `protobuf:"varint,21,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// Free bytes on the disk of the log. Not set if that is unknown.
@@ -1188,6 +1199,13 @@ func (x *Status) GetDamaged() bool {
 		return x.Damaged
 	}
 	return false
+}
+
+func (x *Status) GetEntryTerm() uint64 {
+	if x != nil {
+		return x.EntryTerm
+	}
+	return 0
 }
 
 func (x *Status) GetNowMs() int64 {
@@ -1784,8 +1802,10 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\vOpenSession\x12\x1c\n" +
 	"\tforwarded\x18\x01 \x01(\bR\tforwarded\"\x19\n" +
 	"\aSession\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"\v\n" +
-	"\tGetStatus\"\x9b\x02\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\",\n" +
+	"\tGetStatus\x12\x1f\n" +
+	"\ventry_index\x18\x01 \x01(\x04R\n" +
+	"entryIndex\"\x9b\x02\n" +
 	"\bProgress\x12-\n" +
 	"\x04peer\x18\x01 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04peer\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12\x12\n" +
@@ -1796,7 +1816,7 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\vlag_entries\x18\a \x01(\x04R\n" +
 	"lagEntries\x12\x15\n" +
 	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12\x1b\n" +
-	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\"\x8e\b\n" +
+	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\"\xad\b\n" +
 	"\x06Status\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12-\n" +
 	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\x12-\n" +
@@ -1823,7 +1843,9 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\bproblems\x18\x14 \x03(\tR\bproblems\x12-\n" +
 	"\x12membership_pending\x182 \x01(\bR\x11membershipPending\x12\x1a\n" +
 	"\bconflict\x183 \x01(\bR\bconflict\x12\x18\n" +
-	"\adamaged\x184 \x01(\bR\adamaged\x12\x15\n" +
+	"\adamaged\x184 \x01(\bR\adamaged\x12\x1d\n" +
+	"\n" +
+	"entry_term\x185 \x01(\x04R\tentryTerm\x12\x15\n" +
 	"\x06now_ms\x18\x15 \x01(\x03R\x05nowMs\x12+\n" +
 	"\x0fdisk_free_bytes\x18\x16 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01\x12%\n" +
 	"\x0esnapshot_error\x18\x1e \x01(\tR\rsnapshotError\x12'\n" +

@@ -579,6 +579,11 @@ func (m *GetStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.EntryIndex != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EntryIndex))
+		i--
+		dAtA[i] = 0x8
+	}
 	return len(dAtA) - i, nil
 }
 
@@ -709,6 +714,13 @@ func (m *Status) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.EntryTerm != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EntryTerm))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xa8
 	}
 	if m.Damaged {
 		i--
@@ -1644,6 +1656,9 @@ func (m *GetStatus) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
+	if m.EntryIndex != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.EntryIndex))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1800,6 +1815,9 @@ func (m *Status) SizeVT() (n int) {
 	}
 	if m.Damaged {
 		n += 3
+	}
+	if m.EntryTerm != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.EntryTerm))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3129,6 +3147,25 @@ func (m *GetStatus) UnmarshalVT(dAtA []byte) error {
 			return fmt.Errorf("proto: GetStatus: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
+		case 1:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EntryIndex", wireType)
+			}
+			m.EntryIndex = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.EntryIndex |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4204,6 +4241,25 @@ func (m *Status) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Damaged = bool(v != 0)
+		case 53:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EntryTerm", wireType)
+			}
+			m.EntryTerm = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.EntryTerm |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1,7 +1,6 @@
 package hosting_test
 
 import (
-	"math"
 	"testing"
 	"time"
 
@@ -62,23 +61,26 @@ func TestDamagedReplicaIsRebuiltUnderLoad(t *testing.T) {
 	})
 }
 
-// The mark is written as it is stored: a real conflict would break the test kit's invariants.
-func TestReplicaInConflictIsKeptWhenItsGroupMoves(t *testing.T) {
+// A replica with a committed entry that its group lacks returns after it was replaced.
+func TestReplacedReplicaKeepsLostWrites(t *testing.T) {
 	play(t, testkit.Scenario{Nodes: 4}, func(w *testkit.World, k *kinds) {
-		k.want(group, 1, 2, 3)
+		k.want(group, -1, -2, 3)
 		k.settled(group, 10*time.Second)
-		n := w.Node(3)
+		n := leader(w, group, 10*time.Second, 3)
 		must(w, 1, n, group, "a", "1")
 		w.RunFor(time.Second)
-		before := n.Disk().State(group)
-		mark := &raftpb.HardState{Term: new(before.HardState.GetTerm() + 1), Vote: new(uint64(math.MaxUint64)), Commit: new(before.LastIndex)}
-		_, err := n.Ask(actors.NameStore, &logstore.Write{GroupWrite: logstore.GroupWrite{Group: group, HardState: mark}}, time.Second)
-		w.Require("the mark is written", err == nil, "%v", err)
-		n.Restart()
+		state := n.Disk().State(group)
+		hard := &raftpb.HardState{Term: state.HardState.Term, Vote: state.HardState.Vote, Commit: new(state.LastIndex + 1)}
+		lost := logstore.GroupWrite{Group: group, HardState: hard, Entries: []*raftpb.Entry{{Index: hard.Commit, Term: hard.Term}}}
+		_, err := n.Ask(actors.NameStore, &logstore.Write{GroupWrite: lost}, time.Second)
+		w.Require("the entry is written", err == nil, "%v", err)
+		n.Crash(testkit.KeepPageCache)
+		n.Disk().DamageSnapshot("unused", 1) // the test kit lets replicas halt only on a damaged disk
 		k.want(group, 1, 2, 4)
 		k.settled(group, 30*time.Second)
-		w.RunFor(10 * time.Second)
+		n.Restart()
+		w.RunFor(15 * time.Second)
 		st := status(n, group)
-		w.Require("the replica is kept", st.GetConflict() && n.Disk().State(group).LastIndex == before.LastIndex, "%v", st)
+		w.Require("the replica is kept", st.GetConflict() && n.Disk().State(group).LastIndex == hard.GetCommit(), "%v", st)
 	})
 }

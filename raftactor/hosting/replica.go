@@ -266,13 +266,14 @@ func (h *host) askMember(ctx actor.Context, r *replica, st *consensus.Status) {
 func (h *host) confirmRemoval(ctx actor.Context, r *replica, member *consensus.Peer, redirect bool) {
 	pid, probes := actor.NewPID(member.GetAddress(), actors.RaftName(r.group)), r.probes
 	r.busy, r.waits = true, fmt.Sprintf("node %d has not confirmed that the replica was removed from the group", member.GetNodeId())
+	committed := h.lastCommitted(r.group)
 	actors.Ask(ctx, pid, &consensus.ReadIndex{}, statusTimeout, func(res any, err error) {
 		read, err := consensus.Reply[*consensus.ReadIndexed](res, err)
 		if err != nil {
 			r.busy = r.stopping
 			return
 		}
-		actors.Ask(ctx, pid, &consensus.GetStatus{}, statusTimeout, func(res any, err error) {
+		actors.Ask(ctx, pid, &consensus.GetStatus{EntryIndex: committed.index}, statusTimeout, func(res any, err error) {
 			r.busy = r.stopping
 			theirs, err := consensus.Reply[*consensus.Status](res, err)
 			if err != nil || theirs.GetApplied() < read.GetIndex() || !excludes(theirs, h.cfg.Replica.Replica) || r.wanted || r.probes != probes {
@@ -281,6 +282,12 @@ func (h *host) confirmRemoval(ctx actor.Context, r *replica, member *consensus.P
 			if theirs.GetRole() != consensus.RoleLeader || theirs.GetMembershipPending() {
 				if redirect && theirs.GetLeader().GetAddress() != "" {
 					h.confirmRemoval(ctx, r, theirs.GetLeader(), false)
+				}
+				return
+			}
+			if committed.lostBy(theirs) {
+				if r.pid != nil {
+					ctx.Send(r.pid, &raftactor.ReportConflict{})
 				}
 				return
 			}
