@@ -95,24 +95,21 @@ func finishReplacement(dir string) (*NewCluster, error) {
 			return nil, fmt.Errorf("finish the replacement of the data in %s: %w", dir, err)
 		}
 	}
-	return &c.Cluster, errors.Join(os.RemoveAll(stage), logstore.SyncDirectory(dir))
+	return &c.Cluster, removeStaging(dir)
 }
 
 func replaceOne(dir, stage, archive, name string) error {
 	next, place := filepath.Join(stage, name), filepath.Join(dir, name)
+	if isLink(next) {
+		return replaceMounted(dir, archive)
+	}
 	if _, err := os.Stat(next); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	if _, err := os.Stat(place); err == nil && archive != "" {
-		if err := os.MkdirAll(archive, 0o700); err != nil {
-			return err
-		}
-		if err := os.Rename(place, filepath.Join(archive, name)); err != nil {
-			return err
-		}
-		if err := errors.Join(logstore.SyncDirectory(archive), logstore.SyncDirectory(filepath.Dir(archive))); err != nil {
+		if err := moveToArchive(dir, archive, name); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,6 @@ package recovery
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +15,9 @@ import (
 var ErrNoState = errors.New("no state of a node")
 
 // Reset moves the state of a stopped node to an archive within its data directory, and returns the archive's path. Other files, such
-// as certificates, stay. At its next start the node joins its peers' cluster as a new replica. An interrupted Reset can be repeated.
+// as certificates, stay. At its next start the node joins its peers' cluster, or else its former one, as a new replica.
+// If the directory of snapshots is a mount or a link, the snapshots stay on that disk, and the
+// archive links to them. An interrupted Reset can be repeated.
 func Reset(dir string, now time.Time) (archive string, err error) {
 	if err := CheckInterrupted(dir); err != nil {
 		return "", err
@@ -29,23 +30,25 @@ func Reset(dir string, now time.Time) (archive string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	archive = filepath.Join(dir, "archive-"+now.UTC().Format("20060102T150405Z"))
+	mounted, err := snapshotsAreMounted(dir)
+	if err != nil {
+		return "", err
+	}
+	archive = unusedArchive(dir, now)
 	moved := false
 	for _, name := range slices.Backward(stateNames) { // the log first, because a node can't start with a log and no snapshots
-		place := filepath.Join(dir, name)
-		if _, err := os.Stat(place); errors.Is(err, fs.ErrNotExist) {
+		holds, err := holdsState(dir, name)
+		switch {
+		case err != nil:
+		case !holds:
 			continue
-		} else if err != nil {
-			return "", err
+		case mounted && name == SnapshotsDirectory:
+			err = archiveMounted(dir, archive)
+		default:
+			err = moveToArchive(dir, archive, name)
 		}
-		if err := os.MkdirAll(archive, 0o700); err != nil {
-			return "", err
-		}
-		if err := os.Rename(place, filepath.Join(archive, name)); err != nil {
-			return "", err
-		}
-		if err := errors.Join(logstore.SyncDirectory(archive), logstore.SyncDirectory(dir)); err != nil {
-			return "", err
+		if err != nil {
+			return "", fmt.Errorf("archive %s, which a repeated reset finishes: %w", name, err)
 		}
 		moved = true
 	}
@@ -53,4 +56,27 @@ func Reset(dir string, now time.Time) (archive string, err error) {
 		return "", fmt.Errorf("%w in %s", ErrNoState, dir)
 	}
 	return archive, nil
+}
+
+// unusedArchive returns the path for an archive. A second one within a second gets a number, so that
+// it doesn't overwrite the first.
+func unusedArchive(dir string, now time.Time) string {
+	first := filepath.Join(dir, "archive-"+now.UTC().Format("20060102T150405Z"))
+	path := first
+	for number := 2; ; number++ {
+		if _, err := os.Lstat(path); err != nil {
+			return path
+		}
+		path = fmt.Sprintf("%s-%d", first, number)
+	}
+}
+
+func moveToArchive(dir, archive, name string) error {
+	if err := os.MkdirAll(archive, 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(filepath.Join(dir, name), filepath.Join(archive, name)); err != nil {
+		return err
+	}
+	return errors.Join(logstore.SyncDirectory(archive), logstore.SyncDirectory(dir))
 }

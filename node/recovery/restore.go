@@ -33,7 +33,9 @@ func Restore(in io.Reader, t Target) (cluster *NewCluster, err error) {
 		return cluster, err
 	}
 	for _, name := range stateNames {
-		if _, err := os.Stat(filepath.Join(t.DataDir, name)); err == nil {
+		if holds, err := holdsState(t.DataDir, name); err != nil {
+			return nil, err
+		} else if holds {
 			return nil, fmt.Errorf("%w: %s exists: archive the old state with \"rivven-node recover reset\", or restore into another directory", ErrNotEmpty, filepath.Join(t.DataDir, name))
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -66,7 +65,7 @@ type staging struct {
 // newStaging creates an empty staging directory. The caller holds the lock of the data directory.
 func newStaging(t Target) (*staging, error) {
 	st := &staging{target: t, dir: stagingDir(t.DataDir), done: make(chan logstore.Completion, 1)}
-	if err := os.RemoveAll(st.dir); err != nil {
+	if err := prepareStaging(t.DataDir); err != nil {
 		return nil, err
 	}
 	var err error
@@ -82,7 +81,9 @@ func newStaging(t Target) (*staging, error) {
 	return st, nil
 }
 
-func (st *staging) abort() error { return errors.Join(st.store.Close(), os.RemoveAll(st.dir)) }
+func (st *staging) abort() error {
+	return errors.Join(st.store.Close(), removeStaging(st.target.DataDir))
+}
 
 // addSnapshot writes a group's snapshot with this node as the only voter. data may be nil if the snapshot has no data.
 func (st *staging) addSnapshot(ref *logstore.SnapshotRef, data io.Reader) error {
