@@ -26,6 +26,7 @@ func openFiles(cfg Config, env actors.Env) (Storage, error) {
 		return Storage{}, err
 	}
 	s := Storage{Store: store, Generations: durableFile(filepath.Join(cfg.DataDir, "generations"))}
+	s.KnownMembers = durableFile(filepath.Join(cfg.DataDir, "known-members"))
 	// Check again: a restore or recovery may have held the directory lock until now.
 	if err := recovery.CheckInterrupted(cfg.DataDir); err != nil {
 		return Storage{}, errors.Join(err, store.Close())

@@ -64,6 +64,9 @@ type Storage struct {
 	Files snapshots.Files
 	// Generations stores the generations of the peers' data directories; nil keeps them in memory.
 	Generations bootstrap.GenerationsFile
+	// KnownMembers stores the addresses of members, so that the node finds its cluster after it has
+	// lost the content of Store; nil stores none.
+	KnownMembers bootstrap.GenerationsFile
 	// ResetKey lets peers detect after a restart that their connections to this node are gone.
 	ResetKey [32]byte
 }

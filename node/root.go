@@ -39,6 +39,7 @@ type root struct {
 	clusterMembers   *actors.Members // nodes whose messages are accepted; nil without a Raft group: then every node with a certificate is accepted
 	drainingNodes    actors.Members  // as the metadata says
 	observedReplicas []string        // addresses of replicas of the metadata if this node has none
+	knownMembers     []string        // seeds of the membership if none are configured
 	replacing        map[string]bool // actors that must stop before the replica replaces the observer, or the other way round
 	quorum           quorumMonitor
 	draining         bool
@@ -141,6 +142,7 @@ func (r *root) open(ctx actor.Context) error {
 // onReady starts the actors that need a cluster.
 func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 	r.identity.ClusterID, r.observedReplicas = m.ClusterID, m.ObservedReplicas
+	r.knownMembers = m.KnownMembers
 	run := r.node.opts.components
 	for _, step := range []struct {
 		runs  bool

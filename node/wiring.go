@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -194,10 +195,21 @@ func (r *root) spawnBootstrap(ctx actor.Context) error {
 		InitialState: func(voters []*consensus.Peer) []logstore.GroupWrite {
 			return []logstore.GroupWrite{members.InitialWrite(r.node.opts.group, raftPeers(voters))}
 		},
-		Generations: r.generations,
-		Report:      ctx.Self(),
+		Generations:    r.generations,
+		KnownMembers:   r.storage.KnownMembers,
+		FormAloneAfter: r.formAloneAfter(),
+		Report:         ctx.Self(),
 	})
 	return r.spawn(ctx, props, err, actors.NameBootstrap)
+}
+
+// formAloneAfter is longer than the time between two packets of a member that dials this node. No
+// member knows a port that the system has just chosen.
+func (r *root) formAloneAfter() time.Duration {
+	if _, port, _ := net.SplitHostPort(r.node.cfg.Bind); port == "0" || r.storage.KnownMembers == nil {
+		return 0
+	}
+	return 4 * time.Second
 }
 
 func (r *root) spawnSwim(ctx actor.Context) error {
@@ -205,7 +217,7 @@ func (r *root) spawnSwim(ctx actor.Context) error {
 	props, err := swimactor.Props(swimactor.Config{
 		NodeID: cfg.ID, DirectoryID: id.DirectoryID, Generation: id.Generation, Name: cfg.NodeName, ClusterID: id.ClusterID,
 		Address: r.node.Address(), GossipAddress: r.node.GossipAddress(),
-		KnownPeers: slices.Concat(cfg.Gossip.KnownPeers, cfg.Peers), Tags: memberTags(cfg, BuildVersion().Version, r.node.opts.kinds), Protocol: cfg.Gossip.Protocol(),
+		KnownPeers: slices.Concat(cfg.Gossip.KnownPeers, cfg.Peers, r.knownMembers), Tags: memberTags(cfg, BuildVersion().Version, r.node.opts.kinds), Protocol: cfg.Gossip.Protocol(),
 		Authority: r.authority(),
 	})
 	if err := r.spawn(ctx, props, err, actors.NameSwim); err != nil {

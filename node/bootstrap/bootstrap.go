@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -50,6 +51,12 @@ type Config struct {
 	InitialState func(voters []*consensus.Peer) []logstore.GroupWrite
 	// Generations is the table of the peers' generations, which this actor writes to disk; nil if the node has none.
 	Generations *Generations
+	// KnownMembers is a file that outlasts a reset of the node; nil if the node has none. This actor
+	// writes the addresses of members to it. A new node forms no cluster without those it finds there.
+	KnownMembers GenerationsFile
+	// FormAloneAfter is how long a new node without other peers waits before it forms a cluster on
+	// its own. If a member of a cluster connects meanwhile, the node joins that one. 0: no wait.
+	FormAloneAfter time.Duration
 	// Report receives *Ready, and until then *Waiting each time the reasons to wait change. It receives *Ready again if the node has lost its replica while it
 	// was away, and is an observer now.
 	Report *actor.PID
@@ -62,6 +69,8 @@ type Ready struct {
 	Joined bool
 	// ObservedReplicas is set if the node has no replica of the group. It has addresses of nodes that have one.
 	ObservedReplicas []string
+	// KnownMembers has addresses of members if no other node is configured as a peer.
+	KnownMembers []string
 }
 
 // Waiting lists what prevents a node from forming or joining a cluster.
@@ -124,6 +133,7 @@ type bootstrap struct {
 	joining         bool
 	leaderlessSince time.Duration // since when the local replica has known no leader; 0 while it knows one
 	memberList      memberList
+	former          formerCluster
 }
 
 func (b *bootstrap) Receive(ctx actor.Context) {
@@ -138,6 +148,8 @@ func (b *bootstrap) Receive(ctx actor.Context) {
 		b.memberList.onUnknownSender(ctx, m.peer)
 	case *forgetSender:
 		b.cfg.Members.ClearReport(m.node)
+	case *actors.PeerUp:
+		b.onPeerUp(m.Peer)
 	case *actors.Inbound:
 		b.serve(ctx, m)
 	}
@@ -156,14 +168,14 @@ func (b *bootstrap) start(ctx actor.Context) {
 		panic(actors.Fatal(err))
 	}
 	b.configuration = configuration
+	b.former = loadFormerCluster(b.cfg.KnownMembers)
 	switch {
 	case b.id.ClusterID != "" && b.mayObserve(configuration):
 		b.pollPeers(ctx)
 	case b.id.ClusterID != "":
 		b.becomeMember(ctx, configuration, nil)
-	case len(b.view.configured) == 0:
-		b.formCluster(ctx, []*Candidate{b.view.self})
 	default:
+		ctx.Request(b.cfg.Remote, &actors.SubscribePeers{})
 		b.pollPeers(ctx)
 	}
 	b.schedule(ctx)
@@ -181,20 +193,11 @@ func (b *bootstrap) schedule(ctx actor.Context) {
 func (b *bootstrap) onPollTick(ctx actor.Context) {
 	if b.ready {
 		b.memberList.refresh(ctx)
+		b.callFirstNode(ctx)
 	} else {
 		b.pollPeers(ctx)
 	}
 	b.schedule(ctx)
-}
-
-// formCluster forms a cluster of the candidates.
-func (b *bootstrap) formCluster(ctx actor.Context, candidates []*Candidate) {
-	configuration, err := configurationOf(b.cfg.ClusterName, candidates)
-	if err != nil {
-		b.reportWaiting(ctx, []string{err.Error()})
-		return
-	}
-	b.adopt(ctx, configuration)
 }
 
 // adopt makes this node one of the first voters of a configuration.
@@ -220,6 +223,11 @@ func (b *bootstrap) becomeMember(ctx actor.Context, configuration *Configuration
 	b.ready, b.configuration = true, configuration
 	b.memberList.start(ctx)
 	joined := !configuration.names(b.id.NodeID, b.id.DirectoryID)
+	var known []string
+	if len(b.view.configured) == 0 {
+		known = slices.Sorted(maps.Values(b.former.addresses))
+		known = known[:min(len(known), calledPeersMax)]
+	}
 	actors.Ask(ctx, b.cfg.Remote, &actors.SetClusterID{ClusterID: b.id.ClusterID}, time.Minute, func(_ any, err error) {
 		if err != nil {
 			panic(fmt.Errorf("announce the cluster id to the remote: %w", err))
@@ -227,7 +235,7 @@ func (b *bootstrap) becomeMember(ctx actor.Context, configuration *Configuration
 		b.contactPeers(ctx, func() {
 			if !b.readySent {
 				b.readySent = true
-				ctx.Send(b.cfg.Report, &Ready{ClusterID: b.id.ClusterID, Joined: joined, ObservedReplicas: observed})
+				ctx.Send(b.cfg.Report, &Ready{ClusterID: b.id.ClusterID, Joined: joined, ObservedReplicas: observed, KnownMembers: known})
 			}
 		})
 	})

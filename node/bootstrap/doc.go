@@ -20,6 +20,8 @@
 //   - Two nodes never write different initial configurations that contain both of them. The cluster id is the configuration's hash.
 //   - A crash at any point does not block the others: a peer that has written the configuration passes it on.
 //   - A new node does not form a second cluster while it can reach a node that belongs to one.
+//   - A node that was reset forms no cluster without all members that it knew. One that lost its
+//     whole disk and has no other peers first waits for members to connect (former.go).
 //   - A node that lost its data directory is a new replica. It joins as a learner once its old replica no longer answers. Promotions
 //     are made by the autopilot (raftactor/autopilot).
 //

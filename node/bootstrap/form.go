@@ -23,6 +23,7 @@ func (b *bootstrap) pollPeers(ctx actor.Context) {
 	for _, peer := range b.view.reachablePeers(actors.EnvOf(ctx).Boot()) {
 		b.report(ctx, peer)
 	}
+	b.pollFormerMembers(ctx)
 	b.decide(ctx)
 }
 
@@ -78,7 +79,8 @@ func (b *bootstrap) ownReport(ctx actor.Context) *Report {
 	candidates := b.view.candidates(now)
 	r := &Report{Candidates: candidates}
 	if configuration, err := configurationOf(b.cfg.ClusterName, candidates); err == nil {
-		r.Complete, r.Digest = len(b.view.unreachable(now)) == 0, configuration.digest()
+		r.Complete = len(b.view.unreachable(now)) == 0 && len(b.reasonsNotToForm(ctx, candidates)) == 0
+		r.Digest = configuration.digest()
 	}
 	return r
 }
@@ -114,6 +116,10 @@ func (b *bootstrap) decide(ctx actor.Context) {
 		return
 	}
 	candidates := b.view.candidates(now)
+	if reasons := b.reasonsNotToForm(ctx, candidates); len(reasons) > 0 {
+		b.reportWaiting(ctx, reasons)
+		return
+	}
 	configuration, err := configurationOf(b.cfg.ClusterName, candidates)
 	if err != nil {
 		b.reportWaiting(ctx, []string{err.Error()})

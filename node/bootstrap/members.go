@@ -135,6 +135,7 @@ func (l *memberList) set(ctx actor.Context, next *memberList) {
 	l.replicas, l.registered, l.blocked, l.appliedIndex = next.replicas, next.registered, next.blocked, next.appliedIndex
 	maps.DeleteFunc(l.confirmed, func(_, index uint64) bool { return index <= l.appliedIndex })
 	l.publish(ctx, blocked)
+	l.bootstrap.saveMembers(l.replicas)
 	l.finishRefresh()
 }
 

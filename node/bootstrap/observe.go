@@ -22,7 +22,7 @@ const (
 
 // mayObserve reports whether this node of a cluster has to ask whether it gets a replica. One that has a replica, or formed the cluster, doesn't need others to start.
 func (b *bootstrap) mayObserve(configuration *Configuration) bool {
-	return b.cfg.HoldsMetadata && !b.cfg.HasReplica && len(b.view.configured) > 0 && !configuration.names(b.id.NodeID, b.id.DirectoryID)
+	return b.cfg.HoldsMetadata && !b.cfg.HasReplica && len(b.view.configured)+len(b.former.addresses) > 0 && !configuration.names(b.id.NodeID, b.id.DirectoryID)
 }
 
 // addObserver admits a node to a cluster whose metadata has enough replicas. The node is registered in the metadata, so that all members accept its messages.

@@ -91,6 +91,7 @@ func (b *bootstrap) refuseJoin(ctx actor.Context, peer *actors.PeerInfo, why *Jo
 // the change yet.
 func (b *bootstrap) admit(ctx actor.Context, c *Candidate, members []*consensus.Peer, index uint64, observed []string) {
 	b.memberList.addConfirmed(ctx, c.GetNodeId(), index)
+	b.saveMembers(members)
 	joined := &Joined{ClusterId: b.id.ClusterID, Configuration: b.configuration, ObservedReplicas: observed}
 	for _, p := range members {
 		joined.Members = append(joined.Members, p.GetNodeId())

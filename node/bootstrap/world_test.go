@@ -32,19 +32,21 @@ type world struct {
 
 type node struct {
 	*sim.Host
-	w        *world
-	number   int
-	address  string
-	peers    []string
-	store    *disk
-	system   *actors.System
-	cluster  string // cluster id that the remote announces
-	ready    []string
-	resolved map[string]int      // number of actors.Resolve requests since the start, by address
-	names    map[string][]string // addresses by name
-	waiting  string              // latest reasons to wait
-	members  *actors.Members
-	stale    *consensus.Status // status of the node's replica if it is behind the others
+	w          *world
+	number     int
+	address    string
+	peers      []string
+	store      *disk
+	system     *actors.System
+	cluster    string // cluster id that the remote announces
+	ready      []string
+	resolved   map[string]int      // number of actors.Resolve requests since the start, by address
+	names      map[string][]string // addresses by name
+	waiting    string              // latest reasons to wait
+	members    *actors.Members
+	known      *memoryFile       // of the known members; nil: the node has none, and forms a cluster at once
+	subscriber *actor.PID        // of connections
+	stale      *consensus.Status // status of the node's replica if it is behind the others
 }
 
 // disk keeps its content through crashes.
@@ -170,12 +172,17 @@ func (n *node) start() {
 		}
 	}, actors.Named("report")))
 	n.members = new(actors.Members)
-	props, err := Props(Config{
+	n.subscriber = nil
+	cfg := Config{
 		Members:     n.members,
 		ClusterName: "test", Address: n.address, Peers: n.peers, Store: n.store,
 		Remote: n.system.NewLocalPID(actors.NameRemote), Group: n.system.NewLocalPID(actors.RaftName(actors.GroupMeta)),
 		InitialState: n.w.form, Report: report,
-	})
+	}
+	if n.known != nil {
+		cfg.KnownMembers, cfg.FormAloneAfter = n.known, 4*time.Second
+	}
+	props, err := Props(cfg)
 	if err != nil {
 		n.w.t.Fatal(err)
 	}
@@ -204,6 +211,8 @@ func (n *node) remote(c actor.Context) {
 	case *actors.SetClusterID:
 		n.cluster = m.ClusterID
 		c.Respond(&actors.ClusterIDSet{})
+	case *actors.SubscribePeers:
+		n.subscriber = c.Sender()
 	case *actors.Lookup:
 		answer := &actors.LookedUp{Address: m.Address, Addresses: n.names[m.Address]}
 		if answer.Addresses == nil {
@@ -217,6 +226,9 @@ func (n *node) remote(c actor.Context) {
 			sender := c.Sender()
 			actors.EnvOf(c).After(time.Second, sender, &actors.Resolved{Address: m.Address, Err: errors.New("no answer")})
 			return
+		}
+		if other.subscriber != nil {
+			other.system.Root.Send(other.subscriber, &actors.PeerUp{Peer: n.info()})
 		}
 		c.Respond(&actors.Resolved{Address: m.Address, Peer: other.info()})
 	}
