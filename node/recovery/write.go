@@ -15,12 +15,12 @@ import (
 type Writer struct {
 	out    io.Writer
 	number uint64
-	ending endBody
+	ending *endBody // a pointer, so that Writer stays comparable
 }
 
 // NewWriter writes the header. It sets header.Format.
 func NewWriter(out io.Writer, head Header) (*Writer, error) {
-	w := &Writer{out: out}
+	w := &Writer{out: out, ending: &endBody{}}
 	head.Format = streamFormat
 	if _, err := io.WriteString(out, streamMagic); err != nil {
 		return nil, fmt.Errorf("write the backup: %w", err)
