@@ -56,6 +56,9 @@ type Limits struct {
 	Raft func(*raftactor.Config)
 	// MetadataReplicas is the highest number of nodes with a replica of the metadata, 64 by default. Further nodes follow it through these.
 	MetadataReplicas int
+	// FormAloneAfter is how long a node without state and without other peers waits for members of
+	// an existing cluster to connect, before it forms a new one. The default is 4 s.
+	FormAloneAfter time.Duration
 }
 
 // Storage contains everything that a node keeps between restarts.

@@ -206,6 +206,9 @@ func (r *root) spawnBootstrap(ctx actor.Context) error {
 // formAloneAfter is longer than the time between two packets of a member that dials this node. No
 // member knows a port that the system has just chosen.
 func (r *root) formAloneAfter() time.Duration {
+	if d := r.node.opts.limits.FormAloneAfter; d != 0 {
+		return d
+	}
 	if _, port, _ := net.SplitHostPort(r.node.cfg.Bind); port == "0" || r.storage.KnownMembers == nil {
 		return 0
 	}

@@ -85,6 +85,7 @@ func (f *fleet) start(i int, opts ...node.Option) *node.Node {
 func (f *fleet) tryStart(cfg node.Config, opts ...node.Option) (*node.Node, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
+	opts = append([]node.Option{node.WithLimits(node.Limits{FormAloneAfter: time.Millisecond})}, opts...)
 	n, err := node.Start(ctx, live.NewSystem().ActorSystem, cfg, append([]node.Option{node.WithLogger(f.log.Named(cfg.NodeName))}, opts...)...)
 	if err == nil {
 		f.t.Cleanup(func() {
