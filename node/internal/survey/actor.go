@@ -59,9 +59,10 @@ func Props(cfg Config) *actor.Props {
 
 // surveyor collects one view at a time, for all requests that arrived before it began.
 type surveyor struct {
-	cfg      Config
-	reporter reporter
-	meters   meters
+	cfg          Config
+	reporter     reporter
+	meters       meters
+	metricsTimer actors.Timer // nil without Config.Metrics
 
 	waiting  []func(*View)
 	busy     bool          // a collection, or the pause after it, is in progress
@@ -82,7 +83,11 @@ func (s *surveyor) Receive(ctx actor.Context) {
 		s.meters = newMeters(actors.Of(ctx))
 		s.reporter.refused = s.meters.refused
 		if s.cfg.Metrics {
-			actors.EnvOf(ctx).After(metricsInterval, ctx.Self(), &metricsDue{s})
+			s.metricsTimer = actors.EnvOf(ctx).After(metricsInterval, ctx.Self(), &metricsDue{s})
+		}
+	case *actor.Stopping:
+		if s.metricsTimer != nil {
+			s.metricsTimer.Stop()
 		}
 	case *GetView:
 		s.withView(ctx, func(v *View) { ctx.Send(sender, v) })
@@ -141,7 +146,7 @@ func (s *surveyor) collect(ctx actor.Context) {
 }
 
 func (s *surveyor) refreshMetrics(ctx actor.Context) {
-	actors.EnvOf(ctx).After(metricsInterval+metricsPauses*s.pause, ctx.Self(), &metricsDue{s})
+	s.metricsTimer = actors.EnvOf(ctx).After(metricsInterval+metricsPauses*s.pause, ctx.Self(), &metricsDue{s})
 	askStatus(ctx, s.cfg.Meta, func(st *consensus.Status, _ error) {
 		if st.GetRole() == consensus.RoleLeader && !s.cfg.Local().Stopping {
 			s.withView(ctx, func(*View) {})

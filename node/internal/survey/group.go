@@ -68,7 +68,10 @@ func below(s standing) func(member) bool   { return func(m member) bool { return
 // judge derives the groups from what was collected.
 func (v *View) judge() {
 	meta := v.observe(&Group{Name: actors.GroupMeta})
-	meta.target = max(meta.target, min(v.local.TargetVoters, len(meta.seen)))
+	candidates := count(meta.seen, func(s sighting) bool {
+		return !s.node.record.GetDrain() || slices.Contains(meta.config.GetVoters(), s.Id)
+	})
+	meta.target = max(meta.target, min(v.local.TargetVoters, candidates))
 	meta.State = meta.state()
 	v.Groups = []*Group{meta}
 	v.partitions = map[string][]*Group{}

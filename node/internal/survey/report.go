@@ -188,3 +188,6 @@ func count[T any](items []T, matches func(T) bool) int {
 	}
 	return n
 }
+
+// IgnoreDeadLetterLogging keeps a report that came too late out of the log.
+func (*Report) IgnoreDeadLetterLogging() {}

@@ -148,6 +148,8 @@ func (g *Group) without(id uint64) (client.StopAnswer, string) {
 		return client.StopUnsafe, strings.TrimSuffix(reason+": "+g.detail(), ": ")
 	case g.leader.ChangePending:
 		return client.StopUnsafe, g.title() + " has changed its voters, and that is not durable yet"
+	case len(g.wanted) > g.target:
+		return client.StopUnsafe, g.title() + " is about to get fewer replicas, and which ones stay is not decided"
 	case !isMajority(g.wanted, remains(detached)): // the move may end before the node has stopped
 		return client.StopUnsafe, g.title() + " moves to replicas that have no quorum without the node"
 	}

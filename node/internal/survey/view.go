@@ -126,3 +126,6 @@ func (n *node) featureLevel() uint32 {
 	level, _ := strconv.ParseUint(n.member.GetTags()[ringactor.TagFeatureLevel], 10, 32)
 	return uint32(level)
 }
+
+// IgnoreDeadLetterLogging keeps a view that nobody waits for any more out of the log.
+func (*View) IgnoreDeadLetterLogging() {}

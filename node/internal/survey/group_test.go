@@ -1,0 +1,148 @@
+package survey
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+const cart = "cart.1.0"
+
+// healthyView has three nodes, whose replica ids are ten times their ids. Node 1 leads all groups.
+func healthyView(partitions uint32) *View {
+	v := newView(1, Local{Joined: true, TargetVoters: 3})
+	kind := &metadata.KindView{Kind: &metadata.Kind{Name: "cart", Id: 1, Type: metadata.KindDurable, ReplicationFactor: 3}}
+	v.Kinds, v.index = []*metadata.KindView{kind}, 9
+	groups := []string{actors.GroupMeta}
+	for i := range partitions {
+		p := &metadata.KindPartition{Kind: "cart", Partition: i, Version: 1, SettledVersion: 1}
+		p.Replicas = []*metadata.KindReplica{{NodeId: 1, Replica: 10}, {NodeId: 2, Replica: 20}, {NodeId: 3, Replica: 30}}
+		kind.Partitions = append(kind.Partitions, p)
+		groups = append(groups, kind.Kind.Group(p).Name())
+	}
+	for id := uint64(1); id <= 3; id++ {
+		n := v.addNode(id)
+		n.member = &membership.Member{NodeId: id, State: membership.StateAlive}
+		n.record = &metadata.Node{NodeId: id, Replica: 10 * id, Weight: 1, Kinds: []string{"cart"}}
+		n.meta = &consensus.Status{Self: &consensus.Peer{NodeId: id, Replica: 10 * id}, Leader: &consensus.Peer{NodeId: 1}, Commit: 9}
+		n.reported = true
+		for _, group := range groups {
+			v.addReplica(n, &Replica{
+				Group: group, Id: 10 * id, Term: 2, Leader: 10, Commit: 9, Applied: 9, LastIndex: 9, Quiesced: true,
+				Voters: []uint64{10, 20, 30}, VoterNodes: []uint64{1, 2, 3},
+			})
+		}
+	}
+	return v
+}
+
+// fixture is a view with its only partition, and the replicas of that.
+type fixture struct {
+	*View
+	p *metadata.KindPartition
+	r []sighting
+}
+
+func (f fixture) keepVoters(group string, n int) {
+	for _, s := range f.replicas[group] {
+		s.Voters, s.VoterNodes = s.Voters[:n], s.VoterNodes[:n]
+	}
+}
+
+func TestJudgement(t *testing.T) {
+	const (
+		healthy, moving, weak = client.GroupHealthy, client.GroupMoving, client.GroupUnderReplicated
+		safe, unsafe, unknown = client.StopSafe, client.StopUnsafe, client.StopUnknown
+		reduced, down         = client.CauseUnderReplicated, client.CausePartitionDown
+	)
+	for name, c := range map[string]struct {
+		change  func(fixture)
+		state   client.GroupState
+		stop    client.StopAnswer // for node 1
+		missing string
+		cause   client.Cause // the most urgent
+	}{
+		"healthy":            {func(fixture) {}, healthy, safe, "", ""},
+		"no leader":          {func(f fixture) { f.r[0].Leader = 0 }, client.GroupLeaderless, unsafe, "follows no leader", down},
+		"deposed leader":     {func(f fixture) { f.r[1].Term, f.r[2].Term = 3, 3 }, client.GroupLeaderless, unsafe, "follows no leader", down},
+		"one voter of three": {func(f fixture) { f.keepVoters(cart, 1) }, weak, unsafe, "1 of 3 voters", reduced},
+		"too few are wanted": {func(f fixture) {
+			f.keepVoters(cart, 1)
+			f.p.Replicas = f.p.Replicas[:1]
+		}, weak, unsafe, "1 of 3 voters", reduced},
+		"too many are wanted": {func(f fixture) { f.Kinds[0].Kind.ReplicationFactor = 1 }, moving, unsafe, "3 of 1 voters", ""},
+		"too few nodes":       {func(f fixture) { f.Kinds[0].Kind.ReplicationFactor = 5 }, healthy, safe, "", client.CauseMoveBlocked},
+		"moves to the node":   {func(f fixture) { f.p.Replicas, f.p.Version = f.p.Replicas[:1], 2 }, moving, unsafe, "move", ""},
+		"joint":               {func(f fixture) { f.r[0].Incoming, f.r[0].Outgoing = f.r[0].Voters, []uint64{10} }, moving, unsafe, "move", ""},
+		"change not durable":  {func(f fixture) { f.r[0].ChangePending = true }, moving, unsafe, "move", ""},
+		"lag":                 {func(f fixture) { f.r[0].Behind = []uint64{30} }, weak, unsafe, "node 3 catches up", reduced},
+		"short log":           {func(f fixture) { f.r[2].LastIndex = 8 }, weak, unsafe, "node 3 catches up", reduced},
+		"another node stops":  {func(f fixture) { f.node(3).stopping = true }, weak, unsafe, "about to stop", reduced},
+		"unregistered directory": {func(f fixture) {
+			f.node(3).meta.Self.Replica = 31
+			f.replicas[cart] = f.r[:2]
+		}, weak, unsafe, "node 3 has lost its data", reduced},
+		"unregistered restart":   {func(f fixture) { f.node(3).member.Generation++ }, healthy, safe, "not registered", ""},
+		"old metadata":           {func(f fixture) { f.index-- }, healthy, unknown, "not caught up with the metadata", client.CauseUnknown},
+		"metadata lacks a voter": {func(f fixture) { f.keepVoters(actors.GroupMeta, 2) }, healthy, unsafe, "the metadata (it has 2 of 3", reduced},
+		"a draining node needs no vote": {func(f fixture) {
+			f.keepVoters(actors.GroupMeta, 2)
+			f.node(3).record.Drain = true
+		}, healthy, unsafe, "", client.CauseMoveBlocked},
+		"silent replicas":         {func(f fixture) { f.replicas[cart] = f.r[:1] }, client.GroupUnknown, unknown, "does not answer", client.CauseUnknown},
+		"leader without the kind": {func(f fixture) { f.node(1).record.Kinds = nil }, healthy, safe, "", client.CauseKindUnserved},
+		"group of the app": {func(f fixture) {
+			f.addReplica(f.node(1), &Replica{Group: "locks", Id: 10, Leader: 10, Voters: []uint64{10}, VoterNodes: []uint64{1}})
+		}, healthy, unsafe, "", ""},
+		"redundancy comes before versions": {func(f fixture) {
+			f.node(1).member.Tags = map[string]string{membership.TagVersion: "a"}
+			f.node(2).member.Tags = map[string]string{membership.TagVersion: "b"}
+			f.r[0].Behind = []uint64{30}
+		}, weak, unsafe, "catches up", reduced},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := healthyView(1)
+			c.change(fixture{v, v.Kinds[0].Partitions[0], v.replicas[cart]})
+			v.judge()
+			if state := v.Partitions("cart")[0].State; state != c.state {
+				t.Errorf("state %s, want %s", state, c.state)
+			}
+			if check := v.CanStop(1); check.Answer != c.stop {
+				t.Errorf("%+v, want %s", check, c.stop)
+			}
+			r := v.Redundancy()
+			if !strings.Contains(r.Missing, c.missing) || (r.Missing == "") != (c.missing == "") || r.MissingOnRunningNodes != r.Missing {
+				t.Errorf("%+v, want %q", r, c.missing)
+			}
+			if found := slices.Concat(v.Diagnosis("").Findings, []client.Finding{{}}); found[0].Cause != c.cause {
+				t.Errorf("%+v, want %q", found, c.cause)
+			}
+		})
+	}
+}
+
+func TestAnswersAreBounded(t *testing.T) {
+	v := healthyView(100)
+	v.node(3).stopping = true
+	v.judge()
+	if check, d := v.CanStop(1), v.Diagnosis(""); len(check.Reasons) != maxRisks || check.More != 101-maxRisks || len(d.Findings) != 1 {
+		t.Errorf("%+v\n%+v", check, d)
+	}
+}
+
+// BenchmarkJudge judges 10,000 groups of three replicas.
+func BenchmarkJudge(b *testing.B) {
+	v := healthyView(10_000)
+	for b.Loop() {
+		v.judge()
+		if v.Redundancy().Missing != "" || v.Diagnosis("").Verdict != client.VerdictHealthy {
+			b.Fatal(v.Diagnosis(""))
+		}
+	}
+}
