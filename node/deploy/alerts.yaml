@@ -101,8 +101,62 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of durable actors have no majority"
-          description: Their keys can't be read or written until the nodes that store them are back.
+          description: Their keys can't be read or written until the nodes that store them are back, or the partitions are repaired.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenpartitionslost
+
+      - alert: RivvenGroupsLeaderless
+        expr: max by (job) (rivven_health_groups{state="leaderless"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} groups have no leader"
+          description: A majority of their voters runs, but elects no leader. Their requests fail.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvengroupsleaderless
+
+      - alert: RivvenGroupsUnderReplicated
+        expr: max by (job) (rivven_health_groups{state="under_replicated"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} groups lack voters that have caught up"
+          description: They work, but the next failure may cost their majority.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvengroupsunderreplicated
+
+      - alert: RivvenHealthUnknown
+        expr: max by (job) (rivven_health_findings{cause="unknown"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The state of some groups is unknown
+          description: Their replicas don't answer the controller, although their nodes count as alive. They may be down.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenhealthunknown
+
+      - alert: RivvenMoveStuck
+        expr: max by (job) (rivven_health_findings{cause="move_stuck"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A move of replicas makes no progress
+          description: A group has not reached its wanted replicas. A drain or a replacement waits for it.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenmovestuck
+
+      - alert: RivvenSnapshotsFailing
+        expr: max by (job) (rivven_health_findings{cause="snapshot_failing"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A replica can't take snapshots
+          description: Its log grows, and new replicas can't copy its state.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvensnapshotsfailing
+
+      - alert: RivvenKindUnserved
+        expr: max by (job) (rivven_health_findings{cause="kind_unserved"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No node handles the requests of a kind
+          description: The kind was not created, or the leaders of its partitions don't run it.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkindunserved
 
       - alert: RivvenPartitionsStuck
         expr: max by (job) (rivven_ring_partitions_stuck) > 0

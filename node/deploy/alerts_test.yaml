@@ -193,6 +193,90 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenPartitionsLost",alertstate="firing",severity="critical",job="rivven"}'
             value: 1
+  - name: RivvenGroupsLeaderless
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_groups{job="rivven",instance="n1",state="leaderless"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenGroupsLeaderless",alertstate="firing",severity="critical",job="rivven"}'
+            value: 1
+  - name: RivvenGroupsUnderReplicated
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_groups{job="rivven",instance="n1",state="under_replicated"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 17m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenGroupsUnderReplicated",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenHealthUnknown
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="unknown"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenHealthUnknown",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenMoveStuck
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="move_stuck"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenMoveStuck",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenSnapshotsFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="snapshot_failing"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenSnapshotsFailing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenKindUnserved
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="kind_unserved"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenKindUnserved",alertstate="firing",severity="critical",job="rivven"}'
+            value: 1
   - name: RivvenPartitionsStuck
     interval: 1m
     input_series:
