@@ -25,6 +25,7 @@ type formingStep struct {
 	nodes   []client.Node
 	leader  uint64
 	down    []client.Finding
+	groups  *client.Redundancy
 }
 
 func newFormingCluster(replicas int, steps ...formingStep) *formingCluster {
@@ -45,7 +46,7 @@ func newFormingCluster(replicas int, steps ...formingStep) *formingCluster {
 	})
 	f.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
 		s := f.current()
-		reply(w, 200, client.Status{ClusterID: "c0ffee", Leader: s.leader, Nodes: s.nodes, Diagnosis: client.Diagnosis{Findings: s.down}})
+		reply(w, 200, client.Status{ClusterID: "c0ffee", Leader: s.leader, Nodes: s.nodes, Redundancy: s.groups, Diagnosis: client.Diagnosis{Findings: s.down}})
 	})
 	f.HandleFunc("GET /v1/raft/meta", func(w http.ResponseWriter, _ *http.Request) {
 		group := client.RaftGroup{Group: "meta"}
@@ -82,6 +83,18 @@ func TestWaitReportsWhatIsMissingUntilTheClusterIsReady(t *testing.T) {
 		"waiting: node 3 is not seen by the membership\nwaiting: node 3 does not answer\n"
 	if exit != cli.ExitOK || stdout != "cluster c0ffee is ready: 3 nodes, leader 2\n" || stderr != want {
 		t.Errorf("exit %d\n%s%s", exit, stdout, stderr)
+	}
+}
+
+func TestWaitShowsTheProgressOfGroups(t *testing.T) {
+	step := func(missing string) formingStep {
+		nodes := []client.Node{nodeInState(1, client.StateAlive, client.RoleLeader)}
+		return formingStep{health: 200, nodes: nodes, leader: 1, groups: &client.Redundancy{Missing: missing}}
+	}
+	server := httptest.NewServer(newFormingCluster(1, step("1 of 3"), step("2 of 3"), step("")))
+	defer server.Close()
+	if _, stderr, exit := run(t, "wait", "--server", server.URL); exit != cli.ExitOK || stderr != "waiting: 1 of 3\nwaiting: 2 of 3\n" {
+		t.Errorf("exit %d\n%s", exit, stderr)
 	}
 }
 

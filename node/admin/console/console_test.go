@@ -92,6 +92,7 @@ func TestPageInBrowser(t *testing.T) {
 	b.wait("the selected partition", `document.getElementById(document.querySelector(".ring").getAttribute("aria-activedescendant"))?.getAttribute("aria-label") === "Partition 1: led by node1"`)
 	b.press("Escape")
 	b.wait("no selected partition", `!document.querySelector(".ring [aria-selected=true]")`)
+	b.wait("that all groups are healthy", `/Groups([1-9]\d*) of \1 healthy$/.test(document.querySelector(".facts").textContent)`)
 	checkNames(t, b)
 
 	if err := n.Shutdown(t.Context()); err != nil {

@@ -36,10 +36,17 @@ export function nodesOf(status, members) {
   }));
 }
 
+// groupsOf counts the Raft groups that are healthy, and names the states of the others.
+export function groupsOf(status) {
+  const { healthy = 0, ...others } = status.redundancy?.groups ?? {};
+  const states = Object.entries(others).filter(([, n]) => n > 0);
+  return { healthy, total: states.reduce((sum, [, n]) => sum + n, healthy), others: states.map(([state, n]) => `${n} ${state.replace("_", "-")}`) };
+}
+
 // collectionsOf lists the kinds and topics.
 export const collectionsOf = (status) => [
-  ...status.kinds.map((kind) => ({ id: `kind/${kind.name}`, type: "kind", name: kind.name, size: kind.partitions, moving: kind.moving })),
-  ...status.topics.map((topic) => ({ id: `topic/${topic.name}`, type: "topic", name: topic.name, size: topic.partitions.length, moving: 0 })),
+  ...status.kinds.map((kind) => ({ id: `kind/${kind.name}`, type: "kind", name: kind.name, size: kind.partitions })),
+  ...status.topics.map((topic) => ({ id: `topic/${topic.name}`, type: "topic", name: topic.name, size: topic.partitions.length })),
 ];
 
 // partitionsOf returns the partitions of a kind or a topic in the same form. stored lists the nodes that have a replica, the leader first;
@@ -50,7 +57,7 @@ export function partitionsOf(collection, status, details) {
     return topic.partitions.map((p) => partition(p.partition, p.leader, p.isr, p.replicas, false));
   }
   const kind = details.get(collection.name);
-  return kind?.partition_list.map((p) => partition(p.partition, p.leader, p.voters, p.replicas, p.moving));
+  return kind?.partition_list.map((p) => ({ ...partition(p.partition, p.leader, p.caught_up ?? [], p.replicas, p.moving), detail: p.detail }));
 }
 
 function partition(index, leader, stored, wanted, moving) {

@@ -32,6 +32,7 @@ export function describe(partition, nameOf) {
   if (followers.length) parts.push(`also on ${followers.join(", ")}`);
   if (partition.missing.length) parts.push(`not in sync on ${partition.missing.map(nameOf).join(", ")}`);
   if (partition.moving) parts.push("moving");
+  if (partition.detail) parts.push(partition.detail);
   return parts.join("; ");
 }
 

@@ -1,7 +1,7 @@
 // The sections of the page, as functions of its state.
 
 import { h, s } from "./dom.js";
-import { collectionsOf, groupOf, messageOf, nodesOf, partitionsOf, plural, sharesOf, verdictOf } from "./model.js";
+import { collectionsOf, groupOf, groupsOf, messageOf, nodesOf, partitionsOf, plural, sharesOf, verdictOf } from "./model.js";
 import { describe, ring } from "./ring.js";
 
 // symbols differ in shape, not only in color.
@@ -63,7 +63,7 @@ function verdict(state) {
   const leader = status.nodes.find((node) => node.id === status.leader);
   const members = status.nodes.filter((node) => node.state !== "left");
   const collections = collectionsOf(status);
-  const moving = collections.reduce((sum, collection) => sum + collection.moving, 0);
+  const groups = groupsOf(status);
   return h(
     "section",
     { class: `verdict ${level}`, "aria-label": "Verdict" },
@@ -74,7 +74,7 @@ function verdict(state) {
       fact("Nodes", `${members.filter((node) => node.state === "alive").length} of ${members.length}`, "alive"),
       fact("Leader", leader ? leader.name || `node ${leader.id}` : "none", `term ${status.term}`),
       fact("Partitions", collections.reduce((sum, { size }) => sum + size, 0).toLocaleString("en"), `in ${plural(status.kinds.length, "kind")}, ${plural(status.topics.length, "topic")}`),
-      fact("Moving", moving.toLocaleString("en"), moving === 1 ? "partition" : "partitions"),
+      fact("Groups", `${groups.healthy.toLocaleString("en")} of ${groups.total.toLocaleString("en")}`, ["healthy", ...groups.others].join(", ")),
     ),
   );
 }
