@@ -251,6 +251,9 @@ func (w *World) run() {
 	if w.checks.endsIdle {
 		w.checks.checkIdle()
 	}
+	if w.scenario.Workload != (Workload{}) {
+		w.checks.checkHealth()
+	}
 	if w.Failure() == nil && len(w.checks.models) > 0 {
 		w.RunFor(load.ClientTimeout + time.Second)
 		for _, model := range w.checks.models {

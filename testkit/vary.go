@@ -41,6 +41,7 @@ func (l Workload) start(w *World) {
 		return
 	}
 	w.EndsIdle()
+	w.checks.watchHealth(0)
 	if l.Clients > 0 {
 		w.Load(l.Clients, max(l.Keys, 1), l.Rate)
 		w.Linearizable(KVModel)
