@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -13,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
@@ -27,14 +29,17 @@ const (
 )
 
 // problemsOf returns the findings of a diagnosis, without those that a world keeps after its
-// faults: wrong clocks, and fewer nodes than a replication factor.
-func problemsOf(answer any, err error) error {
+// faults: wrong clocks, fewer nodes than a replication factor, and voters of the metadata that no
+// autopilot replaces.
+func (n *Node) problemsOf(answer any, err error) error {
 	d, ok := answer.(*client.Diagnosis)
 	if !ok {
 		return fmt.Errorf("no diagnosis: %w", err)
 	}
+	manual := n.running != nil && n.running.Config().Raft.TargetVoters == config.AutopilotOff
 	findings := slices.DeleteFunc(slices.Clone(d.Findings), func(f client.Finding) bool {
-		return f.Cause == client.CauseClockSkew || f.Cause == client.CauseMoveBlocked
+		return f.Cause == client.CauseClockSkew || f.Cause == client.CauseMoveBlocked ||
+			manual && f.Cause == client.CauseUnderReplicated && strings.Contains(f.Message, "1 group, such as the metadata")
 	})
 	if len(findings) > 0 {
 		return fmt.Errorf("%v", findings)
@@ -53,7 +58,7 @@ func (ch *checks) watchHealth(round int) {
 		ch.watchHealth(round + 1)
 		n, before := w.nodes[round%len(w.nodes)], ch.missingVoters()
 		n.Request(actors.NameNode, &node.GetDiagnosis{}, healthWithin, func(answer any, err error) {
-			if problemsOf(answer, err) != nil {
+			if n.problemsOf(answer, err) != nil {
 				return
 			}
 			for _, missing := range ch.missingVoters() {
@@ -94,7 +99,7 @@ func (ch *checks) checkHealth() {
 	end := w.Now() + healthWithin
 	for _, n := range w.nodes {
 		for ; w.Failure() == nil && !w.Stopped(); w.RunFor(time.Second) {
-			err := problemsOf(n.Ask(actors.NameNode, &node.GetDiagnosis{}, healthWithin))
+			err := n.problemsOf(n.Ask(actors.NameNode, &node.GetDiagnosis{}, healthWithin))
 			if err == nil {
 				break
 			}

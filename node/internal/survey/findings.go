@@ -101,14 +101,17 @@ func (v *View) lostFindings() []client.Finding {
 func (v *View) stateFindings() []client.Finding {
 	const askAgain = "ask again in ten seconds, or ask another node"
 	weak := v.inState(client.GroupUnderReplicated)
+	step := `stop no further node until "rivven-node wait" returns`
 	if meta := v.Groups[0]; meta.State == client.GroupUnderReplicated && !meta.lacksOnlyAbsentNodes() {
 		weak = append(weak, meta)
+		if v.local.TargetVoters == 0 {
+			step += `; without the autopilot, replace lost voters of the metadata as "rivven-node raft --help" says`
+		}
 	}
 	out := slices.Concat(
 		summarize(client.CausePartitionDown, v.inState(client.GroupLeaderless), below(leaving), "no leader is elected",
 			`wait some seconds for an election, then look at the connections with "rivven-node peers"`),
-		summarize(client.CauseUnderReplicated, weak, below(caughtUp), "redundancy is reduced",
-			`stop no further node until "rivven-node wait" returns`),
+		summarize(client.CauseUnderReplicated, weak, below(caughtUp), "redundancy is reduced", step),
 		summarize(client.CauseUnknown, v.inState(client.GroupUnknown), below(detached), "the state is unknown", askAgain),
 	)
 	// That the node knows no leader is a finding already.
@@ -163,7 +166,7 @@ var replicaChecks = []struct {
 	problem string
 	step    string
 }{
-	{client.CauseReplicaHalted, (*Replica).GetHalted, "a replica has halted", "remove the cause, and restart the node"},
+	{client.CauseReplicaHalted, (*Replica).GetHalted, "a replica has halted", "and follow the reason; reset no node before, because it may have the only copy of some writes"},
 	{client.CauseSnapshotFailing, (*Replica).GetSnapshotError, "snapshots fail", "check its disk; the Raft log grows until a snapshot succeeds"},
 	{client.CauseReplicaProblem, (*Replica).GetProblem, "a replica reports a problem", `compare the replicas with "rivven-node raft status"`},
 }

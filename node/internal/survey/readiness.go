@@ -59,12 +59,16 @@ func (v *View) wantsHere(g *Group, matches func(member) bool) bool {
 }
 
 // catchingUp says which replicas of this node don't vote or have not caught up. Lost groups don't
-// count, because waiting doesn't help. Nor do those of the app, which may start them later.
+// count, because waiting doesn't help. Nor do those of the app, which may start them later,
+// nor the metadata if only an operator can give this node its vote back.
 func (v *View) catchingUp() string {
 	if !v.current {
 		return v.doubt()
 	}
 	behind := v.filter(func(g *Group) bool {
+		if g == v.Groups[0] && v.local.TargetVoters == 0 {
+			return false
+		}
 		return g.State != client.GroupLost && v.wantsHere(g, below(caughtUp)) && !isAppGroup(g.Name)
 	})
 	if len(behind) == 0 {
