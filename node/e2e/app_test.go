@@ -53,6 +53,7 @@ func thisVersion(t *testing.T) programs {
 type appCluster struct {
 	*cluster
 	programs programs // for the next start or command
+	replicas int      // of new kinds and topics
 	flags    []string // of the app
 	ports    []int    // of the app's routes, by member
 	api      *client.Client
@@ -62,7 +63,7 @@ type appCluster struct {
 
 func newAppCluster(t *testing.T, count int) *appCluster {
 	t.Helper()
-	c := &appCluster{cluster: newCluster(t, count), programs: thisVersion(t), ports: freePorts(t, count)}
+	c := &appCluster{cluster: newCluster(t, count), programs: thisVersion(t), replicas: min(count, 3), ports: freePorts(t, count)}
 	c.api = c.clientOf(c.members...)
 	// A connection that was opened and never used would delay the app's shutdown.
 	c.http = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32, IdleConnTimeout: 200 * time.Millisecond}}
@@ -80,7 +81,7 @@ func (c *appCluster) start(members ...*member) {
 			m.runProgram(c.programs.node, m.environment, "run", "--config", m.config)
 			continue
 		}
-		args := []string{"-config", m.config, "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1])}
+		args := []string{"-config", m.config, "-replicas", strconv.Itoa(c.replicas), "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1])}
 		m.runProgram(c.programs.app, m.environment, append(args, c.flags...)...)
 	}
 }

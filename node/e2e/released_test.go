@@ -113,7 +113,7 @@ func newRecordedCluster(t *testing.T) (*appCluster, *member) {
 // startAfter starts the only node with its clock at this time after recordedAt.
 func (c *appCluster) startAfter(d time.Duration) {
 	c.t.Helper()
-	c.flags = []string{"-replicas", "1", "-clock", fmt.Sprint(recordedAt.Add(d).Unix())}
+	c.flags = []string{"-clock", fmt.Sprint(recordedAt.Add(d).Unix())}
 	c.start(c.members...)
 	c.ready(c.members...)
 	if c.programs.app != "" {

@@ -20,6 +20,8 @@ type stateSort struct {
 	items int64  // in each batch
 	// write stores an item, and check returns an error unless it is there.
 	write, check func(context.Context, *appCluster, item) error
+	// resize, which is optional, gives an item the cluster's new number of replicas. Kinds need none.
+	resize func(context.Context, *appCluster, item) error
 	// increment, which is optional, is the load. It adds 1 to the counter item.key and returns the
 	// sum. item.value is a growing id: a repeated call has no further effect.
 	increment func(context.Context, *appCluster, item) (int64, error)
@@ -32,7 +34,7 @@ type item struct {
 
 var stateSorts = []stateSort{
 	{name: "key", level: 1, items: 10, write: writeKey, check: checkKey, increment: incrementKey},
-	{name: "topic", level: 1, items: 2, write: writeTopic, check: checkTopic},
+	{name: "topic", level: 1, items: 2, write: writeTopic, check: checkTopic, resize: resizeTopic},
 	{name: "durable", level: 2, items: 64, write: addTo("counter"), check: readFrom("counter"), increment: incrementAt("counter")},
 	{name: "machine", level: 2, items: 8, write: addTo("tally"), check: readFrom("tally"), increment: incrementAt("tally")},
 	{name: "request-id", level: 2, items: 16, write: addTo("counter"), check: checkRequestID},
@@ -120,8 +122,13 @@ func incrementKey(ctx context.Context, c *appCluster, i item) (int64, error) {
 }
 
 func writeTopic(ctx context.Context, c *appCluster, i item) error {
-	_, err := c.api.CreateTopic(ctx, client.CreateTopic{Name: i.key, Partitions: uint32(i.value), ReplicationFactor: 1})
+	_, err := c.api.CreateTopic(ctx, client.CreateTopic{Name: i.key, Partitions: uint32(i.value), ReplicationFactor: uint32(c.replicas)})
 	return err
+}
+
+// resizeTopic creates a topic again, because its replication factor can't be changed.
+func resizeTopic(ctx context.Context, c *appCluster, i item) error {
+	return errors.Join(c.api.DeleteTopic(ctx, i.key), writeTopic(ctx, c, i))
 }
 
 func checkTopic(ctx context.Context, c *appCluster, i item) error {

@@ -1,0 +1,200 @@
+package e2e
+
+import (
+	"context"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// TestLifecycle takes an app through the life of a cluster, under load. It uses the documented
+// commands and makes no pause: it goes on as soon as a command says that it may. After each step
+// the status is healthy, all that was stored is read back, and more is stored.
+//
+// A new sort of state needs a row in stateSorts.
+func TestLifecycle(t *testing.T) {
+	t.Parallel()
+	l := &lifecycle{appCluster: newAppCluster(t, 5)}
+	l.replicas = 1
+	for _, m := range l.members {
+		m.peers = []string{l.members[0].address()}
+		// The metadata has to keep its quorum when two disks are lost.
+		m.environment = []string{"RIVVEN_RAFT_TARGET_VOTERS=5"}
+	}
+	for _, step := range []struct {
+		name string
+		run  func()
+	}{
+		{"begin", l.begin},
+		{"grow-to-3", func() { l.grow(3); l.setReplicas(3) }},
+		{"grow-to-5", func() { l.grow(5) }},
+		{"kill-all", l.killAll},
+		{"restart-each", func() { l.restartEach(func(*member) {}) }},
+		{"replace-disks", func() { l.restartEach(l.replaceDisk) }},
+		{"repair", l.loseTwoDisks},
+		{"restore", l.destroyAndRestore},
+		{"shrink-to-3", func() { l.shrink(3) }},
+		{"shrink-to-1", func() { l.setReplicas(1); l.shrink(1) }},
+	} {
+		began := time.Now()
+		step.run()
+		took := time.Since(began)
+		l.load.served()
+		l.has(l.batches...)
+		l.operate("status")
+		more := batch{step.name, metadata.FeatureLevel}
+		l.store(more)
+		l.batches = append(l.batches, more)
+		t.Logf("%-14s %4.1f s, checked in %.1f s; %d increments so far", step.name, took.Seconds(), (time.Since(began) - took).Seconds(), l.load.answers())
+	}
+	l.load.end()
+	l.noPanics()
+}
+
+type lifecycle struct {
+	*appCluster
+	nodes   int // the cluster consists of as many of the first members
+	load    *load
+	batches []batch // all that was stored
+}
+
+// operate runs a command that asks the first node.
+func (l *lifecycle) operate(args ...string) {
+	l.t.Helper()
+	l.command(l.members[0], args...)
+}
+
+func (l *lifecycle) begin() {
+	l.grow(1)
+	l.load = l.startLoad(metadata.FeatureLevel)
+}
+
+func (l *lifecycle) grow(nodes int) {
+	l.start(l.members[l.nodes:nodes]...)
+	l.nodes = nodes
+	l.wait(l.members[0], nodes)
+}
+
+func (l *lifecycle) setReplicas(replicas int) {
+	l.replicas = replicas
+	l.eachItem(l.batches, func(ctx context.Context, s stateSort, i item) error {
+		if s.resize == nil {
+			return nil
+		}
+		return s.resize(ctx, l.appCluster, i)
+	})
+	kinds, err := l.api.Kinds(l.t.Context(), client.ListOptions{})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	for _, kind := range kinds.Kinds {
+		l.operate("kinds", "update", kind.Name, "--replicas", strconv.Itoa(replicas))
+	}
+	l.wait(l.members[0], l.nodes)
+	for _, listed := range kinds.Kinds {
+		kind, err := l.api.Kind(l.t.Context(), listed.Name)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		for _, p := range kind.PartitionList {
+			if len(p.Voters) != replicas && !p.Moving || len(p.Voters) < replicas {
+				l.t.Fatalf("after the wait, %s has %+v, want %d voters", kind.Name, p, replicas)
+			}
+		}
+	}
+}
+
+func (l *lifecycle) killAll() {
+	l.load.expectOutage(nil)
+	for _, m := range l.members {
+		m.kill()
+	}
+	l.start(l.members...)
+	l.wait(l.members[0], l.nodes)
+}
+
+// restartEach stops and starts one node after the other. No request may fail.
+func (l *lifecycle) restartEach(whileStopped func(*member)) {
+	for _, m := range l.members {
+		l.operate("members", "can-stop", strconv.Itoa(m.id))
+		l.stop(m)
+		whileStopped(m)
+		l.start(m)
+		l.wait(m, l.nodes)
+	}
+}
+
+func (l *lifecycle) replaceDisk(m *member) {
+	if m.id%2 == 0 {
+		m.wipe()
+	} else {
+		l.command(m, "recover", "reset", "--config", m.config)
+	}
+}
+
+// loseTwoDisks takes the quorum from at least one partition. Its last replica may lack the latest
+// writes, but has those before the wait.
+func (l *lifecycle) loseTwoDisks() {
+	kept := l.load.progress()
+	l.load.served()
+	l.wait(l.members[0], l.nodes)
+	kind, err := l.api.Kind(l.t.Context(), "counter")
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.load.expectOutage(kept)
+	var lost []*member
+	for _, id := range kind.PartitionList[0].Voters {
+		if id != 1 && len(lost) < 2 {
+			lost = append(lost, l.members[id-1])
+			l.members[id-1].kill()
+		}
+	}
+	if out, err := l.try(l.members[0], "status"); err == nil {
+		l.t.Fatalf("a partition has no quorum, and the status is:\n%s", out)
+	}
+	ids := strconv.Itoa(lost[0].id) + "," + strconv.Itoa(lost[1].id)
+	l.operate("repair", "plan", "--lost", ids)
+	l.operate("repair", "apply", "--lost", ids, "--confirm-stopped")
+	l.load.served()
+	for _, m := range lost {
+		m.wipe()
+		l.start(m)
+	}
+	l.wait(l.members[0], l.nodes)
+}
+
+// destroyAndRestore may lose the writes since the backup began. The restored node serves all keys
+// before the others join it.
+func (l *lifecycle) destroyAndRestore() {
+	kept := l.load.progress()
+	l.operate("backup", "save", "backup")
+	l.load.expectOutage(kept)
+	for _, m := range l.members {
+		m.kill()
+		m.wipe()
+	}
+	l.operate("backup", "inspect", "backup")
+	l.operate("backup", "restore", "backup", "--config", l.members[0].config)
+	l.nodes = 0
+	l.grow(1)
+	l.load.served()
+	l.has(l.batches...)
+	l.grow(len(l.members))
+}
+
+func (l *lifecycle) shrink(nodes int) {
+	for l.nodes > nodes {
+		l.nodes--
+		m := l.members[l.nodes]
+		id := strconv.Itoa(m.id)
+		l.operate("members", "drain", id)
+		l.operate("members", "can-stop", id)
+		l.stop(m)
+		l.operate("members", "remove", id)
+		l.wait(l.members[0], l.nodes)
+	}
+}
