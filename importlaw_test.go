@@ -70,6 +70,7 @@ var laws = []law{
 	{"raftactor/logstore/internal/boltfile", allow([]string{"raftactor/logstore/internal/filesystem"}, bbolt), nil, "the file below the database knows no logs"},
 	{"raftactor/logstore/internal/entrycache", allow(protobuf, raftpb), nil, "a cache of entries knows no files"},
 	{"raftactor/logstore/internal/filesystem", nil, nil, "it has calls of the operating system"},
+	{"raftactor/internal/budget", []string{"actors", "actors/consensus"}, nil, "the accounts of a node know no group actor"},
 	{"raftactor/internal/snapshotpb", protobuf, nil, "generated code"},
 	{"raftactor/snapshots", allow([]string{"raftactor/logstore/...", "raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, raftpb), nil, "snapshot files are of any group; the log store gives the types that both share"},
 	{"raftactor/logstore/storetest", allow([]string{"raftactor/logstore"}, actors, protoactor, zap, protobuf, raftpb, testOnly), nil, "the conformance suite is test code and knows the contract alone"},

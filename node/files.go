@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -21,11 +22,13 @@ func openFiles(cfg Config, env actors.Env) (Storage, error) {
 	if err := recovery.CheckInterrupted(cfg.DataDir); err != nil {
 		return Storage{}, err
 	}
-	store, err := logstore.OpenBolt(cfg.DataDir, logstore.BoltOptions{NodeID: cfg.ID, DirectoryID: env.NewID(), NowMs: uint64(env.Now().UnixMilli())})
+	machine := capacity.Of(cfg.DataDir)
+	budgets := budgetLimits{log: machine.Log(), state: machine.State()}
+	store, err := logstore.OpenBolt(cfg.DataDir, logstore.BoltOptions{NodeID: cfg.ID, DirectoryID: env.NewID(), NowMs: uint64(env.Now().UnixMilli()), BudgetBytes: budgets.with(cfg).log})
 	if err != nil {
 		return Storage{}, err
 	}
-	s := Storage{Store: store, Generations: durableFile(filepath.Join(cfg.DataDir, "generations"))}
+	s := Storage{Store: store, budgets: budgets, Generations: durableFile(filepath.Join(cfg.DataDir, "generations"))}
 	s.KnownMembers = durableFile(filepath.Join(cfg.DataDir, "known-members"))
 	// Check again: a restore or recovery may have held the directory lock until now.
 	if err := recovery.CheckInterrupted(cfg.DataDir); err != nil {

@@ -72,6 +72,8 @@ type Storage struct {
 	KnownMembers bootstrap.GenerationsFile
 	// ResetKey lets peers detect after a restart that their connections to this node are gone.
 	ResetKey [32]byte
+
+	budgets budgetLimits // the defaults for this machine; a storage of WithStorage has none
 }
 
 // WithLogger sets the logger; the default is the actor system's.

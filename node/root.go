@@ -42,6 +42,7 @@ type root struct {
 	knownMembers     []string        // seeds of the membership if none are configured
 	replacing        map[string]bool // actors that must stop before the replica replaces the observer, or the other way round
 	quorum           quorumMonitor
+	budget           budgetMonitor
 	draining         bool
 	drainer          drainer
 }
@@ -69,6 +70,8 @@ func (r *root) Receive(ctx actor.Context) {
 		if !r.draining {
 			r.quorum.check(ctx, r.members)
 		}
+	case *budgetCheck:
+		r.budget.check(ctx)
 	case *handOverCheck:
 		r.drainer.checkHandOver(ctx, m)
 	case *ReadBackup:

@@ -80,6 +80,7 @@ func (r *root) spawnStorage(ctx actor.Context) error {
 		f.store = raftactor.NodeStorage{
 			Writer: r.pid(actors.NameStore), Reader: r.storage.Store,
 			Snapshots: r.pid(actors.NameSnapshots), Files: r.storage.Files,
+			Budget: r.budget.start(ctx, r.node, r.storage.budgets),
 		}
 	})
 	return r.spawn(ctx, ticker.Props(), nil, actors.NameTicks)

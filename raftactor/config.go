@@ -181,4 +181,5 @@ type NodeStorage struct {
 	Reader    logstore.Reader
 	Snapshots *actor.PID // the actor of snapshots.Props
 	Files     snapshots.Reader
+	Budget    *Budget // shared by the groups; nil: no limit
 }

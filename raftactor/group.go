@@ -116,6 +116,9 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	case *batchDue:
 		g.proposals.batchAlarm.Stop()
 		g.scheduleFlush(ctx)
+	case *budgetDue:
+		g.snapshots.forBudget.alarm.Stop()
+		g.scheduleFlush(ctx)
 	case *reopen:
 		if m.instance == g.instance && g.phase == opening {
 			g.open(ctx)
@@ -251,6 +254,7 @@ func (g *group) stop(ctx actor.Context, code consensus.Code) {
 	g.abandon(ctx, code)
 	g.reads.abandonQueries(ctx, code)
 	g.forwarder.abandon(ctx)
+	g.budget.stop()
 }
 
 // storeFailed decides what a failed write means; nothing of it was acknowledged. After a failure that can pass, the replica starts again from
@@ -265,6 +269,7 @@ func (g *group) storeFailed(ctx actor.Context, err error) {
 	if errors.Is(err, logstore.ErrNoSpace) {
 		g.diskFull = true
 		g.snapshots.limitLogBytes()
+		g.budget.ledger.CompactAll() // the logs share one file
 	}
 	g.abandon(ctx, consensus.CodeDropped)
 	g.reset(ctx)

@@ -62,6 +62,7 @@ type groupState struct {
 	// applying is the highest index that was given to the applier, applied the highest whose result came back.
 	applying, applied uint64
 
+	budget   accounting
 	diskFull bool // no entries are accepted and no votes requested until a snapshot has freed space
 
 	mailbox   actor.Mailbox

@@ -42,7 +42,7 @@ func (n *network) withInstances(messages []*raftpb.Message) []outbox.Message {
 // send combines the messages to each replica and class into as few Steps as possible.
 func (n *network) send(ctx actor.Context, out []outbox.Message) {
 	outbox.Pack(n.cfg.Replica, out, func(to, instance uint64, class actors.Class, messages []*raftpb.Message) {
-		step := &wire.Step{Instance: n.instance, ToInstance: instance, Messages: messages}
+		step := &wire.Step{Instance: n.instance, ToInstance: instance, Messages: messages, BudgetLevel: uint32(n.budget.ledger.Level())}
 		for _, m := range messages {
 			n.noteSent(m)
 		}

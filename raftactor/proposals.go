@@ -119,6 +119,8 @@ func (ps *proposals) moreToCommit() bool { return ps.view.Last > ps.view.Commit 
 // and would cost every replica a message and a write of its own.
 func (ps *proposals) holdBatch(ctx actor.Context) bool {
 	switch {
+	case ps.writes.snapshots.throttles() && ps.isLeader():
+		return true
 	case len(ps.batch) >= batchMax || uint64(ps.batchBytes) >= ps.cfg.MaxSizePerMsg || !ps.isLeader():
 		return false
 	case ps.writes.writingEntries():
@@ -200,7 +202,10 @@ func (ps *proposals) refuseCommand(ctx actor.Context, p *proposal) bool {
 		return false
 	}
 	var refusal *consensus.Failed
-	if p.decoded, refusal = applier.CheckCommand(ps.checker, p.command); refusal != nil {
+	if p.decoded, refusal = applier.CheckCommand(ps.checker, p.command); refusal == nil {
+		refusal = ps.budget.admit(p)
+	}
+	if refusal != nil {
 		ps.reply(ctx, p.from, refusal)
 	}
 	return refusal != nil

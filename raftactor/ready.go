@@ -41,6 +41,7 @@ func (g *group) tick(ctx actor.Context, m *ticker.Tick) {
 	g.slowDisk.check(ctx)
 	g.snapshots.advanceRenewals(ctx)
 	g.writes.writeIdleCommit(ctx)
+	g.budget.forgetSilent(&g.network)
 	if g.node.HasReady() || g.reads.waiting() || len(g.proposals.batch) > 0 {
 		g.scheduleFlush(ctx)
 	}
@@ -265,6 +266,7 @@ func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
 	switch m := m.(type) {
 	case *applier.Applied:
 		g.batchApplied(ctx, m)
+		g.budget.applied(m.Usage, g.snapshots.bytes)
 		m.Release()
 	case *applier.Captured:
 		g.snapshots.captured(ctx, m)
@@ -273,9 +275,11 @@ func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
 			g.stepSnapshot(ctx, message)
 		}
 	case *applier.Begun:
+		g.budget.applied(m.Usage, 0)
 		// Subscribers of an earlier instance see the state return to the snapshot, and then every entry after it.
 		g.events.publish(ctx, &consensus.Restored{Group: g.cfg.Group, Index: m.Ref.Index})
 	case *applier.Restored:
+		g.budget.applied(m.Usage, 0)
 		g.snapshots.restored(ctx, m)
 	case *applier.Unreadable:
 		g.fallBack(ctx, m)

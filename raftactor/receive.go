@@ -55,6 +55,7 @@ func (g *group) receiveStep(ctx actor.Context, peer *actors.PeerInfo, s *wire.St
 		return
 	}
 	g.noteInstance(ctx, peer, s.GetInstance())
+	g.budget.hear(peer, s)
 	if d := s.GetState(); d != nil {
 		g.compareState(peer, d)
 	}
@@ -148,7 +149,7 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 		}
 		g.step(m)
 	case raftpb.MsgApp:
-		if g.diskFull && len(m.GetEntries()) > 0 {
+		if (g.diskFull || g.snapshots.throttles()) && len(m.GetEntries()) > 0 {
 			g.meter.Dropped.Add(1) // the leader sends them again
 			return
 		}

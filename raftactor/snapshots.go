@@ -36,6 +36,8 @@ type snapshotter struct {
 	freeing bool          // the log before the last snapshot is being removed, because the disk is full
 	last    time.Duration // when the last one became durable; 0: before this instance
 
+	forBudget budgetSnapshots
+
 	tokens    uint64
 	sends     snapshots.Sends
 	renewals  renewals
@@ -78,6 +80,7 @@ func (s *snapshotter) takeIfDue(ctx actor.Context) {
 		s.large = large
 		s.take(ctx)
 	}
+	s.followBudget(ctx)
 }
 
 func (s *snapshotter) take(ctx actor.Context) {
@@ -142,6 +145,7 @@ func (s *snapshotter) taken(ctx actor.Context) {
 
 func (s *snapshotter) takeFailed(ctx actor.Context, err error) {
 	s.log.Warn("snapshot not taken", zap.Error(err))
+	s.pauseForBudget(ctx)
 	s.taking, s.large, s.failed, s.diskFull = false, false, s.applied, false
 	waiters := s.waiters
 	s.waiters = nil
@@ -279,6 +283,7 @@ func (s *snapshotter) restored(ctx actor.Context, m *applier.Restored) {
 		return
 	}
 	s.applied = max(s.applied, m.Ref.Index)
+	s.bytes = 0
 	s.proposals.snapshotRestored(ctx)
 	s.meter.Applied.Set(float64(s.applied))
 	s.events.publish(ctx, &consensus.Restored{Group: s.cfg.Group, Index: m.Ref.Index})
@@ -317,6 +322,8 @@ func (s *snapshotter) compactTo(index uint64) uint64 {
 	switch {
 	case s.diskFull:
 		trailing = 0
+	case s.budget.account.MustCompact() || s.forBudget.reclaiming:
+		return s.compactForBudget(index)
 	case s.large: // about a tenth of the bytes
 		trailing = min(trailing, (index-s.snapshotIndex())/10)
 	}

@@ -37,7 +37,9 @@ func (g *group) start(ctx actor.Context) {
 	if g.cfg.Ticks == nil {
 		g.cfg.Ticks = ctx.ActorSystem().NewLocalPID(actors.NameTicks)
 	}
-	g.proposals.checker, _ = g.cfg.Machine().(consensus.Checker)
+	machine := g.cfg.Machine()
+	g.proposals.checker, _ = machine.(consensus.Checker)
+	g.budget.start(ctx, &g.groupState, machine)
 	g.applier = applier.Spawn(ctx, g.cfg.Group, g.cfg.Store.Files, g.cfg.Store.Reader, g.cfg.Machine, g.meter.Evicted)
 	g.open(ctx)
 }
@@ -122,6 +124,8 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 	g.node, g.phase = node, running
 	g.applying, g.applied = ref.Index, ref.Index
 	g.digests = peers.Digests{}
+	g.budget.snapshotChanged(ref, 0)
+	g.budget.recount(0)
 	g.view.Last, g.writes.hard = g.storage.Last, state.HardState
 	g.writes.durableCommit = g.storage.Hard.GetCommit()
 	g.observe()

@@ -207,6 +207,7 @@ func (w *logWriter) complete(ctx actor.Context, a *logWrite) {
 		w.storage.Ref, w.snapshots.last, w.snapshots.fallback = a.ref, w.env.Boot(), nil
 		ctx.Send(w.cfg.Store.Snapshots, &snapshots.Prune{Ref: *a.ref})
 	}
+	w.snapshots.written(ctx, a)
 	for _, m := range a.self {
 		w.step(m)
 	}

@@ -174,7 +174,7 @@ func (m *manager) proposalFailed(err error) *partition.Failed {
 		case consensus.CodeNotLeader, consensus.CodeDropped:
 			return m.notController()
 		case consensus.CodeBusy:
-			code = partition.CodeBusy
+			return &partition.Failed{Code: partition.CodeBusy, Reason: failure.Reason, Message: err.Error()}
 		case consensus.CodeHalted, consensus.CodeShuttingDown:
 			code = partition.CodeUnavailable
 		case consensus.CodeTooLarge, consensus.CodeInvalid:

@@ -947,6 +947,8 @@ components:
                   - snapshot_failing
                   - replica_problem
                   - kind_unserved
+                  - state_budget
+                  - log_budget
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}

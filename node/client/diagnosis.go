@@ -48,6 +48,8 @@ const (
 	CauseSnapshotFailing    Cause = "snapshot_failing"    // 26: a replica can't take snapshots
 	CauseReplicaProblem     Cause = "replica_problem"     // 27: a replica runs, but reports a problem
 	CauseKindUnserved       Cause = "kind_unserved"       // 28: no leader handles the requests of a kind
+	CauseStateBudget        Cause = "state_budget"        // 29: the state on a node is near its budget, or at it
+	CauseLogBudget          Cause = "log_budget"          // 30: the logs of a node stay above their budget
 )
 
 const firstCauseExitCode = 10
@@ -57,6 +59,7 @@ var Causes = []Cause{
 	CauseLostQuorum, CauseReplicaHalted, CauseNotJoined, CauseStopping, CauseNoLeader, CauseDiskFull, CauseDiskSlow, CausePartitionDown, CauseNodeDown,
 	CauseMoveBlocked, CauseCertificateExpires, CauseClockSkew, CauseVersionSkew,
 	CauseUnderReplicated, CauseUnknown, CauseMoveStuck, CauseSnapshotFailing, CauseReplicaProblem, CauseKindUnserved,
+	CauseStateBudget, CauseLogBudget,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

@@ -70,6 +70,7 @@ func (c Config) faults() []checkFault {
 	c.checkIdentity(&k)
 	c.checkAddresses(&k)
 	c.checkRaft(&k)
+	c.Budget.check(&k)
 	c.checkGossip(&k)
 	c.checkRest(&k)
 	return k.found

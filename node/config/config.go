@@ -60,6 +60,7 @@ type Config struct {
 	HostsFile string
 
 	Raft         Raft
+	Budget       Budget
 	Remote       Remote
 	Gossip       Gossip
 	Partitioning Partitioning

@@ -45,6 +45,9 @@ var settings = []setting{
 	{"raft.target_voters", func(c *Config) any { return &c.Raft.TargetVoters }, "The number of voters. Default: 3, or 5 if the cluster was formed by five nodes or more; -1 leaves the choice to the operator.", "5"},
 	{"raft.dead_voter_grace_ms", func(c *Config) any { return &c.Raft.DeadVoterGrace }, "How long a voter may be silent before a learner takes its place.", ""},
 
+	{"budget.log_mib", func(c *Config) any { return &c.Budget.LogMiB }, "MiB of log entries that all groups of the node keep together. Their files take up to three times as much.\nDefault: an eighth of the disk.", "1024"},
+	{"budget.state_mib", func(c *Config) any { return &c.Budget.StateMiB }, "MiB of memory for the state of all groups of the node. At the budget, writes that grow the state are refused.\nDefault: a quarter of the memory, at most an eighth of the disk.", "512"},
+
 	{"remote.bulk_kib_per_second", func(c *Config) any { return &c.Remote.BulkRate }, "The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.", "102400"},
 
 	{"gossip.bind_port", func(c *Config) any { return &c.Gossip.BindPort }, "The UDP port of probes and gossip. The port of bind_address is allowed and shares its socket; -1 takes any free port.", ""},

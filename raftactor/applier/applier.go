@@ -31,6 +31,7 @@ type applier struct {
 	url      string    // of the last command's type
 	decoded  []Decoded // the rest of those of the present batch
 	evicted  actors.Counter
+	measured Usage // after the last batch
 }
 
 // Spawn starts the actor of a group's state machine as a child of the caller. files and log are the storage of this node, machine makes a new state
@@ -53,7 +54,7 @@ func (a *applier) Receive(ctx actor.Context) {
 		a.begin(ctx, m)
 	case *Restore:
 		if a.accepts(m.Instance) && a.load(ctx, m.Ref) {
-			ctx.Send(ctx.Parent(), &Restored{instance(a.instance), m.Ref})
+			ctx.Send(ctx.Parent(), &Restored{instance(a.instance), m.Ref, a.usage()})
 		}
 	case *Batch:
 		if a.accepts(m.Instance) {
@@ -89,7 +90,7 @@ func (a *applier) stop(ctx actor.Context, format string, args ...any) {
 func (a *applier) begin(ctx actor.Context, m *Begin) {
 	err := a.restore(m.Ref)
 	if err == nil {
-		ctx.Send(ctx.Parent(), &Begun{instance(a.instance), m.Ref})
+		ctx.Send(ctx.Parent(), &Begun{instance(a.instance), m.Ref, a.usage()})
 		return
 	}
 	var damage *logstore.DamageError
@@ -139,6 +140,7 @@ func (a *applier) batch(ctx actor.Context, m *Batch) {
 		r := &out.Results[i]
 		if err := a.apply(r, e); err != nil {
 			*r, out.Results = Result{}, out.Results[:i]
+			out.Usage = a.measured // the machine may be broken
 			ctx.Send(ctx.Parent(), out)
 			a.stop(ctx, "command at index %d: %v", e.GetIndex(), err)
 			return
@@ -147,6 +149,7 @@ func (a *applier) batch(ctx actor.Context, m *Batch) {
 		r.Digest = a.digest.add(e, r.Event.Err != nil, a.machine)
 	}
 	out.Responses = m.Responses
+	out.Usage = a.usage()
 	ctx.Send(ctx.Parent(), out)
 }
 
@@ -212,7 +215,9 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 		refusal = consensus.FailedFrom(err)
 	}
 	if s != nil {
+		a.sessions.size -= s.size
 		s.remember(id.GetSequence(), index, out, refusal)
+		a.sessions.size += s.size
 	}
 	if r.Origin == a.instance { // the others know no proposer
 		r.Reply = answerOf(index, out, refusal)

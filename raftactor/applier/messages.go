@@ -67,6 +67,7 @@ type (
 	Applied struct {
 		instance
 		Results   []Result
+		Usage     Usage
 		Responses []*raftpb.Message
 	}
 	// Captured is the state at an index. It can be written while later entries are applied.
@@ -85,12 +86,14 @@ type (
 	// Begun says that entries can be applied.
 	Begun struct {
 		instance
-		Ref *logstore.SnapshotRef
+		Ref   *logstore.SnapshotRef
+		Usage Usage
 	}
 	// Restored says that the state is that of the snapshot.
 	Restored struct {
 		instance
-		Ref *logstore.SnapshotRef
+		Ref   *logstore.SnapshotRef
+		Usage Usage
 	}
 	// Unreadable says that the snapshot to begin with can't be read. Earlier and the entries after it lead to the same state.
 	Unreadable struct {

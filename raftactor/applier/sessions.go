@@ -22,6 +22,7 @@ const (
 // sessions remembers the results of each client session by sequence number, so that a retry gets the first result. It is part of the replicated state.
 type sessions struct {
 	byID map[uint64]*session
+	size int // of all results, in bytes
 }
 
 type session struct {
@@ -42,6 +43,7 @@ func (t *sessions) open(index uint64) (evicted bool) {
 	for id, s := range t.byID {
 		if s.expired(index) {
 			delete(t.byID, id)
+			t.size -= s.size
 			continue
 		}
 		if oldest == nil || s.used < oldest.used || s.used == oldest.used && id < oldest.id {
@@ -50,6 +52,7 @@ func (t *sessions) open(index uint64) (evicted bool) {
 	}
 	if len(t.byID) >= sessionsMax {
 		delete(t.byID, oldest.id)
+		t.size -= oldest.size
 		evicted = true
 	}
 	t.byID[index] = &session{id: index, used: index}
@@ -107,6 +110,7 @@ func decodeSessions(m *wire.SessionTable) *sessions {
 			in.size += proto.Size(r)
 		}
 		t.byID[in.id] = in
+		t.size += in.size
 	}
 	return t
 }

@@ -35,6 +35,9 @@ type BoltOptions struct {
 	PreallocateBytes int64
 	// JournalBytes is the size of the journal, if there is none yet. The default is 32 MiB.
 	JournalBytes int64
+	// BudgetBytes is the size that the entries of all logs are kept below, 0 if there is none. A small
+	// budget lowers the defaults above. A database of more than three times that size is made smaller.
+	BudgetBytes uint64
 	// Synchronous moves records from the journal to the database only before a write completes, and not in the background. Between writes nobody
 	// changes the files then. It is for simulations, which copy them.
 	Synchronous bool
@@ -44,6 +47,7 @@ type BoltOptions struct {
 }
 
 func (o BoltOptions) withDefaults() BoltOptions {
+	o = o.fitBudget()
 	if o.SegmentBytes == 0 {
 		o.SegmentBytes = 16 << 20
 	}
@@ -168,6 +172,9 @@ func (s *bolt) openDB(path string) (err error) {
 	if err := s.w.open(s, path); err != nil {
 		return err
 	}
+	if err := s.planShrinking(); err != nil {
+		return err
+	}
 	if s.journal == nil {
 		if err := s.createJournal(); err != nil {
 			return err
@@ -194,7 +201,7 @@ func (s *bolt) beginGeneration() error {
 	}
 	s.finishTransaction(t)
 	s.pending = pendingRecords{}
-	if err := s.w.space.Reserve(s.db, s.journalPages(), false, s.snapshotRoom); err != nil {
+	if err := s.w.space.Reserve(s.db, s.journalPages(), false, s.keptFree(false)); err != nil {
 		return err
 	}
 	s.w.room, s.w.full = s.w.space.Room(s.db), s.w.space.Full

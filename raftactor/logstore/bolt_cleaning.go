@@ -27,7 +27,7 @@ func (s *bolt) planCleaning(plan batchPlan) cleaning {
 		return step
 	}
 	segments := s.index.segments[len(s.index.unusedSegments()):]
-	if len(segments) < 2 || segments[0].id > s.damaged.Load() && !shouldClean(segments, s.opts.SegmentBytes) {
+	if len(segments) < 2 || segments[0].id > s.damaged.Load() && !shouldClean(segments, s.cleaningUnit()) {
 		s.w.cleaned = true
 		return step
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -20,12 +21,13 @@ const fullDiskDivisor = 16
 
 // boltJob is a Submit or a SetIdentity.
 type boltJob struct {
-	batch    []GroupWrite
-	seq      uint64
-	notify   func(Completion)
-	identity *Identity
-	reply    chan error
-	direct   bool // write to the database
+	batch      []GroupWrite
+	seq        uint64
+	notify     func(Completion)
+	identity   *Identity
+	reply      chan error
+	direct     bool // write to the database
+	noCleaning bool // copy nothing from old segments
 }
 
 // boltWriter is the state of the writer goroutine.
@@ -38,9 +40,10 @@ type boltWriter struct {
 	cleaned         bool        // nothing can be cleaned until the next transaction
 	cleaningBlocked bool        // the oldest segment is damaged, so no segment can be freed
 
-	writeBack *writeBack // in progress; nil: none
-	room      int64      // bytes that the database has for records of the journal
-	full      bool       // see boltfile.Preallocation
+	writeBack *writeBack   // in progress; nil: none
+	room      int64        // bytes that the database has for records of the journal
+	full      bool         // see boltfile.Preallocation
+	shrinks   atomic.Int32 // attempts that are left to make the file smaller; others read it
 
 	// commit ends a transaction; a test makes it fail.
 	commit func(*bbolt.Tx) error
@@ -191,6 +194,9 @@ func (s *bolt) process(job *boltJob) {
 	if err == nil {
 		s.w.fail(s.dropDamaged(job.batch))
 	}
+	if s.Oversized() && s.w.failed == nil {
+		s.w.fail(recoverDamage(s.shrinkIfDue))
+	}
 	if due := s.dueRecords(); due > 0 {
 		s.startWriteBack(due)
 		if s.opts.Synchronous {
@@ -231,28 +237,36 @@ func (s *bolt) write(job *boltJob) ([]Refused, error) {
 	}
 	err := recoverDamage(func() error { return s.commit(job, plan) })
 	if errors.Is(err, ErrNoSpace) {
-		err = recoverDamage(func() error { return s.commitInFreedSpace(job, plan, err) })
+		err = recoverDamage(func() error { return s.commitInFreedSpace(job, plan) })
 	}
 	return plan.refused, err
 }
 
-// commitInFreedSpace drops unused segments, and commits again if there were any.
-func (s *bolt) commitInFreedSpace(job *boltJob, plan batchPlan, full error) error {
-	dropped := false
-	for range manySegments {
+// commitInFreedSpace drops unused segments and commits again. The commit copies no entries: there
+// may be no space for that until it has made a log shorter.
+func (s *bolt) commitInFreedSpace(job *boltJob, plan batchPlan) error {
+	if err := s.freeSegments(); err != nil {
+		return err
+	}
+	job.noCleaning = true
+	return s.commit(job, plan)
+}
+
+// freeSegments cleans and drops old segments, as far as there is space for their live entries.
+func (s *bolt) freeSegments() error {
+	for range 2 * manySegments {
+		s.w.cleaned = false
 		drop, step := len(s.index.unusedSegments()), s.planCleaning(batchPlan{})
 		if drop+len(step.relocate)+len(step.checkpoints) == 0 {
 			break
 		}
-		dropped = dropped || drop > 0
-		if err := s.commit(&boltJob{direct: true}, batchPlan{}); err != nil {
+		if err := s.commit(&boltJob{direct: true, noCleaning: drop > 0}, batchPlan{}); errors.Is(err, ErrNoSpace) {
+			break
+		} else if err != nil {
 			return err
 		}
 	}
-	if !dropped {
-		return full
-	}
-	return s.commit(job, plan)
+	return nil
 }
 
 // commit makes ops durable, together with what cleaning a segment adds to them. Copied entries come before the ops, which may replace them.
@@ -260,7 +274,7 @@ func (s *bolt) commitInFreedSpace(job *boltJob, plan batchPlan, full error) erro
 func (s *bolt) commit(job *boltJob, plan batchPlan) error {
 	batch := &s.w.batch
 	defer batch.reset()
-	if step := s.planCleaning(plan); len(step.relocate)+len(step.checkpoints) > 0 {
+	if step := s.planCleaning(plan); !job.noCleaning && len(step.relocate)+len(step.checkpoints) > 0 {
 		if err := s.relocateRuns(batch, step); err != nil {
 			return err
 		}
@@ -270,7 +284,7 @@ func (s *bolt) commit(job *boltJob, plan batchPlan) error {
 		batch.addAll(plan.ops)
 	}
 	batch.seal(s.segmentForWrite(), s.index.lastSeq+1)
-	shrinks := onlyShrinks(plan.ops)
+	shrinks := onlyShrinks(plan.ops) && (!s.Oversized() || onlyShrinks(batch.ops))
 	journaled := false
 	if job.identity == nil && !job.direct {
 		var err error
@@ -294,7 +308,7 @@ func (s *bolt) commitToDatabase(job *boltJob, batch *recordBatch, shrinks bool) 
 	if err := s.writeBackAll(); err != nil {
 		return nil, err
 	}
-	if err := s.w.space.Reserve(s.db, batch.databaseBytes()/boltfile.PageSize+boltfile.PagesPerTransaction, shrinks, s.snapshotRoom); err != nil {
+	if err := s.w.space.Reserve(s.db, batch.databaseBytes()/boltfile.PageSize+boltfile.PagesPerTransaction, shrinks, s.keptFree(shrinks)); err != nil {
 		return nil, err
 	}
 	s.w.full = s.w.space.Full

@@ -34,7 +34,7 @@ func (s *bolt) startWriteBack(count int) {
 				// The space was reserved, so a full disk is final here like any other error.
 				return fmt.Errorf("move records from the journal to the database: %v", err) //nolint:errorlint // it must not be ErrNoSpace
 			}
-			return s.w.space.Reserve(s.db, s.journalPages(), false, s.snapshotRoom)
+			return s.w.space.Reserve(s.db, s.journalPages(), false, s.keptFree(false))
 		})
 		w.room, w.full = s.w.space.Room(s.db), s.w.space.Full
 	}

@@ -91,6 +91,8 @@ func (s *manager) Receive(ctx actor.Context) {
 		s.current[msg.Ref.Group] = msg.Ref
 		s.forgetInstalled(msg.Ref)
 		s.prune(ctx, msg.Ref.Group)
+	case *Release:
+		s.release(ctx, msg)
 	case *Remove:
 		s.remove(ctx, msg.Group, ctx.Sender())
 	case *pruneResult:

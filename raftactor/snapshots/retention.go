@@ -34,6 +34,12 @@ func (s *manager) prune(ctx actor.Context, group string) {
 	if !ok {
 		return
 	}
+	sending := s.beingSent()
+	s.runTask(ctx, func(*actor.PID) any { return pruneSnapshots(s.files, ref, sending) })
+}
+
+// beingSent returns the snapshots that are being sent or wait for that.
+func (s *manager) beingSent() map[refKey]bool {
 	sending := make(map[refKey]bool)
 	for _, job := range s.sends {
 		sending[keyOf(&job.ref)] = true
@@ -41,7 +47,7 @@ func (s *manager) prune(ctx actor.Context, group string) {
 	for _, job := range s.sendQueue {
 		sending[keyOf(&job.ref)] = true
 	}
-	s.runTask(ctx, func(*actor.PID) any { return pruneSnapshots(s.files, ref, sending) })
+	return sending
 }
 
 // remove removes all files of a group whose log was removed.

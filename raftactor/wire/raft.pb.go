@@ -96,7 +96,10 @@ type Step struct {
 	// The digest of the sender's state, from time to time.
 	State *StateDigest `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
 	// The sender's data is damaged: it asks its leader for a new snapshot.
-	Rebuild       bool `protobuf:"varint,9,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
+	Rebuild bool `protobuf:"varint,9,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
+	// In a step with messages: 1 if the sender's node is at its budget for state, 2 if it is an
+	// eighth above it. Earlier versions ignore it.
+	BudgetLevel   uint32 `protobuf:"varint,20,opt,name=budget_level,json=budgetLevel,proto3" json:"budget_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +188,13 @@ func (x *Step) GetRebuild() bool {
 		return x.Rebuild
 	}
 	return false
+}
+
+func (x *Step) GetBudgetLevel() uint32 {
+	if x != nil {
+		return x.BudgetLevel
+	}
+	return 0
 }
 
 // Quiesce contains the term and the last index of the leader. All members have all entries up to it, and know that they are committed.
@@ -989,7 +999,7 @@ var File_raftactor_wire_raft_proto protoreflect.FileDescriptor
 const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\n" +
 	"\x19raftactor/wire/raft.proto\x12\x0erivven.raft.v1\x1a actors/consensus/consensus.proto\x1a\x19google/protobuf/any.proto\x1a\n" +
-	"raft.proto\"\xc4\x02\n" +
+	"raft.proto\"\xe7\x02\n" +
 	"\x04Step\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\x04R\binstance\x12\x1f\n" +
 	"\vto_instance\x18\x02 \x01(\x04R\n" +
@@ -999,7 +1009,8 @@ const file_raftactor_wire_raft_proto_rawDesc = "" +
 	"\tunquiesce\x18\x05 \x01(\bR\tunquiesce\x12.\n" +
 	"\x06survey\x18\x06 \x01(\v2\x16.rivven.raft.v1.SurveyR\x06survey\x121\n" +
 	"\x05state\x18\b \x01(\v2\x1b.rivven.raft.v1.StateDigestR\x05state\x12\x18\n" +
-	"\arebuild\x18\t \x01(\bR\arebuildJ\x04\b\a\x10\b\"3\n" +
+	"\arebuild\x18\t \x01(\bR\arebuild\x12!\n" +
+	"\fbudget_level\x18\x14 \x01(\rR\vbudgetLevelJ\x04\b\a\x10\b\"3\n" +
 	"\aQuiesce\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd3\x01\n" +

@@ -16,7 +16,8 @@ func (*Step) CompleteVT() {}
 
 // plain reports whether a Step has only instances and messages.
 func (x *Step) plain() bool {
-	return x.GetQuiesce() == nil && !x.GetUnquiesce() && !x.GetRebuild() && x.GetSurvey() == nil && x.GetState() == nil && len(x.ProtoReflect().GetUnknown()) == 0
+	return x.GetQuiesce() == nil && !x.GetUnquiesce() && !x.GetRebuild() && x.GetSurvey() == nil && x.GetState() == nil &&
+		x.GetBudgetLevel() == 0 && len(x.ProtoReflect().GetUnknown()) == 0
 }
 
 // SizeVT returns the size of the encoded Step.

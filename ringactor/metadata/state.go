@@ -25,6 +25,7 @@ type State struct {
 	kindPartitions tree.Tree[partitionKey, *KindPartition]
 
 	digest     uint64
+	memory     int64  // of all records, in bytes
 	epochFloor uint64 // the highest leader epoch of all deleted topics
 	incomplete int    // number of topics whose partitions are still being added or removed
 }
@@ -235,14 +236,17 @@ type record interface {
 func put[K tree.Key[K], V record](s *State, t *tree.Tree[K, V], typ byte, k K, v V) {
 	if old, ok := t.Get(k); ok {
 		s.digest -= recordHash(typ, old)
+		s.memory -= memoryOf(old)
 	}
 	s.digest += recordHash(typ, v)
+	s.memory += memoryOf(v)
 	*t = t.With(k, v)
 }
 
 func remove[K tree.Key[K], V record](s *State, t *tree.Tree[K, V], typ byte, k K) {
 	if old, ok := t.Get(k); ok {
 		s.digest -= recordHash(typ, old)
+		s.memory -= memoryOf(old)
 		*t = t.Without(k)
 	}
 }
@@ -285,11 +289,13 @@ func (s *draft) replacePartitions(topic string, first, end uint32, records []*Pa
 			break
 		}
 		s.digest -= recordHash(recordPartition, old)
+		s.memory -= memoryOf(old)
 	}
 	keys := make([]partitionKey, len(records))
 	for i, p := range records {
 		keys[i] = partitionKey{topic, p.Partition}
 		s.digest += recordHash(recordPartition, p)
+		s.memory += memoryOf(p)
 	}
 	s.partitions = s.partitions.Replace(partitionKey{topic, first}, partitionKey{topic, end}, keys, records)
 }

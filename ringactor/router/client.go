@@ -121,6 +121,8 @@ func codeOf(f *consensus.Failed) partition.Code {
 	switch f.GetCode() {
 	case consensus.CodeRefused:
 		return partition.CodeRefused
+	case consensus.CodeBusy:
+		return partition.CodeBusy
 	case consensus.CodeTooLarge:
 		return partition.CodeTooLarge
 	case consensus.CodeInvalid:

@@ -169,7 +169,9 @@ func (m *machineRoute) onAnswer(ctx actor.Context, q *request, res any, err erro
 	switch {
 	case err == nil, answered && (errors.Is(err, consensus.ErrRefused) || errors.Is(err, consensus.ErrTooLarge) || errors.Is(err, consensus.ErrInvalid)):
 		m.r.finish(ctx, q, answer)
-	case errors.Is(err, consensus.ErrSessionExpired) && q.ambiguous:
+	case errors.Is(err, consensus.ErrOverBudget) && !q.ambiguous:
+		m.r.finish(ctx, q, answer)
+	case errors.Is(err, consensus.ErrOverBudget), errors.Is(err, consensus.ErrSessionExpired) && q.ambiguous:
 		m.r.fail(ctx, q, err.Error())
 	case errors.Is(err, consensus.ErrSessionExpired):
 		if q.session == m.session {

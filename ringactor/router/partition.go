@@ -167,7 +167,7 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 			continue
 		}
 		answer := answerOf(reply)
-		if reply.GetFailed().GetCode() == partition.CodeBusy && p.open[i].firstStream != p.stream {
+		if f := reply.GetFailed(); f.GetCode() == partition.CodeBusy && f.GetReason() != consensus.ReasonOverBudget && p.open[i].firstStream != p.stream {
 			// The server says so before it looks for the answer to an earlier attempt.
 			answer = failed(partition.CodeUnknownOutcome, "an attempt may have taken effect, check before retrying: %s", reply.GetFailed().GetMessage())
 		}

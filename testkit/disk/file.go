@@ -58,6 +58,10 @@ func (f *fileStore) open(from string) error {
 	return nil
 }
 
+func (f *fileStore) LogBytes(group string) uint64 { return f.Store.(logstore.Sized).LogBytes(group) }
+
+func (f *fileStore) Size() logstore.Size { return f.Store.(logstore.Sized).Size() }
+
 func (f *fileStore) Attach(notify func(logstore.Completion)) { f.notify = notify }
 
 func (f *fileStore) Submit(writes []logstore.GroupWrite, seq uint64) {

@@ -134,6 +134,17 @@ func (s *store) Close() error {
 func (s *store) Groups() []string                       { return s.disk.durable.Groups() }
 func (s *store) State(group string) logstore.GroupState { return s.disk.durable.State(group) }
 
+// LogBytes lets the node's budget count the log.
+func (s *store) LogBytes(group string) uint64 {
+	if sized, ok := s.disk.durable.(logstore.Sized); ok {
+		return sized.LogBytes(group)
+	}
+	return 0
+}
+
+// Size is unknown, because a simulated disk has no files.
+func (s *store) Size() logstore.Size { return logstore.Size{} }
+
 func (s *store) Entries(group string, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	entries, err := s.disk.durable.Entries(group, lo, hi, maxBytes)
 	if err != nil || s.disk.damage.none() {

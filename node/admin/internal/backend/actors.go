@@ -43,7 +43,7 @@ func AskPartitionManager[T proto.Message](ctx context.Context, c *Client, messag
 	retryUntil := time.Now().Add(c.leaderTimeout)
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
 		out, err := partition.Reply[T](live.Ask(ctx, c.system, c.partitions, message))
-		again := errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrBusy)
+		again := errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrBusy) && !errors.Is(err, partition.ErrOverBudget)
 		if !again || time.Now().After(retryUntil) || !Sleep(ctx, pause) {
 			return out, err
 		}

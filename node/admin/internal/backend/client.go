@@ -113,7 +113,7 @@ func (c *Client) askUntilFinal(ctx context.Context, message any) (res any, unsur
 // isTemporary reports whether the request had no effect and a retry may succeed soon.
 func isTemporary(err error) bool {
 	return errors.Is(err, consensus.ErrNotLeader) || errors.Is(err, consensus.ErrDropped) ||
-		errors.Is(err, consensus.ErrBusy) || errors.Is(err, consensus.ErrReadTimeout)
+		errors.Is(err, consensus.ErrBusy) && !errors.Is(err, consensus.ErrOverBudget) || errors.Is(err, consensus.ErrReadTimeout)
 }
 
 func (c *Client) ask(ctx context.Context, message any) (any, error) {

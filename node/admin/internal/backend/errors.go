@@ -20,6 +20,8 @@ func APIError(err error) *client.Error {
 	switch {
 	case errors.As(err, &own):
 		return own
+	case errors.Is(err, consensus.ErrOverBudget), errors.Is(err, partition.ErrOverBudget):
+		return &client.Error{Code: client.CodeLimitExceeded, Message: err.Error()}
 	case errors.As(err, &group):
 		return groupAPIError(group)
 	case errors.As(err, &ring):

@@ -1,0 +1,65 @@
+// Package capacity finds out how much disk and memory a node has, and derives its default budgets.
+package capacity
+
+import (
+	"math"
+	"runtime/metrics"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// Capacity is what a process may use. Sizes are in bytes, and 0 if they are unknown.
+type Capacity struct {
+	Disk      uint64 // size of the file system of the data directory
+	Memory    uint64 // the lowest of the machine's memory, the cgroup's limit and GOMEMLIMIT
+	GCPercent uint64 // by which the heap grows between two collections; 0 if a limit decides that
+}
+
+// Of returns the capacity of this process with a data directory that exists.
+func Of(dir string) Capacity {
+	cgroup, _ := memlimit.FromCgroup() // 0 without a cgroup or a limit
+	machine, _ := memlimit.FromSystem()
+	limit := runtimeSetting("/gc/gomemlimit:bytes")
+	c := Capacity{Disk: diskSize(dir), Memory: lowest(cgroup, machine, limit)}
+	if limit != c.Memory {
+		c.GCPercent = runtimeSetting("/gc/gogc:percent")
+	}
+	return c
+}
+
+// runtimeSetting returns 0 for a setting that is off.
+func runtimeSetting(name string) uint64 {
+	sample := []metrics.Sample{{Name: name}}
+	metrics.Read(sample)
+	if v := sample[0].Value; v.Kind() == metrics.KindUint64 && v.Uint64() < math.MaxInt64 {
+		return v.Uint64()
+	}
+	return 0
+}
+
+// minLog is the lowest budget for logs. It has room for two of the largest entries.
+const minLog = 8 << 20
+
+// Log returns the default budget for logs. Their files take up to three times as much.
+func (c Capacity) Log() uint64 {
+	if c.Disk == 0 {
+		return 1 << 30
+	}
+	return max(c.Disk/8, minLog)
+}
+
+// State returns the default budget for state, 0 if nothing is known. With the garbage collector's
+// headroom the state takes half of the memory. So do four snapshots of it on the disk.
+func (c Capacity) State() uint64 {
+	return lowest(c.Memory/2*100/(100+max(c.GCPercent, 100)), c.Disk/8)
+}
+
+// lowest returns the lowest size that is known.
+func lowest(sizes ...uint64) (low uint64) {
+	for _, size := range sizes {
+		if size > 0 && (low == 0 || size < low) {
+			low = size
+		}
+	}
+	return low
+}

@@ -1,0 +1,128 @@
+package budget
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+)
+
+// Account has the sizes of one replica. It is the [consensus.Budget] of its group.
+type Account struct {
+	ledger  *Ledger
+	state   atomic.Uint64
+	failing atomic.Bool
+
+	// The ledger's lock guards these.
+	log        share
+	unmeasured share
+	deleted    share
+	members    []uint64 // replica ids
+}
+
+// Open adds an account. wake is called, from any goroutine, when the replica is asked for
+// something. It must not block.
+func (l *Ledger) Open(wake func()) *Account {
+	a := &Account{ledger: l, log: share{wake: wake}, unmeasured: share{wake: wake}, deleted: share{wake: wake}}
+	l.update(func() {
+		l.logs.shares = append(l.logs.shares, &a.log)
+		l.unmeasured.shares = append(l.unmeasured.shares, &a.unmeasured)
+		l.deleted.shares = append(l.deleted.shares, &a.deleted)
+	})
+	return a
+}
+
+// Close removes the account. Its sizes must not be set afterwards.
+func (a *Account) Close() {
+	a.SetState(0)
+	a.ledger.update(func() {
+		a.ledger.logs.remove(&a.log)
+		a.ledger.unmeasured.remove(&a.unmeasured)
+		a.ledger.deleted.remove(&a.deleted)
+	})
+}
+
+// Appended adds entries to the log.
+func (a *Account) Appended(bytes uint64) {
+	a.ledger.update(func() { a.ledger.logs.set(&a.log, a.log.bytes+bytes) })
+}
+
+// Compacted sets the size of the log, and ends a request to compact it.
+func (a *Account) Compacted(bytes uint64) {
+	a.ledger.update(func() { a.ledger.logs.reduced(&a.log, bytes) })
+}
+
+// MustCompact reports whether the replica is asked to make its log as short as it can.
+func (a *Account) MustCompact() bool { return a.log.asked.Load() }
+
+// SetState sets the memory of the state.
+func (a *Account) SetState(bytes uint64) { a.ledger.state.Add(bytes - a.state.Swap(bytes)) }
+
+// SetUnmeasured sets the size of the commands whose effect on the state's size is not known.
+func (a *Account) SetUnmeasured(bytes uint64) {
+	a.ledger.update(func() { a.ledger.unmeasured.set(&a.unmeasured, bytes) })
+}
+
+// Measured is SetUnmeasured after a snapshot. It ends a request for one.
+func (a *Account) Measured(left uint64) {
+	a.ledger.update(func() { a.ledger.unmeasured.reduced(&a.unmeasured, left) })
+}
+
+// MustMeasure reports whether the replica is asked for a snapshot that shows the state's size.
+func (a *Account) MustMeasure() bool { return a.unmeasured.asked.Load() }
+
+// SetDeleted sets by how much the replica's largest snapshot file exceeds its state.
+func (a *Account) SetDeleted(bytes uint64) {
+	a.ledger.update(func() { a.ledger.deleted.set(&a.deleted, bytes) })
+}
+
+// Reclaimed ends a request to replace the snapshot files.
+func (a *Account) Reclaimed() { a.ledger.update(func() { a.ledger.deleted.reduced(&a.deleted, 0) }) }
+
+// MustReclaim reports whether the replica is asked to replace all its snapshot files with one.
+func (a *Account) MustReclaim() bool { return a.deleted.asked.Load() }
+
+// SetFailing notes whether the last snapshot failed, so that the log can't be compacted.
+func (a *Account) SetFailing(failing bool) { a.failing.Store(failing) }
+
+// SetMembers sets the replicas of the group.
+func (a *Account) SetMembers(replicas []uint64) { a.ledger.update(func() { a.members = replicas }) }
+
+// Tight reports whether Admit could refuse anything. It takes no lock.
+func (a *Account) Tight(pending uint64) bool {
+	return a.ledger.levelWith(pending) > Below || a.ledger.PeersFull() || a.failing.Load()
+}
+
+// Admit implements [consensus.Budget].
+func (a *Account) Admit(pending uint64) error { return a.AdmitBelow(Full, pending) }
+
+// AdmitBelow returns an error if a node with a replica has reached a level.
+func (a *Account) AdmitBelow(level Level, pending uint64) error {
+	const state = "node %d is at its budget for state: delete data, or raise budget.state_mib"
+	l := a.ledger
+	switch {
+	case !a.Tight(pending):
+		return nil
+	case l.levelWith(pending) >= level:
+		return l.refuse(state, l.node)
+	case level == Full && a.failing.Load() && l.LogsFull():
+		return l.refuse("node %d is at its budget for logs and can't take a snapshot: see its status", l.node)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, replica := range a.members {
+		if p := l.peers[replica]; p.level >= level {
+			return l.refuse(state, p.node)
+		}
+	}
+	return nil
+}
+
+func (l *Ledger) refuse(format string, node uint64) error {
+	l.refused.Add(1)
+	return &consensus.Error{
+		Code:    consensus.CodeBusy,
+		Reason:  consensus.ReasonOverBudget,
+		Message: "this attempt to grow the state had no effect, because " + fmt.Sprintf(format, node),
+	}
+}

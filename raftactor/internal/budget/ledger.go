@@ -1,0 +1,172 @@
+package budget
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+)
+
+// Level says how much of its budget for state a node uses. The numbers are sent between nodes.
+type Level uint32
+
+// The levels, in ascending order.
+const (
+	Below     Level = 0
+	Full      Level = 1 // growth is refused
+	Exhausted Level = 2 // an eighth more: small commands of unknown effect are refused, too
+)
+
+// unlimited stands for no limit. Sums with it don't overflow.
+const unlimited = 1 << 62
+
+// crampedLogs is little enough for the log store to copy it to a smaller file.
+const crampedLogs = 128 << 20
+
+// Ledger has the accounts of one node.
+type Ledger struct {
+	node       uint64
+	logLimit   uint64
+	stateLimit uint64
+	refused    actors.Counter
+	requests   actors.Counter
+
+	// These change under the lock and are read without it, for each message or request.
+	state     atomic.Uint64
+	logsFull  atomic.Bool
+	pressed   atomic.Bool
+	peersFull atomic.Bool // peers is not empty
+
+	mu         sync.Mutex
+	logs       pool
+	unmeasured pool            // commands since the last snapshot, of machines that don't know their size
+	deleted    pool            // state that was deleted and is still in snapshot files
+	cramped    bool            // the log store waits for short logs to make its file smaller
+	noSpace    bool            // the disk was full, and not all logs have been compacted since
+	peers      map[uint64]peer // the nodes that are at their budget, by replica id
+}
+
+// peer is what another node said last.
+type peer struct {
+	node  uint64
+	level Level
+	heard time.Duration
+}
+
+// New returns the ledger of a node. The limits are in bytes; 0 is none.
+func New(node, logLimit, stateLimit uint64, m actors.Metrics) *Ledger {
+	return &Ledger{
+		node:       node,
+		logLimit:   min(cmp.Or(logLimit, unlimited), unlimited),
+		stateLimit: min(cmp.Or(stateLimit, unlimited), unlimited),
+		refused:    m.Counter("rivven_budget_refused_total", "Writes that leaders on this node refused because a node is at its budget."),
+		requests:   m.Counter("rivven_budget_compactions_total", "Times that the budgets asked a replica to compact its log."),
+		peers:      map[uint64]peer{},
+	}
+}
+
+// Used returns the bytes of all logs and of all states.
+func (l *Ledger) Used() (logs, state uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.logs.total, l.state.Load()
+}
+
+// Level returns the level of this node.
+func (l *Ledger) Level() Level { return l.levelWith(0) }
+
+func (l *Ledger) levelWith(pending uint64) Level {
+	switch used := l.state.Load() + pending; {
+	case used < l.stateLimit:
+		return Below
+	case used < l.stateLimit+l.stateLimit/8:
+		return Full
+	}
+	return Exhausted
+}
+
+// LogsFull reports whether the logs have reached their budget.
+func (l *Ledger) LogsFull() bool { return l.logsFull.Load() }
+
+// Pressed reports whether replicas must also remove the entries that could replace a damaged
+// snapshot. That begins at three quarters of the budget.
+func (l *Ledger) Pressed() bool { return l.pressed.Load() }
+
+// SetCramped says whether the logs must be as short as possible for a while.
+func (l *Ledger) SetCramped(cramped bool) { l.update(func() { l.cramped = cramped }) }
+
+// PeersFull reports whether any other node is known to be at its budget.
+func (l *Ledger) PeersFull() bool { return l.peersFull.Load() }
+
+// Hear notes the level of another node.
+func (l *Ledger) Hear(replica, node uint64, level Level, now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if level == Below {
+		delete(l.peers, replica)
+	} else {
+		l.peers[replica] = peer{node: node, level: level, heard: now}
+	}
+	l.peersFull.Store(len(l.peers) > 0)
+}
+
+// Forget forgets the level of a node, unless some group has heard it since a time.
+func (l *Ledger) Forget(replica uint64, since time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.peers[replica].heard < since {
+		delete(l.peers, replica)
+	}
+	l.peersFull.Store(len(l.peers) > 0)
+}
+
+// CompactAll asks every replica that has entries to compact its log, if logs have a budget.
+func (l *Ledger) CompactAll() {
+	if l.logLimit == unlimited {
+		return
+	}
+	l.mu.Lock()
+	asked := l.logs.limit(0)
+	l.noSpace = true
+	if !l.pressed.Swap(true) {
+		asked = l.logs.allAsked()
+	}
+	l.mu.Unlock()
+	l.wake(asked)
+}
+
+// update changes the pools, and then asks replicas to compact. That begins at half the budget,
+// because the logs grow while snapshots are written.
+func (l *Ledger) update(change func()) {
+	l.mu.Lock()
+	change()
+	mark := l.logLimit / 2
+	full := l.logs.total >= l.logLimit
+	l.logsFull.Store(full)
+	if full || l.cramped {
+		mark = l.logLimit / 32
+	}
+	if l.cramped {
+		mark = min(mark, crampedLogs)
+	}
+	asked := l.logs.limit(mark)
+	l.noSpace = l.noSpace && l.logs.asked > 0
+	pressed := l.cramped || l.noSpace || l.logs.total >= l.logLimit-l.logLimit/4
+	if was := l.pressed.Swap(pressed); pressed && !was {
+		asked = l.logs.allAsked()
+	}
+	room := l.stateLimit - min(l.state.Load(), l.stateLimit)
+	asked = append(asked, l.unmeasured.limit(max(room/4, l.stateLimit/64))...)
+	asked = append(asked, l.deleted.limit(l.stateLimit/4)...)
+	l.mu.Unlock()
+	l.wake(asked)
+}
+
+func (l *Ledger) wake(asked []*share) {
+	for _, s := range asked {
+		l.requests.Add(1)
+		s.wake()
+	}
+}

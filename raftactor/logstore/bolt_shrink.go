@@ -1,0 +1,168 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
+)
+
+const (
+	// shrinkingFile is the copy of the database until it is complete.
+	shrinkingFile = DatabaseFile + ".shrinking"
+	// filePerBudget is how many times the budget for entries the database may take on disk.
+	filePerBudget = 3
+	// maxShrinkCopy bounds the records that are copied, because writes wait meanwhile.
+	maxShrinkCopy = 256 << 20
+)
+
+// fitBudget lowers the sizes that are not set, so that the files take at most filePerBudget times
+// the budget.
+func (o BoltOptions) fitBudget() BoltOptions {
+	const mib = 1 << 20
+	if o.BudgetBytes == 0 {
+		return o
+	}
+	if o.SegmentBytes == 0 {
+		o.SegmentBytes = min(max(o.BudgetBytes/16, mib/4), 16*mib)
+	}
+	if o.PreallocateBytes == 0 {
+		o.PreallocateBytes = int64(min(max(o.BudgetBytes/16/mib, 1), 8) * mib)
+	}
+	if o.JournalBytes == 0 {
+		o.JournalBytes = int64(min(max(o.BudgetBytes/4/mib, 1), 32) * mib)
+	}
+	return o
+}
+
+// shrinkIfDue returns the space of a database that was too large for the budget when it was opened,
+// as soon as the logs are short enough. bbolt never makes a file smaller, and snapshots need the
+// space. An error is final.
+func (s *bolt) shrinkIfDue() error {
+	_, live := s.index.sizes()
+	if live > min(s.opts.BudgetBytes/2, maxShrinkCopy) || !s.hasRoomForCopy(live) {
+		return nil
+	}
+	if err := s.freeSegments(); err != nil {
+		return err
+	}
+	if stored, _ := s.index.sizes(); stored > min(s.opts.BudgetBytes, maxShrinkCopy) || !s.hasRoomForCopy(stored) {
+		return nil
+	}
+	if err := s.writeBackAll(); err != nil {
+		return err
+	}
+	s.w.shrinks.Add(-1)
+	temp := filepath.Join(s.dir, shrinkingFile)
+	if copied := copyDatabase(temp, s.db) == nil; !copied { // a snapshot may have taken the space
+		_ = os.Remove(temp)
+		return nil
+	}
+	s.w.shrinks.Store(0)
+	if err := s.replaceDatabase(temp); err != nil {
+		return fmt.Errorf("replace %s with a smaller copy: %w", DatabaseFile, err)
+	}
+	return nil
+}
+
+// planShrinking decides at the start whether the database is too large.
+func (s *bolt) planShrinking() error {
+	const attempts = 16
+	if s.opts.BudgetBytes > 0 && uint64(s.w.space.Size())/filePerBudget > s.opts.BudgetBytes {
+		s.w.shrinks.Store(attempts)
+	}
+	return os.RemoveAll(filepath.Join(s.dir, shrinkingFile))
+}
+
+// Oversized reports whether the store waits for short logs to make its file smaller.
+func (s *bolt) Oversized() bool { return s.w.shrinks.Load() > 0 }
+
+// keptFree returns the space that the file must leave on the disk. One that is too large leaves
+// room for the snapshots and the copy that make it smaller.
+func (s *bolt) keptFree(shrinks bool) func() int64 {
+	switch {
+	case !s.Oversized():
+		return s.snapshotRoom
+	case shrinks:
+		return func() int64 { return 0 }
+	}
+	return func() int64 { return max(s.snapshotRoom(), int64(s.opts.BudgetBytes)) }
+}
+
+// cleaningUnit is the size of a segment by which cleaning decides how much may be dead.
+func (s *bolt) cleaningUnit() uint64 {
+	if s.Oversized() {
+		return s.opts.SegmentBytes / fullDiskDivisor
+	}
+	return s.opts.SegmentBytes
+}
+
+func (s *bolt) hasRoomForCopy(bytes uint64) bool {
+	free, known := s.w.space.FreeBytes()
+	return !known || free >= int64(bytes+bytes/4)+boltfile.PagesPerTransaction*boltfile.PageSize
+}
+
+// sizes returns the bytes of all records, and of the entries that are still in a log.
+func (x *index) sizes() (stored, live uint64) {
+	for _, seg := range x.segments {
+		stored += seg.bytes
+		live += seg.live
+	}
+	return stored, live
+}
+
+// copyDatabase writes a synced file with the same content and no free pages.
+func copyDatabase(path string, from *bbolt.DB) error {
+	const transactionBytes = 16 << 20
+	to, err := bbolt.Open(path, 0o600, boltOptions())
+	if err != nil {
+		return err
+	}
+	to.AllocSize = boltfile.PageSize
+	var used int64
+	err = errors.Join(
+		bbolt.Compact(to, from, transactionBytes),
+		to.View(func(tx *bbolt.Tx) error { used = tx.Size(); return nil }),
+		to.Close(),
+	)
+	if err != nil {
+		return err
+	}
+	return os.Truncate(path, used) // the rest is sparse, and would count as reserved
+}
+
+// replaceDatabase continues with a copy. Both files have the same records, so a crash may leave
+// either. The lock keeps new readers out, and Close waits for the others.
+func (s *bolt) replaceDatabase(temp string) error {
+	if err := s.reopenAs(temp); err != nil {
+		return err
+	}
+	if err := s.w.space.Reserve(s.db, s.journalPages(), false, s.snapshotRoom); err != nil {
+		return err
+	}
+	s.w.room, s.w.full = s.w.space.Room(s.db), s.w.space.Full
+	return nil
+}
+
+func (s *bolt) reopenAs(temp string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	path := filepath.Join(s.dir, DatabaseFile)
+	if err := errors.Join(s.db.Close(), s.w.space.Close()); err != nil {
+		return err
+	}
+	if err := errors.Join(os.Rename(temp, path), filesystem.SyncDir(s.dir)); err != nil {
+		return err
+	}
+	db, err := bbolt.Open(path, 0o600, boltOptions())
+	if err != nil {
+		return err
+	}
+	s.db = db
+	return s.w.open(s, path)
+}
