@@ -32,6 +32,7 @@ type Node struct {
 	snapshots   int // files that were written
 	leaving     bool
 	downSince   time.Duration
+	budgeted    bool   // it may compact as on a full disk
 	threshold   uint64 // of snapshots
 	drains      bool   // the cluster should drain it
 	drainAsked  bool   // until the metadata says so
@@ -102,6 +103,7 @@ func (n *Node) start() {
 		w.scenario.Configure(n.ID(), &cfg)
 	}
 	n.threshold = cfg.Raft.SnapshotThreshold
+	n.budgeted = cfg.Budget != config.Budget{}
 	options := []node.Option{
 		node.WithStorage(func(node.Config, actors.Env) (node.Storage, error) {
 			store, files, err := n.disk.Open(uint64(n.generation))

@@ -121,7 +121,7 @@ func (o *observer) disk(n *Node) disk.Observer {
 	return disk.Observer{
 		Write: func(write *logstore.GroupWrite) {
 			g := o.groupOf(n, write.Group)
-			if n.disk.Model().Quota > 0 {
+			if n.disk.Model().Quota > 0 || n.budgeted {
 				g.SmallDisk()
 			}
 			g.Written(n.asReplica(), write, n.disk)

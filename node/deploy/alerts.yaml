@@ -187,6 +187,23 @@ groups:
           description: One write in a hundred takes {{ $value | humanizeDuration }} or longer until a majority has it on disk.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvencommitsslow
 
+      - alert: RivvenBudgetRunningOut
+        expr: rivven_budget_used_bytes / (rivven_budget_limit_bytes > 0) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its {{ $labels.budget }} budget"
+          description: At the budget for state, growth is refused. At the budget for logs, writes wait for snapshots.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenbudgetrunningout
+
+      - alert: RivvenGrowthRefused
+        expr: sum by (job) (increase(rivven_budget_refused_total[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Writes are refused because a node is at its budget
+          description: Reads and deletes still work.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvengrowthrefused
+
       - alert: RivvenMessagesDropped
         expr: sum by (job, instance) (rate(rivven_remote_dropped_messages_total{reason="queue_full"}[5m])) > 1
         for: 10m

@@ -332,6 +332,36 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenCommitsSlow",alertstate="firing",severity="warning",job="rivven",group="meta"}'
             value: 1
+  - name: RivvenBudgetRunningOut
+    interval: 1m
+    input_series:
+      - series: 'rivven_budget_used_bytes{job="rivven",instance="n1",budget="state"}'
+        values: '79x10 80x20'
+      - series: 'rivven_budget_limit_bytes{job="rivven",instance="n1",budget="state"}'
+        values: '100x30'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenBudgetRunningOut",alertstate="firing",severity="warning",job="rivven",instance="n1",budget="state"}'
+            value: 1
+  - name: RivvenGrowthRefused
+    interval: 1m
+    input_series:
+      - series: 'rivven_budget_refused_total{job="rivven",instance="n1"}'
+        values: '0x10 1+1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenGrowthRefused",alertstate="firing",severity="critical",job="rivven"}'
+            value: 1
   - name: RivvenMessagesDropped
     # Messages to a node that is down are no alert.
     interval: 1m

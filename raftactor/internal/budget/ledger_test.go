@@ -1,0 +1,51 @@
+package budget
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+)
+
+func TestTheLongestLogIsAskedFirst(t *testing.T) {
+	l, woken := New(1, 1000, 0, actors.NoMetrics), 0
+	busy, idle := l.Open(func() {}), l.Open(func() { woken++ })
+	idle.Appended(400)
+	busy.Appended(100)
+	if woken != 0 {
+		t.Fatal("a replica was asked at half the budget")
+	}
+	if busy.Appended(1); woken != 1 || !idle.MustCompact() || busy.MustCompact() || l.Pressed() {
+		t.Fatalf("above half the budget: woken %d times, want only the idle replica asked once", woken)
+	}
+	if busy.Appended(249); woken != 2 || !l.Pressed() {
+		t.Fatalf("at three quarters: woken %d times, want it asked again", woken)
+	}
+	idle.SetState(7)
+	idle.Close()
+	if logs, state := l.Used(); logs != 350 || state != 0 || l.Pressed() {
+		t.Errorf("%d and %d bytes are used after a replica has stopped", logs, state)
+	}
+}
+
+func TestAGroupIsRefusedOnlyForItsOwnReasons(t *testing.T) {
+	l := New(1, 1000, 1000, actors.NoMetrics)
+	a, other := l.Open(func() {}), l.Open(func() {})
+	expect := func(when string, want error) {
+		t.Helper()
+		if err := a.Admit(0); !errors.Is(err, want) || other.Admit(0) != nil {
+			t.Errorf("%s: got %v and %v, want %v and nil", when, err, other.Admit(0), want)
+		}
+	}
+	a.SetMembers([]uint64{20})
+	l.Hear(20, 2, Full, 5)
+	l.Forget(20, 4)
+	expect("a member is full, and another group hears it", consensus.ErrOverBudget)
+	l.Forget(20, 6)
+	expect("no group hears it", nil)
+	a.SetFailing(true)
+	expect("snapshots fail", nil)
+	a.Appended(1000)
+	expect("snapshots fail and the logs are full", consensus.ErrOverBudget)
+}

@@ -1,0 +1,82 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+const interleavedGroups = 8
+
+// interleave gives each group one entry, and reports whether there was space.
+func interleave(r *boltRig, index uint64) bool {
+	var batch []GroupWrite
+	for g := range interleavedGroups {
+		batch = append(batch, GroupWrite{Group: fmt.Sprint(g), Entries: sizedEntries(index, 1, 1, 60_000), HardState: testHard(1, 1, index)})
+	}
+	err := r.submit(batch...).Err
+	if err != nil && !errors.Is(err, ErrNoSpace) {
+		r.t.Fatal(err)
+	}
+	return err == nil
+}
+
+func compactInterleaved(r *boltRig, index uint64) {
+	for g := range interleavedGroups {
+		name := fmt.Sprint(g)
+		r.write(GroupWrite{Group: name, Snapshot: &SnapshotRef{Group: name, Index: index, Term: 1}, Compact: index})
+	}
+}
+
+// Cleaning has no space to copy the entries of other groups. That must not stop a compaction.
+func TestBoltCompactsInterleavedLogsOnAFullDisk(t *testing.T) {
+	opts := testOptions()
+	opts.SegmentBytes = 4 << 20
+	r := openRig(t, opts)
+	r.w.space.Free = func(*os.File) (int64, bool) { return 40<<20 - r.w.space.Size(), true }
+	last := uint64(0)
+	for interleave(r, last+1) {
+		last++
+	}
+	r.w.space.Free = func(*os.File) (int64, bool) { return 0, true }
+	compactInterleaved(r, last)
+	if !interleave(r, last+1) {
+		t.Error("there is no space after all logs were compacted")
+	}
+}
+
+func TestBoltShrinksAFileThatExceedsItsBudget(t *testing.T) {
+	const last, budget = 60, 8 << 20
+	r := openRig(t, testOptions())
+	for i := range uint64(last) {
+		interleave(r, i+1)
+	}
+	if err := os.WriteFile(filepath.Join(r.dir, shrinkingFile), []byte("left by a crash"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.opts.BudgetBytes = budget
+	r.reopen()
+	if !r.Oversized() {
+		t.Fatalf("%+v is not too large", r.Size())
+	}
+	compactInterleaved(r, last-1)
+	if r.Oversized() || r.Size().File > budget {
+		t.Errorf("the store has %+v after its logs were compacted", r.Size())
+	}
+	interleave(r, last+1)
+	killed := &boltRig{t: t, dir: memoryDir(t), opts: r.opts}
+	if err := os.CopyFS(killed.dir, os.DirFS(r.dir)); err != nil {
+		t.Fatal(err)
+	}
+	killed.open()
+	defer func() { _ = killed.Close() }()
+	for _, store := range []*boltRig{r, killed} {
+		for g := range interleavedGroups {
+			if entries, err := store.Entries(fmt.Sprint(g), last, last+2, 1<<20); err != nil || len(entries) != 2 {
+				t.Errorf("group %d has %d of its last 2 entries: %v", g, len(entries), err)
+			}
+		}
+	}
+}
