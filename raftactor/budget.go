@@ -52,6 +52,8 @@ type accounting struct {
 	budgeted bool             // the machine is consensus.Budgeted
 	grower   consensus.Grower // nil: the effect of commands is unknown
 
+	announced budget.Level // the highest that members were told since the level last fell
+
 	logBytes   uint64
 	stateBytes uint64    // of a machine that knows its size
 	files      [3]uint64 // sizes of the snapshots that are kept, newest first
@@ -161,10 +163,34 @@ func (a *accounting) applied(u applier.Usage, unsnapshotted uint64) {
 	a.account.SetState(u.Bytes)
 }
 
-// hear notes how full the sender's node is. Only steps with messages say that.
+// announce returns the node's level for a step.
+func (a *accounting) announce() uint32 {
+	level := a.ledger.Level()
+	if level > a.announced {
+		a.announced = level
+		a.account.WakeBelow(level)
+	}
+	return uint32(level)
+}
+
+// announceRoom tells the members that the node is less full than this replica said. A quiesced
+// group sends nothing else, and its leader would refuse the next write.
+func (a *accounting) announceRoom(ctx actor.Context, n *network) {
+	if a.announced == budget.Below || a.account.Waits() {
+		return
+	}
+	a.announced = budget.Below
+	for _, id := range n.config.Members() {
+		if pid := n.replica(id); pid != nil && id != n.cfg.Replica && n.phase == running {
+			actors.Send(actors.Control, ctx, pid, &wire.Step{Instance: n.instance, BudgetLevel: a.announce()})
+		}
+	}
+}
+
+// hear notes how full the sender's node is.
 func (a *accounting) hear(peer *actors.PeerInfo, s *wire.Step) {
 	level := budget.Level(s.GetBudgetLevel())
-	if len(s.GetMessages()) > 0 && (level > budget.Below || a.ledger.PeersFull()) {
+	if level > budget.Below || a.ledger.PeersFull() {
 		a.ledger.Hear(peer.Replica(), peer.NodeID, level, a.group.env.Boot())
 	}
 }

@@ -118,6 +118,7 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.scheduleFlush(ctx)
 	case *budgetDue:
 		g.snapshots.forBudget.alarm.Stop()
+		g.budget.announceRoom(ctx, &g.network)
 		g.scheduleFlush(ctx)
 	case *reopen:
 		if m.instance == g.instance && g.phase == opening {

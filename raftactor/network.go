@@ -42,7 +42,7 @@ func (n *network) withInstances(messages []*raftpb.Message) []outbox.Message {
 // send combines the messages to each replica and class into as few Steps as possible.
 func (n *network) send(ctx actor.Context, out []outbox.Message) {
 	outbox.Pack(n.cfg.Replica, out, func(to, instance uint64, class actors.Class, messages []*raftpb.Message) {
-		step := &wire.Step{Instance: n.instance, ToInstance: instance, Messages: messages, BudgetLevel: uint32(n.budget.ledger.Level())}
+		step := &wire.Step{Instance: n.instance, ToInstance: instance, Messages: messages}
 		for _, m := range messages {
 			n.noteSent(m)
 		}
@@ -80,6 +80,7 @@ func (n *network) sendStep(ctx actor.Context, to uint64, class actors.Class, ste
 		n.meter.NoRoute.Add(uint64(len(step.Messages)))
 		return
 	}
+	step.BudgetLevel = n.budget.announce()
 	actors.SendEnvelope(class, ctx, pid, n.traces.Envelope(step))
 }
 
@@ -105,6 +106,7 @@ func (n *network) sendHeartbeat(ctx actor.Context, to uint64, step *wire.Step) {
 		return
 	}
 	if len(step.Messages) > 0 || step.Quiesce != nil {
+		step.BudgetLevel = n.budget.announce()
 		ctx.Send(n.cfg.Ticks, &ticker.Heartbeat{To: address, Step: &wire.GroupStep{Group: n.cfg.Group, Step: step}})
 	}
 }

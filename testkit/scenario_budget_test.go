@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
+	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -118,6 +119,21 @@ func TestBudgetBoundsTheLogsOfAllGroups(t *testing.T) {
 			}
 		}
 		w.Node(3).Restart()
+	})
+}
+
+// With a tiny budget, replicas compact and hold back entries all the time.
+func TestBudgetForLogsUnderFaults(t *testing.T) {
+	t.Parallel()
+	testkit.Run(t, testkit.Scenario{
+		For: 15 * time.Second, Chaos: testkit.Mixed,
+		Workload:  testkit.Workload{Clients: 4, Keys: 8, Rate: 40, ValueBytes: 500, Sums: 4},
+		Turns:     testkit.TurnModel{Slow: testkit.Dist{Min: time.Millisecond, Tail: 5 * time.Millisecond, Max: 50 * time.Millisecond}},
+		Configure: func(_ int, cfg *node.Config) { cfg.Budget.LogMiB = 8 }, // the invariants go by this
+		Limits: node.Limits{Raft: func(cfg *raftactor.Config) {
+			cfg.Store.Budget = raftactor.NewBudget(cfg.NodeID, 2<<10, 0, actors.NoMetrics)
+		}},
+		Setup: func(w *testkit.World) { w.Eventually("clients make progress", time.Minute, testkit.Progress(20)) },
 	})
 }
 

@@ -97,7 +97,7 @@ type Step struct {
 	State *StateDigest `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
 	// The sender's data is damaged: it asks its leader for a new snapshot.
 	Rebuild bool `protobuf:"varint,9,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
-	// In a step with messages: 1 if the sender's node is at its budget for state, 2 if it is an
+	// 1 if the sender's node is at its budget for state, 2 if it is an
 	// eighth above it. Earlier versions ignore it.
 	BudgetLevel   uint32 `protobuf:"varint,20,opt,name=budget_level,json=budgetLevel,proto3" json:"budget_level,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -45,6 +45,14 @@ cluster:
     # How long a voter may be silent before a learner takes its place.
     dead_voter_grace_ms: 60000
 
+  budget:
+    # MiB of log entries that all groups of the node keep together. Their files take up to three times as much.
+    # Default: an eighth of the disk.
+    # log_mib: 1024
+    # MiB of memory for the state of all groups of the node. At the budget, writes that grow the state are refused.
+    # Default: a quarter of the memory, at most an eighth of the disk.
+    # state_mib: 512
+
   remote:
     # The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.
     # bulk_kib_per_second: 102400

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -12,6 +13,7 @@ type Account struct {
 	ledger  *Ledger
 	state   atomic.Uint64
 	failing atomic.Bool
+	waits   atomic.Bool
 
 	// The ledger's lock guards these.
 	log        share
@@ -39,6 +41,7 @@ func (a *Account) Close() {
 		a.ledger.logs.remove(&a.log)
 		a.ledger.unmeasured.remove(&a.unmeasured)
 		a.ledger.deleted.remove(&a.deleted)
+		a.ledger.waiting = slices.DeleteFunc(a.ledger.waiting, func(o *Account) bool { return o == a })
 	})
 }
 
@@ -56,7 +59,35 @@ func (a *Account) Compacted(bytes uint64) {
 func (a *Account) MustCompact() bool { return a.log.asked.Load() }
 
 // SetState sets the memory of the state.
-func (a *Account) SetState(bytes uint64) { a.ledger.state.Add(bytes - a.state.Swap(bytes)) }
+func (a *Account) SetState(bytes uint64) {
+	l, change := a.ledger, bytes-a.state.Swap(bytes)
+	if now := l.state.Add(change); l.levelOf(now) < l.levelOf(now-change) {
+		l.wakeWaiting()
+	}
+}
+
+// WakeBelow wakes the replica once, when the node's level falls from the given one.
+func (a *Account) WakeBelow(level Level) {
+	l := a.ledger
+	if !a.waits.Swap(true) {
+		l.update(func() { l.waiting = append(l.waiting, a) })
+	}
+	if l.Level() < level { // it fell meanwhile
+		l.wakeWaiting()
+	}
+}
+
+// Waits reports whether the level has not fallen since WakeBelow.
+func (a *Account) Waits() bool { return a.waits.Load() }
+
+func (l *Ledger) wakeWaiting() {
+	var waiting []*Account
+	l.update(func() { waiting, l.waiting = l.waiting, nil })
+	for _, a := range waiting {
+		a.waits.Store(false)
+		a.log.wake()
+	}
+}
 
 // SetUnmeasured sets the size of the commands whose effect on the state's size is not known.
 func (a *Account) SetUnmeasured(bytes uint64) {

@@ -45,6 +45,7 @@ type Ledger struct {
 	deleted    pool            // state that was deleted and is still in snapshot files
 	cramped    bool            // the log store waits for short logs to make its file smaller
 	noSpace    bool            // the disk was full, and not all logs have been compacted since
+	waiting    []*Account      // for a lower level
 	peers      map[uint64]peer // the nodes that are at their budget, by replica id
 }
 
@@ -77,8 +78,10 @@ func (l *Ledger) Used() (logs, state uint64) {
 // Level returns the level of this node.
 func (l *Ledger) Level() Level { return l.levelWith(0) }
 
-func (l *Ledger) levelWith(pending uint64) Level {
-	switch used := l.state.Load() + pending; {
+func (l *Ledger) levelWith(pending uint64) Level { return l.levelOf(l.state.Load() + pending) }
+
+func (l *Ledger) levelOf(used uint64) Level {
+	switch {
 	case used < l.stateLimit:
 		return Below
 	case used < l.stateLimit+l.stateLimit/8:
