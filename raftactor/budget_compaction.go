@@ -91,16 +91,27 @@ func (s *snapshotter) compacting() bool {
 }
 
 // throttles reports whether new entries must wait, because the logs grow faster than snapshots
-// replace them. It ends with the snapshot, also if that fails.
+// replace them. It ends when the snapshot is written or a follower has it, also if that fails.
 func (s *snapshotter) throttles() bool {
-	return s.budget.ledger.LogsFull() && s.budget.account.MustCompact() && s.compacting()
+	return s.budget.ledger.LogsFull() && s.budget.account.MustCompact() &&
+		(s.compacting() || s.neededByReceivers(s.snapshotIndex()) < s.snapshotIndex())
+}
+
+// neededByReceivers lowers an index to the last entry that the receivers of snapshots don't need.
+func (s *snapshotter) neededByReceivers(index uint64) uint64 {
+	if !s.isLeader() {
+		return index
+	}
+	match := func(follower uint64) uint64 { return s.node.Status().Progress[follower].Match }
+	return s.sends.NeededByReceivers(s.sends.Needed(index), s.env.Boot(), match)
 }
 
 // unneeded returns the index up to which the budget removes the log if there is a snapshot at the
-// given one, or 0. Entries stay for followers that answer, until the budget is used up.
+// given one, or 0. Entries stay for receivers of snapshots, and for other followers that answer
+// until the budget is used up.
 func (s *snapshotter) unneeded(index uint64) uint64 {
+	index = s.neededByReceivers(index)
 	if s.isLeader() && !s.budget.ledger.LogsFull() {
-		index = s.sends.Needed(index)
 		s.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 			if silence := s.network.silence(id); silence >= 0 && silence < s.cfg.ElectionTimeoutMin {
 				index = min(index, max(pr.Match, pr.PendingSnapshot))
