@@ -9,6 +9,7 @@ import (
 )
 
 // TestDurable counts in durable actors while nodes crash, pause, are cut off, lose their disks, join, drain and leave.
+// Backups are taken meanwhile, and some seeds end with a restore.
 func TestDurable(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{
 		Vary: func(r *rand.Rand, s *testkit.Scenario) {

@@ -16,6 +16,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/raftactor"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
@@ -216,5 +218,20 @@ func TestAbandonedBackupsEnd(t *testing.T) {
 		w.Require("a fifth is refused", errors.Is(last.Err, consensus.ErrBusy), "%v", last.Err)
 		w.RunFor(62 * time.Second)
 		readWhole(w, w.Node(1), nil)
+	})
+}
+
+// A node's list of groups has several pages here, and an error can't name them all.
+func TestErrorAboutManyGroupsIsBounded(t *testing.T) {
+	play(t, 1, 1, func(w *testkit.World) {
+		groupsOn(w)
+		n := w.Node(1)
+		for i := range 1100 { // stored, but not running
+			write := members.InitialWrite(fmt.Sprint("app", i), []raftactor.Peer{{NodeID: 1, Replica: n.Replica()}})
+			n.Request(actors.NameStore, &logstore.Write{GroupWrite: write}, time.Second, func(any, error) {})
+		}
+		w.RunFor(time.Second)
+		_, last := read(w, n, false, nil)
+		requireFailure(w, last, "1100 of 1107 groups", "group app0: node 1", "and 844 more")
 	})
 }
