@@ -117,7 +117,7 @@ func (g *group) checkLeaderLog(ctx actor.Context, leader, term uint64) {
 		g.conflict.asking = false
 		s, _ := res.(*consensus.Status)
 		leads := s.GetRole() == consensus.RoleLeader && s.GetSelf().GetReplica() == leader && s.GetTerm() == term
-		if leads && s.GetLastIndex() < commit && g.instance == instance && !g.conflict.found {
+		if leads && s.GetLastIndex() < commit && g.instance == instance {
 			g.markConflict(ctx)
 		}
 	})
@@ -126,6 +126,9 @@ func (g *group) checkLeaderLog(ctx actor.Context, leader, term uint64) {
 // markConflict halts the replica, also for later starts: by then the leader may have compacted the
 // entries that show the conflict, and its snapshot would replace this log.
 func (g *group) markConflict(ctx actor.Context) {
+	if g.node == nil || g.conflict.found {
+		return
+	}
 	before := g.writes.hard
 	mark := &raftpb.HardState{
 		Term: new(before.GetTerm() + 1), Vote: new(conflictVote), Commit: new(max(before.GetCommit(), g.committedOnDisk())),

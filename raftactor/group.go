@@ -153,13 +153,9 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 
 	// Requests, from this node and from others.
 	case *consensus.GetStatus:
-		s := g.status()
-		s.EntryTerm = g.committedTerm(m.GetEntryIndex())
-		g.reply(ctx, r.from, s)
+		g.reply(ctx, r.from, g.status(m))
 	case *ReportConflict:
-		if g.node != nil && !g.conflict.found {
-			g.markConflict(ctx)
-		}
+		g.markConflict(ctx)
 	case *ConfirmMembers:
 		g.confirmedMembers = m.Peers
 		g.senders.roster.Confirm(m.Peers)

@@ -68,7 +68,7 @@ var roles = map[raft.StateType]consensus.Role{
 }
 
 // status describes this replica for operators. Before the first start of RawNode it contains little.
-func (g *group) status() *consensus.Status {
+func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 	s := &consensus.Status{Group: g.cfg.Group, Self: g.peer(g.cfg.Replica), Halted: g.reason, NowMs: g.env.Now().UnixMilli()}
 	s.Conflict, s.Damaged = g.conflict.found, g.rebuild.waiting
 	if g.node == nil {
@@ -76,6 +76,7 @@ func (g *group) status() *consensus.Status {
 	}
 	st := g.node.Status()
 	s.Quiesced = g.quiescence.quiesced
+	s.EntryTerm = g.committedTerm(m.GetEntryIndex())
 	s.MembershipPending = g.membershipPending()
 	s.Role, s.Term, s.Commit, s.Applied = roles[st.RaftState], st.GetTerm(), st.GetCommit(), g.applied
 	if g.config.Learner(g.cfg.Replica) {
