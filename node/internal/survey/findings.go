@@ -92,7 +92,11 @@ func (v *View) lostFindings() []client.Finding {
 		steps = append(steps, "find out from the log of "+nodeList(ids)+" why replicas have halted")
 	}
 	gone := nodesOf(lost, below(halted))
-	if len(gone) > 0 && lost[0].Kind != nil || len(steps) == 0 {
+	empty := slices.ContainsFunc(lost, (*Group).isEmpty)
+	if empty || len(gone) > 0 && lost[0].Kind == nil {
+		steps = append(steps, "start the nodes that have its data")
+	}
+	if empty || len(gone) > 0 && lost[0].Kind != nil {
 		steps = append(steps, fmt.Sprintf("if the data is gone for good, run %q", "rivven-node repair plan --lost "+cmp.Or(idList(gone), "IDS")))
 	}
 	return summarize(client.CausePartitionDown, lost, below(unobserved), "the quorum is lost", strings.Join(steps, "; "))

@@ -91,9 +91,11 @@ func (v *View) judge() {
 			v.Groups = append(v.Groups, g)
 		}
 	}
+	complete := !slices.ContainsFunc(v.nodes, func(n *node) bool { return n.mayRun() && !n.reported })
 	for _, g := range v.Groups[1:] {
 		g.State = g.state()
-		if !v.current && !g.works() { // this node may be the one that is cut off
+		// This node may be the one that is cut off, and a silent node may have the voters.
+		if !v.current && !g.works() || !complete && g.isEmpty() {
 			g.State = client.GroupUnknown
 		}
 	}

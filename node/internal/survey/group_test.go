@@ -97,6 +97,15 @@ func TestJudgement(t *testing.T) {
 		}, healthy, unsafe, "", client.CauseMoveBlocked},
 		"silent replicas":         {func(f fixture) { f.replicas[cart] = f.r[:1] }, client.GroupUnknown, unknown, "does not answer", client.CauseUnknown},
 		"leader without the kind": {func(f fixture) { f.node(1).record.Kinds = nil }, healthy, safe, "", client.CauseKindUnserved},
+		"only new replicas": {func(f fixture) {
+			f.keepVoters(cart, 0)
+			f.p.Version, f.r[0].Leader = 2, 0
+		}, client.GroupLost, unsafe, "no replica with its data", down},
+		"only new replicas have answered": {func(f fixture) {
+			f.keepVoters(cart, 0)
+			f.p.Version, f.r[0].Leader = 2, 0
+			f.addNode(4).member = &membership.Member{State: membership.StateSuspect}
+		}, client.GroupUnknown, unknown, "no replica with its data", client.CauseUnknown},
 		"group of the app": {func(f fixture) {
 			f.addReplica(f.node(1), &Replica{Group: "locks", Id: 10, Leader: 10, Voters: []uint64{10}, VoterNodes: []uint64{1}})
 		}, healthy, unsafe, "", ""},

@@ -67,35 +67,3 @@ func (c *Client) AppliedConfig(ctx context.Context, request *metadata.ListConfig
 	answer, _ := res.(*consensus.Answer)
 	return list, answer.GetIndex(), nil
 }
-
-// AppliedTopics returns all topics that this node's replica has applied.
-func (c *Client) AppliedTopics(ctx context.Context) ([]*metadata.TopicView, error) {
-	var out []*metadata.TopicView
-	for after := ""; ; {
-		list, err := Query[*metadata.TopicList](ctx, c, &metadata.ListTopics{After: after}, true)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, list.GetTopics()...)
-		if !list.GetMore() || len(list.GetTopics()) == 0 {
-			return out, nil
-		}
-		after = out[len(out)-1].GetTopic().GetName()
-	}
-}
-
-// AppliedKinds returns all kinds that this node's replica has applied.
-func (c *Client) AppliedKinds(ctx context.Context) ([]*metadata.KindView, error) {
-	var out []*metadata.KindView
-	for after := ""; ; {
-		list, err := Query[*metadata.KindList](ctx, c, &metadata.ListKinds{After: after}, true)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, list.GetKinds()...)
-		if !list.GetMore() || len(list.GetKinds()) == 0 {
-			return out, nil
-		}
-		after = out[len(out)-1].GetKind().GetName()
-	}
-}

@@ -65,6 +65,9 @@ Exit codes: 0 the cluster is ready, 2 wrong usage, 5 it was not ready within --t
 			if err != nil {
 				return err
 			}
+			if w.oldNode && a.Output != command.FormatJSON {
+				_, _ = fmt.Fprintln(a.Err, "warning: the node that answered is too old to say whether replicas have caught up: ask an upgraded one")
+			}
 			return a.Print(result, func(b *bytes.Buffer) {
 				fmt.Fprintf(b, "cluster %s is ready: %d nodes, leader %d\n", result.ClusterID, result.Nodes, result.Leader)
 			})
@@ -81,6 +84,7 @@ type waiter struct {
 	client  *client.Client
 	nodes   int   // that have to answer; 0: all
 	missing error // what the last check found
+	oldNode bool  // the last check could not see whether the replicas of kinds have caught up
 }
 
 // wait checks until nothing is missing, and calls report whenever something else is. It fails when ctx ends, and at once where
@@ -134,6 +138,7 @@ func (w *waiter) check(ctx context.Context) (*waitResult, error) {
 
 // checkRedundancy returns an error that names what the groups lack.
 func (w *waiter) checkRedundancy(ctx context.Context, status *client.Status) error {
+	w.oldNode = status.Redundancy == nil && len(status.Kinds) > 0
 	if status.Redundancy == nil {
 		return w.checkEachGroup(ctx, status)
 	}
