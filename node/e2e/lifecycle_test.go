@@ -19,6 +19,7 @@ func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	l := &lifecycle{appCluster: newAppCluster(t, 5)}
 	l.replicas = 1
+	l.flags = []string{"-partitions", "6"} // with the machines, twice as many groups as a node copies at once
 	for _, m := range l.members {
 		m.peers = []string{l.members[0].address()}
 		// The metadata has to keep its quorum when two disks are lost.

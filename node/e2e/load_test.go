@@ -9,7 +9,7 @@ import (
 
 const (
 	callersPerSort = 6
-	callerInterval = 25 * time.Millisecond // the least time between two requests of a caller
+	callerInterval = 50 * time.Millisecond // the least time between two requests of a caller
 )
 
 // load is a set of callers. Each increments a counter of its own, so it knows every answer.

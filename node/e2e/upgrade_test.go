@@ -22,6 +22,7 @@ import (
 // docs/upgrades.md tells operators. Before the last one it takes a node back, which is possible
 // until then. Callers write all the time: no request may fail, be lost or take effect twice.
 func TestUpgrade(t *testing.T) {
+	t.Parallel()
 	c := newAppCluster(t, 3)
 	last := releases[len(releases)-1]
 	previous, next := last.build(t), c.programs

@@ -167,6 +167,7 @@ func run() error {
 	file := flag.String("config", "", "the node's configuration")
 	listen := flag.String("listen", "", "address of the routes")
 	replicas := flag.Uint("replicas", 3, "replication factor with which the kinds are created")
+	partitions := flag.Uint("partitions", 16, "highest number of partitions of a new kind")
 	clock := flag.Int64("clock", 0, "time at the start, in seconds since 1970; 0: the real one")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
@@ -181,6 +182,7 @@ func run() error {
 	}
 	for i := range kinds {
 		kinds[i].ReplicationFactor = uint32(*replicas)
+		kinds[i].Partitions = min(kinds[i].Partitions, uint32(*partitions))
 	}
 	system := actor.NewActorSystem()
 	options := []node.Option{node.WithKinds(kinds...)}
