@@ -238,8 +238,8 @@ func put[K tree.Key[K], V record](s *State, t *tree.Tree[K, V], typ byte, k K, v
 		s.digest -= recordHash(typ, old)
 		s.memory -= memoryOf(old)
 	}
-	s.digest += recordHash(typ, v)
 	s.memory += memoryOf(v)
+	s.digest += recordHash(typ, v)
 	*t = t.With(k, v)
 }
 
