@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
@@ -211,7 +212,9 @@ func (n *Node) WaitReady(ctx context.Context) error {
 }
 
 // Shutdown drains the node ([Drain]) and stops it. If ctx ends first, the node stops without finishing the drain, and Shutdown returns
-// an error.
+// an error. It doesn't wait for a handler of a durable kind that blocks. If something else blocks,
+// such as a state machine or the disk, it returns five seconds after ctx has ended; [Node.Done]
+// then tells when the files are closed.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.setErr(ErrStopped)
 	n.system.Root.Send(n.system.NewLocalPID(actors.NameNode), &Drain{})
@@ -220,10 +223,19 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		return n.Err()
 	case <-ctx.Done():
 		n.system.Root.Stop(n.system.NewLocalPID(actors.NameNode))
-		<-n.done
+	}
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
+	defer cancel()
+	select {
+	case <-n.done:
 		return fmt.Errorf("node %d stopped before it was drained: %w", n.cfg.ID, ctx.Err())
+	case <-stopping.Done():
+		return fmt.Errorf("node %d has not stopped and its files are open, because an actor blocks: %w", n.cfg.ID, ctx.Err())
 	}
 }
+
+// stopGrace is how long Shutdown waits for the actors after its context has ended.
+const stopGrace = 5 * time.Second
 
 // System returns the actor system that the node runs on.
 func (n *Node) System() *actor.ActorSystem { return n.system.ActorSystem }

@@ -37,6 +37,11 @@ func Partitions(n uint32) KindOption { return func(k *Kind) { k.Partitions = n }
 // Replicas sets on how many nodes the state is kept. With 3, the default, it survives the loss of one node, with 5 that of two.
 func Replicas(n uint32) KindOption { return func(k *Kind) { k.ReplicationFactor = n } }
 
+// RequestIDRetention sets for how long a durable kind keeps the ids of [WithRequestID] with their
+// answers: at least a second, or 0 for the default of ten minutes. They count in the budget of each
+// node with a replica. A change applies to later requests.
+func RequestIDRetention(d time.Duration) KindOption { return func(k *Kind) { k.idRetention = d } }
+
 // Durable returns a kind of durable actors. Each key has a state of type S, which starts as an empty message and survives the loss of a node.
 //
 //	var carts = ringactor.Durable("cart", func(t *ringactor.Turn, cart *pb.Cart, message proto.Message) (proto.Message, error) {
@@ -53,7 +58,7 @@ func Replicas(n uint32) KindOption { return func(k *Kind) { k.ReplicationFactor 
 // The handler changes the state and returns the answer, which is sent once a majority has the new state on disk. The requests of a key are handled one after the other. After an
 // error or a panic the state is as it was before the request, and the caller receives the error. [Refuse] gives it a reason that programs can compare.
 //
-// To read, send a message for which the handler changes neither the state nor the reminders. Nothing is written, and the answer contains all changes that were answered before.
+// To read, send a message for which the handler changes neither the state nor the reminders. It needs no write, and the answer contains all changes that were answered before.
 // A nil answer arrives as *emptypb.Empty. Give requests that you may repeat an id with [WithRequestID].
 //
 // A reminder is a message that a key sends to itself for later. It survives every restart and takes effect once. If the handler fails on it, it comes again after a second,
@@ -71,11 +76,14 @@ func Replicas(n uint32) KindOption { return func(k *Kind) { k.ReplicationFactor 
 // send messages, and takes the time from the turn. It runs on one node only, and its result is replicated: it may be changed at any time, even while nodes run different versions.
 //
 // The encoded state of a key is at most 1 MiB, and is written as a whole with each change.
+// The state, the answer and the reminders of one turn have at most 3 MiB together. A handler that
+// blocks stops all keys of its partition; the log and the status then name its key and its stack.
 func Durable[S proto.Message](name string, handler func(turn *Turn, state S, message proto.Message) (proto.Message, error), options ...KindOption) Kind {
 	k := newKind(name, metadata.KindDurable, 16, options)
 	k.Open = func(p partition.Group) Replica {
 		replica := &durable.Replica{}
-		return Replica{Machine: replica.NewMachine, Server: durable.Props(durable.Config{Group: p, Replica: replica, Handler: wrapHandler(handler)})}
+		server := durable.Props(durable.Config{Group: p, Replica: replica, Handler: wrapHandler(handler), IDRetention: k.idRetention})
+		return Replica{Machine: replica.NewMachine, Server: server, durable: replica}
 	}
 	return k
 }
@@ -151,6 +159,9 @@ type RequestOption = router.Option
 
 // WithRequestID gives a request an id, such as that of an order. If it is sent to the key again within ten minutes, also by another node or after a restart, it has no further effect and
 // receives the first answer. A request that was refused had no effect, so it is handled again.
+//
+// [RequestIDRetention] sets another time. The same id with another type of message fails with
+// partition.ErrInvalid. A read with an id is stored like a change.
 func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 
 // Request sends a message to a key of a durable kind and returns the answer. It takes effect at most once. It waits until ctx ends, or for 10 seconds if ctx has no deadline.

@@ -56,6 +56,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 	if !g.m.freshness.confirmed {
 		return
 	}
+	g.opened.setFeatureLevel(cache.state.MinFeatureLevel())
 	if g.sentIndex = cache.index; !changed && !again {
 		return
 	}

@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -25,6 +27,8 @@ type Kind struct {
 	Partitions, ReplicationFactor uint32
 	// Open returns what this node runs for its replica of a partition. It is called once for each partition and start of the node, from several goroutines, and must not block.
 	Open func(partition.Group) Replica
+
+	idRetention time.Duration // see RequestIDRetention
 }
 
 // Replica is what a node runs for one partition of a kind.
@@ -34,6 +38,8 @@ type Replica struct {
 	// Server is the actor that serves the partition's requests, nil for kinds without one. It runs beside the replica, with the id [actors.DurablePrefix] and the name of the
 	// group, and is started again when it fails.
 	Server *actor.Props
+
+	durable *durable.Replica // nil for other types of kinds
 }
 
 // kindTag and the name of a kind form the tag by which a node announces it. The value has the type, the number of partitions and the replication factor, such as
@@ -94,6 +100,9 @@ func validateKinds(kinds []Kind) []error {
 		}
 		if k.Open == nil {
 			faults = append(faults, fmt.Errorf("ring: kind %q has no Open: make it with Durable or Machine", k.Name))
+		}
+		if d := k.idRetention; d != 0 && (d < time.Second || k.Type != metadata.KindDurable) {
+			faults = append(faults, fmt.Errorf("ring: kind %q keeps request ids for %v: want a durable kind and at least 1s", k.Name, d))
 		}
 		if seen[k.Name] {
 			faults = append(faults, fmt.Errorf("ring: kind %q is registered twice", k.Name))

@@ -66,6 +66,7 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.start(ctx)
 	case *actor.Stopping:
 		m.groups.stopping = true
+		m.groups.opened.release()
 	case *actor.Terminated:
 		m.groups.onTerminated(ctx, msg.Who)
 

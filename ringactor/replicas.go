@@ -19,6 +19,7 @@ type openedReplicas struct {
 
 	mu      sync.Mutex
 	byGroup map[string]Replica
+	level   uint32 // the feature level that all nodes have
 }
 
 func newOpenedReplicas(kinds []Kind) *openedReplicas {
@@ -50,6 +51,9 @@ func (o *openedReplicas) open(g partition.Group) (r Replica, err error) {
 	}()
 	if r = o.kinds[g.Kind].Open(g); r.Machine == nil {
 		return r, fmt.Errorf("open partition %d of kind %q: Open returned no Machine", g.Partition, g.Kind)
+	}
+	if r.durable != nil {
+		r.durable.SetFeatureLevel(o.level)
 	}
 	o.byGroup[name] = r
 	return r, nil
@@ -89,4 +93,28 @@ func (o *openedReplicas) forget(group string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.byGroup, group)
+}
+
+// setFeatureLevel passes the level that all nodes have on to the servers of durable kinds.
+func (o *openedReplicas) setFeatureLevel(level uint32) {
+	o.mu.Lock()
+	changed := o.level != level
+	o.level = level
+	o.mu.Unlock()
+	if changed {
+		o.eachDurable(func(r *durable.Replica) { r.SetFeatureLevel(level) })
+	}
+}
+
+// release keeps a manager that stops from waiting for handlers that block.
+func (o *openedReplicas) release() { o.eachDurable((*durable.Replica).Release) }
+
+func (o *openedReplicas) eachDurable(f func(*durable.Replica)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, group := range slices.Sorted(maps.Keys(o.byGroup)) {
+		if r := o.byGroup[group].durable; r != nil {
+			f(r)
+		}
+	}
 }

@@ -949,6 +949,8 @@ components:
                   - kind_unserved
                   - state_budget
                   - log_budget
+                  - handler_blocked
+                  - reminders_failing
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}

@@ -50,6 +50,8 @@ const (
 	CauseKindUnserved       Cause = "kind_unserved"       // 28: no leader handles the requests of a kind
 	CauseStateBudget        Cause = "state_budget"        // 29: the state on a node is near its budget, or at it
 	CauseLogBudget          Cause = "log_budget"          // 30: the logs of a node stay above their budget
+	CauseHandlerBlocked     Cause = "handler_blocked"     // 31: the handler of a durable kind doesn't return
+	CauseRemindersFailing   Cause = "reminders_failing"   // 32: the handler of a durable kind fails on reminders
 )
 
 const firstCauseExitCode = 10
@@ -60,6 +62,7 @@ var Causes = []Cause{
 	CauseMoveBlocked, CauseCertificateExpires, CauseClockSkew, CauseVersionSkew,
 	CauseUnderReplicated, CauseUnknown, CauseMoveStuck, CauseSnapshotFailing, CauseReplicaProblem, CauseKindUnserved,
 	CauseStateBudget, CauseLogBudget,
+	CauseHandlerBlocked, CauseRemindersFailing,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

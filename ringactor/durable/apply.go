@@ -20,9 +20,10 @@ const (
 	MaxReminders = 1_000_000
 	// MaxRequestID is the largest id of a request, in bytes.
 	MaxRequestID = 64
-	// IDRetention is for how long the answer to a request with an id is remembered.
+	// IDRetention is for how long the answer to a request with an id is remembered by default.
 	IDRetention = 10 * time.Minute
-	// maxIDs is the number of remembered ids of one partition; the oldest are forgotten first.
+	// maxIDs is the number of remembered ids of a partition without a Clock. Apply forgets the
+	// oldest ones above it, so a leader refuses further ids.
 	maxIDs = 100_000
 	// idsForgottenPerEntry bounds the work of one entry. It is more than one entry adds on average, so the ids that are too old become fewer.
 	idsForgottenPerEntry = 1024
@@ -40,6 +41,9 @@ func (s State) Apply(term uint64, e *Entry) (State, error) {
 	}
 	next := s
 	next.last, next.timeMs = e.GetId(), max(s.timeMs, e.GetTimeMs())
+	if e.GetClock() != nil {
+		next.clock = e.GetClock()
+	}
 	for _, k := range e.GetKeys() {
 		next.putKey(k)
 	}
@@ -50,7 +54,12 @@ func (s State) Apply(term uint64, e *Entry) (State, error) {
 		next.addAnswers(a)
 	}
 	for _, r := range e.GetIds() {
-		next.putID(r)
+		next.putID(next.withAnswer(r))
+	}
+	for _, key := range e.GetCancelled() {
+		for id := range s.remindersOfKey(key) {
+			next.removeReminder(id)
+		}
 	}
 	for _, id := range e.GetRemoved() {
 		next.removeReminder(id)
@@ -62,9 +71,18 @@ func (s State) Apply(term uint64, e *Entry) (State, error) {
 	return next, nil
 }
 
+// withAnswer completes an id that refers to the answer in a session.
+func (s *State) withAnswer(r *RequestID) *RequestID {
+	if r.GetAnsweredTo() == 0 {
+		return r
+	}
+	reply := s.answer(r.GetAnsweredTo(), r.GetReply().GetNumber())
+	return &RequestID{Key: r.Key, Id: r.Id, TimeMs: r.TimeMs, MessageType: r.MessageType, Reply: reply}
+}
+
 // addAnswers adds answers to the session of a router. A new process of the router's node replaces the session.
 func (s *State) addAnswers(a *Answered) {
-	session := &Session{NodeId: a.GetNodeId(), Incarnation: a.GetIncarnation(), UpTo: a.GetUpTo(), TimeMs: s.timeMs}
+	session := &Session{NodeId: a.GetNodeId(), Incarnation: a.GetIncarnation(), UpTo: a.GetUpTo(), TimeMs: s.elapsedMs()}
 	if old := s.session(a.GetNodeId()); old.GetIncarnation() == a.GetIncarnation() {
 		session.UpTo = max(session.UpTo, old.GetUpTo())
 		s.removeAnswers(a.GetNodeId(), session.UpTo)
@@ -81,10 +99,11 @@ func (s *State) addAnswers(a *Answered) {
 
 // forgetIDs forgets the oldest ids if they are too old or too many.
 func (s *State) forgetIDs() {
-	oldest := s.timeMs - IDRetention.Milliseconds()
+	oldest := s.elapsedMs() - IDRetention.Milliseconds()
 	var forgotten []keyID
 	for t := range s.idTimes.All() {
-		if t.timeMs >= oldest && s.ids.Len()-len(forgotten) <= maxIDs || len(forgotten) == idsForgottenPerEntry {
+		tooMany := s.clock == nil && s.ids.Len()-len(forgotten) > maxIDs
+		if t.timeMs >= oldest && !tooMany || len(forgotten) == idsForgottenPerEntry {
 			break
 		}
 		forgotten = append(forgotten, t.id)

@@ -2,9 +2,10 @@ package durable
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -19,6 +20,13 @@ import (
 const (
 	batchBytes    = 512 << 10 // size after which an entry gets no further request
 	batchRequests = 1024
+	// maxTurnBytes bounds what one turn adds to an entry. It is the largest command of a group.
+	maxTurnBytes = 3 << 20
+	// recordBytes is about what a record adds to an entry beside the application's data.
+	recordBytes = 32
+	// maxFailureText and maxFailureReason bound the texts of a handler's error, in bytes.
+	maxFailureText   = 16 << 10
+	maxFailureReason = 1 << 10
 )
 
 // request is one request of a router, or a reminder that is due.
@@ -33,7 +41,13 @@ type request struct {
 	size     int
 	trace    actors.TraceContext
 	stack    string // of the handler, if it has panicked
-	admitted bool   // by the budget, in an earlier evaluation
+
+	arrived time.Duration // on Env.Boot
+	timeout time.Duration // for how long the caller waits from then on, 0 if that is unknown
+	alone   bool          // it gets an entry of its own, because a shared one was too large
+	// refusal is the answer in place of the handler's, unless the request has taken effect.
+	refusal *partition.Failed
+	next    *request // of the same key in the queue
 }
 
 // batch evaluates requests on a state and collects what they change in one entry.
@@ -46,7 +60,11 @@ type batch struct {
 	removed map[uint64]bool // reminders that this batch removes
 	edits   int             // rises with each change of the entry
 
+	ids    map[keyID]*RequestID // added by this batch
+	stored map[*passive]bool    // answers without an effect that this batch adds to sessions
+
 	allowance allowance
+	retention time.Duration // of ids
 
 	requests []*request    // in order
 	replies  []*Reply      // nil if no answer is expected
@@ -55,7 +73,7 @@ type batch struct {
 }
 
 func newBatch(base State, handler Handler, now time.Time) *batch {
-	return &batch{base: base, handler: handler, entry: &Entry{Base: base.last, TimeMs: max(now.UnixMilli(), base.timeMs)}, keys: map[string]*Key{}, removed: map[uint64]bool{}}
+	return &batch{base: base, handler: handler, retention: IDRetention, entry: &Entry{Base: base.last, TimeMs: max(now.UnixMilli(), base.timeMs)}, keys: map[string]*Key{}, removed: map[uint64]bool{}}
 }
 
 // trace returns the first trace among those of its requests. The others have no spans for the replication of their common entry.
@@ -73,7 +91,7 @@ func (b *batch) full() bool { return b.size >= batchBytes || len(b.requests) >= 
 // changes reports whether the entry has an effect. Otherwise all requests were reads.
 func (b *batch) changes() bool {
 	e := b.entry
-	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed) > 0
+	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+len(e.Cancelled) > 0
 }
 
 func (b *batch) state(key string) []byte {
@@ -85,7 +103,9 @@ func (b *batch) state(key string) []byte {
 
 // run evaluates a request.
 func (b *batch) run(r *request) {
-	b.requests, b.replies = append(b.requests, r), append(b.replies, b.evaluate(r))
+	reply := b.evaluate(r)
+	b.size += reply.SizeVT()
+	b.requests, b.replies = append(b.requests, r), append(b.replies, reply)
 }
 
 func (b *batch) evaluate(r *request) *Reply {
@@ -95,129 +115,128 @@ func (b *batch) evaluate(r *request) *Reply {
 	switch session := b.base.session(r.router.node); {
 	case r.router.ended || session.GetIncarnation() > r.router.incarnation:
 		return nil // no answer is expected, and the session belongs to a later process
+	case r.number <= r.router.answered:
+		return nil // the router has given up, and the session may have forgotten an effect
 	case session.GetIncarnation() == r.router.incarnation:
+		if r.number <= session.GetUpTo() {
+			return nil
+		}
 		if earlier := b.base.answer(r.router.node, r.number); earlier != nil {
 			return earlier
 		}
 	}
-	if earlier := b.earlierAnswer(r); earlier != nil {
-		return &Reply{Number: r.number, Message: earlier.GetMessage(), Failed: earlier.GetFailed()}
+	if earlier := b.passiveAnswer(r); earlier != nil {
+		return earlier
 	}
 	edits := b.edits
-	answer, err := b.call(r)
-	if err != nil {
-		return &Reply{Number: r.number, Failed: failure(r.key, err)}
+	reply := b.handle(r)
+	if b.edits == edits {
+		r.router.passives.keep(r.key, reply)
+		return reply
 	}
-	reply := &Reply{Number: r.number, Message: answer}
-	if len(r.id) > 0 {
-		b.edits++
-		b.entry.Ids = append(b.entry.Ids, &RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply})
+	b.rememberPassives(r)
+	b.remember(r.router, reply)
+	return reply
+}
+
+// handle evaluates a request that has no answer yet.
+func (b *batch) handle(r *request) *Reply {
+	if reply := b.checkID(r); reply != nil {
+		return reply
 	}
-	if b.edits != edits {
-		b.remember(r.router, reply)
+	answer, failed := b.call(r)
+	reply := &Reply{Number: r.number, Message: answer, Failed: failed}
+	if failed == nil && len(r.id) > 0 {
+		b.addID(r, reply)
 	}
 	return reply
 }
 
-// earlierAnswer returns the answer to a request with the same id.
-func (b *batch) earlierAnswer(r *request) *Reply {
-	if len(r.id) == 0 {
-		return nil
+// call runs the handler and adds its changes to the entry. After a failure there are none.
+func (b *batch) call(r *request) (*anypb.Any, *partition.Failed) {
+	if r.refusal != nil {
+		return nil, r.refusal
 	}
-	for _, x := range b.entry.Ids {
-		if x.GetKey() == r.key && bytes.Equal(x.GetId(), r.id) {
-			return x.GetReply()
-		}
+	e, failed := b.guarded(r)
+	if failed != nil {
+		return nil, failed
 	}
-	return b.base.answerTo(r.key, r.id)
-}
-
-const (
-	reminderRetryMin = time.Second
-	reminderRetryMax = 5 * time.Minute
-)
-
-// remind delivers a reminder. If the handler fails, it is delivered again later: the program may be replaced by one that can handle it.
-func (b *batch) remind(r *request) *Reply {
-	waiting, waits := b.base.reminders.Get(due{r.reminder.GetDueMs(), r.reminder.GetNumber()})
-	if !waits || b.removed[r.reminder.GetNumber()] {
-		return nil // cancelled, or delivered before
+	if err := b.checkLimits(r, e); err != nil {
+		return nil, failure(r.key, err)
 	}
-	b.remove(r.reminder)
-	if _, err := b.call(r); err != nil {
-		delay := min(reminderRetryMin<<min(waiting.GetFailures(), 16), reminderRetryMax)
-		b.entry.Added = append(b.entry.Added, &Reminder{
-			Id: &ReminderID{DueMs: b.entry.TimeMs + delay.Milliseconds(), Number: b.lastReminder() + 1}, Key: r.key, Message: r.message, Failures: waiting.GetFailures() + 1,
-		})
-		return &Reply{Failed: failure(r.key, err)}
+	if err := b.admit(r, e); err != nil {
+		return nil, failure(r.key, err)
 	}
-	return nil
-}
-
-// lastReminder returns the highest number of a reminder so far.
-func (b *batch) lastReminder() uint64 {
-	if n := len(b.entry.Added); n > 0 {
-		return b.entry.Added[n-1].GetId().GetNumber()
+	if !bytes.Equal(e.before, e.after) {
+		b.setKey(&Key{Key: r.key, State: e.after})
 	}
-	return b.base.nextReminder
-}
-
-func (b *batch) remove(id *ReminderID) {
-	b.edits++
-	b.removed[id.GetNumber()] = true
-	b.entry.Removed = append(b.entry.Removed, id)
-}
-
-// call runs the handler and adds its changes to the entry. After an error there are none.
-func (b *batch) call(r *request) (*anypb.Any, error) {
-	message, err := consensus.Unpack(r.message)
-	if err != nil {
-		return nil, &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf("the message is of type %q, which the leader's program does not know: %v", r.message.GetTypeUrl(), err)}
-	}
-	turn, before := NewTurn(r.key, time.UnixMilli(b.entry.TimeMs)), b.state(r.key)
-	next, out, err := b.guarded(r, turn, before, message)
-	if err != nil {
-		return nil, err
-	}
-	if turn.deleted {
-		next = nil
-	}
-	answer, err := consensus.TryPack(out)
-	if err != nil {
-		return nil, fmt.Errorf("the answer can't be encoded: %w", err)
-	}
-	reminders, err := b.encodeReminders(turn)
-	if err != nil {
-		return nil, err
-	}
-	if len(next) > MaxState || len(answer.GetValue()) > MaxMessage {
-		return nil, &partition.Error{Code: partition.CodeTooLarge,
-			Message: fmt.Sprintf("the new state has %d bytes and the answer %d, allowed are %d and %d", len(next), len(answer.GetValue()), MaxState, MaxMessage)}
-	}
-	if err := b.admit(r, effect{before: before, after: next, added: reminders, cancelled: turn.cancelled, answer: answer}); err != nil {
-		return nil, err
-	}
-	if !bytes.Equal(before, next) {
-		b.setKey(&Key{Key: r.key, State: next})
-	}
-	if turn.cancelled {
+	if e.cancelled {
 		b.cancelReminders(r.key)
 	}
-	b.entry.Added = append(b.entry.Added, reminders...)
-	b.edits += len(reminders)
-	b.size += len(answer.GetValue()) + 64*len(reminders)
-	return answer, nil
+	for _, reminder := range e.added {
+		b.addReminder(reminder)
+	}
+	return e.answer, nil
 }
 
-// guarded runs the handler and turns a panic into an error.
-func (b *batch) guarded(r *request, turn *Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error) {
+// guarded runs all code of the application, which includes the methods of its messages and errors,
+// and turns a panic into a failure.
+func (b *batch) guarded(r *request) (e effect, failed *partition.Failed) {
+	var message proto.Message
 	defer func() {
 		if fault := recover(); fault != nil {
 			r.stack = zap.StackSkip("", 1).String
-			err = &partition.Error{Code: partition.CodePanicked, Message: fmt.Sprintf("the handler panicked on %T: %v", message, fault)}
+			failed = failedf(partition.CodePanicked, "the handler panicked on %T: %v", message, fault)
 		}
 	}()
-	return b.handler(turn, state, message)
+	message, err := consensus.Unpack(r.message)
+	if err != nil {
+		return e, failedf(partition.CodeInvalid, "the message is of type %q, which the leader's program does not know: %v", r.message.GetTypeUrl(), err)
+	}
+	if e, err = b.takeTurn(r.key, message); err != nil {
+		return e, failure(r.key, err)
+	}
+	return e, nil
+}
+
+// takeTurn calls the handler and encodes all that it asks for. It doesn't change the batch.
+func (b *batch) takeTurn(key string, message proto.Message) (effect, error) {
+	turn := NewTurn(key, time.UnixMilli(b.entry.TimeMs))
+	e := effect{before: b.state(key)}
+	next, answer, err := b.handler(turn, e.before, message)
+	if err != nil {
+		return e, err
+	}
+	if !turn.deleted {
+		e.after = next
+	}
+	if e.answer, err = consensus.TryPack(answer); err != nil {
+		return e, fmt.Errorf("the answer can't be encoded: %w", err)
+	}
+	e.cancelled = turn.cancelled
+	e.added, err = b.encodeReminders(turn)
+	return e, err
+}
+
+// checkLimits refuses a turn that doesn't fit into an entry or into the partition.
+func (b *batch) checkLimits(r *request, e effect) error {
+	size := len(e.answer.GetValue())
+	if len(e.after) > MaxState || size > MaxMessage {
+		return tooLarge("the new state has %d bytes and the answer %d, allowed are %d and %d", len(e.after), size, MaxState, MaxMessage)
+	}
+	if len(e.added) == 0 {
+		return nil
+	}
+	if !bytes.Equal(e.before, e.after) {
+		size += len(e.after)
+	}
+	for _, reminder := range e.added {
+		size += reminder.SizeVT()
+	}
+	if size > maxTurnBytes {
+		return tooLarge("the new state, the answer and %d reminders have %d bytes together, allowed are %d", len(e.added), size, maxTurnBytes)
+	}
+	return b.checkReminderCount(r.key, e)
 }
 
 func (b *batch) setKey(k *Key) {
@@ -232,57 +251,36 @@ func (b *batch) setKey(k *Key) {
 	b.entry.Keys = append(b.entry.Keys, k)
 }
 
-func (b *batch) encodeReminders(turn *Turn) ([]*Reminder, error) {
-	if len(turn.reminders) == 0 {
-		return nil, nil
-	}
-	if b.base.Reminders()+len(b.entry.Added)+len(turn.reminders) > MaxReminders {
-		return nil, &partition.Error{Code: partition.CodeBusy, Message: fmt.Sprintf("the partition has %d reminders, which is the limit", b.base.Reminders())}
-	}
-	out := make([]*Reminder, 0, len(turn.reminders))
-	number := b.lastReminder()
-	for i, r := range turn.reminders {
-		message, err := anypb.New(r.Message)
-		if err != nil {
-			return nil, fmt.Errorf("a reminder can't be encoded: %w", err)
-		}
-		if len(message.GetValue()) > MaxMessage {
-			return nil, &partition.Error{Code: partition.CodeTooLarge, Message: fmt.Sprintf("a reminder has %d bytes, allowed are %d", len(message.GetValue()), MaxMessage)}
-		}
-		out = append(out, &Reminder{Id: &ReminderID{DueMs: r.At.UnixMilli(), Number: number + uint64(i) + 1}, Key: turn.key, Message: message})
-	}
-	return out, nil
-}
-
-func (b *batch) cancelReminders(key string) {
-	for id := range b.base.remindersOfKey(key) {
-		if !b.removed[id.GetNumber()] {
-			b.remove(id)
-		}
-	}
-	b.entry.Added = slices.DeleteFunc(b.entry.Added, func(r *Reminder) bool { return r.GetKey() == key })
-}
-
-// remember adds an answer to the session of its router.
-func (b *batch) remember(r *router, reply *Reply) {
-	for _, a := range b.entry.Answered {
-		if a.GetNodeId() == r.node {
-			a.Replies = append(a.Replies, reply)
-			return
-		}
-	}
-	b.entry.Answered = append(b.entry.Answered, &Answered{NodeId: r.node, Incarnation: r.incarnation, UpTo: r.answered, Replies: []*Reply{reply}})
+func tooLarge(format string, args ...any) error {
+	return &partition.Error{Code: partition.CodeTooLarge, Message: fmt.Sprintf(format, args...)}
 }
 
 // failure describes an error of a handler to the caller.
 func failure(key string, err error) *partition.Failed {
 	var known *partition.Error
-	if errors.As(err, &known) {
-		return &partition.Failed{Code: known.Code, Message: known.Message, Reason: known.Reason}
-	}
 	var refusal *consensus.Refusal
-	if errors.As(err, &refusal) {
-		return &partition.Failed{Code: partition.CodeRefused, Message: refusal.Message, Reason: refusal.Reason}
+	switch {
+	case errors.As(err, &known):
+		return newFailed(cmp.Or(known.Code, partition.CodeRefused), known.Reason, known.Message)
+	case errors.As(err, &refusal):
+		return newFailed(partition.CodeRefused, refusal.Reason, refusal.Message)
 	}
-	return &partition.Failed{Code: partition.CodeRefused, Message: fmt.Sprintf("key %q: %v", key, err)}
+	return failedf(partition.CodeRefused, "key %q: %v", key, err)
+}
+
+func failedf(code partition.Code, format string, args ...any) *partition.Failed {
+	return newFailed(code, "", fmt.Sprintf(format, args...))
+}
+
+func newFailed(code partition.Code, reason, message string) *partition.Failed {
+	return &partition.Failed{Code: code, Reason: encodable(reason, maxFailureReason), Message: encodable(message, maxFailureText)}
+}
+
+// encodable returns the start of a text as valid UTF-8, without which protobuf refuses the whole
+// message that contains it.
+func encodable(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "…"
+	}
+	return strings.ToValidUTF8(text, "\uFFFD")
 }

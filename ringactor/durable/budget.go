@@ -1,7 +1,6 @@
 package durable
 
 import (
-	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -14,8 +13,8 @@ import (
 var overhead = [...]int64{
 	kindKey:      144,
 	kindSession:  128,
-	kindReminder: 384,
-	kindID:       480,
+	kindReminder: 416,
+	kindID:       496,
 	kindAnswer:   272,
 }
 
@@ -70,13 +69,11 @@ func (b *batch) admit(r *request, e effect) error {
 		reply := &Reply{Number: r.number, Message: e.answer}
 		growth += memoryOf(kindID, &RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply})
 	}
-	// The entry of an earlier evaluation may still commit, so "no effect" could be false.
-	if a := b.allowance; growth > 0 && !deletes && !r.admitted && a.budget != nil {
+	if a := b.allowance; growth > 0 && !deletes && a.budget != nil {
 		if err := a.budget.Admit(uint64(max(a.pending, 0))); err != nil {
 			return &partition.Error{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget, Message: err.Error()}
 		}
 	}
-	r.admitted = true
 	b.allowance.pending += growth
 	return nil
 }
@@ -84,7 +81,7 @@ func (b *batch) admit(r *request, e effect) error {
 // reminderGrowth is the memory of the reminders that a turn sets, less that of those it removes.
 func (b *batch) reminderGrowth(r *request, e effect) (growth int64) {
 	stored := func(id *ReminderID) int64 {
-		reminder, _ := b.base.reminders.Get(due{id.GetDueMs(), id.GetNumber()})
+		reminder, _ := b.base.reminders.Get(dueOf(id))
 		return memoryOfReminder(reminder)
 	}
 	for _, added := range e.added {
@@ -113,20 +110,6 @@ func (b *batch) reminderGrowth(r *request, e effect) (growth int64) {
 func memoryOfReminder(r *Reminder) int64 {
 	data := len(r.GetKey()) + len(r.GetMessage().GetTypeUrl()) + len(r.GetMessage().GetValue())
 	return overhead[kindReminder] + records.HeapBytes(data)
-}
-
-// expireIDs proposes an empty entry if request ids are overdue. Only an entry removes them, and a
-// partition has none while it is idle or refuses all requests.
-func (s *server) expireIDs(ctx actor.Context) {
-	if !s.serving || len(s.inFlight) > 0 {
-		return
-	}
-	for oldest := range s.head.idTimes.All() {
-		if now := s.env.Now(); oldest.timeMs < now.Add(-IDRetention-renewInterval).UnixMilli() {
-			s.propose(ctx, newBatch(s.head, s.cfg.Handler, now))
-		}
-		return
-	}
 }
 
 // shareAfter is the number of entries after which a server that always has some in flight builds

@@ -30,9 +30,9 @@ func overBudget(r *Reply) bool {
 
 func TestOnlyGrowthIsRefusedAtTheBudget(t *testing.T) {
 	for _, c := range []struct {
-		name, key, id     string
-		message           proto.Message
-		admitted, refused bool
+		name, key, id string
+		message       proto.Message
+		refused       bool
 	}{
 		{name: "new key", key: "b", message: wrapperspb.Int64(1), refused: true},
 		{name: "new reminder", key: "a", message: wrapperspb.String("remind"), refused: true},
@@ -43,7 +43,6 @@ func TestOnlyGrowthIsRefusedAtTheBudget(t *testing.T) {
 		{name: "overwrite", key: "a", message: wrapperspb.Int64(1)},
 		{name: "delete", key: "a", message: wrapperspb.String("delete")},
 		{name: "delete with an id", key: "a", id: "new", message: wrapperspb.String("delete")},
-		{name: "proposed before", key: "b", message: wrapperspb.Int64(1), admitted: true},
 	} {
 		p := newPartitionState(t)
 		first := p.request(1, "a", wrapperspb.Int64(1))
@@ -51,7 +50,7 @@ func TestOnlyGrowthIsRefusedAtTheBudget(t *testing.T) {
 		p.run(first)
 		b, r := newBatch(p.state, add, p.now), p.request(1, c.key, c.message)
 		b.allowance.budget = room(0)
-		r.id, r.admitted = []byte(c.id), c.admitted
+		r.id = []byte(c.id)
 		b.run(r)
 		if overBudget(b.replies[0]) != c.refused || c.refused && b.changes() {
 			t.Errorf("%s: answer %v, entry %v, want refused: %v", c.name, b.replies[0], b.entry, c.refused)

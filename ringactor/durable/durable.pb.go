@@ -121,7 +121,9 @@ type Request struct {
 	Key     string     `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Message *anypb.Any `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// If set, another request for the key with the same id has no effect and receives the same answer.
-	Id            []byte `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	Id []byte `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	// For how long the caller still waits, from when this was sent. 0 is unknown.
+	TimeoutMs     uint64 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -182,6 +184,13 @@ func (x *Request) GetId() []byte {
 		return x.Id
 	}
 	return nil
+}
+
+func (x *Request) GetTimeoutMs() uint64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
 }
 
 // Replies answers requests of a stream, in any order.
@@ -324,8 +333,10 @@ type Redirect struct {
 	Group  string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Stream uint64                 `protobuf:"varint,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	// The term and leader that the server knows. Leader is unset while there is none.
-	Term          uint64          `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
-	Leader        *consensus.Peer `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
+	Term   uint64          `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Leader *consensus.Peer `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
+	// The wall clock of the server's node in Unix milliseconds, by which a leader checks its own.
+	WallMs        int64 `protobuf:"varint,15,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -388,6 +399,13 @@ func (x *Redirect) GetLeader() *consensus.Peer {
 	return nil
 }
 
+func (x *Redirect) GetWallMs() int64 {
+	if x != nil {
+		return x.WallMs
+	}
+	return 0
+}
+
 // Entry is the result of a batch of requests. It applies only directly behind the entry that it was evaluated on.
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -406,7 +424,12 @@ type Entry struct {
 	// Reminders that were delivered or cancelled.
 	Removed []*ReminderID `protobuf:"bytes,9,rep,name=removed,proto3" json:"removed,omitempty"`
 	// Ids of nodes whose sessions end because they have not been used for long.
-	Closed        []uint64 `protobuf:"varint,10,rep,packed,name=closed,proto3" json:"closed,omitempty"`
+	Closed []uint64 `protobuf:"varint,10,rep,packed,name=closed,proto3" json:"closed,omitempty"`
+	// Feature level 3. From the first entry with a clock on, ids and sessions go by its elapsed
+	// time, and no id is forgotten early.
+	Clock *Clock `protobuf:"bytes,19,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Feature level 3. Keys that lose all their earlier reminders, which are too many for removed.
+	Cancelled     []string `protobuf:"bytes,20,rep,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -511,6 +534,85 @@ func (x *Entry) GetClosed() []uint64 {
 	return nil
 }
 
+func (x *Entry) GetClock() *Clock {
+	if x != nil {
+		return x.Clock
+	}
+	return nil
+}
+
+func (x *Entry) GetCancelled() []string {
+	if x != nil {
+		return x.Cancelled
+	}
+	return nil
+}
+
+// Clock is the time of a partition at an entry.
+type Clock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Counts the time that leaders have measured with monotonic clocks. It may miss time, but never
+	// jumps. It continues from the time_ms of the last entry without a clock.
+	ElapsedMs int64 `protobuf:"varint,1,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
+	// What elapsed_ms has missed according to wall clocks, as while all replicas were down.
+	MissedMs int64 `protobuf:"varint,2,opt,name=missed_ms,json=missedMs,proto3" json:"missed_ms,omitempty"`
+	// The wall clock in Unix milliseconds. It may go back.
+	WallMs        int64 `protobuf:"varint,3,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Clock) Reset() {
+	*x = Clock{}
+	mi := &file_ringactor_durable_durable_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Clock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Clock) ProtoMessage() {}
+
+func (x *Clock) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_durable_durable_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Clock.ProtoReflect.Descriptor instead.
+func (*Clock) Descriptor() ([]byte, []int) {
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Clock) GetElapsedMs() int64 {
+	if x != nil {
+		return x.ElapsedMs
+	}
+	return 0
+}
+
+func (x *Clock) GetMissedMs() int64 {
+	if x != nil {
+		return x.MissedMs
+	}
+	return 0
+}
+
+func (x *Clock) GetWallMs() int64 {
+	if x != nil {
+		return x.WallMs
+	}
+	return 0
+}
+
 // Key is the state of one key.
 type Key struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -523,7 +625,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[6]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +637,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[6]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +650,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Key) GetKey() string {
@@ -567,18 +669,24 @@ func (x *Key) GetState() []byte {
 
 // RequestID remembers the answer to a request with an id.
 type RequestID struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Id            []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	Reply         *Reply                 `protobuf:"bytes,4,opt,name=reply,proto3" json:"reply,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Id    []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The id is forgotten ten minutes after this time. Another retention shifts it.
+	TimeMs int64  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Reply  *Reply `protobuf:"bytes,4,opt,name=reply,proto3" json:"reply,omitempty"`
+	// Feature level 3. The XXH64 of the full name of the request's type, 0 if that is unknown.
+	MessageType uint64 `protobuf:"fixed64,5,opt,name=message_type,json=messageType,proto3" json:"message_type,omitempty"`
+	// Feature level 3, only in entries. If set, reply has only its number, and the rest is among
+	// the entry's answers to this node. So a large answer is in an entry once.
+	AnsweredTo    uint64 `protobuf:"varint,6,opt,name=answered_to,json=answeredTo,proto3" json:"answered_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RequestID) Reset() {
 	*x = RequestID{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[7]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +698,7 @@ func (x *RequestID) String() string {
 func (*RequestID) ProtoMessage() {}
 
 func (x *RequestID) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[7]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +711,7 @@ func (x *RequestID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestID.ProtoReflect.Descriptor instead.
 func (*RequestID) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RequestID) GetKey() string {
@@ -634,6 +742,20 @@ func (x *RequestID) GetReply() *Reply {
 	return nil
 }
 
+func (x *RequestID) GetMessageType() uint64 {
+	if x != nil {
+		return x.MessageType
+	}
+	return 0
+}
+
+func (x *RequestID) GetAnsweredTo() uint64 {
+	if x != nil {
+		return x.AnsweredTo
+	}
+	return 0
+}
+
 // Answered has new answers for one router.
 type Answered struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -648,7 +770,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[8]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +782,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[8]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +795,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Answered) GetNodeId() uint64 {
@@ -718,7 +840,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[9]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +852,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[9]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +865,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Session) GetNodeId() uint64 {
@@ -785,7 +907,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[10]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -797,7 +919,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[10]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -810,7 +932,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Answer) GetNodeId() uint64 {
@@ -834,14 +956,16 @@ type Reminder struct {
 	Key     string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Message *anypb.Any             `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// How often the handler has failed on it.
-	Failures      uint32 `protobuf:"varint,4,opt,name=failures,proto3" json:"failures,omitempty"`
+	Failures uint32 `protobuf:"varint,4,opt,name=failures,proto3" json:"failures,omitempty"`
+	// Feature level 3. With a relative id: the time of the turn that set it, plus the delay.
+	ExpectedMs    int64 `protobuf:"varint,5,opt,name=expected_ms,json=expectedMs,proto3" json:"expected_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reminder) Reset() {
 	*x = Reminder{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[11]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +977,7 @@ func (x *Reminder) String() string {
 func (*Reminder) ProtoMessage() {}
 
 func (x *Reminder) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[11]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +990,7 @@ func (x *Reminder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reminder.ProtoReflect.Descriptor instead.
 func (*Reminder) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Reminder) GetId() *ReminderID {
@@ -897,17 +1021,26 @@ func (x *Reminder) GetFailures() uint32 {
 	return 0
 }
 
+func (x *Reminder) GetExpectedMs() int64 {
+	if x != nil {
+		return x.ExpectedMs
+	}
+	return 0
+}
+
 type ReminderID struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	DueMs         int64                  `protobuf:"varint,1,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
-	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	DueMs  int64                  `protobuf:"varint,1,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// Feature level 3. due_ms is no wall time, but a sum of a Clock's elapsed_ms and missed_ms.
+	Relative      bool `protobuf:"varint,3,opt,name=relative,proto3" json:"relative,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReminderID) Reset() {
 	*x = ReminderID{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[12]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1052,7 @@ func (x *ReminderID) String() string {
 func (*ReminderID) ProtoMessage() {}
 
 func (x *ReminderID) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[12]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1065,7 @@ func (x *ReminderID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReminderID.ProtoReflect.Descriptor instead.
 func (*ReminderID) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReminderID) GetDueMs() int64 {
@@ -949,25 +1082,34 @@ func (x *ReminderID) GetNumber() uint64 {
 	return 0
 }
 
+func (x *ReminderID) GetRelative() bool {
+	if x != nil {
+		return x.Relative
+	}
+	return false
+}
+
 // SnapshotEnd is the last record of a snapshot.
 type SnapshotEnd struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Last          uint64                 `protobuf:"fixed64,1,opt,name=last,proto3" json:"last,omitempty"`
-	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	NextReminder  uint64                 `protobuf:"varint,3,opt,name=next_reminder,json=nextReminder,proto3" json:"next_reminder,omitempty"`
-	Keys          uint64                 `protobuf:"varint,4,opt,name=keys,proto3" json:"keys,omitempty"`
-	Sessions      uint64                 `protobuf:"varint,5,opt,name=sessions,proto3" json:"sessions,omitempty"`
-	Reminders     uint64                 `protobuf:"varint,6,opt,name=reminders,proto3" json:"reminders,omitempty"`
-	Ids           uint64                 `protobuf:"varint,7,opt,name=ids,proto3" json:"ids,omitempty"`
-	Answers       uint64                 `protobuf:"varint,8,opt,name=answers,proto3" json:"answers,omitempty"`
-	Digest        uint64                 `protobuf:"varint,9,opt,name=digest,proto3" json:"digest,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Last         uint64                 `protobuf:"fixed64,1,opt,name=last,proto3" json:"last,omitempty"`
+	TimeMs       int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	NextReminder uint64                 `protobuf:"varint,3,opt,name=next_reminder,json=nextReminder,proto3" json:"next_reminder,omitempty"`
+	Keys         uint64                 `protobuf:"varint,4,opt,name=keys,proto3" json:"keys,omitempty"`
+	Sessions     uint64                 `protobuf:"varint,5,opt,name=sessions,proto3" json:"sessions,omitempty"`
+	Reminders    uint64                 `protobuf:"varint,6,opt,name=reminders,proto3" json:"reminders,omitempty"`
+	Ids          uint64                 `protobuf:"varint,7,opt,name=ids,proto3" json:"ids,omitempty"`
+	Answers      uint64                 `protobuf:"varint,8,opt,name=answers,proto3" json:"answers,omitempty"`
+	Digest       uint64                 `protobuf:"varint,9,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Set in format 2.
+	Clock         *Clock `protobuf:"bytes,10,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[13]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1121,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[13]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1134,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SnapshotEnd) GetLast() uint64 {
@@ -1058,6 +1200,13 @@ func (x *SnapshotEnd) GetDigest() uint64 {
 	return 0
 }
 
+func (x *SnapshotEnd) GetClock() *Clock {
+	if x != nil {
+		return x.Clock
+	}
+	return nil
+}
+
 // GetInfo is a query of a partition's group.
 type GetInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1067,7 +1216,7 @@ type GetInfo struct {
 
 func (x *GetInfo) Reset() {
 	*x = GetInfo{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[14]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1079,7 +1228,7 @@ func (x *GetInfo) String() string {
 func (*GetInfo) ProtoMessage() {}
 
 func (x *GetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[14]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1092,7 +1241,7 @@ func (x *GetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInfo.ProtoReflect.Descriptor instead.
 func (*GetInfo) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{15}
 }
 
 type Info struct {
@@ -1107,7 +1256,7 @@ type Info struct {
 
 func (x *Info) Reset() {
 	*x = Info{}
-	mi := &file_ringactor_durable_durable_proto_msgTypes[15]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1268,7 @@ func (x *Info) String() string {
 func (*Info) ProtoMessage() {}
 
 func (x *Info) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_durable_durable_proto_msgTypes[15]
+	mi := &file_ringactor_durable_durable_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1281,7 @@ func (x *Info) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Info.ProtoReflect.Descriptor instead.
 func (*Info) Descriptor() ([]byte, []int) {
-	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Info) GetLast() uint64 {
@@ -1174,12 +1323,14 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x06stream\x18\x03 \x01(\x04R\x06stream\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x126\n" +
-	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\"s\n" +
+	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\"\x92\x01\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
 	"\amessage\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\fR\x02id\"\x8d\x01\n" +
+	"\x02id\x18\x04 \x01(\fR\x02id\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\"\x8d\x01\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
@@ -1188,12 +1339,13 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x05Reply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x123\n" +
-	"\x06failed\x18\x03 \x01(\v2\x1b.rivven.partition.v1.FailedR\x06failed\"\x7f\n" +
+	"\x06failed\x18\x03 \x01(\v2\x1b.rivven.partition.v1.FailedR\x06failed\"\x98\x01\n" +
 	"\bRedirect\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x121\n" +
-	"\x06leader\x18\x04 \x01(\v2\x19.rivven.consensus.v1.PeerR\x06leader\"\xf7\x02\n" +
+	"\x06leader\x18\x04 \x01(\v2\x19.rivven.consensus.v1.PeerR\x06leader\x12\x17\n" +
+	"\awall_ms\x18\x0f \x01(\x03R\x06wallMs\"\xc5\x03\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +
@@ -1205,15 +1357,25 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x05added\x18\b \x03(\v2\x1b.rivven.durable.v1.ReminderR\x05added\x127\n" +
 	"\aremoved\x18\t \x03(\v2\x1d.rivven.durable.v1.ReminderIDR\aremoved\x12\x16\n" +
 	"\x06closed\x18\n" +
-	" \x03(\x04R\x06closedJ\x04\b\v\x10\x13\"-\n" +
+	" \x03(\x04R\x06closed\x12.\n" +
+	"\x05clock\x18\x13 \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\x12\x1c\n" +
+	"\tcancelled\x18\x14 \x03(\tR\tcancelledJ\x04\b\v\x10\x13\"\\\n" +
+	"\x05Clock\x12\x1d\n" +
+	"\n" +
+	"elapsed_ms\x18\x01 \x01(\x03R\telapsedMs\x12\x1b\n" +
+	"\tmissed_ms\x18\x02 \x01(\x03R\bmissedMs\x12\x17\n" +
+	"\awall_ms\x18\x03 \x01(\x03R\x06wallMs\"-\n" +
 	"\x03Key\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\fR\x05state\"v\n" +
+	"\x05state\x18\x02 \x01(\fR\x05state\"\xba\x01\n" +
 	"\tRequestID\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x17\n" +
 	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12.\n" +
-	"\x05reply\x18\x04 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05reply\"\x8e\x01\n" +
+	"\x05reply\x18\x04 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05reply\x12!\n" +
+	"\fmessage_type\x18\x05 \x01(\x06R\vmessageType\x12\x1f\n" +
+	"\vanswered_to\x18\x06 \x01(\x04R\n" +
+	"answeredTo\"\x8e\x01\n" +
 	"\bAnswered\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x13\n" +
@@ -1226,16 +1388,19 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"Q\n" +
 	"\x06Answer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12.\n" +
-	"\x05reply\x18\x02 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05reply\"\x97\x01\n" +
+	"\x05reply\x18\x02 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05reply\"\xb8\x01\n" +
 	"\bReminder\x12-\n" +
 	"\x02id\x18\x01 \x01(\v2\x1d.rivven.durable.v1.ReminderIDR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
 	"\amessage\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x1a\n" +
-	"\bfailures\x18\x04 \x01(\rR\bfailures\";\n" +
+	"\bfailures\x18\x04 \x01(\rR\bfailures\x12\x1f\n" +
+	"\vexpected_ms\x18\x05 \x01(\x03R\n" +
+	"expectedMs\"W\n" +
 	"\n" +
 	"ReminderID\x12\x15\n" +
 	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\xf1\x01\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
+	"\brelative\x18\x03 \x01(\bR\brelative\"\xa1\x02\n" +
 	"\vSnapshotEnd\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12#\n" +
@@ -1245,7 +1410,9 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\treminders\x18\x06 \x01(\x04R\treminders\x12\x10\n" +
 	"\x03ids\x18\a \x01(\x04R\x03ids\x12\x18\n" +
 	"\aanswers\x18\b \x01(\x04R\aanswers\x12\x16\n" +
-	"\x06digest\x18\t \x01(\x04R\x06digest\"\t\n" +
+	"\x06digest\x18\t \x01(\x04R\x06digest\x12.\n" +
+	"\x05clock\x18\n" +
+	" \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\"\t\n" +
 	"\aGetInfo\"d\n" +
 	"\x04Info\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x12\n" +
@@ -1265,7 +1432,7 @@ func file_ringactor_durable_durable_proto_rawDescGZIP() []byte {
 	return file_ringactor_durable_durable_proto_rawDescData
 }
 
-var file_ringactor_durable_durable_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_ringactor_durable_durable_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_ringactor_durable_durable_proto_goTypes = []any{
 	(*Requests)(nil),         // 0: rivven.durable.v1.Requests
 	(*Request)(nil),          // 1: rivven.durable.v1.Request
@@ -1273,42 +1440,45 @@ var file_ringactor_durable_durable_proto_goTypes = []any{
 	(*Reply)(nil),            // 3: rivven.durable.v1.Reply
 	(*Redirect)(nil),         // 4: rivven.durable.v1.Redirect
 	(*Entry)(nil),            // 5: rivven.durable.v1.Entry
-	(*Key)(nil),              // 6: rivven.durable.v1.Key
-	(*RequestID)(nil),        // 7: rivven.durable.v1.RequestID
-	(*Answered)(nil),         // 8: rivven.durable.v1.Answered
-	(*Session)(nil),          // 9: rivven.durable.v1.Session
-	(*Answer)(nil),           // 10: rivven.durable.v1.Answer
-	(*Reminder)(nil),         // 11: rivven.durable.v1.Reminder
-	(*ReminderID)(nil),       // 12: rivven.durable.v1.ReminderID
-	(*SnapshotEnd)(nil),      // 13: rivven.durable.v1.SnapshotEnd
-	(*GetInfo)(nil),          // 14: rivven.durable.v1.GetInfo
-	(*Info)(nil),             // 15: rivven.durable.v1.Info
-	(*anypb.Any)(nil),        // 16: google.protobuf.Any
-	(*partition.Failed)(nil), // 17: rivven.partition.v1.Failed
-	(*consensus.Peer)(nil),   // 18: rivven.consensus.v1.Peer
+	(*Clock)(nil),            // 6: rivven.durable.v1.Clock
+	(*Key)(nil),              // 7: rivven.durable.v1.Key
+	(*RequestID)(nil),        // 8: rivven.durable.v1.RequestID
+	(*Answered)(nil),         // 9: rivven.durable.v1.Answered
+	(*Session)(nil),          // 10: rivven.durable.v1.Session
+	(*Answer)(nil),           // 11: rivven.durable.v1.Answer
+	(*Reminder)(nil),         // 12: rivven.durable.v1.Reminder
+	(*ReminderID)(nil),       // 13: rivven.durable.v1.ReminderID
+	(*SnapshotEnd)(nil),      // 14: rivven.durable.v1.SnapshotEnd
+	(*GetInfo)(nil),          // 15: rivven.durable.v1.GetInfo
+	(*Info)(nil),             // 16: rivven.durable.v1.Info
+	(*anypb.Any)(nil),        // 17: google.protobuf.Any
+	(*partition.Failed)(nil), // 18: rivven.partition.v1.Failed
+	(*consensus.Peer)(nil),   // 19: rivven.consensus.v1.Peer
 }
 var file_ringactor_durable_durable_proto_depIdxs = []int32{
 	1,  // 0: rivven.durable.v1.Requests.requests:type_name -> rivven.durable.v1.Request
-	16, // 1: rivven.durable.v1.Request.message:type_name -> google.protobuf.Any
+	17, // 1: rivven.durable.v1.Request.message:type_name -> google.protobuf.Any
 	3,  // 2: rivven.durable.v1.Replies.replies:type_name -> rivven.durable.v1.Reply
-	16, // 3: rivven.durable.v1.Reply.message:type_name -> google.protobuf.Any
-	17, // 4: rivven.durable.v1.Reply.failed:type_name -> rivven.partition.v1.Failed
-	18, // 5: rivven.durable.v1.Redirect.leader:type_name -> rivven.consensus.v1.Peer
-	6,  // 6: rivven.durable.v1.Entry.keys:type_name -> rivven.durable.v1.Key
-	8,  // 7: rivven.durable.v1.Entry.answered:type_name -> rivven.durable.v1.Answered
-	7,  // 8: rivven.durable.v1.Entry.ids:type_name -> rivven.durable.v1.RequestID
-	11, // 9: rivven.durable.v1.Entry.added:type_name -> rivven.durable.v1.Reminder
-	12, // 10: rivven.durable.v1.Entry.removed:type_name -> rivven.durable.v1.ReminderID
-	3,  // 11: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
-	3,  // 12: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
-	3,  // 13: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
-	12, // 14: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
-	16, // 15: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	17, // 3: rivven.durable.v1.Reply.message:type_name -> google.protobuf.Any
+	18, // 4: rivven.durable.v1.Reply.failed:type_name -> rivven.partition.v1.Failed
+	19, // 5: rivven.durable.v1.Redirect.leader:type_name -> rivven.consensus.v1.Peer
+	7,  // 6: rivven.durable.v1.Entry.keys:type_name -> rivven.durable.v1.Key
+	9,  // 7: rivven.durable.v1.Entry.answered:type_name -> rivven.durable.v1.Answered
+	8,  // 8: rivven.durable.v1.Entry.ids:type_name -> rivven.durable.v1.RequestID
+	12, // 9: rivven.durable.v1.Entry.added:type_name -> rivven.durable.v1.Reminder
+	13, // 10: rivven.durable.v1.Entry.removed:type_name -> rivven.durable.v1.ReminderID
+	6,  // 11: rivven.durable.v1.Entry.clock:type_name -> rivven.durable.v1.Clock
+	3,  // 12: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
+	3,  // 13: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
+	3,  // 14: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
+	13, // 15: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
+	17, // 16: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
+	6,  // 17: rivven.durable.v1.SnapshotEnd.clock:type_name -> rivven.durable.v1.Clock
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_durable_durable_proto_init() }
@@ -1322,7 +1492,7 @@ func file_ringactor_durable_durable_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_durable_durable_proto_rawDesc), len(file_ringactor_durable_durable_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

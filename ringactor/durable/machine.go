@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
@@ -14,6 +15,32 @@ import (
 type Replica struct {
 	state  atomic.Pointer[State]
 	budget atomic.Pointer[consensus.Budget] // nil if the node has none
+	level  atomic.Uint32                    // see SetFeatureLevel
+	env    atomic.Pointer[actors.Env]       // nil until a server has started
+	// appliedAt is a time of Env.Boot that is not before the last entry was applied.
+	appliedAt atomic.Int64
+	// unsettled is the term in which this node has proposed entries that may still apply, or 0.
+	// It is kept here because they outlive a server that restarts.
+	unsettled atomic.Uint64
+	released  atomic.Bool // see Release
+}
+
+// levelClock is the feature level of entries with a Clock.
+const levelClock = 3
+
+// SetFeatureLevel tells the server the feature level that all nodes have. Until it is 3, the server
+// proposes only entries that every version applies.
+func (r *Replica) SetFeatureLevel(level uint32) { r.level.Store(level) }
+
+// Release tells the server that its parent stops, and must not wait for a handler that blocks.
+func (r *Replica) Release() { r.released.Store(true) }
+
+// attach is called by a server that starts.
+func (r *Replica) attach(env actors.Env) {
+	r.released.Store(false)
+	if r.env.Swap(&env) == nil {
+		r.appliedAt.Store(int64(env.Boot()))
+	}
 }
 
 // State returns the state after the last entry that was applied here.
@@ -57,6 +84,9 @@ func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {
 }
 
 func (m *machine) publish(s State) {
+	if env := m.replica.env.Load(); env != nil {
+		m.replica.appliedAt.Store(int64((*env).Boot()))
+	}
 	m.state = s
 	m.replica.state.Store(&s)
 }

@@ -5,6 +5,9 @@ import "github.com/hupe1980/rivven-cluster/actors"
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
 	requests, entries, restarts, redirects, busy, panics, reminders, remindersFailed actors.Counter
+
+	expired actors.Counter
+	blocked actors.Counter
 }
 
 func newInstruments(m actors.Metrics, kind string) instruments {
@@ -15,6 +18,8 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		restarts:        counter("restarts_total", "Times that requests were evaluated again because an entry had no effect, or an unknown one."),
 		redirects:       counter("redirects_total", "Times that a router was told to send its requests again."),
 		busy:            counter("busy_total", "Requests that were refused because too many waited."),
+		expired:         counter("expired_total", "Requests that were not handled because their time had run out."),
+		blocked:         counter("blocked_total", "Calls of the handler that were reported because they did not return."),
 		panics:          counter("panics_total", "Requests and reminders on which the handler panicked."),
 		reminders:       counter("reminders_total", "Reminders that were delivered."),
 		remindersFailed: counter("reminders_failed_total", "Reminders on which the handler failed."),

@@ -58,6 +58,7 @@ func (s *server) confirmReads(ctx actor.Context) {
 		s.reads.confirmed = append(s.reads.confirmed, s.reads.asked...)
 		s.reads.asked = nil
 		s.answerReads(ctx)
+		s.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
 		s.confirmReads(ctx)
 	})
 }

@@ -1,13 +1,13 @@
 package durable
 
 import (
-	"errors"
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/actors"
 )
 
 // remindersAtOnce is how many reminders are delivered before the next ones are looked for.
@@ -15,53 +15,61 @@ const remindersAtOnce = 256
 
 // reminders delivers the reminders that are due, as requests of the server itself. They are part of the state until the entry that removes them, so each takes effect once.
 type reminders struct {
-	alarm  *alarm // the timer for the next reminder
-	queued int    // reminders that wait or are in flight
+	alarm  actors.Alarm // for the next reminder
+	queued int          // reminders that wait or are in flight
 }
 
 // alarm is the timer for the next reminder.
-type alarm struct{ dueMs int64 }
+type alarm struct{ _ byte }
 
-// setAlarm starts the timer for the reminder that is due first.
+// setAlarm starts the timer for the reminder that is due first, if that is before the next renewal.
 func (s *server) setAlarm(ctx actor.Context) {
-	next := s.head.nextDue()
-	if !s.serving || s.reminders.queued > 0 || next == nil {
+	if !s.serving || s.reminders.queued > 0 || s.head.Reminders() == 0 || !s.checkClock(ctx) {
 		return
 	}
-	dueMs := next.GetId().GetDueMs()
-	if a := s.reminders.alarm; a != nil && a.dueMs <= dueMs {
-		return
+	now := s.now()
+	for _, relative := range [...]bool{false, true} {
+		if next := s.head.nextDue(relative); next != nil {
+			if wait := max(now.until(next.GetId()), 0); wait <= renewInterval.Milliseconds() {
+				s.reminders.alarm.Set(ctx, s.env.Boot()+time.Duration(wait)*time.Millisecond, &alarm{})
+			}
+		}
 	}
-	s.reminders.alarm = &alarm{dueMs: dueMs}
-	s.env.After(time.UnixMilli(dueMs).Sub(s.env.Now()), ctx.Self(), s.reminders.alarm)
 }
 
-// deliverReminders queues the reminders that are due.
-func (s *server) deliverReminders(ctx actor.Context) {
-	s.reminders.alarm = nil
-	now := s.env.Now().UnixMilli()
-	for at, r := range s.head.reminders.All() {
-		if at.timeMs > now || s.reminders.queued == remindersAtOnce {
-			break
+// queueReminders queues the reminders that are due, the earliest first.
+func (s *server) queueReminders(ctx actor.Context) {
+	s.reminders.alarm.Stop()
+	if !s.serving || s.reminders.queued > 0 || !s.checkClock(ctx) {
+		return
+	}
+	now := s.now()
+	s.clock.latest = max(s.clock.latest, now.wallMs)
+	var ready []*Reminder
+	for _, relative := range [...]bool{false, true} {
+		limit := len(ready) + remindersAtOnce
+		for r := range s.head.remindersByTime(relative) {
+			if now.until(r.GetId()) > 0 || len(ready) == limit {
+				break
+			}
+			ready = append(ready, r)
 		}
+	}
+	slices.SortFunc(ready, func(a, b *Reminder) int {
+		return cmp.Or(cmp.Compare(now.until(a.Id), now.until(b.Id)), cmp.Compare(a.Id.Number, b.Id.Number))
+	})
+	for _, r := range ready[:min(len(ready), remindersAtOnce)] {
 		s.order++
 		s.reminders.queued++
-		s.waiting = append(s.waiting, &request{key: r.GetKey(), message: r.GetMessage(), reminder: r.GetId(), order: s.order})
+		s.waiting.push(&request{key: r.GetKey(), message: r.GetMessage(), reminder: r.GetId(), order: s.order})
 	}
-	s.setAlarm(ctx)
-	s.flush(ctx)
 }
 
-// reminded is called when a reminder was delivered. No caller waits for its answer, so a failure is logged.
+// reminded is called when a reminder was delivered.
 func (s *server) reminded(r *request, reply *Reply) {
 	s.reminders.queued--
 	s.metrics.reminders.Add(1)
 	if failed := reply.GetFailed(); failed != nil {
-		s.metrics.remindersFailed.Add(1)
-		if errors.Is(failed.AsError(), partition.ErrOverBudget) {
-			return // the node reports that once for all
-		}
-		s.log.Warn("the handler failed on a reminder, delivering it again later", zap.String("key", r.key), zap.String("message", r.message.GetTypeUrl()),
-			zap.String("reason", failed.GetMessage()))
+		s.noteFailedReminder(r, failed)
 	}
 }

@@ -3,7 +3,10 @@ package durable
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"time"
+	"unicode/utf8"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -19,6 +22,7 @@ type router struct {
 	answered          uint64
 	open              map[uint64]*request // received and not answered, by number
 	ended             bool                // a later process has replaced it
+	passives          passives
 }
 
 func (r *router) openRequests() map[uint64]*request {
@@ -64,9 +68,11 @@ func (s *server) receive(ctx actor.Context, node uint64, m *Requests) {
 		return
 	}
 	r.position, r.pid, r.answered = m.GetPosition(), ctx.Sender(), max(r.answered, m.GetAnswered())
+	r.passives.forget(r.answered)
+	now := s.env.Boot()
 	var refused []*Reply
 	for _, q := range m.GetRequests() {
-		if reply := s.accept(r, q); reply != nil {
+		if reply := s.accept(r, q, now); reply != nil {
 			refused = append(refused, reply)
 		}
 	}
@@ -75,9 +81,7 @@ func (s *server) receive(ctx actor.Context, node uint64, m *Requests) {
 			q.trace = trace
 		}
 	}
-	if len(refused) > 0 {
-		actors.Send(actors.Default, ctx, r.pid, &Replies{Group: s.name, Incarnation: r.incarnation, Stream: r.stream, Replies: refused})
-	}
+	s.sendReplies(ctx, r, refused)
 	s.flush(ctx)
 }
 
@@ -100,7 +104,7 @@ func (s *server) answerSearches(ctx actor.Context) {
 }
 
 // accept queues a request, or returns the reason why it can't.
-func (s *server) accept(r *router, q *Request) *Reply {
+func (s *server) accept(r *router, q *Request, now time.Duration) *Reply {
 	number := q.GetNumber()
 	if _, open := r.open[number]; open || number <= r.answered {
 		return nil
@@ -108,14 +112,21 @@ func (s *server) accept(r *router, q *Request) *Reply {
 	switch {
 	case q.GetMessage() == nil || len(q.GetKey()) > MaxKey || len(q.GetMessage().GetValue()) > MaxMessage || len(q.GetId()) > MaxRequestID:
 		return &Reply{Number: number, Failed: tooLong(q)}
-	case s.open >= s.cfg.MaxOpen || s.bytes >= s.cfg.MaxOpenBytes:
+	case !utf8.ValidString(q.GetKey()):
+		return &Reply{Number: number, Failed: failedf(partition.CodeInvalid, "the key %q is not valid UTF-8", q.GetKey())}
+	case s.open >= s.cfg.MaxOpen || s.bytes >= s.cfg.MaxOpenBytes || s.waiting.countOf(q.GetKey()) >= s.cfg.MaxOpen-s.cfg.MaxOpen/4:
 		s.metrics.busy.Add(1)
-		return &Reply{Number: number, Failed: busy(s.open)}
+		reply := &Reply{Number: number, Failed: busy(s.open)}
+		r.passives.keepUnqueued(q.GetKey(), reply)
+		return reply
 	}
 	s.order++
 	request := &request{router: r, number: number, key: q.GetKey(), message: q.GetMessage(), id: q.GetId(), order: s.order, size: len(q.GetMessage().GetValue()) + len(q.GetKey())}
+	request.arrived = now
+	request.timeout = time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond
 	r.open[number] = request
-	s.waiting, s.open, s.bytes = append(s.waiting, request), s.open+1, s.bytes+request.size
+	s.waiting.push(request)
+	s.open, s.bytes = s.open+1, s.bytes+request.size
 	return nil
 }
 

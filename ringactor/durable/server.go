@@ -2,9 +2,6 @@ package durable
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -35,14 +32,18 @@ type Config struct {
 	// Handler runs the requests.
 	Handler Handler
 	// MaxOpen is the number of requests that may wait for their answer. Further ones fail with partition.ErrBusy. Default 8192.
+	// One key may queue three quarters of them.
 	MaxOpen int
 	// MaxOpenBytes is the same for the size of their messages. Default 64 MiB.
 	MaxOpenBytes int
+	// IDRetention is for how long the answer to a request with an id is kept. Default [IDRetention].
+	IDRetention time.Duration
 }
 
 // Props returns the props of the server, whose id is [actors.DurablePrefix] and the name of the group. It runs on the same node as the replica of the group.
 func Props(cfg Config) *actor.Props {
 	cfg.MaxOpen, cfg.MaxOpenBytes = cmp.Or(cfg.MaxOpen, 8192), cmp.Or(cfg.MaxOpenBytes, 64<<20)
+	cfg.IDRetention = cmp.Or(cfg.IDRetention, IDRetention)
 	return actor.PropsFromProducer(func() actor.Actor { return &server{cfg: cfg, name: cfg.Group.Name()} },
 		actors.Named(actors.DurablePrefix+cfg.Group.Name()))
 }
@@ -73,21 +74,28 @@ type server struct {
 	order    uint64                // of the last request
 	open     int                   // requests that were received and not answered
 	bytes    int                   // of their messages
-	waiting  []*request            // those to evaluate next, in order
+	waiting  queue                 // those that are not evaluated yet
 
 	head        State    // after all entries in flight
 	inFlight    []*batch // in order
 	unshared    int      // entries since head was built on the replica's state
 	gathering   gathering
 	gatherAlarm actors.Alarm
-	// single limits batches to one request, because the group refused a larger entry.
-	single bool
+	// entryNeeded makes the next batch an entry, even if it is empty or changes nothing.
+	entryNeeded bool
+	worked      time.Duration // in the handler since the server last yielded
+	yielded     bool          // it evaluates nothing until it receives resume
 	// refused is set when an entry was refused, until another one takes effect: the next refusal is followed by a pause.
 	refused bool
 	reads   reads
 
 	reminders reminders
 	closed    []uint64 // sessions to close with the next entry
+	clock     leaderClock
+
+	faults      faults
+	watchdog    *watchdog // nil until the first turn
+	watchdogPID *actor.PID
 }
 
 // Timers. They aren't empty, so that each has an address of its own.
@@ -107,14 +115,17 @@ func (s *server) Receive(ctx actor.Context) {
 		s.random = s.env.Rand("durable/" + s.name)
 		s.group = sys.NewLocalPID(actors.RaftName(s.name))
 		s.routers, s.searches = map[uint64]*router{}, map[uint64]*actor.PID{}
+		s.cfg.Replica.attach(s.env)
 		s.subscribe(ctx)
-	case *actor.Stopping:
+	case *actor.Stopping, *actor.Restarting:
 		s.stepDown(ctx, s.term, nil)
 	case *renew:
 		if m == s.renewal {
 			s.subscribe(ctx)
 			s.closeSessions()
-			s.expireIDs(ctx)
+			s.recheckClock(ctx)
+			s.reportReminders(ctx)
+			s.advance(ctx)
 		}
 	case *actor.DeadLetterResponse: // the group is not running yet, or no longer
 		s.renewIn(ctx, retryDelay)
@@ -130,8 +141,14 @@ func (s *server) Receive(ctx actor.Context) {
 		s.gatherAlarm.Stop()
 		s.flush(ctx)
 	case *alarm:
-		if m == s.reminders.alarm {
-			s.deliverReminders(ctx)
+		s.queueReminders(ctx)
+		s.advance(ctx)
+	case *resume:
+		s.yielded = false
+		s.flush(ctx)
+	case *pollAgain:
+		if m.after.resets == s.resets {
+			s.pollClocks(ctx, m.after.round+1)
 		}
 	case *Requests:
 		s.receive(ctx, s.node, m)
@@ -177,7 +194,11 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.forgetInFlight()
 	s.term, s.leader = term, leader
 	s.head = State{} // it would keep records in memory that the replica has replaced
-	s.waiting, s.open, s.bytes, s.closed = nil, 0, 0, nil
+	s.waiting, s.open, s.bytes, s.closed = queue{}, 0, 0, nil
+	s.reminders.queued = 0
+	s.entryNeeded = false
+	s.clock = leaderClock{latest: s.clock.latest}
+	s.reportReminders(ctx)
 	for _, r := range s.sortedRouters() {
 		if len(r.open) > 0 {
 			s.redirect(ctx, r.pid, r.stream)
@@ -188,7 +209,9 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 
 func (s *server) forgetInFlight() {
 	s.resets++
-	s.serving, s.inFlight, s.reads, s.reminders, s.gathering = false, nil, reads{}, reminders{}, gathering{}
+	s.serving, s.inFlight, s.reads, s.gathering = false, nil, reads{}, gathering{}
+	s.reminders.alarm.Stop()
+	s.clock.polling = false
 }
 
 // begin waits until this replica has applied all that is committed, and then evaluates the requests that wait. A query does both: the group answers it after
@@ -204,8 +227,12 @@ func (s *server) begin(ctx actor.Context) {
 			return
 		}
 		s.serving, s.head = true, s.cfg.Replica.State()
-		s.setAlarm(ctx)
-		s.flush(ctx)
+		// An earlier entry of this term may still apply, and contradict what is answered now. It
+		// can't once another entry has taken its base, and all answers wait for that one.
+		if s.cfg.Replica.unsettled.Load() == s.term {
+			s.entryNeeded = true
+		}
+		s.advance(ctx)
 	})
 }
 
@@ -218,172 +245,14 @@ func (s *server) restart(ctx actor.Context, err error, delay time.Duration) {
 	for _, b := range s.inFlight {
 		again = append(again, b.requests...)
 	}
-	slices.SortFunc(again, func(a, b *request) int { return cmp.Compare(a.order, b.order) })
-	s.waiting = slices.DeleteFunc(append(again, s.waiting...), func(r *request) bool { return r.reminder != nil }) // a new alarm delivers them again
+	s.waiting.putBack(again)
+	for _, r := range s.sortedRouters() {
+		r.passives.voidUnsent()
+	}
 	s.forgetInFlight()
 	if delay > 0 {
 		s.env.After(delay, ctx.Self(), &retry{s.resets})
 		return
 	}
 	s.begin(ctx)
-}
-
-// flush evaluates waiting requests while entries may be put in flight.
-func (s *server) flush(ctx actor.Context) {
-	for s.serving && len(s.waiting)+len(s.closed) > 0 && s.mayBegin(ctx) {
-		b := newBatch(s.head, s.cfg.Handler, s.env.Now())
-		b.allowance = s.cfg.Replica.allowance(s.head)
-		b.entry.Closed, s.closed = s.closed, nil
-		taken := 0
-		for taken < len(s.waiting) && !b.full() && (!s.single || taken == 0) {
-			b.run(s.waiting[taken])
-			taken++
-		}
-		s.waiting = s.waiting[taken:]
-		if !b.changes() {
-			s.addRead(b)
-			s.confirmReads(ctx)
-			continue
-		}
-		s.propose(ctx, b)
-	}
-}
-
-// mayBegin reports whether another entry may be put in flight. If requests wait for others, a timer ends that.
-func (s *server) mayBegin(ctx actor.Context) bool {
-	inFlight := 0
-	for _, b := range s.inFlight {
-		inFlight += len(b.requests)
-	}
-	now := s.env.Boot()
-	left := s.gathering.left(now, len(s.waiting), len(s.inFlight), inFlight)
-	if left > 0 && left != untilApplied {
-		s.gatherAlarm.Set(ctx, now+left, &gathered{})
-	} else {
-		s.gatherAlarm.Stop()
-	}
-	return left == 0
-}
-
-// propose replicates the entry of a batch. Its answers leave once this node has applied the entry.
-func (s *server) propose(ctx actor.Context, b *batch) {
-	for b.entry.Id == 0 || b.entry.Id == b.entry.Base {
-		b.entry.Id = s.random.Uint64()
-	}
-	b.entry.Term = s.term
-	next, err := s.head.Apply(s.term, b.entry)
-	if err != nil { // can't happen: the entry was made for this state
-		s.log.Error("an entry does not fit its own state", zap.Error(err))
-		s.restart(ctx, err, retryDelay)
-		return
-	}
-	s.head = next
-	b.since = s.env.Boot()
-	s.gathering.proposed(b.since)
-	s.inFlight = append(s.inFlight, b)
-	s.metrics.entries.Add(1)
-	resets := s.resets
-	actors.Ask(ctx, s.group, actors.WithTrace(b.trace(), consensus.NewPropose(b.entry)), proposeTimeout, func(res any, err error) {
-		if resets != s.resets {
-			return
-		}
-		_, err = consensus.Reply[*consensus.Proposed](res, err)
-		switch {
-		case err == nil:
-			s.committed(ctx, b)
-		case errors.Is(err, consensus.ErrTooLarge) && len(b.requests) <= 1:
-			s.tooLarge(ctx, b, err)
-		case errors.Is(err, consensus.ErrTooLarge):
-			s.single = true
-			s.restart(ctx, err, 0)
-		case errors.Is(err, consensus.ErrRefused) && !s.refused:
-			s.refused = true
-			s.restart(ctx, err, 0)
-		default:
-			s.restart(ctx, err, retryDelay)
-		}
-	})
-}
-
-func (s *server) committed(ctx actor.Context, b *batch) {
-	s.single, s.refused = false, false
-	now := s.env.Boot()
-	s.gathering.applied(now, now-b.since, s.open)
-	i := slices.Index(s.inFlight, b)
-	for _, done := range s.inFlight[:i+1] { // entries apply in order, so those before it were applied, too
-		done.applied = true
-		s.answer(ctx, done)
-	}
-	s.inFlight = slices.Delete(s.inFlight, 0, i+1)
-	s.shareState()
-	s.answerReads(ctx)
-	s.setAlarm(ctx)
-	s.flush(ctx)
-	s.expireIDs(ctx)
-}
-
-// tooLarge fails a request whose entry the group doesn't accept, and evaluates the others again.
-func (s *server) tooLarge(ctx actor.Context, b *batch, err error) {
-	for i := range b.replies {
-		b.replies[i] = &Reply{Number: b.requests[i].number, Failed: &partition.Failed{Code: partition.CodeTooLarge, Message: err.Error()}}
-	}
-	s.answer(ctx, b)
-	s.inFlight = slices.DeleteFunc(s.inFlight, func(x *batch) bool { return x == b })
-	s.restart(ctx, err, 0)
-}
-
-// answer sends the answers of a batch to the routers, one message to each.
-func (s *server) answer(ctx actor.Context, b *batch) {
-	byRouter := map[*router]*Replies{}
-	var order []*router
-	for i, r := range b.requests {
-		reply := b.replies[i]
-		if reply.GetFailed().GetCode() == partition.CodePanicked {
-			s.metrics.panics.Add(1)
-			s.log.Error("the handler panicked", zap.String("key", r.key), zap.String("fault", reply.GetFailed().GetMessage()), zap.String("stack", r.stack))
-		}
-		if r.router == nil {
-			s.reminded(r, reply)
-			continue
-		}
-		delete(r.router.open, r.number)
-		s.open, s.bytes = s.open-1, s.bytes-r.size
-		if reply == nil {
-			continue
-		}
-		to := byRouter[r.router]
-		if to == nil {
-			to = &Replies{Group: s.name, Incarnation: r.router.incarnation, Stream: r.router.stream}
-			byRouter[r.router] = to
-			order = append(order, r.router)
-		}
-		to.Replies = append(to.Replies, reply)
-	}
-	for _, r := range order {
-		s.metrics.requests.Add(uint64(len(byRouter[r].Replies)))
-		actors.Send(actors.Default, ctx, r.pid, byRouter[r])
-	}
-}
-
-func (s *server) closeSessions() {
-	if !s.serving || len(s.closed) > 0 {
-		return
-	}
-	oldest := s.env.Now().Add(-sessionLifetime).UnixMilli()
-	for node, session := range s.head.sessions.All() {
-		if session.GetTimeMs() < oldest && len(s.closed) < sessionsClosed && len(s.routers[uint64(node)].openRequests()) == 0 {
-			s.closed = append(s.closed, uint64(node))
-		}
-	}
-}
-
-func (s *server) redirect(ctx actor.Context, to *actor.PID, stream uint64) {
-	if to != nil {
-		s.metrics.redirects.Add(1)
-		actors.Send(actors.Default, ctx, to, &Redirect{Group: s.name, Stream: stream, Term: s.term, Leader: s.leader})
-	}
-}
-
-func busy(waiting int) *partition.Failed {
-	return &partition.Failed{Code: partition.CodeBusy, Message: fmt.Sprintf("%d requests wait for the partition, this one had no effect: try again later", waiting)}
 }

@@ -10,14 +10,20 @@ import (
 )
 
 const (
-	snapshotMagic   = "RVDU"
-	snapshotVersion = 1
-	maxRecord       = max(MaxState, MaxMessage) + 8<<10
+	snapshotMagic = "RVDU"
+	// A state without a Clock has format 1, which nodes below feature level 3 read.
+	snapshotVersion      = 1
+	snapshotVersionClock = 2
+	maxRecord            = max(MaxState, MaxMessage) + 8<<10
 )
 
 // WriteTo writes the state as a snapshot. Equal states have equal snapshots.
 func (s State) WriteTo(w io.Writer) (int64, error) {
-	out := records.NewWriter(w, snapshotMagic, snapshotVersion)
+	version := uint32(snapshotVersion)
+	if s.clock != nil {
+		version = snapshotVersionClock
+	}
+	out := records.NewWriter(w, snapshotMagic, version)
 	for _, k := range s.keys.All() {
 		out.Write(kindKey, k)
 	}
@@ -40,12 +46,13 @@ func (s State) end() *SnapshotEnd {
 	return &SnapshotEnd{
 		Last: s.last, TimeMs: s.timeMs, NextReminder: s.nextReminder, Keys: uint64(s.keys.Len()), Sessions: uint64(s.sessions.Len()),
 		Answers: uint64(s.answers.Len()), Reminders: uint64(s.reminders.Len()), Ids: uint64(s.ids.Len()), Digest: s.digest,
+		Clock: s.clock,
 	}
 }
 
 // ReadState reads a snapshot. It checks the checksum, the counts and the digest. Errors wrap records.ErrInvalid, or are the reader's own.
 func ReadState(r io.Reader) (State, error) {
-	in, err := records.NewReader(r, snapshotMagic, snapshotVersion, maxRecord)
+	in, err := records.NewReader(r, snapshotMagic, snapshotVersionClock, maxRecord)
 	if err != nil {
 		return State{}, err
 	}
@@ -92,6 +99,7 @@ func (s State) finish(payload []byte) (State, error) {
 		return State{}, fmt.Errorf("%w: the last record: %w", records.ErrInvalid, err)
 	}
 	s.last, s.timeMs, s.nextReminder = end.GetLast(), end.GetTimeMs(), end.GetNextReminder()
+	s.clock = end.GetClock()
 	if got := s.end(); !proto.Equal(got, end) {
 		return State{}, fmt.Errorf("%w: it has %v, its last record says %v", records.ErrInvalid, got, end)
 	}

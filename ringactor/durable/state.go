@@ -23,7 +23,9 @@ type State struct {
 	timeMs       int64  // of the last entry
 	nextReminder uint64 // the number of the last reminder
 	digest       uint64
-	memory       int64 // of all records, in bytes; see memoryOf
+	memory       int64  // of all records, in bytes; see memoryOf
+	clock        *Clock // of the last entry; nil while the rules from before feature level 3 apply
+	failing      int    // reminders on which the handler has failed
 
 	keys      tree.Tree[name, *Key]
 	sessions  tree.Tree[nodeID, *Session]
@@ -53,14 +55,23 @@ func (k answerID) Compare(o answerID) int {
 	return cmp.Or(cmp.Compare(k.node, o.node), cmp.Compare(k.number, o.number))
 }
 
-// due orders reminders by time.
+// due orders reminders by time. The relative ones, which have another clock, come last.
 type due struct {
-	timeMs int64
-	number uint64
+	timeMs   int64
+	number   uint64
+	relative bool
 }
+
+func dueOf(id *ReminderID) due { return due{id.GetDueMs(), id.GetNumber(), id.GetRelative()} }
 
 // Compare orders by time and number.
 func (k due) Compare(o due) int {
+	switch {
+	case k.relative && !o.relative:
+		return 1
+	case o.relative && !k.relative:
+		return -1
+	}
 	return cmp.Or(cmp.Compare(k.timeMs, o.timeMs), cmp.Compare(k.number, o.number))
 }
 
@@ -98,7 +109,19 @@ func (s State) Last() uint64 { return s.last }
 // Digest is the sum of the hashes of all records. Replicas that applied the same entries have the same digest.
 func (s State) Digest() uint64 {
 	const multiplier = 0x9e3779b97f4a7c15 // any large odd number
-	return s.digest + s.last*multiplier
+	digest := s.digest + s.last*multiplier
+	if s.clock != nil {
+		digest += recordHash(kindClock, s.clock)
+	}
+	return digest
+}
+
+// elapsedMs returns the time of the last entry on the clock by which ids and sessions age.
+func (s State) elapsedMs() int64 {
+	if s.clock == nil {
+		return s.timeMs
+	}
+	return s.clock.GetElapsedMs()
 }
 
 // Len returns the number of keys that have a state.
@@ -124,19 +147,30 @@ func (s State) Keys(first string) iter.Seq2[string, []byte] {
 // Reminders returns the number of reminders that wait.
 func (s State) Reminders() int { return s.reminders.Len() }
 
-// nextDue returns the reminder that is due first, nil if there is none.
-func (s State) nextDue() *Reminder {
-	for _, r := range s.reminders.All() {
+// nextDue returns the first of the relative reminders or of the others, nil if there is none.
+func (s State) nextDue(relative bool) *Reminder {
+	for r := range s.remindersByTime(relative) {
 		return r
 	}
 	return nil
 }
 
+// remindersByTime iterates over the relative reminders, or over the others.
+func (s State) remindersByTime(relative bool) iter.Seq[*Reminder] {
+	return func(yield func(*Reminder) bool) {
+		for at, r := range s.reminders.From(due{timeMs: math.MinInt64, relative: relative}) {
+			if at.relative != relative || !yield(r) {
+				return
+			}
+		}
+	}
+}
+
 // remindersOfKey iterates over the reminders of a key.
 func (s State) remindersOfKey(key string) iter.Seq[*ReminderID] {
 	return func(yield func(*ReminderID) bool) {
-		for k := range s.remindersOf.From(keyDue{key: key}) {
-			if k.key != key || !yield(&ReminderID{DueMs: k.due.timeMs, Number: k.due.number}) {
+		for k := range s.remindersOf.From(keyDue{key, due{timeMs: math.MinInt64}}) {
+			if k.key != key || !yield(&ReminderID{DueMs: k.due.timeMs, Number: k.due.number, Relative: k.due.relative}) {
 				return
 			}
 		}
@@ -149,10 +183,10 @@ func (s State) session(node uint64) *Session {
 	return session
 }
 
-// answerTo returns the answer to a request with an id, nil if it is not remembered.
-func (s State) answerTo(key string, id []byte) *Reply {
+// requestID returns what is remembered of a request with an id, nil if nothing is.
+func (s State) requestID(key string, id []byte) *RequestID {
 	r, _ := s.ids.Get(keyID{key, string(id)})
-	return r.GetReply()
+	return r
 }
 
 // answer returns the answer to a request of a node's session, nil if there is none.
@@ -169,6 +203,7 @@ const (
 	kindReminder = 3
 	kindID       = 4
 	kindAnswer   = 5
+	kindClock    = 6 // only in digests
 )
 
 // record is a message that the state contains. Records have no maps, so that equal records have equal encodings.
@@ -249,17 +284,23 @@ func (s *State) removeSession(node uint64) {
 }
 
 func (s *State) putReminder(r *Reminder) {
-	at := due{r.GetId().GetDueMs(), r.GetId().GetNumber()}
+	at := dueOf(r.GetId())
+	if r.GetFailures() > 0 {
+		s.failing++
+	}
 	put(s, &s.reminders, kindReminder, at, r)
 	s.remindersOf = s.remindersOf.With(keyDue{r.GetKey(), at}, struct{}{})
 	s.nextReminder = max(s.nextReminder, at.number)
 }
 
 func (s *State) removeReminder(id *ReminderID) {
-	at := due{id.GetDueMs(), id.GetNumber()}
+	at := dueOf(id)
 	if r, ok := s.reminders.Get(at); ok {
 		s.remindersOf = s.remindersOf.Without(keyDue{r.GetKey(), at})
 		remove(s, &s.reminders, kindReminder, at)
+		if r.GetFailures() > 0 {
+			s.failing--
+		}
 	}
 }
 

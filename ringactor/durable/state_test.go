@@ -157,7 +157,7 @@ func TestRepeatedRequestReceivesItsFirstAnswer(t *testing.T) {
 	}
 	p.now = p.now.Add(IDRetention + time.Second)
 	p.run(p.request(1, "b", wrapperspb.Int64(1)))
-	if p.state.answerTo("a", []byte("x")) != nil {
+	if p.state.requestID("a", []byte("x")) != nil {
 		t.Error("the id is remembered for longer than IDRetention")
 	}
 }
@@ -217,7 +217,7 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 func TestReminderIsDeliveredOnce(t *testing.T) {
 	p := newPartitionState(t)
 	p.run(p.request(1, "a", wrapperspb.String("remind")))
-	next := p.state.nextDue()
+	next := p.state.nextDue(false)
 	if want := p.now.Add(time.Second).UnixMilli(); next.GetId().GetDueMs() != want {
 		t.Errorf("due at %d, want %d", next.GetId().GetDueMs(), want)
 	}
@@ -234,7 +234,7 @@ func TestFailedReminderIsDeliveredAgainLater(t *testing.T) {
 	p.run(p.request(1, "a", wrapperspb.String("remind to fail")))
 	var delays []time.Duration
 	for range 12 {
-		next := p.state.nextDue()
+		next := p.state.nextDue(false)
 		delays = append(delays, time.UnixMilli(next.GetId().GetDueMs()).Sub(p.now))
 		p.now = time.UnixMilli(next.GetId().GetDueMs())
 		p.run(&request{key: next.GetKey(), message: next.GetMessage(), reminder: next.GetId()})

@@ -17,6 +17,7 @@ type Turn struct {
 	deleted   bool
 	cancelled bool
 	reminders []TurnReminder
+	relative  []bool // for each reminder, whether After has set it
 }
 
 // TurnReminder is a reminder that a handler has set.
@@ -31,7 +32,13 @@ func NewTurn(key string, now time.Time) *Turn { return &Turn{key: key, now: now}
 // Key returns the key that the request is for.
 func (t *Turn) Key() string { return t.key }
 
-// Time returns the time of the request on the leader's clock. It never goes back for a key, and has a resolution of a millisecond. Use it instead of time.Now.
+// Time returns the time of the request with a resolution of a millisecond. Use it instead of
+// time.Now. It is that of the leader's clock, or that of most replicas if the leader's differs from
+// theirs by more than a second.
+//
+// It never goes back behind a turn that changed something, and stands still while the clocks are
+// behind that. The time of a read or a refusal is not stored: the next leader may begin before it
+// by as much as their clocks differ.
 func (t *Turn) Time() time.Time { return t.now }
 
 // Delete removes the key's state and its reminders. A later request finds the key as if it had never been used.
@@ -45,15 +52,25 @@ func (t *Turn) Deleted() bool { return t.deleted }
 
 // After sends a message to this key after d. The reminder is part of the state: it survives every restart and takes effect once. If the handler returns an error for it or panics, the message is
 // sent again after a second, then after two, and so on up to five minutes.
-func (t *Turn) After(d time.Duration, message proto.Message) { t.At(t.now.Add(d), message) }
+//
+// The delay is elapsed time, so setting a clock doesn't change it. Time during which the cluster
+// was down counts. A message has at most 1 MiB, and is encoded when the handler returns.
+func (t *Turn) After(d time.Duration, message proto.Message) { t.remind(t.now.Add(d), message, true) }
 
-// At sends a message to this key at a time.
-func (t *Turn) At(at time.Time, message proto.Message) {
+// At sends a message to this key at a time of the wall clock, or at once if that has passed.
+// Otherwise it is like [Turn.After].
+func (t *Turn) At(at time.Time, message proto.Message) { t.remind(at, message, false) }
+
+func (t *Turn) remind(at time.Time, message proto.Message, relative bool) {
+	t.relative = append(t.relative, relative)
 	t.reminders = append(t.reminders, TurnReminder{At: at, Message: message})
 }
 
 // CancelReminders cancels all reminders of the key that have not been delivered, also those that this turn has set so far.
-func (t *Turn) CancelReminders() { t.cancelled, t.reminders = true, nil }
+func (t *Turn) CancelReminders() {
+	t.cancelled = true
+	t.reminders, t.relative = nil, nil
+}
 
 // Reminders returns the reminders that the handler has set in this turn.
 func (t *Turn) Reminders() []TurnReminder { return t.reminders }

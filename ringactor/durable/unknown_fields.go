@@ -9,6 +9,7 @@ import (
 // HasUnknownFields implements [consensus.HasUnknownFields] without reflection, which took longer than applying the entry.
 func (x *Entry) HasUnknownFields() bool {
 	return x != nil && (len(x.unknownFields) > 0 ||
+		x.Clock != nil && len(x.Clock.unknownFields) > 0 ||
 		slices.ContainsFunc(x.Keys, func(k *Key) bool { return k != nil && len(k.unknownFields) > 0 }) ||
 		slices.ContainsFunc(x.Answered, (*Answered).hasUnknownFields) ||
 		slices.ContainsFunc(x.Ids, func(r *RequestID) bool { return r != nil && (len(r.unknownFields) > 0 || r.Reply.hasUnknownFields()) }) ||

@@ -121,7 +121,8 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 		if bytes > 0 && bytes+q.bytes > maxBatchBytes || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
 			break
 		}
-		batch = append(batch, &durable.Request{Number: q.number, Key: q.key, Message: q.content, Id: q.id})
+		timeoutMs := uint64(max(q.deadline-now, 0).Milliseconds()) + 1
+		batch = append(batch, &durable.Request{Number: q.number, Key: q.key, Message: q.content, Id: q.id, TimeoutMs: timeoutMs})
 		traced.Add(q.number, q.trace)
 		bytes += q.bytes
 		p.inFlightBytes += q.bytes

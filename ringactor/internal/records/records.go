@@ -91,7 +91,8 @@ type Reader struct {
 	buf       []byte
 }
 
-// NewReader reads the head of a snapshot. maxRecord is the longest record in bytes; it bounds the memory that a damaged length can make Next allocate.
+// NewReader reads the head of a snapshot with a format from 1 to version.
+// maxRecord is the longest record in bytes; it bounds the memory that a damaged length can make Next allocate.
 func NewReader(r io.Reader, magic string, version uint32, maxRecord int) (*Reader, error) {
 	in := &Reader{r: bufio.NewReaderSize(r, 64<<10), maxRecord: maxRecord}
 	head, err := in.read(8)
@@ -101,8 +102,8 @@ func NewReader(r io.Reader, magic string, version uint32, maxRecord int) (*Reade
 	if string(head[:4]) != magic {
 		return nil, fmt.Errorf("%w: it starts with %q, want %q", ErrInvalid, head[:4], magic)
 	}
-	if v := binary.LittleEndian.Uint32(head[4:]); v != version {
-		return nil, fmt.Errorf("%w: it has format %d, this version reads %d", ErrInvalid, v, version)
+	if v := binary.LittleEndian.Uint32(head[4:]); v == 0 || v > version {
+		return nil, fmt.Errorf("%w: it has format %d, this version reads up to %d", ErrInvalid, v, version)
 	}
 	return in, nil
 }

@@ -66,6 +66,8 @@ var causeTexts = map[client.Cause]string{
 	client.CauseSnapshotFailing:    "a replica can't take snapshots",
 	client.CauseReplicaProblem:     "a replica runs, but reports a problem",
 	client.CauseKindUnserved:       "no leader handles the requests of a kind",
+	client.CauseHandlerBlocked:     "the handler of a durable kind doesn't return",
+	client.CauseRemindersFailing:   "the handler of a durable kind fails on reminders",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }

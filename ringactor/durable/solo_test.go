@@ -1,0 +1,191 @@
+package durable
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	sim "github.com/hupe1980/rivven-cluster/testkit/world"
+)
+
+// solo runs one server in virtual time, with a group that has no other replica. The test is its
+// router.
+type solo struct {
+	*sim.World
+	t       testing.TB
+	host    *sim.Host
+	system  *actors.System
+	logs    *observer.ObservedLogs
+	replica *Replica
+	machine consensus.Machine
+	server  *actor.PID
+	router  *actor.PID
+
+	stalled bool          // proposals don't commit, while reads work
+	held    []func()      // commit them
+	worked  time.Duration // what a handler has added to the server's Env.Boot
+
+	number   uint64
+	answered uint64
+	position uint64
+	replies  map[uint64]*Reply
+}
+
+// workedEnv lets time pass within a turn.
+type workedEnv struct {
+	actors.Env
+	worked *time.Duration
+}
+
+func (e workedEnv) Boot() time.Duration { return e.Env.Boot() + *e.worked }
+
+func newSolo(t testing.TB, cfg Config) *solo {
+	s := &solo{World: sim.New(sim.Config{Seed: 1}), t: t, replica: &Replica{}, replies: map[uint64]*Reply{}}
+	core, logs := observer.New(zap.InfoLevel)
+	s.host, s.logs = s.NewHost(), logs
+	s.system = s.host.Boot(actors.WithLogger(zap.New(core)))
+	s.machine = s.replica.NewMachine()
+	s.replica.SetFeatureLevel(levelClock)
+	cfg.Group, cfg.Replica = testGroup, s.replica
+	s.system.Root.Spawn(actor.PropsFromFunc(s.serveGroup, actors.Named(actors.RaftName(testGroup.Name()))))
+	s.server = s.system.Root.Spawn(Props(cfg).Configure(actor.WithReceiverMiddleware(func(next actor.ReceiverFunc) actor.ReceiverFunc {
+		return func(ctx actor.ReceiverContext, m *actor.MessageEnvelope) {
+			next(ctx, m)
+			if _, started := m.Message.(*actor.Started); started {
+				ctx.Actor().(*server).env = workedEnv{s.system.Env(), &s.worked}
+			}
+		}
+	})))
+	s.router = s.system.Root.Spawn(actor.PropsFromFunc(s.collect))
+	s.RunFor(ms)
+	logs.TakeAll() // of the start
+	return s
+}
+
+func (s *solo) collect(ctx actor.Context) {
+	if m, ok := ctx.Message().(*Replies); ok {
+		if frame, err := proto.Marshal(m); err != nil || len(frame) > 4<<20 {
+			s.t.Errorf("answers of %d bytes can't be sent: %v", len(frame), err)
+		}
+		for _, r := range m.GetReplies() {
+			s.replies[r.GetNumber()] = r
+		}
+	}
+}
+
+func (s *solo) serveGroup(ctx actor.Context) {
+	self, from := &consensus.Peer{NodeId: 1}, ctx.Sender()
+	switch m := ctx.Message().(type) {
+	case *consensus.Subscribe:
+		ctx.Respond(&consensus.Subscribed{Self: self})
+		ctx.Respond(&consensus.LeaderChanged{Term: 1, Leader: self})
+	case *consensus.GetStatus:
+		ctx.Respond(&consensus.Status{Voters: []*consensus.Peer{self}})
+	case *consensus.Query:
+		ctx.Respond(&consensus.Answer{Result: consensus.Pack(&Info{})})
+	case *consensus.ReadIndex:
+		ctx.Respond(&consensus.ReadIndexed{})
+	case *consensus.Propose:
+		s.held = append(s.held, func() { s.system.Root.Send(from, s.apply(m)) })
+		if !s.stalled {
+			s.commit()
+		}
+	}
+}
+
+func (s *solo) apply(m *consensus.Propose) proto.Message {
+	if len(m.GetCommand().GetValue()) > 3<<20 {
+		return consensus.NewFailed(consensus.CodeTooLarge, "", nil)
+	}
+	command, err := consensus.Unpack(m.GetCommand())
+	if err == nil {
+		_, err = s.machine.Apply(consensus.Entry{Term: 1, Command: command})
+	}
+	if err != nil {
+		return consensus.FailedFrom(err)
+	}
+	return &consensus.Proposed{}
+}
+
+func (s *solo) commit() {
+	for _, apply := range s.held {
+		apply()
+	}
+	s.held, s.stalled = nil, false
+}
+
+func (s *solo) request(key, id string, m proto.Message) *Request {
+	s.number++
+	return &Request{Number: s.number, Key: key, Id: []byte(id), Message: consensus.Pack(m)}
+}
+
+func (s *solo) send(requests ...*Request) {
+	s.position++
+	m := &Requests{Incarnation: 1, Term: 1, Stream: 1, Position: s.position, Answered: s.answered, Requests: requests}
+	s.system.Root.RequestWithCustomSender(s.server, m, s.router)
+}
+
+// run sends requests, confirms their answers, and returns the last one.
+func (s *solo) run(requests ...*Request) *Reply {
+	s.t.Helper()
+	clear(s.replies)
+	s.send(requests...)
+	if s.RunFor(100 * ms); len(s.replies) != len(requests) {
+		s.t.Fatalf("%d of %d requests were answered: %v", len(s.replies), len(requests), s.Failure())
+	}
+	s.answered = s.number
+	return s.replies[requests[len(requests)-1].GetNumber()]
+}
+
+// expect adds to the sum of a key and checks the answer.
+func (s *solo) expect(key, id string, n, want int64) {
+	s.t.Helper()
+	if got := answerOf(s.t, s.run(s.request(key, id, wrapperspb.Int64(n)))); got != want {
+		s.t.Errorf("adding %d to %q with id %q: got %d, want %d", n, key, id, got, want)
+	}
+}
+
+// addWithIDs sends requests with new ids of the length of a UUID, and returns the last answer.
+func (s *solo) addWithIDs(n int) *Reply {
+	requests := make([]*Request, n)
+	for i := range requests {
+		requests[i] = s.request(fmt.Sprint("user-", i), fmt.Sprintf("%036x", s.number), wrapperspb.Int64(1))
+	}
+	return s.run(requests...)
+}
+
+// BenchmarkServer measures batches of 16 requests, without Raft and the network.
+func BenchmarkServer(b *testing.B) {
+	for amount, name := range []string{"reads", "writes"} {
+		b.Run(name, func(b *testing.B) {
+			s := newSolo(b, Config{Handler: add})
+			requests := make([]*Request, 16)
+			for b.Loop() {
+				for i := range requests {
+					requests[i] = s.request(fmt.Sprint(s.number%1000), "", wrapperspb.Int64(int64(amount)))
+				}
+				s.run(requests...)
+			}
+		})
+	}
+}
+
+// BenchmarkSustainedIDs sends 2,000 ids a second to one partition for twelve virtual minutes.
+func BenchmarkSustainedIDs(b *testing.B) {
+	for b.Loop() {
+		s := newSolo(b, Config{Handler: add})
+		for s.Now() < 12*time.Minute {
+			answerOf(b, s.addWithIDs(200))
+		}
+		b.ReportMetric(float64(s.replica.State().ids.Len()), "ids")
+		b.ReportMetric(float64(s.replica.State().memory>>20), "MiB")
+	}
+}

@@ -1,0 +1,154 @@
+package durable
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+)
+
+const (
+	watchInterval = 500 * time.Millisecond
+	// blockedChecks is after how many intervals within one call a handler counts as blocked.
+	blockedChecks = 4
+	// maxStacksBytes bounds the stacks of all goroutines, among which the handler's is looked for.
+	maxStacksBytes = 64 << 20
+)
+
+// watchdog is a child of the server that reports a handler that doesn't return. Go can't stop one.
+// It has no timer while the server is idle.
+type watchdog struct {
+	group   string
+	replica *Replica
+	log     *zap.Logger
+	blocked actors.Counter
+	owner   *actor.PID // the server's parent, nil if it has none
+
+	// Shared with the server.
+	running atomic.Pointer[string] // the key of the request that is being evaluated
+	calls   atomic.Uint64
+	armed   atomic.Bool // a watchCheck is on its way
+
+	seen   uint64 // calls at the last check
+	checks int    // since then
+}
+
+type watchCheck struct{}
+
+// runWatched evaluates a request under the watchdog.
+func (s *server) runWatched(ctx actor.Context, b *batch, r *request) {
+	if s.watchdog == nil {
+		w := &watchdog{group: s.name, replica: s.cfg.Replica, log: s.log, blocked: s.metrics.blocked, owner: ctx.Parent()}
+		s.watchdog, s.watchdogPID = w, ctx.Spawn(actor.PropsFromFunc(w.receive))
+	}
+	w := s.watchdog
+	w.calls.Add(1)
+	w.running.Store(&r.key)
+	w.arm(s.env, s.watchdogPID)
+	w.watch(b, r)
+}
+
+func (w *watchdog) arm(env actors.Env, pid *actor.PID) {
+	if w.armed.CompareAndSwap(false, true) {
+		env.After(watchInterval, pid, &watchCheck{})
+	}
+}
+
+// watch marks the handler's goroutine: a stack trace shows this call with the address of w.
+//
+//go:noinline
+func (w *watchdog) watch(b *batch, r *request) {
+	b.run(r)
+	w.running.Store(nil)
+}
+
+func (w *watchdog) receive(ctx actor.Context) {
+	switch ctx.Message().(type) {
+	case *watchCheck:
+		w.check(ctx)
+	case *actor.Stopping:
+		w.withdraw(ctx)
+	}
+}
+
+func (w *watchdog) check(ctx actor.Context) {
+	w.armed.Store(false)
+	env, key, calls := actors.EnvOf(ctx), w.running.Load(), w.calls.Load()
+	if key == nil || calls != w.seen {
+		w.withdraw(ctx)
+		w.seen = calls
+	} else {
+		w.checks++
+	}
+	abandon := w.checks > 0 && w.owner != nil && w.replica.released.Load()
+	if w.checks == blockedChecks || abandon && w.checks < blockedChecks {
+		w.report(ctx, *key)
+	}
+	switch {
+	case abandon: // an actor stops only after its children, so the node would keep its files open
+		env.After(0, w.owner, &actor.Terminated{Who: ctx.Parent()})
+	case key != nil:
+		w.arm(env, ctx.Self())
+	}
+}
+
+func (w *watchdog) report(ctx actor.Context, key string) {
+	stack := w.stack()
+	w.blocked.Add(1)
+	w.log.Error("the handler blocks its partition", zap.String("key", key), zap.String("stack", stack))
+	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{
+		Cause:    causeHandlerBlocked,
+		Group:    w.group,
+		Message:  fmt.Sprintf("the handler doesn't return for key %.100q, so the partition serves no key: %s", key, handlerFrames(stack)),
+		NextStep: "the node's log has the whole stack; restart the node, and deploy a handler that doesn't block",
+	})
+}
+
+func (w *watchdog) withdraw(ctx actor.Context) {
+	if w.checks >= blockedChecks {
+		w.log.Info("the handler has returned")
+		actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: causeHandlerBlocked, Group: w.group})
+	}
+	w.checks = 0
+}
+
+// stack returns the stack of the handler's goroutine, "" if there is none.
+func (w *watchdog) stack() string {
+	mark := fmt.Appendf(nil, "(*watchdog).watch(%p", w)
+	for size := 1 << 20; ; size *= 4 {
+		all := make([]byte, size)
+		n := runtime.Stack(all, true)
+		for stack := range bytes.SplitSeq(all[:n], []byte("\n\n")) {
+			if bytes.Contains(stack, mark) {
+				return string(stack)
+			}
+		}
+		if n < size || size >= maxStacksBytes {
+			return ""
+		}
+	}
+}
+
+// handlerFrames puts the calls of a stack in one line, from the handler inwards.
+func handlerFrames(stack string) string {
+	base := func(path string) string { return path[strings.LastIndexByte(path, '/')+1:] }
+	var frames []string
+	lines := strings.Split(stack, "\n") // a heading, then a function and its file for each call
+	for i := 1; i+1 < len(lines) && !strings.Contains(lines[i], "durable.(*batch)"); i += 2 {
+		function := base(lines[i][:max(strings.LastIndexByte(lines[i], '('), 0)])
+		file, _, _ := strings.Cut(base(lines[i+1]), " ")
+		if !strings.Contains(function, "wrapHandler") {
+			frames = append(frames, function+" ("+file+")")
+		}
+	}
+	slices.Reverse(frames)
+	return strings.Join(frames, " > ")
+}
