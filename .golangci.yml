@@ -312,6 +312,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/actors/consensus$
+            - github.com/hupe1980/rivven-cluster/actors/partition$
             - github.com/hupe1980/rivven-cluster/ringactor/placement$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/records$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/tree$
