@@ -117,13 +117,9 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.proposals.batchAlarm.Stop()
 		g.scheduleFlush(ctx)
 	case *budgetDue:
-		g.snapshots.forBudget.alarm.Stop()
-		g.budget.announceRoom(ctx, &g.network)
-		g.scheduleFlush(ctx)
+		g.budgetDue(ctx)
 	case *reopen:
-		if m.instance == g.instance && g.phase == opening {
-			g.open(ctx)
-		}
+		g.reopen(ctx, m)
 	case *ticker.Tick:
 		g.tick(ctx, m)
 	case *ticker.PeerSilent:
@@ -180,6 +176,18 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		if g.peers.Update(m) {
 			g.quiescence.memberChanged(ctx, m)
 		}
+	}
+}
+
+func (g *group) budgetDue(ctx actor.Context) {
+	g.snapshots.forBudget.alarm.Stop()
+	g.budget.announceRoom(ctx, &g.network)
+	g.scheduleFlush(ctx)
+}
+
+func (g *group) reopen(ctx actor.Context, m *reopen) {
+	if m.instance == g.instance && g.phase == opening {
+		g.open(ctx)
 	}
 }
 
