@@ -1,0 +1,117 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+func waitInHandler(release <-chan struct{}) { <-release }
+
+// Many blocked handlers are reported, and hold up neither other partitions nor the end of the node.
+func TestBlockedHandlers(t *testing.T) {
+	t.Parallel()
+	const partitions = 32
+	var blocked atomic.Int32
+	passing := make(chan struct{})
+	kind := func(name string, partitions uint32, release <-chan struct{}) ringactor.Kind {
+		return ringactor.Durable(name, func(_ *ringactor.Turn, v *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
+			blocked.Add(1)
+			waitInHandler(release)
+			v.Value++
+			return v, nil
+		}, ringactor.Partitions(partitions))
+	}
+	stuck, slow := kind("stuck", partitions, t.Context().Done()), kind("slow", 1, passing)
+	out := &lockedBuffer{}
+	n := newFleet(t, 1).start(0, node.WithKinds(stuck, slow), node.WithSlog(slog.New(slog.NewTextHandler(out, nil))))
+	awaitFinding := func(want bool) {
+		until(t, fmt.Sprint("the status names key and stack: ", want), time.Minute, func() error {
+			res, err := n.System().Root.RequestFuture(n.System().NewLocalPID(actors.NameNode), &node.GetDiagnosis{}, time.Minute).Result()
+			if err != nil {
+				return err
+			}
+			found := false
+			for _, f := range res.(*client.Diagnosis).Findings {
+				found = found || f.Cause == client.CauseHandlerBlocked && strings.Contains(f.Message, `"user-1"`) && strings.Contains(f.Message, "waitInHandler")
+			}
+			if found != want {
+				return fmt.Errorf("got %+v", res)
+			}
+			return nil
+		})
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	request := func() error {
+		_, err := ringactor.Request[*wrapperspb.Int64Value](ctx, n, slow, "user-1", wrapperspb.Int64(1))
+		return err
+	}
+	first := make(chan error, 1)
+	go func() { first <- request() }()
+	awaitFinding(true)
+	if log := out.String(); !strings.Contains(log, "key=user-1") || !strings.Contains(log, "waitInHandler") {
+		t.Errorf("the log lacks key or stack:\n%s", log)
+	}
+	close(passing)
+	awaitFinding(false)
+
+	blocked.Store(0)
+	for i := range 20 * partitions {
+		n.System().Root.Send(stuck.PID(fmt.Sprint(i)), wrapperspb.Int64(1))
+	}
+	until(t, "all partitions block", time.Minute, func() error {
+		if got := blocked.Load(); got < partitions {
+			return fmt.Errorf("%d do", got)
+		}
+		return nil
+	})
+	if err := errors.Join(<-first, request(), n.Shutdown(ctx)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// blockedMachine doesn't return from Apply.
+type blockedMachine struct {
+	consensus.Machine
+	entered func()
+	release <-chan struct{}
+}
+
+func (m blockedMachine) Apply(consensus.Entry) (proto.Message, error) {
+	m.entered()
+	<-m.release
+	return nil, nil
+}
+
+func TestShutdownReturnsWhileAMachineBlocks(t *testing.T) {
+	t.Parallel()
+	ctx, entered := context.WithTimeout(t.Context(), time.Minute)
+	defer entered()
+	release := make(chan struct{})
+	kind := ringactor.Machine("stuck", func() consensus.Machine { return blockedMachine{metadata.New(), entered, release} })
+	n := newFleet(t, 1).start(0, node.WithKinds(kind))
+	if _, err := ringactor.Apply[*wrapperspb.Int64Value](ctx, n, kind, "a", wrapperspb.Int64(1)); ctx.Err() == nil {
+		t.Fatalf("the machine was not called: %v", err)
+	}
+	if err := n.Shutdown(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
+	}
+	close(release)
+	<-n.Done()
+}
