@@ -63,7 +63,7 @@ var laws = []law{
 	{"raftactor/traces", allow([]string{"actors", "raftactor/wire"}, protoactor, protobuf, raftpb), nil, "a recorder knows entries and envelopes, and no group"},
 	{"raftactor/meters", []string{"actors", "actors/partition"}, nil, "metrics know no group actor"},
 	{"raftactor/ticker", allow([]string{"actors", "raftactor/wire"}, protoactor, protobuf), nil, "the timer serves any group and knows no Raft"},
-	{"raftactor/applier", allow([]string{"actors", "actors/consensus", "raftactor/logstore", "raftactor/snapshots", "raftactor/wire"}, protoactor, protobuf, raftpb, xxhash), nil, "the state machine's actor gets committed entries and knows no RawNode"},
+	{"raftactor/applier", allow([]string{"raftactor/internal/answers", "actors", "actors/consensus", "raftactor/logstore", "raftactor/snapshots", "raftactor/wire"}, protoactor, protobuf, raftpb, xxhash), nil, "the state machine's actor gets committed entries and knows no RawNode"},
 	{"raftactor/hosting", allow([]string{"raftactor/ticker", "actors", "actors/consensus", "actors/partition", "raftactor", "raftactor/logstore", "raftactor/members", "raftactor/snapshots"}, protoactor, raftpb, zap, protobuf, raftpb), nil, "the actor that runs replicas knows them by their messages, and the metadata not at all"},
 	{"raftactor/logstore", allow([]string{"raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, bbolt, raftpb), nil, "the store keeps logs for any group and knows no group actor"},
 	{"raftactor/logstore/journal", []string{"raftactor/logstore/storetest"}, nil, "a journal of bytes knows no logs; its tests record what is written"},

@@ -15,11 +15,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/remote"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // Drain tells the root actor to stop the node in an orderly way:
 //
 //  1. /readyz reports the node as draining. The admin API refuses new requests and finishes the running ones.
+//     Then the same happens to the requests of this node to kinds, for up to five seconds.
 //  2. Other replicas take over the leadership of every Raft group that this node leads.
 //  3. The node leaves the membership, and other nodes take over the partitions that it leads.
 //  4. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
@@ -61,11 +63,23 @@ func (d *drainer) begin(ctx actor.Context) {
 		d.root.history.Record(client.Event{Type: client.EventNodeUnready, Node: d.root.node.cfg.ID, Reason: "it is about to stop", Message: "this node is about to stop"})
 	}
 	if d.root.http == nil {
-		d.transferLeaderships(ctx)
+		d.finishRequests(ctx)
 		return
 	}
 	self, system := ctx.Self(), ctx.ActorSystem()
 	d.root.http.drain(func() { system.Root.Send(self, &requestsDone{}) })
+}
+
+// finishRequests waits for the answers to this node's requests to kinds, while all groups still
+// have their leaders.
+func (d *drainer) finishRequests(ctx actor.Context) {
+	if !d.root.isReady() || !d.root.isRunning(actors.NameRouter) {
+		d.transferLeaderships(ctx)
+		return
+	}
+	actors.Ask(ctx, d.root.pid(actors.NameRouter), &router.Drain{}, routerTimeout, func(any, error) {
+		d.transferLeaderships(ctx)
+	})
 }
 
 // isReady reports whether the node belongs to a cluster and all its actors run.

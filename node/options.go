@@ -123,6 +123,7 @@ func WithCertificates(t certs.Source) Option { return func(o *options) { o.tls =
 const (
 	requestsTimeout = 11 * time.Second // longer than the ten seconds that the admin API gives a request
 	transferTimeout = 3 * time.Second  // longer than the two election timeouts that a transfer may take
+	routerTimeout   = 5 * time.Second
 	leaveTimeout    = 6 * time.Second
 	handOverTimeout = 3 * time.Second
 	closeTimeout    = 3 * time.Second

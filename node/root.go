@@ -64,7 +64,7 @@ func (r *root) Receive(ctx actor.Context) {
 	case *Drain:
 		r.drainer.begin(ctx)
 	case *requestsDone:
-		r.drainer.transferLeaderships(ctx)
+		r.drainer.finishRequests(ctx)
 	case *quorumCheck:
 		r.quorum.scheduled = false
 		if !r.draining {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
 	"github.com/hupe1980/rivven-cluster/raftactor/traces"
@@ -306,7 +307,11 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 		}
 		if r.Origin == g.instance {
 			if p := g.proposals.take(ctx, r.Number); p != nil {
-				g.reply(ctx, p.from, r.Reply)
+				answer := r.Reply
+				if p.from.GetAddress() != ctx.Self().GetAddress() {
+					answer = answers.ForPeer(answer)
+				}
+				g.reply(ctx, p.from, answer)
 				answered++
 			}
 		}

@@ -3,6 +3,7 @@ package raftactor
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3"
@@ -69,7 +70,7 @@ var roles = map[raft.StateType]consensus.Role{
 
 // status describes this replica for operators. Before the first start of RawNode it contains little.
 func (g *group) status(m *consensus.GetStatus) *consensus.Status {
-	s := &consensus.Status{Group: g.cfg.Group, Self: g.peer(g.cfg.Replica), Halted: g.reason, NowMs: g.env.Now().UnixMilli()}
+	s := &consensus.Status{Group: g.cfg.Group, Self: g.peer(g.cfg.Replica), Halted: strings.ToValidUTF8(g.reason, "?"), NowMs: g.env.Now().UnixMilli()}
 	s.Conflict, s.Damaged = g.conflict.found, g.rebuild.waiting
 	if g.node == nil {
 		return s
@@ -117,7 +118,7 @@ func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 func (g *group) addDiskStatus(s *consensus.Status) {
 	s.SnapshotAgeMs = -1
 	if g.snapshotIndex() < g.snapshots.failed {
-		s.SnapshotError = g.snapshots.failure
+		s.SnapshotError = strings.ToValidUTF8(g.snapshots.failure, "?")
 	}
 	if ref := g.storage.Ref; ref != nil {
 		s.SnapshotBytes = ref.Size

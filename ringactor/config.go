@@ -38,7 +38,7 @@ type Config struct {
 	Draining *actors.Members
 	// Kinds are the kinds that this node runs. Its membership must announce them with [KindTags].
 	Kinds []Kind
-	// InitialVoters is the number of nodes that formed the cluster. A new kind waits up to 10 s for as many nodes as it has replicas, but not for more than that. Default 0: no such
+	// InitialVoters is the number of nodes that formed the cluster. A new kind waits up to 7 s for as many nodes as it has replicas, but not for more than that. Default 0: no such
 	// limit.
 	InitialVoters int
 	// Groups is the actor that runs the replicas of kinds. Default: the one of this node, groups.

@@ -170,11 +170,17 @@ func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 //
 // Errors are those of package [github.com/hupe1980/rivven-cluster/actors/partition], for errors.Is. After partition.ErrUnknownOutcome the request may have taken effect: repeat it safely with the
 // same [WithRequestID]. After any other error it had none. A handler's [Refuse] arrives as a *partition.Error with its Reason.
+//
+// A key has 1 to 1,024 bytes of UTF-8. An answer of another type than T is ErrUnknownOutcome. The
+// error after a timeout also matches context.DeadlineExceeded, and that after a cancellation
+// context.Canceled. Nothing is sent once ctx has ended. No request waits for more than 30 minutes.
 func Request[T proto.Message](ctx context.Context, n Node, k Kind, key string, message proto.Message, options ...RequestOption) (T, error) {
 	return typed[T](router.Request(ctx, n.System(), k.Name, key, message, options...))
 }
 
 // Apply applies a command to the state machine of a key's partition and returns its result. Errors are as for [Request].
+// The key may be any string; an empty one means partition 0. A result that can't be encoded, or
+// has about 4 MiB or more and comes from another node, is ErrUnknownOutcome.
 func Apply[T proto.Message](ctx context.Context, n Node, k Kind, key string, command proto.Message) (T, error) {
 	return router.Propose[T](ctx, n.System(), router.Target{Kind: k.Name, Key: key}, command)
 }
@@ -189,9 +195,5 @@ func typed[T proto.Message](answer proto.Message, err error) (T, error) {
 	if err != nil {
 		return none, err
 	}
-	t, ok := answer.(T)
-	if !ok {
-		return none, fmt.Errorf("the answer is %T, want %T: the request took effect", answer, none)
-	}
-	return t, nil
+	return partition.Reply[T](answer, nil)
 }

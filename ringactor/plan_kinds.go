@@ -16,7 +16,8 @@ import (
 
 const (
 	// kindCreationDelay is how long a new kind waits for as many nodes as it has replicas. Then it is created on the nodes that exist, and gets the other replicas when nodes join.
-	kindCreationDelay = 10 * time.Second
+	// It is shorter than the default timeout of the requests that wait for the kind.
+	kindCreationDelay = 7 * time.Second
 	// movesPerNode bounds the partitions whose replicas are moved at the same time.
 	movesPerNode = 4
 )

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -27,6 +28,10 @@ var (
 	// taken effect.
 	ErrSessionExpired = errors.New("session expired, open a new one")
 )
+
+// ReasonResultLost is the reason of a failure with CodeUnknownOutcome whose command took effect,
+// but whose result can't be encoded or sent. Another attempt doesn't help.
+const ReasonResultLost = "result_lost"
 
 var sentinels = map[Code]error{
 	CodeNotLeader:      ErrNotLeader,
@@ -70,16 +75,34 @@ func NewFailed(code Code, message string, leader *Peer) *Failed {
 	if message == "" {
 		message = sentinels[code].Error()
 	}
-	return &Failed{Code: code, Message: message, Leader: leader}
+	return &Failed{Code: code, Message: validText(message), Leader: leader}
 }
 
-// FailedFrom returns the failure for an error of a state machine.
+// FailedFrom returns the failure for an error of a state machine. Bytes of its text and reason
+// that are not UTF-8 become question marks.
 func FailedFrom(err error) *Failed {
-	f := &Failed{Code: CodeRefused, Message: err.Error()}
+	f := &Failed{Code: CodeRefused, Message: validText(err.Error())}
 	if refusal := (*Refusal)(nil); errors.As(err, &refusal) {
-		f.Reason = refusal.Reason
+		f.Reason = validText(refusal.Reason)
 	}
 	return f
+}
+
+// validText makes a text fit for a protobuf message. It keeps the length: the sizes of refusals
+// decide what a session forgets, which must be the same in all versions.
+func validText(s string) string {
+	if utf8.ValidString(s) {
+		return s
+	}
+	b := []byte(s)
+	for i := 0; i < len(b); {
+		r, size := utf8.DecodeRune(b[i:])
+		if r == utf8.RuneError && size == 1 {
+			b[i] = '?'
+		}
+		i += size
+	}
+	return string(b)
 }
 
 // AsError returns the failure as an *[Error].

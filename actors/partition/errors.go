@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -32,6 +33,10 @@ var ErrOverBudget = errors.New("a node is at its budget, it had no effect")
 // reasonOverBudget is sent between nodes, and is the same in package consensus.
 const reasonOverBudget = "over_budget"
 
+// ReasonDeadline is the reason of a failure with CodeUnavailable or CodeUnknownOutcome whose
+// request ran out of time. Its error also matches [context.DeadlineExceeded].
+const ReasonDeadline = "deadline_exceeded"
+
 var sentinels = map[Code]error{
 	CodeNoLeader:       ErrNoLeader,
 	CodeInvalid:        ErrInvalid,
@@ -61,6 +66,9 @@ func (e *Error) Is(target error) bool {
 	if target == ErrOverBudget {
 		return e.Code == CodeBusy && e.Reason == reasonOverBudget
 	}
+	if target == context.DeadlineExceeded {
+		return e.Reason == ReasonDeadline && (e.Code == CodeUnavailable || e.Code == CodeUnknownOutcome)
+	}
 	return target != nil && sentinels[e.Code] == target
 }
 
@@ -70,7 +78,8 @@ func (f *Failed) AsError() error {
 }
 
 // Reply unwraps what an ask of the partition manager returned: Reply[*TopicCreated] after CreateTopic, Reply[*Topics] after ListTopics. A [Failed] becomes an [*Error], and the
-// ask's own error one of the errors above.
+// ask's own error one of the errors above. A message of another type than T is [ErrUnknownOutcome],
+// because the request may have had an effect.
 func Reply[T proto.Message](res any, err error) (T, error) {
 	var none T
 	switch {
@@ -82,10 +91,15 @@ func Reply[T proto.Message](res any, err error) (T, error) {
 		return none, err
 	}
 	switch m := res.(type) {
+	case *Failed:
+		if asked, ok := res.(T); ok && any(none) != nil { // T is *Failed, not an interface
+			return asked, nil
+		}
+		return none, m.AsError()
 	case T:
 		return m, nil
-	case *Failed:
-		return none, m.AsError()
+	case proto.Message:
+		return none, fmt.Errorf("%w: the request was handled, but the answer is %T, want %v", ErrUnknownOutcome, res, reflect.TypeFor[T]())
 	}
 	return none, fmt.Errorf("%w: the answer is %T, want %v", ErrInvalid, res, reflect.TypeFor[T]())
 }

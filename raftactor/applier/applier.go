@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
@@ -62,9 +63,14 @@ func (a *applier) Receive(ctx actor.Context) {
 		}
 	case *AnswerQueries:
 		for _, q := range m.Queries {
-			if q.From != nil {
-				actors.Send(actors.Default, ctx, q.From, a.query(q.Query))
+			if q.From == nil {
+				continue
 			}
+			answer := a.query(q.Query)
+			if q.From.GetAddress() != ctx.Self().GetAddress() {
+				answer = answers.ForPeer(answer)
+			}
+			actors.Send(actors.Default, ctx, q.From, answer)
 		}
 		ctx.Send(ctx.Parent(), &QueriesAnswered{len(m.Queries)})
 	case *Capture:
@@ -202,17 +208,13 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 	}
 	entry := consensus.Entry{Group: a.group, Index: index, Term: r.Entry.GetTerm(), ID: id, Command: command}
 	// The result is packed only if it may be sent: by the proposer's replica, or by any replica when a session repeats the command.
-	value, out, err := a.call(entry, s != nil || r.Origin == a.instance)
+	value, out, refusal, err := a.call(entry, s != nil || r.Origin == a.instance)
 	if errors.Is(err, consensus.ErrHalt) {
 		return fmt.Errorf("%s: %w", packed.URL, err)
 	}
 	r.Applied, r.Event = true, consensus.Applied{Entry: entry, Result: value, Err: err}
 	if v, ok := a.machine.(consensus.Viewer); ok {
 		r.Event.State = v.View()
-	}
-	var refusal *consensus.Failed
-	if err != nil {
-		refusal = consensus.FailedFrom(err)
 	}
 	if s != nil {
 		a.sessions.size -= s.size
@@ -248,19 +250,22 @@ func answerOf(index uint64, out *anypb.Any, refusal *consensus.Failed) proto.Mes
 }
 
 // call applies a command. A panic of the state machine becomes ErrHalt, because it would happen on every replica after every restart.
-func (a *applier) call(e consensus.Entry, pack bool) (value proto.Message, packed *anypb.Any, err error) {
+func (a *applier) call(e consensus.Entry, pack bool) (value proto.Message, packed *anypb.Any, failure *consensus.Failed, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			value, packed, err = nil, nil, fmt.Errorf("%w: Apply panicked: %v", consensus.ErrHalt, p)
 		}
 	}()
 	if value, err = a.machine.Apply(e); err != nil {
-		return nil, nil, err
+		return nil, nil, consensus.FailedFrom(err), err
 	}
 	if pack {
-		packed = consensus.Pack(value)
+		if packed, err = consensus.TryPack(value); err != nil {
+			// Sessions store this text, so it omits the error, whose wording differs between builds.
+			failure = answers.ResultLost("can't be encoded: its strings must be UTF-8, and its required fields set")
+		}
 	}
-	return value, packed, nil
+	return value, packed, failure, nil
 }
 
 func (a *applier) query(q *consensus.Query) (answer proto.Message) {
@@ -283,5 +288,9 @@ func (a *applier) query(q *consensus.Query) (answer proto.Message) {
 	if err != nil {
 		return consensus.FailedFrom(err)
 	}
-	return &consensus.Answer{Index: a.index, Result: consensus.Pack(value)}
+	packed, err := consensus.TryPack(value)
+	if err != nil {
+		return consensus.FailedFrom(fmt.Errorf("the answer %T can't be encoded: %w", value, err))
+	}
+	return &consensus.Answer{Index: a.index, Result: packed}
 }

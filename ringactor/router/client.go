@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,12 +21,13 @@ type Option func(*request)
 
 // WithRequestID makes it safe to repeat a request, also from another node or after a restart: a request for a key with an id that the key has seen lately has no effect and gets the
 // answer of the first one. An id has at most 64 bytes; choose it at random or derive it from what the request is about.
+// An empty id is the same as none.
 func WithRequestID(id string) Option {
 	return func(q *request) { q.id = []byte(id) }
 }
 
 // Request sends a message to a key from outside of an actor, and waits for the answer: the message that the handler returned, or an [emptypb.Empty] where it returned none. It waits until ctx
-// ends, and at most [DefaultTimeout] if ctx has no deadline.
+// ends, and at most [DefaultTimeout] if ctx has no deadline. No request waits for more than 30 minutes.
 //
 // Errors are those of package partition, for errors.Is. Only after [partition.ErrUnknownOutcome] the request may have taken effect.
 func Request(ctx context.Context, as *actor.ActorSystem, kind, key string, msg proto.Message, opts ...Option) (proto.Message, error) {
@@ -75,10 +77,10 @@ func operate[T proto.Message](ctx context.Context, as *actor.ActorSystem, op ope
 	}
 	result, err := consensus.Reply[T](answer, nil)
 	if err != nil && op == query {
-		return none, fmt.Errorf("%s answered, but the answer can't be used: %w", to.Kind, err)
+		return none, fmt.Errorf("%w: %s answered, but the answer can't be used: %w", partition.ErrInvalid, to.Kind, err)
 	}
-	if err != nil { // only the decoding can fail
-		return none, fmt.Errorf("%w: the request to %s took effect, but its result can't be used: %w", partition.ErrUnknownOutcome, to.Kind, err)
+	if err != nil { // only the decoding can fail; its ErrInvalid would say "no effect"
+		return none, fmt.Errorf("%w: the request to %s took effect, but its result can't be used: %s", partition.ErrUnknownOutcome, to.Kind, err.Error())
 	}
 	return result, nil
 }
@@ -87,13 +89,19 @@ func operate[T proto.Message](ctx context.Context, as *actor.ActorSystem, op ope
 func ask(ctx context.Context, as *actor.ActorSystem, q *request) (proto.Message, error) {
 	q.timeout = live.Remaining(ctx, DefaultTimeout)
 	q.timeout -= min(q.timeout/10, 100*time.Millisecond) // the router's answer says more than the end of ctx
-	if q.timeout <= 0 {
-		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", partition.ErrUnavailable, q.kind, q.key, context.DeadlineExceeded)
+	if q.timeout <= 0 || ctx.Err() != nil {
+		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", partition.ErrUnavailable, q.kind, q.key, cmp.Or(ctx.Err(), context.DeadlineExceeded))
 	}
-	res, err := live.Ask(ctx, as, as.NewLocalPID(actors.NameRouter), q)
+	router := as.NewLocalPID(actors.NameRouter)
+	res, err := live.Ask(ctx, as, router, q)
+	if errors.Is(err, context.Canceled) {
+		as.Root.Send(router, &cancelled{q})
+	}
 	switch {
 	case errors.Is(err, actors.ErrDeadLetter):
 		return nil, fmt.Errorf("%w: this node runs no router, or is stopping: %w", partition.ErrUnavailable, err)
+	case err != nil && q.operation == query:
+		return nil, fmt.Errorf("%w: the query to %s/%s was not answered: %w", partition.ErrUnavailable, q.kind, q.key, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: the request to %s/%s may have taken effect, check before retrying: %w", partition.ErrUnknownOutcome, q.kind, q.key, err)
 	}
@@ -121,6 +129,8 @@ func codeOf(f *consensus.Failed) partition.Code {
 	switch f.GetCode() {
 	case consensus.CodeRefused:
 		return partition.CodeRefused
+	case consensus.CodeUnknownOutcome:
+		return partition.CodeUnknownOutcome
 	case consensus.CodeBusy:
 		return partition.CodeBusy
 	case consensus.CodeTooLarge:

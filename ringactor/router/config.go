@@ -88,6 +88,10 @@ func WireTypes() []proto.Message {
 // Table tells the router where kinds are. The partition manager sends it after each change. Local message.
 type Table struct{ State Metadata }
 
+// Drain makes the router refuse new requests with [partition.ErrUnavailable]. It sends Drain back
+// when all earlier ones are answered. Local message.
+type Drain struct{}
+
 // Metadata is what the router reads of the cluster's metadata. A [metadata.State] implements it.
 type Metadata interface {
 	// Kind returns a kind, or nil.

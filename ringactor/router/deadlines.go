@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
 
 // deadlines holds all requests that are not answered yet. One timer serves them.
@@ -59,9 +60,25 @@ func (r *router) onDeadline(ctx actor.Context, m *deadlineReached) {
 	now := r.env.Boot()
 	for len(r.deadlines.queue) > 0 && r.deadlines.queue[0].deadline <= now {
 		q := r.deadlines.queue[0]
-		r.fail(ctx, q, q.route.whyWaiting(q))
+		failure := q.unanswered(q.route.whyWaiting(q))
+		failure.Reason = partition.ReasonDeadline
+		r.finish(ctx, q, failure)
 	}
 	r.deadlines.arm(ctx, r)
+}
+
+// cancelled says that the caller of a request no longer waits.
+type cancelled struct{ request *request }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*cancelled) IgnoreDeadLetterLogging() {}
+
+// onCancelled gives a request up, so that it is not sent from now on.
+func (r *router) onCancelled(ctx actor.Context, q *request) {
+	if open := r.deadlines.queue; q.heapIndex < len(open) && open[q.heapIndex] == q {
+		q.sender = nil
+		r.fail(ctx, q, "it was cancelled")
+	}
 }
 
 // requestHeap is a heap for container/heap, with the first deadline on top.

@@ -2,6 +2,7 @@ package router
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -47,7 +48,7 @@ func (k *kindRoute) forgetUnused() {
 // accept passes a request to its partition, or keeps it until the kind is known.
 func (k *kindRoute) accept(ctx actor.Context, q *request) {
 	if k.kind == nil {
-		if k.r.graceEnded {
+		if k.r.graceEnded && !k.announced() {
 			k.r.finish(ctx, q, k.unknown())
 		}
 		return
@@ -103,6 +104,22 @@ func (k *kindRoute) replicas(index uint32) []*metadata.KindReplica {
 	return k.r.table.KindPartition(k.name, index).GetReplicas()
 }
 
+// announced reports whether a registered node runs the kind, so that the controller will create it.
+func (k *kindRoute) announced() bool {
+	table, ok := k.r.table.(interface {
+		Nodes() iter.Seq[*metadata.Node]
+	})
+	if !ok {
+		return false
+	}
+	for n := range table.Nodes() {
+		if slices.Contains(n.GetKinds(), k.name) {
+			return true
+		}
+	}
+	return false
+}
+
 func (k *kindRoute) unknown() *partition.Failed {
 	return failed(partition.CodeNotFound, "there is no kind %q, the request had no effect: no node of the cluster has announced it", k.name)
 }
@@ -118,6 +135,8 @@ func (k *kindRoute) whyWaiting(q *request) string {
 		return q.to.whyWaiting()
 	case k.r.table == nil:
 		return "this node has not loaded the metadata yet"
+	case k.announced():
+		return fmt.Sprintf("kind %q is not created yet: it waits for more nodes that run it", k.name)
 	}
 	return fmt.Sprintf("there is no kind %q yet", k.name)
 }
@@ -219,7 +238,7 @@ func (k *kindRoute) open() []*request {
 func (r *router) failUnknownKinds(ctx actor.Context) {
 	r.graceEnded = true
 	for _, name := range slices.Sorted(maps.Keys(r.kinds)) {
-		if k := r.kinds[name]; k.kind == nil {
+		if k := r.kinds[name]; k.kind == nil && !k.announced() {
 			for _, q := range k.open() {
 				r.finish(ctx, q, k.unknown())
 			}

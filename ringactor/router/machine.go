@@ -156,6 +156,10 @@ func (m *machineRoute) ask(ctx actor.Context, q *request) {
 		if !m.serves(q) {
 			return
 		}
+		if isResult(res) {
+			m.r.finish(ctx, q, res.(proto.Message))
+			return
+		}
 		if _, err = consensus.Reply[proto.Message](res, err); err != nil && !errors.Is(err, consensus.ErrUnknownOutcome) {
 			q.ambiguous = wasAmbiguous
 		}
@@ -163,10 +167,23 @@ func (m *machineRoute) ask(ctx actor.Context, q *request) {
 	})
 }
 
+// isResult reports whether an answer says that the state machine has accepted a request.
+func isResult(res any) bool {
+	switch m := res.(type) {
+	case *consensus.Proposed, *consensus.Answer:
+		return true
+	case *consensus.Failed:
+		return m.GetCode() == consensus.CodeUnknownOutcome && m.GetReason() == consensus.ReasonResultLost
+	}
+	return false
+}
+
 // onAnswer passes an answer on if it settles the request.
 func (m *machineRoute) onAnswer(ctx actor.Context, q *request, res any, err error) {
 	answer, answered := res.(proto.Message)
 	switch {
+	case q.ambiguous && (errors.Is(err, consensus.ErrTooLarge) || errors.Is(err, consensus.ErrInvalid)):
+		m.r.fail(ctx, q, err.Error()) // a leader of another version may have accepted an earlier attempt
 	case err == nil, answered && (errors.Is(err, consensus.ErrRefused) || errors.Is(err, consensus.ErrTooLarge) || errors.Is(err, consensus.ErrInvalid)):
 		m.r.finish(ctx, q, answer)
 	case errors.Is(err, consensus.ErrOverBudget) && !q.ambiguous:

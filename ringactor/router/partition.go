@@ -193,6 +193,10 @@ func answerOf(reply *durable.Reply) proto.Message {
 	if err != nil {
 		return failed(partition.CodeUnknownOutcome, "the request took effect, but this program can't decode the answer: %v", err)
 	}
+	switch answer.(type) {
+	case *partition.Failed, *consensus.Failed, *actor.DeadLetterResponse: // these would say "no effect"
+		return failed(partition.CodeUnknownOutcome, "the request took effect, but the handler answered with a %T: return an error to refuse a request", answer)
+	}
 	return answer
 }
 

@@ -2,7 +2,9 @@ package router
 
 import (
 	"fmt"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
@@ -18,6 +20,9 @@ const (
 	maxRequestBytes = 2 << 20
 	maxKeyBytes     = 1024
 	maxIDBytes      = 64
+	// maxTimeout is half of the time for which a partition remembers what a silent router has sent.
+	// A request that was sent again after that time could take effect twice.
+	maxTimeout = 30 * time.Minute
 )
 
 // operation is what a request is for.
@@ -78,6 +83,9 @@ func newMessage(kind, key string, content any) (*request, *partition.Failed) {
 	if len(key) > maxKeyBytes || key == "" {
 		return nil, failed(partition.CodeInvalid, "a key of kind %q has %d bytes: want 1 to %d", kind, len(key), maxKeyBytes)
 	}
+	if !utf8.ValidString(key) {
+		return nil, failed(partition.CodeInvalid, "the key %q of kind %q is not UTF-8: encode binary keys, for example in hex", key, kind)
+	}
 	packed, failure := encode(kind, content)
 	if failure != nil {
 		return nil, failure
@@ -101,7 +109,7 @@ func encode(kind string, content any) (*anypb.Any, *partition.Failed) {
 }
 
 func failed(code partition.Code, format string, args ...any) *partition.Failed {
-	return &partition.Failed{Code: code, Message: fmt.Sprintf(format, args...)}
+	return &partition.Failed{Code: code, Message: strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")}
 }
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.

@@ -31,6 +31,7 @@ type router struct {
 	groups    map[string]*partitionRoute // of durable kinds, by the name of the group
 	usage     Limit                      // of all requests that are not answered yet
 	deadlines deadlines
+	drainer   *actor.PID // waits for the answer to [Drain]
 
 	// changed are the partitions with requests that can be sent. They wait for the flush message, which arrives behind the requests that are in the mailbox now, so that these
 	// go in one message.
@@ -44,6 +45,7 @@ type memory struct {
 	used       uint64
 	table      Metadata // nil until the first Table
 	graceEnded bool     // requests for unknown kinds fail at once
+	draining   bool     // see [Drain]
 }
 
 // flush isn't empty, so that the one of an earlier incarnation has another address.
@@ -69,6 +71,12 @@ func (r *router) Receive(ctx actor.Context) {
 	case *request:
 		m.sender, m.trace = ctx.Sender(), actors.TraceOf(ctx)
 		r.accept(ctx, m)
+	case *cancelled:
+		r.onCancelled(ctx, m.request)
+	case *Drain:
+		r.draining = true
+		r.drainer = ctx.Sender()
+		r.reportDrained(ctx)
 	case *Table:
 		r.onTable(ctx, m.State)
 
@@ -128,11 +136,11 @@ func (r *router) accept(ctx actor.Context, q *request) {
 	}
 	q.number = r.next()
 	q.arrived = r.env.Boot()
-	q.deadline = q.arrived + q.timeout
+	q.deadline = q.arrived + min(q.timeout, maxTimeout)
 	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id)
 	q.route = r.route(q.kind)
 	if over := r.overLimit(q); over != nil {
-		q.route.metrics.count(partition.CodeBusy)
+		q.route.metrics.count(over.GetCode())
 		r.respond(ctx, q, over)
 		q.route.forgetUnused()
 		return
@@ -143,9 +151,11 @@ func (r *router) accept(ctx actor.Context, q *request) {
 	q.route.accept(ctx, q)
 }
 
-// overLimit returns the answer to a request for which there is no room.
+// overLimit returns the answer to a request for which there is no room or no time.
 func (r *router) overLimit(q *request) *partition.Failed {
 	switch {
+	case r.draining:
+		return q.unanswered("the node is stopping")
 	case r.usage.exceeds(r.cfg.Limits.Total, q):
 		return busy("all kinds", r.usage)
 	case q.route.usage.exceeds(r.cfg.Limits.Kind, q):
@@ -183,6 +193,14 @@ func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, n
 		q.to.forget(ctx, q, now)
 	}
 	q.route.forgetUnused()
+	r.reportDrained(ctx)
+}
+
+func (r *router) reportDrained(ctx actor.Context) {
+	if r.drainer != nil && r.usage.Requests == 0 {
+		ctx.Send(r.drainer, &Drain{})
+		r.drainer = nil
+	}
 }
 
 func (r *router) respond(ctx actor.Context, q *request, answer proto.Message) {
@@ -222,11 +240,15 @@ func (r *router) stop(ctx actor.Context) {
 
 // fail answers a request that gets no answer from its partition.
 func (r *router) fail(ctx actor.Context, q *request, reason string) {
+	r.finish(ctx, q, q.unanswered(reason))
+}
+
+// unanswered returns the failure of a request that its partition has not answered.
+func (q *request) unanswered(reason string) *partition.Failed {
 	if q.ambiguous {
-		r.finish(ctx, q, failed(partition.CodeUnknownOutcome, "the request to %s/%s may have taken effect, check before retrying: %s", q.kind, q.key, reason))
-		return
+		return failed(partition.CodeUnknownOutcome, "the request to %s/%s may have taken effect, check before retrying: %s", q.kind, q.key, reason)
 	}
-	r.finish(ctx, q, failed(partition.CodeUnavailable, "the request to %s/%s had no effect: %s", q.kind, q.key, reason))
+	return failed(partition.CodeUnavailable, "the request to %s/%s had no effect: %s", q.kind, q.key, reason)
 }
 
 func (l *Limit) add(q *request)    { l.Requests, l.Bytes = l.Requests+1, l.Bytes+q.bytes }
