@@ -274,7 +274,9 @@ func (g *Group) detail() string {
 		return worst.String()
 	case g.Partition != nil && g.Partition.GetSettledVersion() == 0:
 		return "it is being created"
-	case len(g.voters) != g.target:
+	case len(g.voters) > g.target:
+		return fmt.Sprintf("it has %d voters, and should have %d", len(g.voters), g.target)
+	case len(g.voters) < g.target:
 		return fmt.Sprintf("it has %d of %d voters", len(g.voters), g.target)
 	}
 	return cmp.Or(clip(g.leader.GetWaits()), "its replicas move")

@@ -76,7 +76,7 @@ func TestJudgement(t *testing.T) {
 			f.keepVoters(cart, 1)
 			f.p.Replicas = f.p.Replicas[:1]
 		}, weak, unsafe, "1 of 3 voters", reduced},
-		"too many are wanted": {func(f fixture) { f.Kinds[0].Kind.ReplicationFactor = 1 }, moving, unsafe, "3 of 1 voters", ""},
+		"too many are wanted": {func(f fixture) { f.Kinds[0].Kind.ReplicationFactor = 1 }, moving, unsafe, "should have 1", ""},
 		"too few nodes":       {func(f fixture) { f.Kinds[0].Kind.ReplicationFactor = 5 }, healthy, safe, "", client.CauseMoveBlocked},
 		"moves to the node":   {func(f fixture) { f.p.Replicas, f.p.Version = f.p.Replicas[:1], 2 }, moving, unsafe, "move", ""},
 		"joint":               {func(f fixture) { f.r[0].Incoming, f.r[0].Outgoing = f.r[0].Voters, []uint64{10} }, moving, unsafe, "move", ""},
@@ -133,6 +133,16 @@ func TestJudgement(t *testing.T) {
 				t.Errorf("%+v, want %q", found, c.cause)
 			}
 		})
+	}
+}
+
+func TestQuorumOfUnseenVotersIsNotLost(t *testing.T) {
+	voters := []*consensus.Peer{{NodeId: 1}}
+	if q := QuorumOf(voters, membership.View{4: {State: membership.StateAlive}}); q.Lost() {
+		t.Error(q)
+	}
+	if !QuorumOf(voters, membership.View{1: {State: membership.StateDead}}).Lost() {
+		t.Error("the only voter is dead, and the quorum is not lost")
 	}
 }
 

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -14,8 +15,13 @@ type Quorum struct {
 	Missing []string // voters that are not up, with address and state
 }
 
-// QuorumOf compares the voters with the members.
+// QuorumOf compares the voters with the members. If no voter is known as a member, nothing is
+// known of the quorum, and it doesn't count as lost.
 func QuorumOf(voters []*consensus.Peer, members membership.View) Quorum {
+	isKnown := func(v *consensus.Peer) bool { return members[v.GetNodeId()] != nil }
+	if !slices.ContainsFunc(voters, isKnown) {
+		return Quorum{} // a starting node may have the voters of an old snapshot, and no members
+	}
 	q := Quorum{Voters: len(voters)}
 	for _, v := range voters {
 		m := members[v.GetNodeId()]
