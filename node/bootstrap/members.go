@@ -23,6 +23,8 @@ const (
 	memberListInterval = time.Second
 	// unknownSenderPause is how long a node that no member confirmed is not asked about again.
 	unknownSenderPause = 10 * time.Second
+	// unansweredPause is the same if one of those that were asked gave no answer.
+	unansweredPause = 2 * time.Second
 	// confirmedMax is the highest number of members that the local replica doesn't know yet.
 	confirmedMax = 1024
 	// maxConfirmers is the highest number of nodes that are asked about an unknown sender.
@@ -201,9 +203,12 @@ func (l *memberList) askOthersAbout(ctx actor.Context, peer *actors.PeerInfo) {
 		}
 	}
 	addresses = addresses[:min(len(addresses), maxConfirmers)]
-	pending := len(addresses)
+	pending, pause := len(addresses), unknownSenderPause
 	done := func(answer *MemberConfirmed) {
 		pending--
+		if answer == nil && len(addresses) > 0 {
+			pause = unansweredPause
+		}
 		switch {
 		case l.bootstrap.cfg.Members.Has(peer.NodeID):
 		case answer.GetMember() && answer.GetIndex() > l.appliedIndex: // otherwise the local replica is more current
@@ -213,7 +218,7 @@ func (l *memberList) askOthersAbout(ctx actor.Context, peer *actors.PeerInfo) {
 		case pending == 0:
 			l.bootstrap.log.Warn("messages refused: the sender is not a member of the cluster as far as this node and its peers know; if it is one, add its address to raft.peers and restart this node",
 				zap.Stringer("peer", peer))
-			actors.EnvOf(ctx).After(unknownSenderPause, ctx.Self(), &forgetSender{peer.NodeID})
+			actors.EnvOf(ctx).After(pause, ctx.Self(), &forgetSender{peer.NodeID})
 		}
 	}
 	if pending == 0 {
