@@ -126,13 +126,17 @@ func TestMemoryIsCloseToTheHeap(t *testing.T) {
 			count++
 			put(&s, fmt.Sprint("user-", count), count)
 		}
-		before := heap()
-		restored := reread(t, s)
-		used := heap() - before
+		var used float64
+		for range 3 { // what earlier tests left may be freed during one measurement
+			before := heap()
+			restored := reread(t, s)
+			used = max(used, heap()-before)
+			runtime.KeepAlive(restored)
+		}
 		t.Logf("%s: %d bytes counted, %.0f used", name, uint64(s.memory)/count, used/float64(count))
 		if ratio := float64(s.memory) / used; ratio < 0.9 || ratio > 1.25 {
 			t.Errorf("%s count with %.2f times their memory", name, ratio)
 		}
-		runtime.KeepAlive([]State{s, restored})
+		runtime.KeepAlive(s)
 	}
 }
