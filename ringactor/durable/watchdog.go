@@ -31,6 +31,7 @@ type watchdog struct {
 	log     *zap.Logger
 	blocked actors.Counter
 	owner   *actor.PID // the server's parent, nil if it has none
+	mark    uint32     // random; see runMarked
 
 	// Shared with the server.
 	running atomic.Pointer[string] // the key of the request that is being evaluated
@@ -47,13 +48,15 @@ type watchCheck struct{}
 func (s *server) runWatched(ctx actor.Context, b *batch, r *request) {
 	if s.watchdog == nil {
 		w := &watchdog{group: s.name, replica: s.cfg.Replica, log: s.log, blocked: s.metrics.blocked, owner: ctx.Parent()}
+		w.mark = uint32(s.random.Uint64() >> 32)
 		s.watchdog, s.watchdogPID = w, ctx.Spawn(actor.PropsFromFunc(w.receive))
 	}
 	w := s.watchdog
 	w.calls.Add(1)
 	w.running.Store(&r.key)
 	w.arm(s.env, s.watchdogPID)
-	w.watch(b, r)
+	runMarked(w.mark, b, r)
+	w.running.Store(nil)
 }
 
 func (w *watchdog) arm(env actors.Env, pid *actor.PID) {
@@ -62,12 +65,13 @@ func (w *watchdog) arm(env actors.Env, pid *actor.PID) {
 	}
 }
 
-// watch marks the handler's goroutine: a stack trace shows this call with the address of w.
+// runMarked marks the handler's goroutine: a stack trace shows this call with its arguments. It
+// returns the mark, because only an argument that is still needed is kept on the stack.
 //
 //go:noinline
-func (w *watchdog) watch(b *batch, r *request) {
+func runMarked(mark uint32, b *batch, r *request) uint32 {
 	b.run(r)
-	w.running.Store(nil)
+	return mark
 }
 
 func (w *watchdog) receive(ctx actor.Context) {
@@ -122,7 +126,7 @@ func (w *watchdog) withdraw(ctx actor.Context) {
 
 // stack returns the stack of the handler's goroutine, "" if there is none.
 func (w *watchdog) stack() string {
-	mark := fmt.Appendf(nil, "(*watchdog).watch(%p", w)
+	mark := fmt.Appendf(nil, "durable.runMarked(%#x,", w.mark)
 	for size := 1 << 20; ; size *= 4 {
 		all := make([]byte, size)
 		n := runtime.Stack(all, true)
