@@ -6,7 +6,8 @@
 //	audit, err := access.OpenAudit("audit.jsonl", log, metrics)
 //	audit.Write(access.Record{Principal: principal.Name, …})
 //
-// The token file has one token per line, with the role and the name of the principal who uses it. "#" starts a comment:
+// The token file has one token per line, with the role and the name of the principal who uses it. A word that
+// begins with "#" starts a comment:
 //
 //	admin      alice    sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
 //	read-only  grafana  sha256:60303ae22b998861bce3b28f33eec1be758a213c86c93c076dbe9f558c11c752
@@ -14,4 +15,5 @@
 //
 // [NewToken] makes a token and the hash of it. A hash needs no protection, because a random token can't be found from it. A file with tokens
 // in plain text must not be readable by all users. A line that has only a token is one of the principal "admin" with the role admin.
+// If that word looks like a heading, such as "[monitoring]", the file is refused.
 package access

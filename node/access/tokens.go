@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -47,6 +46,8 @@ const (
 
 const hashPrefix = "sha256:"
 
+var errNoTokens = errors.New(`there is no token in it: "rivven-node access create" makes one`)
+
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9._@-]{1,64}$`)
 
 // CheckName returns an error unless name can be the name of a principal: 1 to 64 letters, digits, '.', '_', '@' and '-'.
@@ -83,12 +84,14 @@ type Tokens struct {
 
 // OpenTokens reads a token file. The error contains the line of the first fault. Later changes of the file take effect with the next
 // request. If the changed file is faulty, the log says so, and the tokens that were read before remain valid.
+// A file without tokens is an error too, but it revokes them all.
 func OpenTokens(path string, log *zap.Logger) (*Tokens, error) {
 	t := &Tokens{path: path, log: log}
 	return t, t.Reload()
 }
 
-// Reload reads the file even if it seems unchanged. After an error, the tokens that were read before remain valid.
+// Reload reads the file even if it seems unchanged. After an error, the tokens that were read
+// before remain valid, unless the file has no tokens.
 func (t *Tokens) Reload() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,6 +101,9 @@ func (t *Tokens) Reload() error {
 func (t *Tokens) load() error {
 	t.read, _ = os.Stat(t.path) // before reading, so that a change meanwhile is noticed
 	entries, err := readTokens(t.path)
+	if errors.Is(err, errNoTokens) {
+		t.entries = nil // the last one was revoked
+	}
 	if err != nil {
 		return err
 	}
@@ -131,9 +137,12 @@ func (t *Tokens) current() []entry {
 	if sameFile(info, t.read) {
 		return t.entries
 	}
-	if err := t.load(); err != nil {
+	switch err := t.load(); {
+	case errors.Is(err, errNoTokens):
+		t.log.Warn("all tokens are revoked, and the node needs one to start again", zap.Error(err))
+	case err != nil:
 		t.log.Error("new token file refused, the previous tokens remain valid", zap.Error(err))
-	} else {
+	default:
 		t.log.Info("token file read again", zap.String("file", t.path), zap.Int("tokens", len(t.entries)))
 	}
 	return t.entries
@@ -178,15 +187,13 @@ func readableByAll(mode fs.FileMode) bool { return mode.Perm()&0o007 != 0 && run
 
 // parseTokens also reports whether a token is in plain text.
 func parseTokens(b []byte) (entries []entry, plain bool, err error) {
-	number := 0
-	for line := range bytes.Lines(b) {
-		number++
-		text, _, _ := strings.Cut(string(line), "#")
-		fields := strings.Fields(text)
-		if len(fields) == 0 {
-			continue
-		}
-		e, isPlain, err := parseEntry(fields)
+	lines, err := splitLines(string(b))
+	if err != nil {
+		return nil, false, err
+	}
+	for _, line := range lines {
+		number := line.number
+		e, isPlain, err := parseEntry(line.words)
 		if err != nil {
 			return nil, false, fmt.Errorf("line %d: %w", number, err)
 		}
@@ -201,7 +208,7 @@ func parseTokens(b []byte) (entries []entry, plain bool, err error) {
 		entries, plain = append(entries, e), plain || isPlain
 	}
 	if len(entries) == 0 {
-		return nil, false, errors.New("there is no token in it: \"rivven-node access create\" makes one")
+		return nil, false, errNoTokens
 	}
 	return entries, plain, nil
 }

@@ -1,0 +1,68 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+// tokenLine is a line of a token file that is neither blank nor a comment.
+type tokenLine struct {
+	number int
+	words  []string
+}
+
+var (
+	// structure matches words that structure a file in other formats. Anybody could guess them.
+	structure = regexp.MustCompile(`^(` + strings.Join([]string{
+		`\[.*\]|<.*>|\$?\{.*\}|\$?\(.*\)|\$[A-Z_]+`,  // sections and placeholders
+		`(;|//|/\*|--|==)[\pL_*/=-]{0,20}`,           // comments
+		`[\pL_-]+\d*:`,                               // headings
+		`[^\pL\d]+`,                                  // rules
+		`(?i:"?(admin|read-only|role)"?([,;:|].*)?)`, // rows that lack their spaces or their end
+	}, "|") + `)$`)
+
+	// title matches words that are more likely a heading than a token, if other lines have tokens.
+	title = regexp.MustCompile(`^\pL[\pL._-]{0,14}$`)
+)
+
+// splitLines refuses lines that would become a token by accident. Its errors contain no token.
+func splitLines(text string) ([]tokenLine, error) {
+	if strings.Contains(text, "\x00") {
+		return nil, errors.New("it has zero bytes, as UTF-16 has: save it as UTF-8")
+	}
+	// Files that were concatenated have a byte order mark in the middle.
+	text = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(text)
+	var lines []tokenLine
+	for i, line := range strings.Split(text, "\n") {
+		if words := wordsOf(line); len(words) > 0 {
+			lines = append(lines, tokenLine{i + 1, words})
+		}
+	}
+	for _, line := range lines {
+		token := line.words[len(line.words)-1]
+		if strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			return nil, fmt.Errorf("line %d: it has an invisible character: type it again", line.number)
+		}
+		if len(line.words) == 1 && (structure.MatchString(token) || len(lines) > 1 && title.MatchString(token)) {
+			return nil, fmt.Errorf(`line %d: its only word doesn't look like a token: begin a comment with "#", or write "ROLE NAME TOKEN"`, line.number)
+		}
+	}
+	return lines, nil
+}
+
+// wordsOf returns the words before a comment. Within a token in plain text, "#" starts none.
+func wordsOf(line string) []string {
+	words := strings.Fields(line)
+	for i, word := range words {
+		switch before, _, found := strings.Cut(word, "#"); {
+		case before == "":
+			return words[:i]
+		case found && strings.HasPrefix(before, hashPrefix):
+			return append(words[:i], before)
+		}
+	}
+	return words
+}
