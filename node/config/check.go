@@ -38,12 +38,13 @@ func (c Config) Validate() error {
 
 // Warnings describes settings of a valid Config that don't have the effect they seem to have.
 func (c Config) Warnings() []string {
+	warnings := slices.Concat(c.unknownVariables, c.pathWarnings())
 	r := c.Raft
 	if r.ElectionTimeoutMax == 2*r.ElectionTimeoutMin {
-		return nil
+		return warnings
 	}
-	return []string{fmt.Sprintf("raft.election_timeout_max_ms is %d, but Raft draws election timeouts from [%v, %v): set it to %d",
-		r.ElectionTimeoutMax.Milliseconds(), r.ElectionTimeoutMin, 2*r.ElectionTimeoutMin, 2*r.ElectionTimeoutMin.Milliseconds())}
+	return append(warnings, fmt.Sprintf("raft.election_timeout_max_ms is %d, but Raft draws election timeouts from [%v, %v): set it to %d",
+		r.ElectionTimeoutMax.Milliseconds(), r.ElectionTimeoutMin, 2*r.ElectionTimeoutMin, 2*r.ElectionTimeoutMin.Milliseconds()))
 }
 
 // checkFault is a fault that one or several keys cause. The first key is the one to change.
@@ -72,6 +73,7 @@ func (c Config) faults() []checkFault {
 	c.checkRaft(&k)
 	c.Budget.check(&k)
 	c.checkGossip(&k)
+	c.checkPaths(&k)
 	c.checkRest(&k)
 	return k.found
 }

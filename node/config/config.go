@@ -67,6 +67,8 @@ type Config struct {
 	TLS          TLS
 	Admin        Admin
 	Log          Log
+
+	unknownVariables []string // warnings of Load; they never change afterwards
 }
 
 // Raft contains the settings of every Raft group of the node. They should be the same on all nodes.

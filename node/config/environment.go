@@ -11,14 +11,19 @@ const envPrefix = "RIVVEN_"
 
 var variableName = regexp.MustCompile(`^[A-Z0-9_]{1,64}$`)
 
+// foreignVariable matches "name=value" of the commands that ask a node, of this project's tests, and
+// of what Kubernetes defines for each service whose name begins with "rivven".
+var foreignVariable = regexp.MustCompile(`^RIVVEN_(SERVER|TOKEN|TOKEN_FILE|CA_FILE|REQUIRE_PROGRAMS|E2E_\w+)=` +
+	`|^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
+
+var peersVariable = regexp.MustCompile(`^\w{1,64}_(PEERS?|SEEDS|JOIN|INITIAL_CLUSTER)$`)
+
 // envName returns the variable that overrides a key: RIVVEN_RAFT_PEERS for raft.peers.
 func envName(key string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
 }
 
-// environment applies the variables that name a key. Lists are separated by commas, tags are "name=value" pairs. Other variables with
-// the prefix are ignored unless they look like a misspelled key, because Kubernetes defines some for every service
-// (RIVVEN_SERVICE_HOST, …).
+// environment applies the variables that name a key. Lists are separated by commas, tags are "name=value" pairs.
 func (p *parser) environment(environ []string) {
 	names := make([]string, len(settings))
 	for i, s := range settings {
@@ -26,19 +31,47 @@ func (p *parser) environment(environ []string) {
 	}
 	environ = slices.Clone(environ)
 	slices.Sort(environ)
+	var unknown []string
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if !strings.HasPrefix(name, envPrefix) {
+		if !strings.HasPrefix(strings.ToUpper(name), envPrefix) || foreignVariable.MatchString(entry) {
 			continue
 		}
 		i := slices.Index(names, name)
 		if i < 0 {
-			if near := closest(name, names); near != "" && editDistance(name, near) <= 2 && variableName.MatchString(name) {
-				p.envFault("", name, "unknown variable; did you mean %s?", near)
-			}
+			unknown = append(unknown, entry)
 			continue
 		}
 		p.override(settings[i], name, value)
+	}
+	for _, entry := range unknown {
+		name, value, _ := strings.Cut(entry, "=")
+		p.unknownVariable(name, value, names)
+	}
+}
+
+// unknownVariable refuses a misspelled variable, and one without which the node would form a cluster
+// of its own. Others may belong to an app or a script, and cause a warning.
+func (p *parser) unknownVariable(name, value string, known []string) {
+	upper := strings.ToUpper(name)
+	near := closest(upper, known)
+	alone := len(p.cfg.Peers)+len(p.cfg.Gossip.KnownPeers) == 0
+	switch {
+	case near != "" && editDistance(name, near) <= 2 && variableName.MatchString(name):
+		p.envFault("", name, "unknown variable; did you mean %s?", near)
+	case value == "":
+	case alone && peersVariable.MatchString(upper):
+		p.envFault("", name, "unknown variable, and without peers the node would form a cluster of its own; did you mean %s?", envName("raft.peers"))
+	default:
+		warning := fmt.Sprintf("variable %s is no setting and has no effect", shortQuote(name))
+		end := "_" + strings.TrimPrefix(upper, envPrefix)
+		if i := slices.IndexFunc(known, func(k string) bool { return strings.HasSuffix(k, end) }); i >= 0 {
+			near = known[i]
+		}
+		if near != "" {
+			warning += fmt.Sprintf("; did you mean %s?", near)
+		}
+		p.cfg.unknownVariables = append(p.cfg.unknownVariables, warning)
 	}
 }
 
@@ -66,6 +99,9 @@ func (p *parser) override(s setting, variable, value string) {
 			if !ok {
 				p.envFault(s.key, variable, "%s is not name=value", shortQuote(pair))
 				continue
+			}
+			if before, ok := tags[k]; ok && before != v {
+				p.envFault(s.key, variable, "tag %s is given twice", shortQuote(k))
 			}
 			tags[k] = v
 		}

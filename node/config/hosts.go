@@ -35,7 +35,7 @@ func LoadHosts(path string) (Hosts, error) {
 		return Hosts{}, fmt.Errorf("read hosts file: %w", err)
 	}
 	hosts := Hosts{addrs: map[string][]netip.Addr{}}
-	lines := bufio.NewScanner(bytes.NewReader(b))
+	lines := bufio.NewScanner(bytes.NewReader(bytes.TrimPrefix(b, []byte("\ufeff"))))
 	lines.Buffer(nil, maxFileBytes)
 	for n := 1; lines.Scan(); n++ {
 		text, _, _ := strings.Cut(lines.Text(), "#")

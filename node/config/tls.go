@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -21,7 +20,7 @@ import (
 func (c Config) CheckTLSFiles(now time.Time) error {
 	var missing []error
 	for _, f := range []struct{ key, path string }{{"tls.ca", c.TLS.CA}, {"tls.cert", c.TLS.Cert}, {"tls.key", c.TLS.Key}} {
-		if _, err := os.Stat(f.path); errors.Is(err, fs.ErrNotExist) {
+		if _, err := readBounded(f.path); errors.Is(err, fs.ErrNotExist) {
 			missing = append(missing, missingFile{fmt.Sprintf("%s: %s does not exist", f.key, f.path)})
 		} else if err != nil {
 			missing = append(missing, fmt.Errorf("%s: %w", f.key, err))
@@ -46,7 +45,7 @@ func (c Config) checkCertificate(now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("tls.cert %s with tls.key %s: %w\n%s", c.TLS.Cert, c.TLS.Key, err, renew)
 	}
-	b, err := os.ReadFile(c.TLS.CA)
+	b, err := readBounded(c.TLS.CA)
 	if err != nil {
 		return fmt.Errorf("tls.ca: %w", err)
 	}
@@ -108,7 +107,7 @@ func (c Config) TLSWarnings(now time.Time) []string {
 
 // endsWithCA reports whether a new certificate by the same CA would expire at the same time.
 func (c Config) endsWithCA(leaf *x509.Certificate) bool {
-	rest, err := os.ReadFile(c.TLS.CA)
+	rest, err := readBounded(c.TLS.CA)
 	if err != nil {
 		return false
 	}

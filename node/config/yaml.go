@@ -231,6 +231,8 @@ func (p *parser) section(section string, n *yaml.Node) {
 		}
 		s, known := settingOf(path)
 		switch {
+		case known && p.at[path].line > 0: // as "raft.peers", and as "peers" in "raft"
+			p.fault(path, nodePosition(key), "is given twice, first on line %d", p.at[path].line)
 		case known:
 			p.at[path] = nodePosition(value)
 			p.value(s, value)
