@@ -67,7 +67,7 @@ func decode(w http.ResponseWriter, r *http.Request, out any) error {
 	if err := decodeStrict(body, out); err != nil {
 		return invalid("body: %v", err)
 	}
-	return nil
+	return checkLossless(body)
 }
 
 func decodeStrict(b []byte, out any) error {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	"go.uber.org/zap"
 
@@ -50,6 +51,8 @@ func (s blockHandlers) blockNode(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case node == s.cfg.Self.ID:
 		return invalid("node %d can't block itself: send the request to another node", node)
+	case !utf8.ValidString(reason):
+		return invalid("parameter reason is not UTF-8")
 	case len(reason) > maxReason:
 		return invalid("parameter reason has %d bytes, allowed are %d", len(reason), maxReason)
 	}

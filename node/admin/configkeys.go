@@ -53,15 +53,7 @@ func (s configHandlers) deleteConfig(w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
-	var revision *uint64
-	if text := r.URL.Query().Get("revision"); text != "" {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return invalid("parameter revision is %.50q, want a number", text)
-		}
-		revision = &n
-	}
-	expected, err := expectedRevision(r, revision)
+	expected, err := expectedRevision(r, nil)
 	if err != nil {
 		return err
 	}
@@ -121,6 +113,16 @@ func expectedRevision(r *http.Request, given *uint64) (*uint64, error) {
 	conditions := 0
 	if given != nil {
 		conditions++
+	}
+	if text := r.URL.Query().Get("revision"); text != "" {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return nil, invalid("parameter revision is %.50q, want a number", text)
+		}
+		if given == nil || *given != n {
+			conditions++
+		}
+		given = &n
 	}
 	if match := r.Header.Get("If-Match"); match != "" {
 		text, quoted := strings.CutPrefix(match, `"`)

@@ -20,6 +20,8 @@
 //   - A successful answer to a write means that it is committed. If its outcome is unknown, the answer is 504 with the code
 //     unknown_outcome. The server retries writes to the configuration in a client session of the metadata group, so they are applied once.
 //   - Reads of the configuration are linearizable unless the request has ?stale=true.
+//   - A parameter, body or condition that a route would ignore is refused (input.go), except by
+//     probes, metrics and profiles.
 //   - The size, the duration and the number of concurrent requests are limited.
 //   - /debug/pprof is served only on loopback.
 //

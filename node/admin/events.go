@@ -96,6 +96,9 @@ func (q watch) selects(key string) bool {
 // watchConfig streams the changes of configuration keys that this node's replica applies.
 func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error {
 	q := watch{s.Server, r.URL.Query().Get("key"), r.URL.Query().Get("prefix")}
+	if q.key+q.prefix == "" && r.URL.Query().Has("key") {
+		return invalid("parameter key is empty: leave it out to watch all keys")
+	}
 	if q.key != "" && q.prefix != "" {
 		return invalid("both key and prefix are given")
 	}

@@ -8,3 +8,9 @@ func Routes() []string {
 	}
 	return out
 }
+
+// Input returns the parameters that a route accepts, and whether it accepts a body.
+func Input(route string) ([]string, bool) { return inputs[route].query, inputs[route].body }
+
+// CheckLossless checks valid JSON.
+var CheckLossless = checkLossless

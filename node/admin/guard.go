@@ -56,10 +56,32 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 			s.refuse(w, r, refusal.Code, refusal.Message)
 		case needed != access.ReadOnly && s.cfg.Audit != nil:
 			s.serveAudited(w, r, next, record)
+		case s.cfg.Tokens != nil && slowPaths[r.URL.Path] && needed == access.ReadOnly:
+			s.serveUntilRevoked(w, r, next)
 		default:
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// serveUntilRevoked serves a stream, and checks its token again every second.
+func (s *Server) serveUntilRevoked(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	checked := r.Clone(ctx)
+	go func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Second):
+				if _, refusal := s.identify(checked, access.ReadOnly); refusal != nil {
+					cancel()
+				}
+			}
+		}
+	}()
+	next.ServeHTTP(w, r.WithContext(ctx))
 }
 
 // failureKey is the key of a *client.Code in the context of an audited request. The method fail sets it.

@@ -29,13 +29,21 @@ func (s kindHandlers) listKinds(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	list, err := backend.Query[*metadata.KindList](r.Context(), s.backend, &metadata.ListKinds{After: p.after, Limit: p.limit}, p.stale)
-	if err != nil {
-		return err
-	}
-	out := client.Kinds{Kinds: []client.KindStatus{}, More: list.GetMore()}
-	for _, k := range list.GetKinds() {
-		out.Kinds = append(out.Kinds, kindStatusOf(k))
+	out := client.Kinds{Kinds: []client.KindStatus{}, More: true}
+	for out.More && len(out.Kinds) == 0 { // the query knows no prefix
+		list, err := backend.Query[*metadata.KindList](r.Context(), s.backend, &metadata.ListKinds{After: p.after, Limit: p.limit}, p.stale)
+		if err != nil {
+			return err
+		}
+		out.More = list.GetMore()
+		for _, k := range list.GetKinds() {
+			p.after = k.GetKind().GetName()
+			if strings.HasPrefix(p.after, p.prefix) {
+				out.Kinds = append(out.Kinds, kindStatusOf(k))
+			} else if p.after > p.prefix {
+				out.More = false
+			}
+		}
 	}
 	return s.answer(w, http.StatusOK, out)
 }

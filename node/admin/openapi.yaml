@@ -7,7 +7,8 @@ info:
     reads are forwarded to the leader. Every failure is an Error with a stable code. A write that is answered with the code
     unknown_outcome may or may not take effect: read before writing again. Where tokens are configured, GET requests need the
     role read-only, all others and GET /v1/backup the role admin. admin.health_address serves /livez, /readyz and
-    /metrics alone, to anybody. On loopback there is /debug/pprof as well.
+    /metrics alone, to anybody. On loopback there is /debug/pprof as well. All other routes refuse parameters, bodies
+    and conditions of writes that are not described here.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
@@ -56,6 +57,7 @@ paths:
         "200":
           description: The status.
           content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -67,6 +69,7 @@ paths:
         "200":
           description: The members, by id.
           content: {application/json: {schema: {$ref: "#/components/schemas/Members"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -145,6 +148,7 @@ paths:
         "200":
           description: The peers, by address.
           content: {application/json: {schema: {$ref: "#/components/schemas/Peers"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -156,6 +160,7 @@ paths:
         "200":
           description: The request, signed with the node's present key.
           content: {application/json: {schema: {$ref: "#/components/schemas/CertificateRequest"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "409": {$ref: "#/components/responses/Error"}
@@ -193,6 +198,7 @@ paths:
         "200":
           description: The sealed certificate.
           content: {application/json: {schema: {$ref: "#/components/schemas/SealedBundle"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "404": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -217,6 +223,7 @@ paths:
         "200":
           description: The nodes, by id.
           content: {application/json: {schema: {$ref: "#/components/schemas/Blocked"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -347,6 +354,7 @@ paths:
     get:
       summary: List the kinds of replicated actors by name.
       parameters:
+        - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/after"}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/stale"}
@@ -501,6 +509,7 @@ paths:
     put:
       summary: Set a key. With a revision, If-Match or If-None-Match, only if the key has that revision.
       parameters:
+        - {name: revision, in: query, description: "Set the key only if it has this revision; 0: if it does not exist.", schema: {type: integer, minimum: 0}}
         - {$ref: "#/components/parameters/ifMatch"}
         - {$ref: "#/components/parameters/ifNoneMatch"}
       requestBody:
@@ -588,6 +597,7 @@ paths:
         "200":
           description: The level.
           content: {application/json: {schema: {$ref: "#/components/schemas/LogLevel"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "404": {$ref: "#/components/responses/Error"}
@@ -614,6 +624,7 @@ paths:
         "200":
           description: The measurements.
           content: {application/json: {schema: {$ref: "#/components/schemas/Performance"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -624,6 +635,7 @@ paths:
         "200":
           description: A tar.gz.
           content: {application/gzip: {schema: {type: string, format: binary}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -658,6 +670,7 @@ paths:
         "200":
           description: The groups and the log store.
           content: {application/json: {schema: {$ref: "#/components/schemas/RaftNode"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
@@ -670,6 +683,7 @@ paths:
         "200":
           description: The replicas that answered. For the others, what the leader knows.
           content: {application/json: {schema: {$ref: "#/components/schemas/RaftGroup"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "404": {$ref: "#/components/responses/Error"}
@@ -719,6 +733,7 @@ paths:
         "200":
           description: The index of the snapshot.
           content: {application/json: {schema: {$ref: "#/components/schemas/RaftSnapshot"}}}
+        "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "404": {$ref: "#/components/responses/Error"}

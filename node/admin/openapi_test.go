@@ -531,6 +531,9 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	release := full.occupy(t)
 	for operation := range operations {
 		method, path, _ := strings.Cut(operation, " ")
+		if strings.Count(path, "/") > 1 { // not the probes
+			judge(operation, w.url, request{method: method, path: path + "?dry_run=true"}, 400, client.CodeInvalid)
+		}
 		if operation != "POST /v1/join/{id}" { // a new machine has no token yet
 			judge(operation, locked.url, request{method: method, path: path}, 401, client.CodeUnauthorized)
 		}

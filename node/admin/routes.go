@@ -96,8 +96,8 @@ func (s *Server) routeTable() []route {
 		{http.MethodPost, "/v1/performance", support.checkPerformance},
 		{http.MethodGet, "/debug/bundle", support.getBundle},
 	}
-	for i := range table {
-		table[i].serve = s.trackRequest(table[i].serve)
+	for i, r := range table {
+		table[i].serve = s.trackRequest(inputs[r.method+" "+r.path].only(r.serve))
 	}
 	return append(s.healthTable(), table...)
 }

@@ -86,6 +86,9 @@ func New(cfg Config) (*Client, error) {
 			c.bases = append(c.bases, base)
 		}
 	}
+	if strings.ContainsAny(cfg.Token, "\x00\r\n") {
+		faults = append(faults, errors.New("the token has a line break or a zero byte: want one line of UTF-8"))
+	}
 	if len(cfg.Addresses) == 0 {
 		faults = append(faults, errors.New("no admin address is given"))
 	}

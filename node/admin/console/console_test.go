@@ -84,6 +84,10 @@ func TestPageInBrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.wait("the event", `document.querySelector(".events").innerText.includes("topic orders is created with 5 partitions")`)
+	if _, err := c.PutConfig(t.Context(), "a\u202eb", nil); err != nil {
+		t.Fatal(err)
+	}
+	b.wait("a key that doesn't reverse its sentence", `document.querySelector(".events").innerText.includes("a\\u202eb")`)
 	b.wait("a ring of five partitions in the color of the node", `document.querySelectorAll(".ring .segment .leader.owner-0").length === 5`)
 
 	b.eval(`document.querySelector(".ring").focus()`)

@@ -2,13 +2,18 @@
 
 const svgNamespace = "http://www.w3.org/2000/svg";
 
+// Characters that would reorder or hide the text around them are shown as \uXXXX.
+const controls = /(?![\n\t])[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
+const visible = (value) => (typeof value === "string" ? value.replace(controls, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`) : value);
+const shownAttributes = ["title", "aria-label"];
+
 function build(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (value === true) element.setAttribute(name, "");
-    else if (value !== false && value !== null && value !== undefined) element.setAttribute(name, value);
+    else if (value !== false && value !== null && value !== undefined) element.setAttribute(name, shownAttributes.includes(name) ? visible(value) : value);
   }
   for (const child of children.flat(Infinity)) {
-    if (child !== false && child !== null && child !== undefined) element.append(child);
+    if (child !== false && child !== null && child !== undefined) element.append(visible(child));
   }
   return element;
 }

@@ -1,0 +1,171 @@
+package admin
+
+import (
+	"cmp"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// input is what a route reads from a request beside its path.
+type input struct {
+	query       []string
+	body        bool
+	conditional bool // it honours If-Match and If-None-Match
+}
+
+var pageParameters = []string{"prefix", "after", "limit", "stale"}
+
+// inputs has the routes that read anything. A test compares it with openapi.yaml.
+var inputs = map[string]input{
+	"PUT /v1/blocked/{node}":         {query: []string{"reason"}},
+	"PUT /v1/certificate":            {body: true},
+	"PUT /v1/join/{id}":              {body: true},
+	"GET /v1/ring/owner":             {query: []string{"key"}},
+	"GET /v1/topics":                 {query: pageParameters},
+	"POST /v1/topics":                {body: true},
+	"GET /v1/topics/{name}":          {query: []string{"stale"}},
+	"GET /v1/plan":                   {query: []string{"drain"}},
+	"GET /v1/explain/{name}":         {query: []string{"topic"}},
+	"GET /v1/kinds":                  {query: pageParameters},
+	"GET /v1/kinds/{name}":           {query: []string{"stale"}},
+	"PATCH /v1/kinds/{name}":         {body: true},
+	"POST /v1/repair/plan":           {query: []string{"lost", "empty", "other_cluster", "group", "node"}, body: true},
+	"POST /v1/repair":                {query: []string{"lost", "empty", "other_cluster", "group", "node", "confirm_stopped"}, body: true},
+	"DELETE /v1/repair/set-aside":    {query: []string{"lost"}},
+	"GET /v1/config":                 {query: pageParameters},
+	"GET /v1/config/{key...}":        {query: []string{"stale"}},
+	"PUT /v1/config/{key...}":        {query: []string{"revision"}, body: true, conditional: true},
+	"DELETE /v1/config/{key...}":     {query: []string{"revision"}, conditional: true},
+	"GET /v1/events":                 {query: []string{"after", "tail", "follow"}},
+	"GET /v1/watch":                  {query: []string{"key", "prefix", "after", "follow"}},
+	"GET /v1/backup":                 {query: []string{"partial", "progress"}},
+	"POST /v1/raft/{group}/transfer": {query: []string{"to"}},
+	"POST /v1/raft/{group}/members":  {query: []string{"change", "node", "replica"}},
+	"PUT /v1/log/level":              {body: true},
+}
+
+var (
+	listParameters = []string{"drain", "lost"}
+	// valueParameters would change something else than intended if empty counted as absent.
+	valueParameters = []string{"revision", "to", "replica"}
+)
+
+// only refuses requests with input that next would ignore.
+func (in input) only(next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if err := cmp.Or(in.checkQuery(r), in.checkConditions(r), in.checkBody(r)); err != nil {
+			return err
+		}
+		return next(w, r)
+	}
+}
+
+func (in input) parameters() string { return cmp.Or(strings.Join(in.query, ", "), "none") }
+
+func (in input) checkQuery(r *http.Request) error {
+	if r.URL.RawQuery == "" {
+		return nil
+	}
+	query, err := url.ParseQuery(r.URL.RawQuery) // URL.Query drops what it can't parse
+	if err != nil {
+		return invalid("the query is malformed: %v", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		switch values := query[name]; {
+		case name == "_": // browsers' libraries add it to avoid caches
+		case !slices.Contains(in.query, name):
+			return invalid("parameter %.50q is unknown; parameters of this request: %s", name, in.parameters())
+		case len(values) > 1 && !slices.Contains(listParameters, name):
+			return invalid("parameter %s is given %d times, want it once", name, len(values))
+		case values[0] == "" && slices.Contains(valueParameters, name):
+			return invalid("parameter %s is empty: give a value, or leave it out", name)
+		}
+	}
+	return nil
+}
+
+func (in input) checkConditions(r *http.Request) error {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		return nil // caches send conditions, and accept a whole answer
+	}
+	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
+		switch values := r.Header[name]; {
+		case len(values) == 0:
+		case !in.conditional || name == "If-Unmodified-Since":
+			return invalid("this request does not support the header %s", name)
+		case len(values) > 1 || values[0] == "":
+			return invalid("header %s is empty or repeated, want one value", name)
+		}
+	}
+	return nil
+}
+
+// checkBody accepts an empty object in place of no body, because some clients always send one.
+func (in input) checkBody(r *http.Request) error {
+	if in.body || r.ContentLength == 0 {
+		return nil
+	}
+	const most = 16
+	b, err := io.ReadAll(io.LimitReader(r.Body, most))
+	if err != nil || len(b) == most || !slices.Contains([]string{"", "{}", "null"}, strings.TrimSpace(string(b))) {
+		return invalid("this request takes no body; its parameters in the query: %s", in.parameters())
+	}
+	return nil
+}
+
+// checkLossless refuses valid JSON of which the JSON package would drop a part: a field of the
+// outer object that occurs twice, and half of a surrogate pair. The package's own tokenizer would
+// copy every value of a write.
+func checkLossless(body []byte) error {
+	var text []byte // the last string, with its quotes
+	seen := map[string]bool{}
+	depth := 0
+	for i := 0; i < len(body); i++ {
+		switch c := body[i]; {
+		case c == '{':
+			depth++
+		case c == '}':
+			depth--
+		case c == '"':
+			if text = leadingString(body[i:]); text == nil {
+				return invalid("body has half of a surrogate pair: give bytes as base64, in value_base64")
+			}
+			i += len(text) - 1
+		case c == ':' && depth == 1:
+			name, _ := strconv.Unquote(string(text)) // Go can read the names of all known fields
+			name = strings.ToLower(name)
+			if seen[name] {
+				return invalid("body has the field %.50q twice", name)
+			}
+			seen[name] = true
+		}
+	}
+	return nil
+}
+
+// leadingString returns the valid JSON string at the start of b, or nil if it has a lone surrogate.
+func leadingString(b []byte) []byte {
+	wantLow := false
+	for i := 1; ; i++ {
+		c := b[i]
+		var unit uint64
+		if c == '\\' {
+			if i++; b[i] == 'u' {
+				unit, _ = strconv.ParseUint(string(b[i+1:i+5]), 16, 16)
+				i += 4
+			}
+		}
+		if isLow := unit&0xfc00 == 0xdc00; isLow != wantLow {
+			return nil
+		}
+		wantLow = unit&0xfc00 == 0xd800
+		if c == '"' {
+			return b[:i+1]
+		}
+	}
+}
