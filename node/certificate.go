@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"strings"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
 const warningInterval = 24 * time.Hour // between two warnings in the log about the same certificate
@@ -24,7 +24,9 @@ func (r *root) renewer() *enroll.Renewer {
 	files := r.node.cfg.TLS
 	return enroll.NewRenewer(*r.certificates, func(certificate, key []byte) error {
 		// After a crash between the two, the node does not start, and its error has the command that makes a new certificate.
-		return errors.Join(writeDurably(files.Key, key), writeDurably(files.Cert, certificate))
+		return wholefile.Replace(
+			wholefile.File{Path: files.Key, Data: key, Mode: 0o600},
+			wholefile.File{Path: files.Cert, Data: certificate, Mode: 0o600})
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -16,7 +17,7 @@ import (
 
 // openFiles opens the storage in the node's data directory.
 func openFiles(cfg Config, env actors.Env) (Storage, error) {
-	if err := os.MkdirAll(cfg.DataDir, 0o750); err != nil {
+	if err := wholefile.MakeDir(cfg.DataDir); err != nil {
 		return Storage{}, fmt.Errorf("make the data directory: %w", err)
 	}
 	if err := recovery.CheckInterrupted(cfg.DataDir); err != nil {
@@ -55,7 +56,7 @@ func resetKey(path string, env actors.Env) (key [32]byte, err error) {
 		a, b := env.NewID(), env.NewID()
 		copy(key[:16], a[:])
 		copy(key[16:], b[:])
-		return key, writeDurably(path, key[:])
+		return key, wholefile.Write(path, key[:])
 	case err != nil:
 		return key, fmt.Errorf("read the reset key: %w", err)
 	case len(b) != len(key):
@@ -76,17 +77,4 @@ func (f durableFile) Read() ([]byte, error) {
 	return b, err
 }
 
-func (f durableFile) Write(b []byte) error { return writeDurably(string(f), b) }
-
-// writeDurably replaces a file atomically: after a crash it has the old or the new content.
-func writeDurably(path string, b []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) //nolint:gosec // a path of the operator's own
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return errors.Join(os.Rename(path+".new", path), logstore.SyncDirectory(filepath.Dir(path)))
-}
+func (f durableFile) Write(b []byte) error { return wholefile.Write(string(f), b) }

@@ -41,6 +41,7 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	defer stop()
 	// A second signal ends the process at once. Within the first second it is ignored: some tools send the same signal twice.
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
+	stderr = command.Escaping(stderr)
 	a := &app{Program: command.Program{Out: stdout, Err: stderr, Color: command.Colored(stdout)}}
 	root := a.root()
 	root.SetArgs(args)
@@ -79,11 +80,15 @@ func (a *app) root() *cobra.Command {
 	return root
 }
 
-// trackRun makes every command set ran before it runs.
+// trackRun makes every command set ran and check its flags before it runs.
 func (a *app) trackRun(c *cobra.Command) {
+	command.DecimalFlags(c)
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		a.ran = true
+		if err := command.CheckFlags(c); err != nil {
+			return err
+		}
 		return run(c, args)
 	}
 	for _, child := range c.Commands() {

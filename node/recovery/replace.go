@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -55,24 +56,10 @@ func commitStaging(dir string, cluster *NewCluster) error {
 	if err != nil {
 		return err
 	}
-	stage := stagingDir(dir)
-	temp := filepath.Join(stage, commitName+".tmp")
-	if err := writeSynced(temp, b); err != nil {
+	if err := wholefile.Write(filepath.Join(stagingDir(dir), commitName), b); err != nil {
 		return err
 	}
-	if err := os.Rename(temp, filepath.Join(stage, commitName)); err != nil {
-		return err
-	}
-	return errors.Join(logstore.SyncDirectory(stage), logstore.SyncDirectory(dir))
-}
-
-func writeSynced(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600) //nolint:gosec // within the operator's directory
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	return errors.Join(err, f.Sync(), f.Close())
+	return logstore.SyncDirectory(dir)
 }
 
 // finishReplacement moves the staged state into the data directory and the old state to the archive. It returns nil if nothing is

@@ -51,7 +51,7 @@ id of the last one to --after. An event of type "reset" says that some may be mi
 }
 
 func eventLine(e client.Event) string {
-	return e.Time.Local().Format(time.Stamp) + "  " + e.Message
+	return e.Time.Local().Format(time.Stamp) + "  " + command.Escape(e.Message)
 }
 
 // reportInterruption tells that a command waits for a connection.
@@ -103,6 +103,9 @@ reset, after which the present values follow; or current, after the last of them
 continue later, give the revision of the last change to --after.`,
 		ValidArgsFunction: o.CompleteKeys,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			if len(args) == 1 && args[0] == "" && !prefix {
+				return command.Usage("KEY is empty: leave it out to watch all keys")
+			}
 			if options.Key = command.First(args); prefix {
 				options.Key, options.Prefix = "", options.Key
 			}

@@ -39,12 +39,13 @@ func (a kvCommands) get(o *command.Connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.Print(entry, func(b *bytes.Buffer) {
-				b.Write(entry.Value)
-				if utf8.Valid(entry.Value) && !bytes.HasSuffix(entry.Value, []byte("\n")) {
-					b.WriteByte('\n')
-				}
-			})
+			if a.Output == command.FormatJSON {
+				return a.Print(entry, nil)
+			}
+			if utf8.Valid(entry.Value) && !bytes.HasSuffix(entry.Value, []byte("\n")) {
+				entry.Value = append(entry.Value, '\n')
+			}
+			return a.PrintData(entry.Value)
 		}),
 	}
 	c.Flags().BoolVar(&stale, "stale", false, "read the state of the node that answers, which may be old, without asking the leader")

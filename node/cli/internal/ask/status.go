@@ -85,7 +85,7 @@ func writeDiagnosis(b *bytes.Buffer, d *client.Diagnosis, color bool) {
 	paint := map[client.Verdict]command.Color{client.VerdictHealthy: command.Green, client.VerdictDegraded: command.Yellow, client.VerdictUnavailable: command.Red}[d.Verdict]
 	fmt.Fprintf(b, "the cluster is %s\n", command.Cell{Text: string(d.Verdict), Color: paint}.Paint(color))
 	for _, f := range d.Findings {
-		fmt.Fprintf(b, "%s: %s. Next step: %s.\n", f.Cause, f.Message, f.NextStep)
+		fmt.Fprintf(b, "%s: %s. Next step: %s.\n", f.Cause, command.Escape(f.Message), command.Escape(f.NextStep))
 	}
 }
 

@@ -109,13 +109,12 @@ it before you publish it. Nodes that don't answer are listed in errors.txt.`,
 			if name == "" {
 				name = "rivven-debug-" + time.Now().UTC().Format("20060102-150405") + ".tar.gz"
 			}
-			f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // a path of the caller's own
-			if err != nil {
-				return command.Usage("%w", err)
-			}
-			nodes, err := writeBundle(cmd.Context(), &o, f)
-			if err = errors.Join(err, f.Close()); err != nil {
-				return errors.Join(err, os.Remove(name))
+			var nodes int
+			if err := command.CreateFile(name, func(f *os.File) (err error) {
+				nodes, err = writeBundle(cmd.Context(), &o, f)
+				return err
+			}); err != nil {
+				return err
 			}
 			return a.Print(map[string]any{"file": name, "nodes": nodes}, func(b *bytes.Buffer) {
 				fmt.Fprintf(b, "%s has the state of %d of %d nodes\n", name, nodes, len(o.Servers()))

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
 const defaultServer = "127.0.0.1:9094"
@@ -65,7 +66,7 @@ func (o *Connection) ServerFlags(c *cobra.Command) {
 func (o *Connection) accessFlags(c *cobra.Command) {
 	servers := []string{defaultServer}
 	if list := os.Getenv(serverVariable); list != "" {
-		servers = strings.Split(list, ",")
+		servers = strings.Fields(strings.ReplaceAll(list, ",", " "))
 	}
 	f := c.PersistentFlags()
 	f.StringSliceVar(&o.servers, "server", servers, "admin address of a node, host:port or URL; of\nseveral, the first that answers is asked;\n"+serverVariable+" sets another default\n")
@@ -84,13 +85,13 @@ func (o *Connection) OpenOne(server string) (*client.Client, error) {
 
 // Open makes a client from the flags.
 func (o *Connection) Open() (*client.Client, error) {
-	cfg := client.Config{Addresses: o.servers, Timeout: o.Timeout, Token: os.Getenv(tokenVariable)}
+	cfg := client.Config{Addresses: o.servers, Timeout: o.Timeout, Token: strings.TrimSpace(os.Getenv(tokenVariable))}
 	if o.tokenFile != "" {
-		b, err := os.ReadFile(o.tokenFile) //nolint:gosec // a path of the caller's own
+		b, err := wholefile.Read(o.tokenFile)
 		if err != nil {
 			return nil, Usage("read the token: %w", err)
 		}
-		cfg.Token = strings.TrimSpace(string(b))
+		cfg.Token = strings.TrimSpace(strings.TrimPrefix(string(b), "\ufeff"))
 		if len(strings.Fields(cfg.Token)) != 1 {
 			return nil, Usage("%s does not contain one token and nothing else; the token file of the nodes does not work here", o.tokenFile)
 		}
@@ -100,7 +101,7 @@ func (o *Connection) Open() (*client.Client, error) {
 		ca = filepath.Join(*o.caDir, "ca.pem")
 	}
 	if ca != "" {
-		b, err := os.ReadFile(ca) //nolint:gosec // a path of the caller's own
+		b, err := wholefile.Read(ca)
 		if err != nil {
 			return nil, Usage("read the CA certificate: %w", err)
 		}
@@ -165,7 +166,9 @@ func (o *Connection) CompleteKeys(cmd *cobra.Command, args []string, prefix stri
 		}
 		var keys []string
 		for _, e := range list.Entries {
-			keys = append(keys, e.Key)
+			if Escape(e.Key) == e.Key { // the shell shows them as they are
+				keys = append(keys, e.Key)
+			}
 		}
 		return keys, nil
 	})

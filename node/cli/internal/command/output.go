@@ -52,8 +52,7 @@ func (a *Program) Print(value any, table func(*bytes.Buffer)) error {
 	} else {
 		table(&b)
 	}
-	_, err := a.Out.Write(b.Bytes())
-	return err
+	return a.write(b.String())
 }
 
 // PrintLine writes one item of a sequence: as JSON on one line or, depending on -o, as text.
@@ -68,8 +67,7 @@ func (a *Program) PrintLine(value any, text string) error {
 	} else {
 		b.WriteString(strings.TrimSuffix(text, "\n") + "\n")
 	}
-	_, err := a.Out.Write(b.Bytes())
-	return err
+	return a.write(b.String())
 }
 
 // Terminal reports whether w is a terminal that understands escape sequences.
@@ -156,6 +154,7 @@ func (t *Table) Row(values ...any) {
 		} else {
 			cells[i] = Cell{Text: fmt.Sprint(v)}
 		}
+		cells[i].Text = Escape(cells[i].Text)
 	}
 	t.rows = append(t.rows, cells)
 }

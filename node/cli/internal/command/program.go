@@ -4,8 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
 // Program is one run of rivven-node.
@@ -62,4 +66,21 @@ func First(args []string) string {
 		return ""
 	}
 	return args[0]
+}
+
+// CreateFile creates a file that appears only if write succeeds. A path that exists or can't be
+// created is a mistake in the arguments.
+func CreateFile(path string, write func(*os.File) error) error {
+	opened := false
+	err := wholefile.Create(path, func(f *os.File) error {
+		opened = true
+		return write(f)
+	})
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return Usage("%s exists already", path)
+	case err != nil && !opened:
+		return Usage("%w", err)
+	}
+	return err
 }

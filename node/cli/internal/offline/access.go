@@ -2,13 +2,18 @@ package offline
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
+	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 func (a program) access() *cobra.Command {
@@ -36,6 +41,9 @@ revoke the token, remove its line.`,
 				if err := appendLine(file, line); err != nil {
 					return err
 				}
+				if _, err := access.OpenTokens(file, zap.NewNop()); err != nil {
+					_, _ = fmt.Fprintf(a.Err, "warning: the token works only once the file is corrected: %v\n", err)
+				}
 			}
 			result := struct {
 				Token string `json:"token"`
@@ -56,7 +64,7 @@ revoke the token, remove its line.`,
 
 // appendLine adds a line to a file, also if the file does not end with a line break.
 func appendLine(file, line string) error {
-	b, err := os.ReadFile(file) //nolint:gosec // a path of the caller's own
+	b, err := wholefile.Read(file)
 	if err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("add the token: %w", err)
 	}
@@ -68,10 +76,7 @@ func appendLine(file, line string) error {
 		return fmt.Errorf("add the token: %w", err)
 	}
 	_, err = f.WriteString(line + "\n")
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err != nil {
+	if err := errors.Join(err, f.Sync(), f.Close(), logstore.SyncDirectory(filepath.Dir(file))); err != nil {
 		return fmt.Errorf("add the token: %w", err)
 	}
 	return nil

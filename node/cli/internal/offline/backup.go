@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +16,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 func (a program) backup() *cobra.Command {
@@ -62,7 +60,7 @@ If a group can't be read, the command fails and names it. With --partial it save
 
 // saveBackup downloads and verifies a backup. progress gets a copy of it.
 func saveBackup(ctx context.Context, c *client.Client, path string, options client.BackupOptions, progress io.Writer) (summary *recovery.Summary, err error) {
-	err = createWhole(path, func(f *os.File) error {
+	err = command.CreateFile(path, func(f *os.File) error {
 		if err := c.BackupWith(ctx, io.MultiWriter(f, progress), options); err != nil {
 			return err
 		}
@@ -79,29 +77,6 @@ func saveBackup(ctx context.Context, c *client.Client, path string, options clie
 		return nil
 	})
 	return summary, err
-}
-
-// createWhole creates a file that appears only if write succeeds, and is durable then.
-func createWhole(path string, write func(*os.File) error) error {
-	if _, err := os.Lstat(path); err == nil {
-		return command.Usage("%s exists already", path)
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return command.Usage("%w", err)
-	}
-	defer func() { _ = os.Remove(f.Name()) }() // renamed, where all went well
-	defer func() { _ = f.Close() }()
-	if err := write(f); err != nil {
-		return err
-	}
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return logstore.SyncDirectory(filepath.Dir(path))
 }
 
 func (a program) backupInspect() *cobra.Command {

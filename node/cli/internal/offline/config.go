@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+	"go.yaml.in/yaml/v4"
 
+	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/config"
 )
@@ -21,17 +24,22 @@ func (a program) config() *cobra.Command {
 func (a program) configCheck() *cobra.Command {
 	return &cobra.Command{
 		Use: "check FILE", Short: "Report every fault of a configuration file and of RIVVEN_ variables", Args: cobra.ExactArgs(1),
-		Long: "Report every fault of a configuration file, of RIVVEN_ variables, and of the node's certificate. A certificate that is not on\nthis machine is a warning: the node does not start without it.",
+		Long: "Report every fault of a configuration file, of RIVVEN_ variables, and of the node's certificate and token file. A file that is not on\nthis machine is a warning: the node does not start without it.",
 		RunE: func(_ *cobra.Command, args []string) error {
 			cfg, err := config.Load(args[0])
 			if err != nil {
 				return command.Usage("%w", err)
 			}
 			warnings := slices.Concat([]string{}, cfg.Warnings(), cfg.TLSWarnings(time.Now()))
-			switch err := cfg.CheckTLSFiles(time.Now()); {
-			case errors.Is(err, fs.ErrNotExist): // the file may be checked on another machine than the node's
-				warnings = append(warnings, err.Error())
-			case err != nil:
+			var faults []error
+			for _, err := range []error{cfg.CheckTLSFiles(time.Now()), checkTokenFile(cfg.Admin)} {
+				if errors.Is(err, fs.ErrNotExist) { // the file may be checked on another machine than the node's
+					warnings = append(warnings, err.Error())
+				} else {
+					faults = append(faults, err)
+				}
+			}
+			if err := errors.Join(faults...); err != nil {
 				return command.Usage("%w", err)
 			}
 			result := struct {
@@ -72,10 +80,27 @@ func (a program) configPrint() *cobra.Command {
 					return err
 				}
 			}
+			if a.Output == command.FormatJSON {
+				var settings map[string]any
+				if err := yaml.Load(b.Bytes(), &settings); err != nil {
+					return err
+				}
+				return a.Print(settings, nil)
+			}
 			_, err := a.Out.Write(b.Bytes())
 			return err
 		},
 	}
 	c.Flags().BoolVar(&defaults, "defaults", false, "every key with its meaning and its default")
 	return c
+}
+
+func checkTokenFile(cfg config.Admin) error {
+	if cfg.TokenFile == "" || cfg.Bind == config.AdminOff && cfg.HealthBind == "" {
+		return nil
+	}
+	if _, err := access.OpenTokens(cfg.TokenFile, zap.NewNop()); err != nil {
+		return fmt.Errorf("admin.token_file: %w", err)
+	}
+	return nil
 }

@@ -77,11 +77,7 @@ func (a recoverCommands) plan() *cobra.Command {
 }
 
 func writePlan(path string, plan *recovery.Plan) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) //nolint:gosec // a path of the operator's own
-	if err != nil {
-		return command.Usage("%w", err)
-	}
-	return errors.Join(plan.Write(f), f.Sync(), f.Close())
+	return command.CreateFile(path, func(f *os.File) error { return plan.Write(f) })
 }
 
 func readPlan(path string) (*recovery.Plan, error) {

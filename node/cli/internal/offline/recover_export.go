@@ -23,7 +23,7 @@ func (a recoverCommands) export() *cobra.Command {
 				return command.Usage("%w", err)
 			}
 			var plan *recovery.Plan
-			if err := createWhole(args[0], func(f *os.File) (err error) {
+			if err := command.CreateFile(args[0], func(f *os.File) (err error) {
 				plan, err = recovery.Export(cfg.DataDir, cfg.ID, time.Now(), f)
 				return err
 			}); err != nil {

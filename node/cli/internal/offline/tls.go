@@ -3,15 +3,16 @@ package offline
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -33,7 +34,7 @@ var defaultCADir = filepath.Join(DefaultDataDir, "tls")
 func (a program) tls() *cobra.Command {
 	return command.Group("tls", "Make the certificates of a cluster",
 		command.Group("ca", "The cluster's certificate authority", a.tlsCACreate()),
-		command.Group("cert", "Certificates of nodes", a.tlsCertCreate(), a.tlsCertRenew()),
+		command.Group("cert", "Certificates of nodes", a.tlsCertCreate(), a.tlsCertRenew(), a.tlsCertCopy()),
 		command.Group("token", "Tokens with which new machines get their certificates", a.tlsTokenCreate()))
 }
 
@@ -178,32 +179,25 @@ type newFile struct {
 // writeNew writes files that must not exist yet, for a key that is overwritten is lost, except those to be replaced. A file that has
 // the data already is kept, as is a bundle that holds it among other CA certificates.
 func writeNew(dir string, files ...newFile) ([]string, error) {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := wholefile.MakeDir(dir); err != nil {
 		return nil, fmt.Errorf("make the directory: %w", err)
 	}
-	var missing []newFile
+	var missing []wholefile.File
+	var written []string
 	for _, f := range files {
 		path := filepath.Join(dir, f.name)
-		present, err := os.ReadFile(path) //nolint:gosec // a path of the caller's own
+		present, err := wholefile.Read(path)
 		switch {
 		case err == nil && bytes.Contains(present, f.data):
-		case err == nil && !f.replace:
+		case !errors.Is(err, fs.ErrNotExist) && !f.replace:
 			return nil, fmt.Errorf("%s exists and is kept: remove it, or choose another directory with --out", path)
 		default:
-			missing = append(missing, f)
+			missing = append(missing, wholefile.File{Path: path, Data: f.data, Mode: f.mode})
+			written = append(written, path)
 		}
 	}
-	var written []string
-	for _, f := range missing {
-		path := filepath.Join(dir, f.name)
-		err := os.WriteFile(path+".new", f.data, f.mode) //nolint:gosec // certificates are for everybody to read
-		if err == nil {
-			err = os.Rename(path+".new", path)
-		}
-		if err != nil {
-			return written, fmt.Errorf("write certificates: %w", err)
-		}
-		written = append(written, path)
+	if err := wholefile.Replace(missing...); err != nil {
+		return nil, fmt.Errorf("write certificates: %w", err)
 	}
 	return written, nil
 }

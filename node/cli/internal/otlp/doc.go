@@ -1,4 +1,4 @@
-// Package otlp sends the spans of rivven-node to an OpenTelemetry collector, as JSON over HTTP:
+// Package otlp sends the spans of rivven-node to an OpenTelemetry collector, over HTTP:
 //
 //	traces, err := otlp.FromEnvironment(os.Getenv, log)
 //	if err != nil { … }

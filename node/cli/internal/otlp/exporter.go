@@ -2,11 +2,16 @@ package otlp
 
 import (
 	"bytes"
+	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -16,18 +21,28 @@ import (
 	"go.uber.org/zap"
 )
 
-// exporter sends spans in the JSON encoding of OTLP 1: https://opentelemetry.io/docs/specs/otlp/#otlphttp.
+// exporter sends spans with OTLP 1: https://opentelemetry.io/docs/specs/otlp/#otlphttp.
 type exporter struct {
-	url     string
-	headers http.Header
-	http    *http.Client
-	log     *zap.Logger
-	logged  time.Time // when a failure was last logged
+	url       *url.URL
+	protobuf  bool // instead of JSON
+	gzip      bool
+	headers   http.Header
+	http      *http.Client
+	log       *zap.Logger
+	logged    time.Time // when a failure was last logged
+	notBefore time.Time // of the next request, also one with other spans
 }
 
 const logInterval = time.Minute // between two log lines about spans that could not be sent
 
-// ExportSpans sends a batch. It doesn't retry, and logs failures itself: the SDK would write them to the standard error in its own format.
+// Limits of repeated requests. The SDK also gives up a batch after 30 s.
+const (
+	maxAttempts = 5
+	firstPause  = 250 * time.Millisecond
+	maxPause    = time.Hour
+)
+
+// ExportSpans sends a batch. It logs failures itself: the SDK would write them to the standard error in its own format.
 // The SDK calls it once at a time.
 func (e *exporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) error {
 	if len(spans) == 0 {
@@ -40,28 +55,83 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) 
 	return nil
 }
 
+// send repeats a request while the collector is unreachable or overloaded.
 func (e *exporter) send(ctx context.Context, spans []trace.ReadOnlySpan) error {
-	body, err := json.Marshal(encode(spans))
+	body, header, err := e.marshal(encode(spans))
 	if err != nil {
 		return fmt.Errorf("encode %d spans: %w", len(spans), err)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url, bytes.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("send %d spans: %w", len(spans), err)
+	for attempt := range maxAttempts {
+		select {
+		case <-time.After(time.Until(e.notBefore)):
+		case <-ctx.Done():
+			return fmt.Errorf("send %d spans: %w", len(spans), cmp.Or(err, errors.New("the collector has asked for a pause")))
+		}
+		var again bool
+		if again, err = e.post(ctx, body, header); err == nil {
+			return nil
+		}
+		if !again {
+			break
+		}
+		if pause := firstPause<<attempt + rand.N(firstPause); time.Until(e.notBefore) < pause { //nolint:gosec // jitter
+			e.notBefore = time.Now().Add(pause)
+		}
 	}
-	r.Header = e.headers.Clone()
-	r.Header.Set("Content-Type", "application/json")
+	return fmt.Errorf("send %d spans: %w", len(spans), err)
+}
+
+func (e *exporter) marshal(r request) (body []byte, header http.Header, err error) {
+	header = e.headers.Clone()
+	if e.protobuf {
+		header.Set("Content-Type", "application/x-protobuf")
+		body = r.protobuf()
+	} else {
+		header.Set("Content-Type", "application/json")
+		body, err = json.Marshal(r)
+	}
+	if err != nil || !e.gzip {
+		return body, header, err
+	}
+	header.Set("Content-Encoding", "gzip")
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err = w.Write(body)
+	err = errors.Join(err, w.Close())
+	return packed.Bytes(), header, err
+}
+
+// post sends one request, and reports whether it may be repeated.
+func (e *exporter) post(ctx context.Context, body []byte, header http.Header) (again bool, err error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url.String(), bytes.NewReader(body))
+	if err != nil {
+		return false, err
+	}
+	r.Header = header
 	answer, err := e.http.Do(r)
 	if err != nil {
-		return fmt.Errorf("send %d spans: %w", len(spans), err)
+		return true, err
 	}
 	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode/100 != 2 {
-		reason, _ := io.ReadAll(io.LimitReader(answer.Body, 256))
-		return fmt.Errorf("send %d spans: %s answered %s: %.256q", len(spans), e.url, answer.Status, reason)
+	reason, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<20)) // all, so that the connection is used again
+	if answer.StatusCode/100 == 2 {
+		return false, nil
 	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 1<<20)) // so that the connection is used again
-	return nil
+	switch answer.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		again = true
+		e.notBefore = time.Now().Add(min(retryAfter(answer.Header.Get("Retry-After")), maxPause))
+	}
+	return again, fmt.Errorf("%s answered %s: %.256q", e.url.Redacted(), answer.Status, reason)
+}
+
+// retryAfter reads seconds or a date. Anything else is no pause.
+func retryAfter(text string) time.Duration {
+	if at, err := http.ParseTime(text); err == nil {
+		return time.Until(at)
+	}
+	seconds, _ := strconv.ParseInt(text, 10, 32)
+	return time.Duration(seconds) * time.Second
 }
 
 // Shutdown implements trace.SpanExporter.
@@ -107,6 +177,7 @@ type (
 	keyValue struct {
 		Key   string         `json:"key"`
 		Value map[string]any `json:"value"`
+		typed attribute.Value
 	}
 )
 
@@ -155,7 +226,7 @@ func keyValues(attributes []attribute.KeyValue) []keyValue {
 		case attribute.BOOL:
 			value = map[string]any{"boolValue": a.Value.AsBool()}
 		}
-		out = append(out, keyValue{string(a.Key), value})
+		out = append(out, keyValue{string(a.Key), value, a.Value})
 	}
 	return out
 }

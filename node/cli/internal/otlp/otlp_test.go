@@ -93,6 +93,8 @@ func TestEnvironmentIsChecked(t *testing.T) {
 	}{
 		"nothing set":  {},
 		"disabled":     {variables: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://x", "OTEL_SDK_DISABLED": "true"}},
+		"none":         {variables: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://x", "OTEL_TRACES_EXPORTER": "none"}},
+		"half a pair":  {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "https://x", "OTEL_EXPORTER_OTLP_CLIENT_KEY": "k"}, "CLIENT_CERTIFICATE"},
 		"no URL":       {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "collector:4318"}, "want, for example, http://127.0.0.1:4318"},
 		"grpc":         {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://x:4317", "OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, "over HTTP only"},
 		"wrong header": {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://x", "OTEL_EXPORTER_OTLP_HEADERS": "token"}, "key=value"},

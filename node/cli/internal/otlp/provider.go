@@ -14,13 +14,13 @@ import (
 	"go.uber.org/zap"
 )
 
-// The environment variables that this package reads. The SDK reads others: OTEL_TRACES_SAMPLER and OTEL_TRACES_SAMPLER_ARG select the
+// The environment variables that turn traces on; options.go has the rest.
+// The SDK reads others: OTEL_TRACES_SAMPLER and OTEL_TRACES_SAMPLER_ARG select the
 // traces to record, OTEL_RESOURCE_ATTRIBUTES and OTEL_SERVICE_NAME describe the node, OTEL_BSP_MAX_QUEUE_SIZE limits the waiting spans.
 const (
 	endpointVariable       = "OTEL_EXPORTER_OTLP_ENDPOINT"
 	tracesEndpointVariable = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
-	headersVariable        = "OTEL_EXPORTER_OTLP_HEADERS"
-	protocolVariable       = "OTEL_EXPORTER_OTLP_PROTOCOL"
+	exporterVariable       = "OTEL_TRACES_EXPORTER"
 	disabledVariable       = "OTEL_SDK_DISABLED"
 )
 
@@ -33,21 +33,17 @@ func FromEnvironment(getenv func(string) string, log *zap.Logger) (*trace.Tracer
 	if base := getenv(endpointVariable); endpoint == "" && base != "" {
 		endpoint = strings.TrimSuffix(base, "/") + "/v1/traces"
 	}
-	if endpoint == "" || strings.EqualFold(getenv(disabledVariable), "true") {
+	if strings.EqualFold(getenv(disabledVariable), "true") || !selected(getenv(exporterVariable), endpoint, log) {
 		return nil, nil //nolint:nilnil // documented
 	}
 	to, err := url.Parse(endpoint)
 	if err != nil || to.Scheme != "http" && to.Scheme != "https" || to.Host == "" {
 		return nil, fmt.Errorf("%s: %q is not the URL of a collector: want, for example, http://127.0.0.1:4318", endpointVariable, endpoint)
 	}
-	if protocol := getenv(protocolVariable); protocol == "grpc" {
-		return nil, fmt.Errorf("%s is grpc: rivven-node sends traces over HTTP only, to the collector's port 4318", protocolVariable)
-	}
-	headers, err := parseHeaders(getenv(headersVariable))
-	if err != nil {
+	e := &exporter{url: to, log: log}
+	if err := e.configure(getenv); err != nil {
 		return nil, err
 	}
-	e := &exporter{url: to.String(), headers: headers, http: &http.Client{Timeout: exportTimeout}, log: log}
 	// Attributes of the environment take precedence over the name.
 	described, err := resource.Merge(resource.NewSchemaless(attribute.String("service.name", "rivven-node")), resource.Environment())
 	if err != nil {
@@ -56,8 +52,23 @@ func FromEnvironment(getenv func(string) string, log *zap.Logger) (*trace.Tracer
 	return trace.NewTracerProvider(trace.WithBatcher(e), trace.WithResource(described)), nil
 }
 
+// selected reports whether spans are sent, given the list of exporters and the endpoint.
+func selected(exporters, endpoint string, log *zap.Logger) bool {
+	send := exporters == ""
+	for _, name := range strings.Fields(strings.ToLower(strings.ReplaceAll(exporters, ",", " "))) {
+		switch {
+		case name == "none":
+		case name == "otlp" && endpoint != "":
+			send = true
+		default:
+			log.Warn("exporter of traces not used: want otlp with "+endpointVariable, zap.String("exporter", name))
+		}
+	}
+	return send && endpoint != ""
+}
+
 // parseHeaders parses key=value pairs that are separated by commas. Values are percent-encoded.
-func parseHeaders(list string) (http.Header, error) {
+func parseHeaders(variable, list string) (http.Header, error) {
 	headers := http.Header{}
 	for pair := range strings.SplitSeq(list, ",") {
 		if strings.TrimSpace(pair) == "" {
@@ -65,8 +76,8 @@ func parseHeaders(list string) (http.Header, error) {
 		}
 		key, value, ok := strings.Cut(pair, "=")
 		decoded, err := url.PathUnescape(strings.TrimSpace(value))
-		if !ok || err != nil || strings.TrimSpace(key) == "" {
-			return nil, errors.New(headersVariable + ": want key=value pairs, separated by commas, with percent-encoded values")
+		if !ok || err != nil || len(strings.Fields(key)) != 1 {
+			return nil, errors.New(variable + ": want key=value pairs, separated by commas, with percent-encoded values")
 		}
 		headers.Set(strings.TrimSpace(key), decoded)
 	}

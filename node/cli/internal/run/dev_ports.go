@@ -4,12 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
 // nodePorts are the UDP ports at which the nodes know each other: they stay the same as long as the data directory does.
@@ -46,7 +48,7 @@ func devPorts(file string, nodes int) ([]nodePorts, error) {
 	if b, err = json.MarshalIndent(ports, "", "  "); err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(file, b, 0o640); err != nil { //nolint:gosec // ports are no secret
+	if err := wholefile.Replace(wholefile.File{Path: file, Data: b, Mode: 0o640}); err != nil {
 		return nil, fmt.Errorf("keep the ports: %w", err)
 	}
 	return ports, nil

@@ -1,8 +1,11 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"os"
 	"os/signal"
 	"syscall"
@@ -20,14 +23,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/config"
 )
 
-const (
-	startTimeout  = 30 * time.Second // until the node listens; finding its peers is not included
-	tracesTimeout = 2 * time.Second  // for the last spans
-)
+const tracesTimeout = 2 * time.Second // for the last spans
 
 func (a program) node() *cobra.Command {
 	var file string
-	var drain time.Duration
+	var drain, start time.Duration
 	c := &cobra.Command{
 		Use: "run --config FILE", Short: "Run one node until SIGTERM or SIGINT, which drains it", Args: cobra.NoArgs,
 		Long: `Run one node. It logs to the standard error.
@@ -69,7 +69,15 @@ OpenTelemetry's other variables apply.`,
 				return command.Usage("%w", err)
 			}
 			defer stopTraces(traces)
-			n, err := startNode(cmd.Context(), cfg, log, withTraces(traces)...)
+			starting, cancel := context.WithTimeout(cmd.Context(), cmp.Or(start, math.MaxInt64))
+			defer cancel()
+			n, err := startNode(starting, cfg, log, withTraces(traces)...)
+			if errors.Is(err, context.DeadlineExceeded) {
+				return fmt.Errorf("%w: raise --start-timeout, which is %v", err, start)
+			}
+			if errors.Is(err, context.Canceled) {
+				return nil // a signal came before there was anything to drain
+			}
 			if err != nil {
 				return err
 			}
@@ -79,6 +87,7 @@ OpenTelemetry's other variables apply.`,
 	}
 	c.Flags().StringVar(&file, "config", "", "YAML file; without it, the configuration comes from RIVVEN_ variables alone")
 	c.Flags().DurationVar(&drain, "drain-timeout", 30*time.Second, "how long draining may take")
+	c.Flags().DurationVar(&start, "start-timeout", 5*time.Minute, "how long opening the data may take; 0: no limit")
 	command.Must(c.MarkFlagFilename("config", "yaml", "yml"))
 	return c
 }
@@ -104,8 +113,6 @@ func stopTraces(traces *trace.TracerProvider) {
 func startNode(ctx context.Context, cfg node.Config, log *nodeLog, options ...node.Option) (*node.Node, error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	return node.Start(ctx, newActorSystem(log.Logger), cfg,
 		append(options, node.WithLogger(log.Logger), log.control(), node.WithMetrics(registry, registry))...)
 }
