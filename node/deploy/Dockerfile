@@ -1,4 +1,4 @@
-# The image of rivven-node: the program and nothing else. Build it in the root of the repository:
+# The image of rivven-node: the program, and the public CAs for a collector of traces. Build it in the root of the repository:
 #
 #     docker build -f node/deploy/Dockerfile -t rivven-node .
 #
@@ -13,6 +13,7 @@ RUN CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /out/ ./node/rivven-nod
 
 FROM scratch
 COPY --from=build /out/rivven-node /usr/bin/rivven-node
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build --chown=65532:65532 /out/data /var/lib/rivven
 ENV RIVVEN_DATA_DIR=/var/lib/rivven
 USER 65532:65532

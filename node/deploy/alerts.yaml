@@ -1,4 +1,4 @@
-# Alerts of a cluster for Prometheus. Add the file to rule_files, and scrape each node under the job "rivven":
+# Alerts of a cluster for Prometheus. Add the file to rule_files, and scrape each cluster under a job of its own:
 #
 #   scrape_configs:
 #     - job_name: rivven
@@ -18,7 +18,10 @@ groups:
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvennoleader
 
       - alert: RivvenNodeDown
-        expr: up{job="rivven"} == 0
+        # A target is a node if its job or its pod's label says so, or if it has answered as one.
+        expr: >-
+          up == 0 and on (job, instance)
+          (up{job="rivven"} or up{app_kubernetes_io_name="rivven"} or last_over_time(rivven_build_info[1d]))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -62,7 +65,8 @@ groups:
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenversionsdiffer
 
       - alert: RivvenCertificateExpires
-        expr: rivven_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        # cert-manager renews 30 days before the end.
+        expr: rivven_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         labels: {severity: warning}
         annotations:
           summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}

@@ -20,6 +20,22 @@ tests:
           - labels: 'ALERTS{alertname="RivvenNoLeader",alertstate="firing",severity="critical",job="rivven"}'
             value: 1
   - name: RivvenNodeDown
+    # Kubernetes' discovery gives all pods one job.
+    interval: 1m
+    input_series:
+      - series: 'up{job="pods",instance="n1"}'
+        values: '1 0x20'
+      - series: 'rivven_build_info{job="pods",instance="n1",version="1"}'
+        values: '1 stale'
+      - series: 'up{job="pods",instance="x"}'
+        values: '1 0x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenNodeDown",alertstate="firing",severity="warning",job="pods",instance="n1"}'
+            value: 1
+  - name: RivvenNodeDown
     # A restart of less than two minutes is no alert.
     interval: 1m
     input_series:
@@ -101,11 +117,11 @@ tests:
           - labels: 'ALERTS{alertname="RivvenVersionsDiffer",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
   - name: RivvenCertificateExpires
-    # It expires after 31 days.
+    # It expires after 22 days: a normal renewal is overdue by 8.
     interval: 1m
     input_series:
       - series: 'rivven_certificate_expiry_timestamp_seconds{job="rivven",instance="n1"}'
-        values: '2678400x3000'
+        values: '1900800x3000'
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 12h

@@ -162,3 +162,45 @@ func TestImage(t *testing.T) {
 	}
 	runInImage(t, root, entry[1])
 }
+
+func TestImageHasPublicCAs(t *testing.T) {
+	_, final, _ := strings.Cut(read(t, "Dockerfile"), "\nFROM scratch\n")
+	if !strings.Contains(final, " /etc/ssl/certs/ca-certificates.crt\n") {
+		t.Error("there is no bundle where crypto/x509 looks for one")
+	}
+}
+
+func TestStartMayTakeAsLongAsItsSupervisorsAllow(t *testing.T) {
+	var help bytes.Buffer
+	cli.Main(t.Context(), []string{"run", "--help"}, &help, io.Discard)
+	for want, text := range map[string]string{
+		`--start-timeout [^(]*\(default\s+5m0s\)`:        help.String(),
+		`periodSeconds: 1\n.*\n *failureThreshold: 300 `: read(t, "kubernetes/statefulset.yaml"),
+		`TimeoutStartSec=300s`:                           read(t, "rivven-node.service"),
+	} {
+		if !regexp.MustCompile(want).MatchString(text) {
+			t.Errorf("no %s in:\n%s", want, text)
+		}
+	}
+}
+
+// TestPodCopiesItsOwnKey runs the command of the init container.
+func TestPodCopiesItsOwnKey(t *testing.T) {
+	lists := regexp.MustCompile(`(?s)initContainers:.*?args: \[(.*?)\]`).FindStringSubmatch(read(t, "kubernetes/statefulset.yaml"))
+	if lists == nil {
+		t.Fatal("there is no init container")
+	}
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"tls ca create --out all",
+		"tls cert create --ca all --id 1 --out all",
+		strings.NewReplacer(`"/`, "", `"`, "", ",", "", "$(POD_NAME)", "node").Replace(lists[1]),
+	} {
+		if exit := cli.Main(t.Context(), strings.Fields(line), io.Discard, t.Output()); exit != 0 {
+			t.Fatalf("%s: exit %d", line, exit)
+		}
+	}
+	if own, _ := os.ReadDir("own"); len(own) != 3 || read(t, "own/node.key") != read(t, "all/node.key") {
+		t.Errorf("the node gets %v", own)
+	}
+}

@@ -113,6 +113,9 @@ func checkContainer(t *testing.T, pod *core.PodSpec, service *core.Service) {
 		t.Errorf("the arguments are %q, want --drain-timeout 30s", node.Args)
 	}
 	for _, mount := range node.VolumeMounts {
+		if mount.Name == "tls" {
+			t.Error("the node can read the keys of all nodes")
+		}
 		exists := slices.ContainsFunc(pod.Volumes, func(v core.Volume) bool { return v.Name == mount.Name })
 		if !exists && mount.Name != "data" { // the volume claim
 			t.Errorf("there is no volume %s", mount.Name)
@@ -126,6 +129,9 @@ func TestCertManager(t *testing.T) {
 	set, _ := all["StatefulSet rivven"].(*apps.StatefulSet)
 	if set == nil {
 		t.Fatal("there is no StatefulSet")
+	}
+	if ca, _ := all["Certificate rivven-ca"].(*certmanager.Certificate); ca == nil || ca.Spec.PrivateKey.RotationPolicy != certmanager.RotationPolicyNever {
+		t.Error("a renewal replaces the key of the CA")
 	}
 	files := map[string]string{}
 	for _, v := range set.Spec.Template.Spec.Volumes {

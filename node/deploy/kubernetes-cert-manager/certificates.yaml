@@ -19,6 +19,8 @@ spec:
   privateKey:
     algorithm: ECDSA
     size: 256
+    # The default is Always since cert-manager 1.18. With a new key, nodes would refuse each other.
+    rotationPolicy: Never
   issuerRef:
     name: rivven-selfsigned
 ---

@@ -17,6 +17,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: rivven}
       annotations:
+        kubectl.kubernetes.io/default-container: node
         prometheus.io/scrape: "true"
         prometheus.io/port: "9095"
     spec:
@@ -89,7 +90,7 @@ spec:
               port: health
             periodSeconds: 1
             timeoutSeconds: 5
-            failureThreshold: 300 # a long log is read before the node answers
+            failureThreshold: 300 # as --start-timeout: a long log is read before the node answers
           resources:
             requests:
               cpu: 250m
@@ -108,10 +109,39 @@ spec:
               mountPath: /etc/rivven/node.yaml
               subPath: node.yaml
               readOnly: true
-            - name: tls
+            - name: own-tls
               mountPath: /etc/rivven/tls
               readOnly: true
+        # The pods of a StatefulSet have the same volumes, and a subPath never sees a renewal. So two
+        # containers that open no port copy this node's key, and the node can't read the others'.
+        - name: renewed-certificate
+          image: rivven-node
+          args: ["tls", "cert", "copy", "/all/ca.pem", "/all/$(POD_NAME).pem", "/all/$(POD_NAME).key", "/own", "--every", "10s"]
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          resources:
+            requests: {cpu: 5m, memory: 32Mi}
+            limits: {memory: 64Mi}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: ["ALL"]}}
+          volumeMounts:
+            - {name: tls, mountPath: /all, readOnly: true}
+            - {name: own-tls, mountPath: /own}
+      initContainers:
+        - name: first-certificate
+          image: rivven-node
+          args: ["tls", "cert", "copy", "/all/ca.pem", "/all/$(POD_NAME).pem", "/all/$(POD_NAME).key", "/own"]
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          resources:
+            requests: {cpu: 5m, memory: 32Mi}
+            limits: {memory: 64Mi}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: ["ALL"]}}
+          volumeMounts:
+            - {name: tls, mountPath: /all, readOnly: true}
+            - {name: own-tls, mountPath: /own}
       volumes:
+        - name: own-tls
+          emptyDir: {medium: Memory, sizeLimit: 8Mi}
         - name: config
           configMap:
             name: rivven-config

@@ -62,7 +62,7 @@ func componentsOf(info *debug.BuildInfo, binary []byte, committed time.Time) ([]
 		Format: "CycloneDX", SpecVersion: "1.6", Version: 1,
 		SerialNumber: fmt.Sprintf("urn:uuid:%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]),
 		Metadata:     bomMetadata{Timestamp: committed.Format(time.RFC3339), Component: own},
-		Components:   []component{moduleComponent("library", "std", strings.TrimPrefix(info.GoVersion, "go"), "")},
+		Components:   []component{moduleComponent("library", "stdlib", strings.TrimPrefix(info.GoVersion, "go"), "")},
 	}
 	for _, m := range info.Deps {
 		if m.Replace != nil {

@@ -73,6 +73,9 @@ func checkComponents(t *testing.T, text []byte) {
 	if !regexp.MustCompile(`^urn:uuid:[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(list.SerialNumber) {
 		t.Errorf("the serial number is %s", list.SerialNumber)
 	}
+	if url := list.Components[0].PURL; !strings.HasPrefix(url, "pkg:golang/stdlib@1.") {
+		t.Errorf("scanners don't recognise the standard library as %s", url)
+	}
 	found := false
 	for _, c := range list.Components {
 		found = found || strings.HasPrefix(c.PURL, "pkg:golang/go.etcd.io/raft/v3@v")
