@@ -21,6 +21,7 @@ const (
 	// Bulk carries snapshots and other large data in chunks, on a connection of its own.
 	Bulk
 	// Datagram carries probes and gossip of at most 1200 bytes, without retransmission.
+	// Over IPv6, only 1195 bytes fit every path.
 	Datagram
 )
 

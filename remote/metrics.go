@@ -34,6 +34,8 @@ func newMetrics(m actors.Metrics) metrics {
 	r.quic.RefusedHandshakes = m.Counter("rivven_remote_refused_handshakes_total", "Handshakes refused because too many were in progress.")
 	r.quic.FailedHandshakes = m.Counter("rivven_remote_failed_handshakes_total", "Incoming handshakes that failed or timed out.")
 	r.quic.DroppedDatagrams = m.Counter("rivven_remote_dropped_datagrams_total", "Datagrams from peers that were dropped because of the rate limit.")
+	r.quic.UnsentPackets = m.Counter("rivven_remote_unsent_packets_total", "Sends that this machine dropped: a full queue, a filter, no route, or a datagram too large for the path.")
+	r.quic.StaleLookups = m.Counter("rivven_remote_stale_lookups_total", "Times the last known addresses of a name were used because its lookup was slow or failed.")
 	r.certificateFaults = m.Counter("rivven_remote_certificate_faults_total", "Handshakes that used the previous certificates because the newest files are invalid.")
 	r.spawnOverflows = m.Counter("rivven_remote_spawn_overflows_total", "Remote spawns refused because the requesting node has too many actors here.")
 	r.addressOverflows = m.Counter("rivven_remote_address_overflows_total", "Connections of nodes that use too many addresses.")

@@ -135,7 +135,7 @@ func DefaultLAN() Config {
 		GossipInterval:         200 * time.Millisecond,
 		GossipFanout:           3,
 		RetransmitMult:         4,
-		PacketBytes:            1200,
+		PacketBytes:            1195, // what a QUIC packet holds over IPv6 at an MTU of 1280
 		EnvelopeBytes:          128,
 		SyncInterval:           30 * time.Second,
 		JoinInterval:           time.Second,

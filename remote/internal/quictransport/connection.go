@@ -255,6 +255,7 @@ func (c *Connection) writeDatagrams(out transport.Outbox, wake <-chan struct{}) 
 				if !errors.As(err, &tooLarge) {
 					return
 				}
+				c.t.config.Metrics.UnsentPackets.Add(1)
 			}
 			continue
 		}

@@ -90,7 +90,7 @@ func (t *Transport) Find(find uint64, address string) {
 			t.handler.Found(find, nil, err)
 			return
 		}
-		addrs, err := t.lookup(ctx, host)
+		addrs, _, err := t.lookup(ctx, host, netip.Addr{})
 		addresses := make([]string, 0, len(addrs))
 		for _, a := range addrs {
 			addresses = append(addresses, net.JoinHostPort(a.String(), port))
@@ -108,9 +108,13 @@ func (t *Transport) connect(ctx context.Context, socket *quicSocket, kind transp
 	if err != nil {
 		return nil, err
 	}
-	addrs, err := t.lookup(ctx, host)
+	seen := t.names.seenAt(address, expect)
+	addrs, stale, err := t.lookup(ctx, host, seen.addr)
 	if err != nil {
 		return nil, err
+	}
+	if stale && expect == 0 {
+		expect = seen.node // another node may have the IP address by now
 	}
 	var errs []error
 	for i, addr := range addrs {
@@ -133,7 +137,7 @@ func (t *Transport) connectTo(ctx context.Context, limit time.Duration, socket *
 	ctx, exited := context.WithCancelCause(ctx)
 	defer exited(nil)
 	defer t.awaitExit(address, exited)()
-	conn, err := socket.transport.Dial(ctx, net.UDPAddrFromAddrPort(address), t.clientTLS(kind, expect), t.clientConfig(kind))
+	conn, err := socket.transport.Dial(ctx, net.UDPAddrFromAddrPort(address), t.clientTLS(kind, expect), forPath(t.clientConfig(kind), address.Addr()))
 	if err != nil && errors.Is(context.Cause(ctx), transport.ErrExited) {
 		return nil, transport.ErrExited
 	}
@@ -146,10 +150,8 @@ func dialTime(ctx context.Context, left int) time.Duration {
 	return time.Until(end) / time.Duration(left)
 }
 
-func (t *Transport) lookup(ctx context.Context, host string) ([]netip.Addr, error) {
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{ip}, nil
-	}
+// resolve asks the resolver, and returns IPv4 addresses first.
+func (t *Transport) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	addrs, err := t.config.Resolver(ctx, host)
 	if err != nil {
 		return nil, fmt.Errorf("looking %s up: %w", host, err)

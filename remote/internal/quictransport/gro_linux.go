@@ -19,6 +19,7 @@ const (
 // of QUIC, and this way a burst takes one call instead of many. Only one goroutine may read.
 type groConn struct {
 	*net.UDPConn
+	losses
 	batch    *ipv4.PacketConn
 	messages []ipv4.Message
 	read     []ipv4.Message // the part of messages that is not returned yet

@@ -31,13 +31,18 @@ const (
 
 	// The first stream and three other streams fit into the connection's window together, so a stream that isn't read doesn't block the
 	// others.
-	streamWindow     = 512 << 10
-	streamWindowMax  = 6 << 20
-	connWindow       = 4 * streamWindow
-	connWindowMax    = 4 * streamWindowMax
-	UniStreamsMax    = 3
-	bidiStreamsMax   = 1
-	initialPacketMin = 1280 // holds a datagram of 1200 bytes from the first packet
+	streamWindow    = 512 << 10
+	streamWindowMax = 6 << 20
+	connWindow      = 4 * streamWindow
+	connWindowMax   = 4 * streamWindowMax
+	UniStreamsMax   = 3
+	bidiStreamsMax  = 1
+
+	// mtuMin is the smallest MTU that a path may have. Connections begin with packets of that size,
+	// because a path may drop larger ones without a report, and then probe for more.
+	mtuMin      = 1280
+	headersIPv4 = 20 + 8 // with that of UDP
+	headersIPv6 = 40 + 8
 )
 
 // Protocols are the names of the kinds of connections in the TLS handshake (ALPN).
@@ -78,8 +83,15 @@ type HostPort struct {
 	Port int
 }
 
-// Metrics count handshakes and dropped datagrams.
-type Metrics struct{ Retries, RefusedHandshakes, FailedHandshakes, DroppedDatagrams actors.Counter }
+// Metrics count handshakes, and what was dropped or has failed.
+type Metrics struct {
+	Retries           actors.Counter
+	RefusedHandshakes actors.Counter
+	FailedHandshakes  actors.Counter
+	DroppedDatagrams  actors.Counter
+	UnsentPackets     actors.Counter // optional
+	StaleLookups      actors.Counter // optional
+}
 
 var errTransportClosed = errors.New("the transport is closed")
 
@@ -94,6 +106,7 @@ type Transport struct {
 	work       sync.WaitGroup
 	sequence   atomic.Uint64
 	Handshakes *HandshakeLimiter
+	names      names
 
 	Mu     sync.Mutex
 	Conns  map[*Connection]struct{}
@@ -111,6 +124,12 @@ type quicSocket struct {
 func New(config Config) transport.Transport {
 	t := &Transport{config: config, Handshakes: NewHandshakeLimiter(config.Handshakes, &config.Metrics), Conns: make(map[*Connection]struct{})}
 	t.exits = exits{checks: make(map[netip.AddrPort]struct{}), dials: make(map[*dialing]struct{})}
+	t.names = names{hosts: map[string]*hostEntry{}, peers: map[string]seenPeer{}}
+	for _, c := range []*actors.Counter{&t.config.Metrics.UnsentPackets, &t.config.Metrics.StaleLookups} {
+		if *c == nil {
+			*c = actors.NoMetrics.Counter("", "")
+		}
+	}
 	if t.config.Resolver == nil {
 		t.config.Resolver = func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -180,15 +199,17 @@ func (t *Transport) open(host string, port int) (*quicSocket, error) {
 func (t *Transport) bind(host string, port int) (net.PacketConn, error) {
 	address := &net.UDPAddr{Port: port}
 	if host != "" {
-		ctx, cancel := context.WithTimeout(t.ctx, DialDeadline)
-		defer cancel()
-		addrs, err := t.lookup(ctx, host)
+		addrs, _, err := t.lookup(t.ctx, host, netip.Addr{})
 		if err != nil {
 			return nil, err
 		}
 		address = net.UDPAddrFromAddrPort(netip.AddrPortFrom(addrs[0], uint16(port))) //nolint:gosec // it was validated
 	}
-	return t.config.Listen(address)
+	packets, err := t.config.Listen(address)
+	if err != nil {
+		return nil, err
+	}
+	return tolerateLosses(packets, t.config.Metrics.UnsentPackets), nil
 }
 
 func (s *quicSocket) Close() {
@@ -205,6 +226,20 @@ func (t *Transport) serverConfig() *quic.Config {
 	c := baseConfig()
 	c.MaxIdleTimeout = t.config.DatagramIdle
 	c.EnableDatagrams = true
+	listener := c.Clone()
+	listener.GetConfigForClient = func(client *quic.ClientInfo) (*quic.Config, error) {
+		from, _ := client.RemoteAddr.(*net.UDPAddr)
+		return forPath(c.Clone(), from.AddrPort().Addr()), nil
+	}
+	return listener
+}
+
+// forPath sets the size of the first packets to a peer.
+func forPath(c *quic.Config, peer netip.Addr) *quic.Config {
+	c.InitialPacketSize = mtuMin - headersIPv6
+	if peer.Unmap().Is4() {
+		c.InitialPacketSize = mtuMin - headersIPv4
+	}
 	return c
 }
 
@@ -217,7 +252,6 @@ func baseConfig() *quic.Config {
 		MaxConnectionReceiveWindow:     connWindowMax,
 		MaxIncomingStreams:             bidiStreamsMax,
 		MaxIncomingUniStreams:          UniStreamsMax,
-		InitialPacketSize:              initialPacketMin,
 	}
 }
 

@@ -54,6 +54,9 @@ func (c *groConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err 
 		}
 		c.refusals.report()
 	}
+	if c.isLoss(b, err) {
+		return len(b), len(oob), nil
+	}
 	return n, oobn, err
 }
 

@@ -30,6 +30,9 @@ func (s *session) onIncomingHello(ctx actor.Context, msg *IncomingHello) {
 		return
 	}
 	s.updateInfo(msg.Info)
+	if conn, ok := msg.Conn.(interface{ Advertises(...string) }); ok {
+		conn.Advertises(msg.Info.Address, msg.Info.GossipAddress)
+	}
 	s.limits = msg.Limits
 	kind := msg.Conn.Kind()
 	if kind == transport.KindDatagram {
