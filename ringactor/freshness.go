@@ -23,12 +23,12 @@ type freshness struct {
 func (m *manager) confirmFreshness(ctx actor.Context) {
 	f := &m.freshness
 	switch {
-	case f.confirmed || f.asking || !m.cache.loaded:
+	case f.confirmed || !m.cache.loaded:
 	case f.index != 0:
 		if f.confirmed = m.cache.index >= f.index || m.cache.state.Digest() == f.digest; f.confirmed {
 			m.groups.update(ctx, false)
 		}
-	case m.leader != nil:
+	case m.leader != nil && !f.asking:
 		f.asking = true
 		actors.Ask(ctx, m.cfg.Meta, consensus.NewQuery(&metadata.GetDigest{}), m.cfg.RequestTimeout, func(res any, err error) {
 			f.asking = false

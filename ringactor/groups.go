@@ -11,7 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
-	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // maxReported bounds the groups in one report to the controller.
@@ -73,7 +72,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 		g.syncServers(ctx)
 	}
 	ctx.Request(g.m.cfg.Groups, g.sentGroups)
-	ctx.Send(g.m.cfg.Router, &router.Table{State: *g.sentState})
+	ctx.Send(g.m.cfg.Router, g.m.detour.table(*g.sentState))
 }
 
 // wantedGroups derives from one state of the metadata which groups should exist, and with which replicas. It is immutable.

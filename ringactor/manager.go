@@ -40,6 +40,7 @@ type manager struct {
 
 	cache      metadataCache
 	freshness  freshness
+	detour     detour
 	monitor    nodeMonitor
 	controller controller
 	requests   topicRequests
@@ -51,6 +52,7 @@ type tick struct{ _ byte }
 
 func newManager(cfg Config, opened *openedReplicas) *manager {
 	m := &manager{cfg: cfg, tick: &tick{}}
+	m.detour = detour{m: m}
 	m.cache = metadataCache{m: m}
 	m.monitor = nodeMonitor{m: m, downSince: map[uint64]time.Duration{}, deadOrLeftSince: map[uint64]time.Duration{}}
 	m.controller = controller{m: m, retryDelay: retryMin, kinds: newKindPlanner(m)}
@@ -152,6 +154,7 @@ func (m *manager) onTick(ctx actor.Context) {
 		ctx.Request(m.cfg.Membership, &membership.Subscribe{})
 	}
 	m.confirmFreshness(ctx)
+	m.detour.onTick(ctx)
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
 	m.ticks++

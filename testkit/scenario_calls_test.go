@@ -87,77 +87,52 @@ func beginSum(ctx context.Context, w *testkit.World, from *testkit.Node, key str
 }
 
 func TestScenarioErrorsOfRequests(t *testing.T) {
-	one := wrapperspb.Int64(1)
-	ctx := context.Background()
-	send := func(key string, m proto.Message) func(*testkit.World, *testkit.Node) error {
-		return func(w *testkit.World, n *testkit.Node) error {
-			_, err := beginSum(ctx, w, n, key, m)()
-			return err
-		}
-	}
-	for name, c := range map[string]struct {
-		call    func(*testkit.World, *testkit.Node) error
-		want    []error
-		effects int64 // on the key "a"
-	}{
-		"key not UTF-8":     {send(latin1, one), []error{partition.ErrInvalid}, 0},
-		"longest key":       {send(strings.Repeat("\x00", 1024), one), []error{nil}, 0},
-		"key too long":      {send(strings.Repeat("x", 1025), one), []error{partition.ErrInvalid}, 0},
-		"no message":        {send("a", nil), []error{partition.ErrInvalid}, 0},
-		"other type":        {send("a", wrapperspb.Bool(true)), []error{partition.ErrUnknownOutcome}, 1},
-		"failure as answer": {send("a", &partition.Failed{Code: partition.CodeBusy}), []error{partition.ErrUnknownOutcome}, 1},
-		"binary id": {func(w *testkit.World, n *testkit.Node) error {
-			call := func() (proto.Message, error) {
-				return ringactor.Request[proto.Message](ctx, n.Running(), callSums, "a", one, ringactor.WithRequestID(strings.Repeat(latin1, 16)))
+	play(t, testkit.Scenario{Kinds: []ringactor.Kind{callSums}, Bubble: true}, func(w *testkit.World) {
+		first := formed(w)
+		w.Await("the kind is placed", 30*time.Second, placed(callSums, w.Nodes()...))
+		leader := leaderOf(w, callSums.Name, 0)
+		from := w.NodesWithout(leader, first)[0]
+		ctx, one := context.Background(), wrapperspb.Int64(1)
+		// expect checks the errors of a call, and the sum of the key "a" after it.
+		expect := func(name string, end func() (*wrapperspb.Int64Value, error), wantSum int64, want ...error) {
+			_, err := end()
+			for _, want := range want {
+				w.Require("the error is right", errors.Is(err, want), "%s: got %v, want %v", name, err, want)
 			}
-			_, first := beginCall(w, call)()
-			_, second := beginCall(w, call)()
-			return errors.Join(first, second)
-		}, []error{nil}, 1},
-		"cancelled before": {func(w *testkit.World, n *testkit.Node) error {
-			ctx, cancel := context.WithCancel(ctx)
-			cancel()
-			_, err := beginSum(ctx, w, n, "a", one)()
-			return err
-		}, []error{partition.ErrUnavailable, context.Canceled}, 0},
-		"cancelled while it waits": {func(w *testkit.World, n *testkit.Node) error {
-			w.Net().Isolate(n.ID())
-			w.RunFor(3 * time.Second)
-			ctx, cancel := context.WithCancel(ctx)
-			end := beginSum(ctx, w, n, "a", one)
-			cancel()
-			_, err := end()
-			return err
-		}, []error{context.Canceled}, 0},
-		"timeout": {func(w *testkit.World, n *testkit.Node) error {
-			w.Net().Isolate(n.ID())
-			w.RunFor(3 * time.Second)
-			return send("a", one)(w, n)
-		}, []error{partition.ErrUnavailable, context.DeadlineExceeded}, 0},
-		"shutdown": {func(w *testkit.World, n *testkit.Node) error {
-			leaderOf(w, callSums.Name, 0).Pause(140 * time.Millisecond)
-			end := beginSum(ctx, w, n, "a", one)
-			n.Leave(time.Minute)
-			_, err := end()
-			return err
-		}, []error{nil}, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			play(t, testkit.Scenario{Kinds: []ringactor.Kind{callSums}, Bubble: true}, func(w *testkit.World) {
-				first := formed(w)
-				w.Await("the kind is placed", 30*time.Second, placed(callSums, w.Nodes()...))
-				leader := leaderOf(w, callSums.Name, 0)
-				err := c.call(w, w.NodesWithout(leader, first)[0])
-				for _, want := range c.want {
-					w.Require("the error is right", errors.Is(err, want), "got %v, want %v", err, want)
-				}
-				w.Net().ClearFaults()
-				w.RunFor(10 * time.Second)
-				sum, err := beginSum(ctx, w, leader, "a", wrapperspb.Int64(0))()
-				w.Require("the effect is as told", err == nil && sum.GetValue() == c.effects, "got %v, %v, want %d", sum, err, c.effects)
-			})
-		})
-	}
+			sum, err := beginSum(ctx, w, leader, "a", wrapperspb.Int64(0))()
+			w.Require("the effect is as told", err == nil && sum.GetValue() == wantSum, "%s: got %v, %v, want %d", name, sum, err, wantSum)
+		}
+
+		w.Net().Isolate(from.ID())
+		w.RunFor(time.Second)
+		short, stop := context.WithTimeout(ctx, time.Second)
+		defer stop()
+		expect("timeout", beginSum(short, w, from, "a", one), 0, partition.ErrUnavailable, context.DeadlineExceeded)
+		cancelled, cancel := context.WithCancel(ctx)
+		end := beginSum(cancelled, w, from, "a", one)
+		cancel()
+		expect("cancelled while it waits", end, 0, context.Canceled)
+		w.Net().ClearFaults()
+		expect("after the cancelled one", beginSum(ctx, w, from, "a", one), 1, nil)
+		expect("cancelled before", beginSum(cancelled, w, from, "a", one), 1, partition.ErrUnavailable, context.Canceled)
+
+		expect("key not UTF-8", beginSum(ctx, w, from, latin1, one), 1, partition.ErrInvalid)
+		expect("longest key", beginSum(ctx, w, from, strings.Repeat("\x00", 1024), one), 1, nil)
+		expect("key too long", beginSum(ctx, w, from, strings.Repeat("x", 1025), one), 1, partition.ErrInvalid)
+		expect("no message", beginSum(ctx, w, from, "a", nil), 1, partition.ErrInvalid)
+		expect("other type", beginSum(ctx, w, from, "a", wrapperspb.Bool(true)), 2, partition.ErrUnknownOutcome)
+		expect("failure as answer", beginSum(ctx, w, from, "a", &partition.Failed{Code: partition.CodeBusy}), 3, partition.ErrUnknownOutcome)
+		for range 2 {
+			expect("longest binary id", beginCall(w, func() (*wrapperspb.Int64Value, error) {
+				return ringactor.Request[*wrapperspb.Int64Value](ctx, from.Running(), callSums, "a", one, ringactor.WithRequestID(strings.Repeat(latin1, 16)))
+			}), 4, nil)
+		}
+
+		leader.Pause(140 * time.Millisecond)
+		end = beginSum(ctx, w, from, "a", one)
+		from.Leave(time.Minute)
+		expect("shutdown", end, 5, nil)
+	})
 }
 
 // Whatever a state machine returns, its caller is told in time, and the group goes on.
@@ -181,6 +156,10 @@ func TestScenarioOddValuesOfAMachine(t *testing.T) {
 					return ringactor.Read[proto.Message](context.Background(), from, oddMachines, "", wrapperspb.String(text))
 				})()
 				w.Require("Read tells", errors.Is(err, want.read), "%.200s", fmt.Sprint(err))
+				_, err = beginCall(w, func() (*wrapperspb.BoolValue, error) {
+					return ringactor.Apply[*wrapperspb.BoolValue](context.Background(), from, oddMachines, "", wrapperspb.Int64(1))
+				})()
+				w.Require("a wrong type denies no effect", errors.Is(err, partition.ErrUnknownOutcome) && !errors.Is(err, consensus.ErrInvalid), "%v", err)
 				_, err = consensus.Reply[proto.Message](askPartition(w, oddMachines.Name, 0, &consensus.TakeSnapshot{}), nil)
 				w.Require("a snapshot is taken", err == nil, "%v", err)
 			})

@@ -89,3 +89,31 @@ func TestRequestIDsAreLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestNoRequestOutlivesItsSession(t *testing.T) {
+	w := newWorld(t, 1, 1, Limits{})
+	n := w.nodes[0]
+	c := n.caller()
+	n.system.Root.RequestWithCustomSender(n.router, &request{kind: "cart", key: "a", timeout: 24 * time.Hour}, c.pid)
+	w.run(30*time.Minute + time.Second)
+	if !strings.Contains(c.text(), "CODE_UNAVAILABLE") {
+		t.Fatal(c.text())
+	}
+}
+
+func TestDrainRefusesOnlyNewRequests(t *testing.T) {
+	w := newWorld(t, 1, 1, Limits{})
+	w.addKind("cart", 7, 1, 1)
+	w.groups["cart.7.0"].delay.Min = time.Second
+	w.publish()
+	n := w.nodes[0]
+	c := n.caller()
+	c.request("cart", "a", wrapperspb.String("open"))
+	w.run(time.Millisecond)
+	n.system.Root.Send(n.router, &Drain{})
+	c.request("cart", "a", wrapperspb.String("late"))
+	w.run(2 * time.Second)
+	if !strings.HasSuffix(c.text(), `had no effect: the node is stopping" "did open"]`) {
+		t.Fatal(c.text())
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
 
 // DefaultTimeout is the deadline of a request that names none.
@@ -82,7 +83,7 @@ func Props(cfg Config) (*actor.Props, error) {
 
 // WireTypes returns the messages that the router accepts from other nodes.
 func WireTypes() []proto.Message {
-	return []proto.Message{&durable.Replies{}, &durable.Redirect{}, &actor.DeadLetterResponse{}}
+	return []proto.Message{&durable.Replies{}, &durable.Redirect{}, &relaypb.Relayed{}, &actor.DeadLetterResponse{}}
 }
 
 // Table tells the router where kinds are. The partition manager sends it after each change. Local message.

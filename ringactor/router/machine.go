@@ -19,7 +19,7 @@ const (
 	attemptPause   = 20 * time.Millisecond
 	// maxDoublings bounds how often timeout and pause double.
 	maxDoublings = 4
-	// forgiveAfter is how long after the last failure the replica of this node is asked again.
+	// forgiveAfter is how long after the last failure the replica of this node is tried again.
 	forgiveAfter = 10 * time.Second
 )
 
@@ -32,7 +32,7 @@ type machineRoute struct {
 	group string
 	usage Limit
 
-	// failures counts the attempts that failed lately. It chooses the replica that is asked next.
+	// failures counts the replicas that were given up. It chooses the replica that is asked next.
 	failures int
 	failedAt time.Duration
 	lastErr  error
@@ -111,9 +111,11 @@ func (m *machineRoute) openSession(ctx actor.Context) {
 		return
 	}
 	m.opening = true
+	choice := m.failures
 	actors.Ask(ctx, m.replica(ctx), &consensus.OpenSession{}, attemptTimeout, func(res any, err error) {
 		session, err := consensus.Reply[*consensus.Session](res, err)
 		if err != nil {
+			m.giveUp(choice)
 			m.retry(ctx, nil, m.failures, err)
 			return
 		}
@@ -129,6 +131,7 @@ func (m *machineRoute) replica(ctx actor.Context) *actor.PID {
 	var candidates []*actor.PID
 	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(id); runs {
 		candidates = append(candidates, local)
+		m.tryLocal(ctx, local)
 	}
 	for _, replica := range m.kind.replicas(m.index) {
 		if address := m.r.table.Node(replica.GetNodeId()).GetAddress(); address != "" && replica.GetNodeId() != m.r.cfg.NodeID {
@@ -138,15 +141,34 @@ func (m *machineRoute) replica(ctx actor.Context) *actor.PID {
 	if len(candidates) == 0 {
 		return local // a dead letter, after which the request is sent again
 	}
-	if m.r.env.Boot()-m.failedAt > forgiveAfter {
-		m.failures = 0
-	}
 	return candidates[m.failures%len(candidates)]
+}
+
+// giveUp chooses the next replica after an attempt has failed. Attempts that fail together count
+// once, so that no replica is skipped.
+func (m *machineRoute) giveUp(choice int) {
+	if choice == m.failures {
+		m.failures++
+	}
+}
+
+// tryLocal returns to the replica of this node once it reaches its leader. No request waits for that.
+func (m *machineRoute) tryLocal(ctx actor.Context, local *actor.PID) {
+	if m.failures == 0 || m.r.env.Boot()-m.failedAt <= forgiveAfter {
+		return
+	}
+	m.failedAt = m.r.env.Boot()
+	actors.Ask(ctx, local, &consensus.ReadIndex{}, attemptTimeout, func(res any, _ error) {
+		if _, ok := res.(*consensus.ReadIndexed); ok {
+			m.failures = 0
+		}
+	})
 }
 
 // ask sends a request to a replica.
 func (m *machineRoute) ask(ctx actor.Context, q *request) {
 	wasAmbiguous := q.ambiguous
+	choice := m.failures
 	var request proto.Message = &consensus.Query{Request: q.content}
 	if q.operation == propose {
 		request = &consensus.Propose{Id: &consensus.ProposalID{Session: q.session, Sequence: q.sequence}, Command: q.content}
@@ -154,6 +176,9 @@ func (m *machineRoute) ask(ctx actor.Context, q *request) {
 	}
 	actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, request), attemptTimeout<<min(q.timeouts, maxDoublings), func(res any, err error) {
 		if !m.serves(q) {
+			if err != nil { // also callers with short deadlines get to another replica
+				m.giveUp(choice)
+			}
 			return
 		}
 		if isResult(res) {
@@ -163,7 +188,7 @@ func (m *machineRoute) ask(ctx actor.Context, q *request) {
 		if _, err = consensus.Reply[proto.Message](res, err); err != nil && !errors.Is(err, consensus.ErrUnknownOutcome) {
 			q.ambiguous = wasAmbiguous
 		}
-		m.onAnswer(ctx, q, res, err)
+		m.onAnswer(ctx, q, choice, res, err)
 	})
 }
 
@@ -179,7 +204,7 @@ func isResult(res any) bool {
 }
 
 // onAnswer passes an answer on if it settles the request.
-func (m *machineRoute) onAnswer(ctx actor.Context, q *request, res any, err error) {
+func (m *machineRoute) onAnswer(ctx actor.Context, q *request, choice int, res any, err error) {
 	answer, answered := res.(proto.Message)
 	switch {
 	case q.ambiguous && (errors.Is(err, consensus.ErrTooLarge) || errors.Is(err, consensus.ErrInvalid)):
@@ -200,13 +225,13 @@ func (m *machineRoute) onAnswer(ctx actor.Context, q *request, res any, err erro
 		if errors.Is(err, actors.ErrTimeout) {
 			q.timeouts++
 		}
+		m.giveUp(choice)
 		m.retry(ctx, q, q.attempts, err)
 		q.attempts++
 	}
 }
 
 func (m *machineRoute) retry(ctx actor.Context, q *request, attempts int, err error) {
-	m.failures++
 	m.failedAt, m.lastErr = m.r.env.Boot(), err
 	pause := attemptPause << min(attempts, maxDoublings)
 	m.r.env.After(pause+time.Duration(m.r.rand.Int64N(int64(pause))), ctx.Self(), &attempt{m, q})

@@ -16,6 +16,8 @@ type instruments struct {
 	source                actors.Metrics
 	waiting, waitingBytes actors.Gauge
 	streams, resent       actors.Counter
+	relayed               actors.Counter
+	relayRefused          actors.Counter
 }
 
 func newInstruments(m actors.Metrics) instruments {
@@ -24,6 +26,8 @@ func newInstruments(m actors.Metrics) instruments {
 		waiting:      m.Gauge("rivven_router_requests_waiting", "Requests of this node to keys that are not answered yet."),
 		waitingBytes: m.Gauge("rivven_router_bytes_waiting", "Bytes of the requests that are not answered yet."),
 		streams:      m.Counter("rivven_router_streams_total", "Times the router began to send to the leader of a partition, after a change of leader or a lost message."),
+		relayed:      m.Counter("rivven_router_relayed_total", "Messages that this node passed on between nodes that don't reach each other."),
+		relayRefused: m.Counter("rivven_router_relay_refused_total", "Relayed messages that were dropped because the metadata doesn't allow their path."),
 		resent:       m.Counter("rivven_router_requests_resent_total", "Requests that were sent again."),
 	}
 }

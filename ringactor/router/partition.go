@@ -55,6 +55,7 @@ type partitionRoute struct {
 	redirects        int // in a row, without an answer in between
 
 	search leaderSearch
+	relay  relayRoute
 	// leader is nil until a server has said who leads. It stays until a leader with a higher term is known, or until its server says that it doesn't lead.
 	leader *consensus.Peer
 	term   uint64
@@ -99,12 +100,10 @@ func (p *partitionRoute) send(ctx actor.Context) {
 			return
 		}
 		p.position++
-		message := traced.Envelope(&durable.Requests{
+		p.transmit(ctx, &traced, &durable.Requests{
 			Incarnation: p.r.cfg.Incarnation, Term: p.term, Stream: p.stream, Position: p.position,
 			Answered: p.open[0].number - 1, Requests: batch,
 		})
-		message.Sender = ctx.Self()
-		actors.SendEnvelope(actors.Default, ctx, p.server, message)
 	}
 }
 
@@ -115,7 +114,7 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 	now := p.r.env.Boot()
 	for ; p.next < len(p.open) && p.next < maxInFlight; p.next++ {
 		q := p.open[p.next]
-		if q.answered {
+		if q.answered || q.deadline < now { // after a pause of the process, the timer may come later
 			continue
 		}
 		if bytes > 0 && bytes+q.bytes > maxBatchBytes || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
@@ -139,6 +138,10 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 
 // connect begins a stream to a leader with all requests that are not answered.
 func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term uint64) {
+	if leader.GetNodeId() != p.leader.GetNodeId() {
+		p.relay.via = 0
+	}
+	p.relay.asked = nil
 	p.leader, p.term = leader, term
 	address := leader.GetAddress()
 	if n := p.r.table.Node(leader.GetNodeId()); n.GetAddress() != "" {

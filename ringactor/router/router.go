@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
 
 // unknownKindGrace is how long after the first [Table] requests wait for a kind that doesn't exist, because it may be about to be created.
@@ -32,6 +33,8 @@ type router struct {
 	usage     Limit                      // of all requests that are not answered yet
 	deadlines deadlines
 	drainer   *actor.PID // waits for the answer to [Drain]
+
+	returnPaths []returnPath // oldest first
 
 	// changed are the partitions with requests that can be sent. They wait for the flush message, which arrives behind the requests that are in the mailbox now, so that these
 	// go in one message.
@@ -98,6 +101,10 @@ func (r *router) Receive(ctx actor.Context) {
 		m.machine.onAttempt(ctx, m.request)
 
 	case *actors.Inbound:
+		if relayed, ok := m.Message.(*relaypb.Relayed); ok {
+			r.onRelayed(ctx, m.Peer, relayed)
+			return
+		}
 		r.onAnswer(ctx, m.Peer.NodeID, m.Message)
 	default:
 		r.onAnswer(ctx, r.cfg.NodeID, m)
@@ -123,7 +130,7 @@ func (r *router) onAnswer(ctx actor.Context, node uint64, message any) {
 // leaderLost looks for the leaders of all partitions that a node was thought to lead. Those without requests wait for the next one.
 func (r *router) leaderLost(ctx actor.Context, node uint64) {
 	for _, group := range slices.Sorted(maps.Keys(r.groups)) {
-		if p := r.groups[group]; p.leader.GetNodeId() == node && len(p.open) > 0 {
+		if p := r.groups[group]; p.nextHop() == node && len(p.open) > 0 {
 			p.findLeader(ctx)
 		}
 	}

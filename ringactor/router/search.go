@@ -9,7 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
@@ -93,14 +92,14 @@ func (p *partitionRoute) resendOverdue(ctx actor.Context) {
 func (p *partitionRoute) findLeader(ctx actor.Context) {
 	p.search.rounds++
 	for _, replica := range p.kind.replicas(p.index) {
-		if !slices.Contains(p.search.asked, replica.GetNodeId()) {
-			p.probe(ctx, replica)
-		}
+		p.probe(ctx, replica.GetNodeId())
 	}
 }
 
-func (p *partitionRoute) probe(ctx actor.Context, replica *metadata.KindReplica) {
-	node := replica.GetNodeId()
+func (p *partitionRoute) probe(ctx actor.Context, node uint64) {
+	if slices.Contains(p.search.asked, node) {
+		return
+	}
 	id := actors.DurablePrefix + p.group
 	server := ctx.ActorSystem().NewLocalPID(id)
 	if node != p.r.cfg.NodeID {
@@ -127,7 +126,12 @@ func (p *partitionRoute) onProbed(ctx actor.Context, node, term uint64, leader *
 	case leader == nil:
 	case term > p.term, p.leader == nil && term == p.term && saysItself:
 		p.connect(ctx, leader, term)
-	case saysItself && term == p.term:
+	case !saysItself && term == p.term:
+		p.probeThrough(ctx, node, leader.GetNodeId())
+	case term == p.term && p.relay.via != 0:
+		p.relay.via = 0
+		p.connect(ctx, leader, term)
+	case term == p.term:
 		p.onLeaderAlive(ctx)
 		p.resendOverdue(ctx)
 	}

@@ -42,6 +42,8 @@ type node struct {
 	router *actor.PID
 	// cutOff drops all messages from and to the node.
 	cutOff bool
+	// cutFrom drops the messages between the node and another one.
+	cutFrom *node
 }
 
 // table is the metadata.
@@ -78,7 +80,7 @@ func newWorld(t testing.TB, seed uint64, nodes int, limits Limits) *world {
 		if n.router, err = n.Spawn(props, "any"); err != nil {
 			t.Fatal(err)
 		}
-		w.table.nodes[n.id] = &metadata.Node{NodeId: n.id, Address: n.address()}
+		w.table.nodes[n.id] = &metadata.Node{NodeId: n.id, Address: n.address(), FeatureLevel: relayLevel}
 		w.nodes = append(w.nodes, n)
 	}
 	return w
@@ -143,7 +145,7 @@ func (x *wire) SendUserMessage(pid *actor.PID, message any) {
 		copies = 2
 	}
 	for range copies {
-		if w.rand.Float64() < w.loss || x.from.cutOff || to.cutOff {
+		if w.rand.Float64() < w.loss || x.from.cutOff || to.cutOff || x.from.cutFrom == to || to.cutFrom == x.from {
 			continue
 		}
 		life, latency := to.Life(), w.latency.Draw(w.rand)
