@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -77,6 +78,8 @@ type member struct {
 	environment []string
 	app         bool   // run the test's own program with durable actors, not rivven-node
 	binary      string // path of rivven-node; "" builds this version
+	host        string // of the main address; "" is 127.0.0.1
+	bind        string // "" is the main address
 
 	mu      sync.Mutex
 	process *exec.Cmd
@@ -111,7 +114,7 @@ func (c *cluster) add(id int) *member {
 }
 
 func (m *member) dataDir() string { return filepath.Join(m.c.dir, "data"+strconv.Itoa(m.id)) }
-func (m *member) address() string { return fmt.Sprintf("127.0.0.1:%d", m.main) }
+func (m *member) address() string { return fmt.Sprintf("%s:%d", cmp.Or(m.host, "127.0.0.1"), m.main) }
 
 func (c *cluster) certify(ca *certs.CA, id uint64, dataDir string) {
 	c.t.Helper()
@@ -152,7 +155,10 @@ func (m *member) yaml() string {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "cluster:\n  node_id: %d\n  bind_address: %q\n  data_dir: %q\n", m.id, m.address(), m.dataDir())
+	fmt.Fprintf(&b, "cluster:\n  node_id: %d\n  bind_address: %q\n  data_dir: %q\n", m.id, cmp.Or(m.bind, m.address()), m.dataDir())
+	if m.bind != "" {
+		fmt.Fprintf(&b, "  advertise_address: %q\n", m.address())
+	}
 	fmt.Fprintf(&b, "  raft:\n    peers: [%s]\n", quoted(peers))
 	if !m.app {
 		fmt.Fprintf(&b, "    election_timeout_min_ms: 300\n    election_timeout_max_ms: 600\n")
