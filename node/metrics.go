@@ -15,6 +15,7 @@ import (
 // restart.
 type prometheusMetrics struct {
 	registry    prometheus.Registerer
+	refused     func(error) // called for a metric that conflicts with one of the app
 	mu          sync.Mutex
 	instruments map[string]prometheus.Collector
 	series      map[string]map[string]bool // the values of labels that each metric has
@@ -26,8 +27,8 @@ const seriesMax = 1024
 
 const otherSeries = "other"
 
-func newMetrics(registry prometheus.Registerer) actors.Metrics {
-	return &prometheusMetrics{registry: registry, instruments: make(map[string]prometheus.Collector), series: make(map[string]map[string]bool)}
+func newMetrics(registry prometheus.Registerer, refused func(error)) actors.Metrics {
+	return &prometheusMetrics{registry: registry, refused: refused, instruments: make(map[string]prometheus.Collector), series: make(map[string]map[string]bool)}
 }
 
 func (p *prometheusMetrics) Counter(name, help string, labels ...string) actors.Counter {
@@ -98,10 +99,11 @@ func instrument[T prometheus.Collector](p *prometheusMetrics, name string, produ
 		if errors.As(err, &taken) {
 			existing, ok = taken.ExistingCollector.(T)
 		}
-		if !ok {
-			panic(fmt.Sprintf("node: metric %s: %v", name, err))
+		if ok {
+			fresh = existing
+		} else {
+			p.refused(fmt.Errorf("%s: %w", name, err))
 		}
-		fresh = existing
 	}
 	p.instruments[name] = fresh
 	return fresh

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -146,7 +147,9 @@ func (n *Node) props() *actor.Props {
 // install adds an environment, the logger and the metrics to the system, as far as they are missing.
 func (n *Node) install(system *actor.ActorSystem) {
 	if n.opts.metrics == nil {
-		n.opts.metrics = newMetrics(n.opts.registry)
+		n.opts.metrics = newMetrics(n.opts.registry, func(err error) {
+			n.system.Log().Named("node").Warn("metric not exported", zap.Error(err))
+		})
 	}
 	add := []actors.Option{actors.WithMetrics(n.opts.metrics)}
 	if n.opts.log != nil {
@@ -203,11 +206,24 @@ func (n *Node) Err() error {
 func (n *Node) WaitReady(ctx context.Context) error {
 	select {
 	case <-n.ready:
-		return nil
 	case <-n.done:
-		return errors.Join(fmt.Errorf("node %d stopped", n.cfg.ID), n.Err())
 	case <-ctx.Done():
-		return fmt.Errorf("node %d is not ready, it %s: %w", n.cfg.ID, n.state.Load().waitReason(), ctx.Err())
+	}
+	switch { // several may have happened
+	case isClosed(n.done):
+		return errors.Join(fmt.Errorf("node %d stopped", n.cfg.ID), n.Err())
+	case isClosed(n.ready):
+		return nil
+	}
+	return fmt.Errorf("node %d is not ready, it %s: %w", n.cfg.ID, n.state.Load().waitReason(), ctx.Err())
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -216,6 +232,9 @@ func (n *Node) WaitReady(ctx context.Context) error {
 // such as a state machine or the disk, it returns five seconds after ctx has ended; [Node.Done]
 // then tells when the files are closed.
 func (n *Node) Shutdown(ctx context.Context) error {
+	if isClosed(n.done) {
+		return n.Err()
+	}
 	n.setErr(ErrStopped)
 	n.system.Root.Send(n.system.NewLocalPID(actors.NameNode), &Drain{})
 	select {
@@ -253,7 +272,7 @@ func (n *Node) Store() raftactor.NodeStorage { return n.state.Load().store }
 
 // Peers returns the cluster's first voters, which are the first voters of an app's own groups too. It is the same on each of them. It
 // is empty before WaitReady returns, and on a node that joined later: there the leader adds the replica.
-func (n *Node) Peers() []raftactor.Peer { return n.state.Load().peers }
+func (n *Node) Peers() []raftactor.Peer { return slices.Clone(n.state.Load().peers) }
 
 // ClusterID returns the cluster's id, or "" if the node does not belong to a cluster yet.
 func (n *Node) ClusterID() string { return n.state.Load().clusterID }

@@ -37,6 +37,9 @@ func (n *Node) Reload(cfg Config) (changed, needRestart []string, err error) {
 	n.reloading.Lock()
 	defer n.reloading.Unlock()
 	running := n.Config()
+	if n.opts.logLevel != nil {
+		running.Log.Level = n.opts.logLevel.String() // the admin API may have changed it
+	}
 	next := running.Reload(cfg)
 	changed, needRestart = config.Differences(running, next), config.Differences(next, cfg)
 	n.reloaded.Store(&next)
@@ -44,11 +47,22 @@ func (n *Node) Reload(cfg Config) (changed, needRestart []string, err error) {
 		n.opts.logLevel.SetLevel(level)
 	}
 	if n.opts.components.ring {
-		n.system.Root.Send(n.PartitionManager(), &ringactor.Reconfigure{
-			ReplicationFactor: next.Partitioning.ReplicationFactor, FailoverGrace: next.Partitioning.FailoverGrace, ReplacementDelay: next.Partitioning.ReplacementDelay,
-		})
+		n.reconfigureRing()
 	}
 	return changed, needRestart, nil
+}
+
+// reconfigureRing sends the reloaded settings to the partition manager. Of concurrent calls, the
+// last message has the newest ones.
+func (n *Node) reconfigureRing() {
+	for sent := (*Config)(nil); sent != n.reloaded.Load(); {
+		sent = n.reloaded.Load()
+		n.system.Root.Send(n.PartitionManager(), &ringactor.Reconfigure{
+			ReplicationFactor: sent.Partitioning.ReplicationFactor,
+			FailoverGrace:     sent.Partitioning.FailoverGrace,
+			ReplacementDelay:  sent.Partitioning.ReplacementDelay,
+		})
+	}
 }
 
 // settings returns the configuration as YAML. It contains no secrets, only the names of the files that have them.

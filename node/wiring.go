@@ -372,6 +372,7 @@ func (r *root) spawnRing(ctx actor.Context) error {
 		ReplicationFactor: cfg.Partitioning.ReplicationFactor, FailoverGrace: cfg.Partitioning.FailoverGrace, ReplacementDelay: cfg.Partitioning.ReplacementDelay,
 		Draining: &r.drainingNodes,
 	})
+	defer r.node.reconfigureRing() // a Reload before now has reached no manager
 	return r.spawn(ctx, props, err, actors.NameRing)
 }
 

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -51,4 +52,17 @@ func FuzzCommentsGrantNothing(f *testing.F) {
 			t.Errorf("the comment %q has a token", text)
 		}
 	})
+}
+
+func TestNumberOfTokensIsLimited(t *testing.T) {
+	var file []byte
+	for i := range 1000 {
+		file = fmt.Appendf(file, "admin a t%d\n", i)
+	}
+	if entries, _, err := parseTokens(file); len(entries) != 1000 {
+		t.Errorf("%d of 1000 tokens: %v", len(entries), err)
+	}
+	if _, _, err := parseTokens(append(file, "admin a x"...)); err == nil {
+		t.Error("1001 tokens are accepted")
+	}
 }

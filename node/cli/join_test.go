@@ -31,6 +31,9 @@ func TestJoinWithAToken(t *testing.T) {
 
 	certificates := filepath.Join(machine, "data", "tls")
 	join := []string{"join", "--token", strings.TrimSpace(token), "-o", "json", "--out"}
+	if _, stderr, _ := run(t, append(join, filepath.Join(dir, "ca", "ca.pem", "x"))...); !strings.Contains(stderr, "still valid") {
+		t.Errorf("a directory that can't be made: %s", stderr)
+	}
 	stdout, stderr, exit := run(t, append(join, certificates)...)
 	var joined struct {
 		NodeID uint64   `json:"node_id"`

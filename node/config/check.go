@@ -25,7 +25,7 @@ var (
 )
 
 // Validate checks a Config whose defaults are set, and returns every fault at once as an *Error. It reads the hosts file, but neither
-// the certificates nor the data directory.
+// the certificates nor the data directory. A path with "~" or the like must exist.
 func (c Config) Validate() error {
 	faults := c.faults()
 	kept := faults[:min(len(faults), maxFaults)]

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -164,6 +165,9 @@ With --renew, the files of a node whose certificate has expired are replaced.`,
 					return fmt.Errorf("%s exists and is kept: replace it with --renew, or choose another directory with --out; the token is still valid", filepath.Join(out, name))
 				}
 			}
+			if err := checkWritable(out); err != nil {
+				return fmt.Errorf("%w; the token is still valid", err)
+			}
 			bundle, err := fetchBundle(cmd.Context(), token)
 			if err != nil {
 				return err
@@ -180,6 +184,17 @@ With --renew, the files of a node whose certificate has expired are replaced.`,
 	c.Flags().BoolVar(&renew, "renew", false, "replace the files that exist")
 	command.Must(c.MarkFlagRequired("token"))
 	return c
+}
+
+func checkWritable(dir string) error {
+	if err := wholefile.MakeDir(dir); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(dir, ".join")
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
 func (a program) printJoined(id uint64, bundle enroll.Bundle, files []string) error {

@@ -162,5 +162,8 @@ func (r *runner) reload() {
 		r.log.Error("configuration not reloaded after SIGHUP, nothing has changed", zap.Error(err))
 		return
 	}
+	for _, warning := range cfg.Warnings() {
+		r.log.Warn("reloaded configuration has a warning", zap.String("details", warning))
+	}
 	r.log.Info("configuration reloaded after SIGHUP", zap.Strings("changed", changed), zap.Strings("need_restart", needRestart))
 }
