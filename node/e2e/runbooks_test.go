@@ -162,7 +162,7 @@ func checkQueriedMetrics(t *testing.T, c *cluster) {
 		for _, s := range regexp.MustCompile(`\b((?:rivven|process|go)_\w+|up)(?:\{([^}]*)\}|\[|\)| )`).FindAllStringSubmatch(queries, -1) {
 			asked[s[1]] = true
 			for _, label := range regexp.MustCompile(`\w+="[^"$]*"`).FindAllString(s[2], -1) {
-				if !strings.HasPrefix(label, "job=") {
+				if !strings.HasPrefix(label, "job=") && s[1] != "up" { // Prometheus sets these itself
 					asked[s[1]+" "+label] = true
 				}
 			}
