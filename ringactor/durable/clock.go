@@ -58,10 +58,14 @@ func (s *server) ownOffset() int64 { return s.env.Now().UnixMilli() - s.env.Boot
 
 func (s *server) now() instant {
 	c, wall := &s.clock, s.env.Now().UnixMilli()
-	if !c.started {
+	if !c.started && s.head.clock == nil {
 		return instant{wallMs: wall, elapsedMs: wall}
 	}
 	boot := s.env.Boot().Milliseconds()
+	if !c.started { // no request has needed the clock in this term, but ids and sessions expire
+		idle := boot - time.Duration(s.cfg.Replica.appliedAt.Load()).Milliseconds()
+		return instant{wallMs: wall, elapsedMs: s.head.elapsedMs() + idle, missedMs: s.head.clock.GetMissedMs()}
+	}
 	if !agree(wall-boot, c.trusted) {
 		wall = boot + c.trusted
 	}
