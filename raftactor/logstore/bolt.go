@@ -41,6 +41,9 @@ type BoltOptions struct {
 	// Synchronous moves records from the journal to the database only before a write completes, and not in the background. Between writes nobody
 	// changes the files then. It is for simulations, which copy them.
 	Synchronous bool
+	// WriteBackLag lets a Synchronous store behave as if it moved records in the background: a move
+	// reaches the database so many writes after it began, and ends after as many more.
+	WriteBackLag int
 
 	openJournalFile func(path string) (journal.File, error)
 	opened          func(*bolt) // called by tests before the first write

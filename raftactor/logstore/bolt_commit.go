@@ -141,7 +141,7 @@ func (s *bolt) run() {
 	waiting := true // for delay
 	for open := true; open; {
 		var moved chan struct{}
-		if s.w.writeBack != nil {
+		if s.w.writeBack != nil && !s.opts.Synchronous {
 			moved = s.w.writeBack.done
 		}
 		select {
@@ -199,9 +199,9 @@ func (s *bolt) process(job *boltJob) {
 	}
 	if due := s.dueRecords(); due > 0 {
 		s.startWriteBack(due)
-		if s.opts.Synchronous {
-			s.w.fail(s.finishWriteBack())
-		}
+	}
+	if s.opts.Synchronous {
+		s.w.fail(s.stepWriteBack())
 	}
 	if job.reply != nil {
 		job.reply <- err

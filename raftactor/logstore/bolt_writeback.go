@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
@@ -17,6 +18,10 @@ type writeBack struct {
 	room        int64 // see boltWriter
 	full        bool
 	done        chan struct{}
+
+	// Only in a synchronous store.
+	run    func() // does the move, once
+	writes int    // since it began
 }
 
 // startWriteBack begins to move the first pending records, unless a move is in progress already.
@@ -39,10 +44,26 @@ func (s *bolt) startWriteBack(count int) {
 		w.room, w.full = s.w.space.Room(s.db), s.w.space.Full
 	}
 	if s.opts.Synchronous {
-		run()
+		w.run = sync.OnceFunc(run)
 		return
 	}
 	go run()
+}
+
+// stepWriteBack advances the move of a synchronous store after a write.
+func (s *bolt) stepWriteBack() error {
+	w := s.w.writeBack
+	if w == nil {
+		return nil
+	}
+	if w.writes >= 2*s.opts.WriteBackLag {
+		return s.finishWriteBack()
+	}
+	if w.writes == s.opts.WriteBackLag {
+		w.run()
+	}
+	w.writes++
+	return nil
 }
 
 // finishWriteBack waits for the move in progress. After an error the store must stop. The journal still has the records.
@@ -50,6 +71,9 @@ func (s *bolt) finishWriteBack() error {
 	w := s.w.writeBack
 	if w == nil {
 		return nil
+	}
+	if w.run != nil {
+		w.run()
 	}
 	<-w.done
 	s.w.writeBack = nil
