@@ -24,7 +24,8 @@ func TestRandomCommandsKeepInvariants(t *testing.T) {
 
 func neverAccepted(applied map[string]int) (never []string) {
 	for _, command := range []proto.Message{&RegisterNode{}, &UpdateNode{}, &DeregisterNode{}, &CreateTopic{}, &DeleteTopic{}, &UpdateTopicConfig{},
-		&AddPartitions{}, &UpdatePartitionLeader{}, &UpdatePartitionISR{}, &ReassignPartition{}, &CreateKind{}, &DeleteKind{}, &MoveKindPartition{}, &SettleKindPartition{}, &SetConfig{}, &Batch{}, &Noop{}} {
+		&AddPartitions{}, &UpdatePartitionLeader{}, &UpdatePartitionISR{}, &ReassignPartition{}, &CreateKind{}, &DeleteKind{}, &MoveKindPartition{}, &SettleKindPartition{},
+		&UpdateKind{}, &RepairKindPartition{}, &SetConfig{}, &Batch{}, &Noop{}} {
 		if name := string(command.ProtoReflect().Descriptor().Name()); applied[name] == 0 {
 			never = append(never, name)
 		}

@@ -225,12 +225,15 @@ func checkKindStep(before, after State) error {
 			}
 			continue
 		}
+		repaired := p.GroupId > old.GroupId
 		moved := !slices.EqualFunc(p.Replicas, old.Replicas, func(a, b *KindReplica) bool { return proto.Equal(a, b) })
-		if p.Version < old.Version || p.SettledVersion < old.SettledVersion || moved && (old.SettledVersion == 0 || p.Version == old.Version) {
+		if p.Version < old.Version || p.SettledVersion < old.SettledVersion || moved && (old.SettledVersion == 0 && !repaired || p.Version == old.Version) {
 			return fmt.Errorf("from %v to %v", old, p)
 		}
 	}
 	for k := range before.Kinds() {
+		k = proto.CloneOf(k)
+		k.ReplicationFactor = after.Kind(k.Name).GetReplicationFactor() // all else is fixed
 		if now := after.Kind(k.Name); now != nil && now.Id < k.Id || now.GetId() == k.Id && !proto.Equal(now, k) {
 			return fmt.Errorf("from %v to %v", k, now)
 		}
@@ -332,7 +335,13 @@ func drawKindCommand(t *rapid.T, s State) proto.Message {
 		}
 		return all
 	}
-	switch rapid.IntRange(0, 9).Draw(t, "kind command") {
+	switch rapid.IntRange(0, 11).Draw(t, "kind command") {
+	case 10:
+		return &UpdateKind{Name: kind, Id: id, ReplicationFactor: rapid.Uint32Range(0, 5).Draw(t, "new factor")}
+	case 11:
+		old := s.KindPartition(kind, partition).GetGroupId()
+		survivor := &KindReplica{NodeId: 2, Replica: s.Node(2).GetReplica()}
+		return &RepairKindPartition{Kind: kind, Id: id, Partition: partition, OldGroupId: old, GroupId: max(old, id) + 1, Replica: survivor}
 	case 0:
 		return &DeleteKind{Name: kind, Id: id}
 	case 1, 2, 3:
