@@ -38,6 +38,7 @@ type backup struct {
 	file  bytes.Buffer
 	table metadata.State
 	sums  load.SavedSums
+	calls *load.SavedCalls // nil without Workload.Callers
 }
 
 // startBackups takes backups at a mean interval while there are faults, and one after them.
@@ -46,6 +47,7 @@ func startBackups(w *World, every time.Duration) *backups {
 	b.later(every)
 	w.Eventually("backup: one succeeds", 2*time.Minute, func(View) error {
 		if b.running == 0 && b.healed {
+			b.checkCalls()
 			return nil
 		}
 		if b.running == 0 {
@@ -54,6 +56,15 @@ func startBackups(w *World, every time.Duration) *backups {
 		return errors.Join(errors.New("a backup runs"), b.err)
 	})
 	return b
+}
+
+// checkCalls compares all backups with the model, which is complete once the calls have settled.
+func (b *backups) checkCalls() {
+	for _, one := range b.taken {
+		if one.calls != nil {
+			one.calls.Check()
+		}
+	}
 }
 
 func (b *backups) later(mean time.Duration) {
@@ -79,6 +90,9 @@ func (b *backups) take() {
 	}
 	if w.sums != nil {
 		one.answered = w.sums.Highest()
+	}
+	if w.calls != nil {
+		one.calls = w.calls.BeginBackup()
 	}
 	b.running++
 	n.readBackup(0, nil, func(parts []*node.BackupPart, err error) {
@@ -147,7 +161,7 @@ func (b *backup) check(groups []*node.BackupPart) error {
 	return b.sums.Contain(b.answered)
 }
 
-// decode reads the metadata, which come first, and the sums.
+// decode reads the metadata, which come first, and the keys of the workloads.
 func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
 	if ref.Group == actors.GroupMeta {
 		machine := &metadata.Machine{}
@@ -163,7 +177,8 @@ func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
 	if p == nil || kind.Group(p) != group {
 		return fmt.Errorf("its metadata don't name group %s", ref.Group)
 	}
-	if group.Kind != "sum" {
+	ofCalls := b.calls != nil && group.Kind == load.CallsKind
+	if group.Kind != "sum" && !ofCalls {
 		return nil
 	}
 	if group.KindID != kind.GetId() { // a repair may lose what was answered
@@ -172,6 +187,9 @@ func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
 	replica := &durable.Replica{}
 	if err := applier.Replay(replica.NewMachine(), ref, data, nil); err != nil {
 		return err
+	}
+	if ofCalls {
+		return b.calls.Add(replica.State())
 	}
 	b.sums = append(b.sums, replica.State())
 	return nil

@@ -32,6 +32,14 @@ type Plan struct {
 	// Lose takes up to two disks, although partitions lose their quorum by that, and an operator
 	// repairs them. One replica with all acknowledged writes survives.
 	Lose time.Duration
+	// Jump sets the wall clock of one node wrong for a while, by up to a day in either direction.
+	Jump time.Duration
+	// Hang stalls the disk of a node, or those of all others, for longer than any internal timeout.
+	Hang time.Duration
+	// Aimed waits for a moment, such as that a read is being confirmed or that several entries are in
+	// flight. Then it crashes, pauses or isolates the leader, cuts off its answers, or stalls the
+	// disks of its followers.
+	Aimed time.Duration
 	// OnEvent is the probability, each time that a node is about to handle a vote or an append, that the sender or the node itself crashes at
 	// that moment. While a snapshot is sent it is higher, and half of the faults cut the link instead.
 	OnEvent float64
@@ -115,6 +123,11 @@ func (p Plan) draw(w *World) []Fault {
 	add("drain", p.Drain, func(f *Fault) { length(f, 2*time.Second, 8*time.Second) })
 	add("factor", p.Factor, func(f *Fault) { f.Arg = r.IntN(1 << 16) })
 	add("lose", p.Lose, func(f *Fault) { other(f); f.During = down.Draw(r) })
+	add("jump", p.Jump, func(f *Fault) {
+		length(f, 100*time.Millisecond, 3*time.Second)
+		f.Arg = oneOf(r, -1, 1, 1) * oneOf(r, 2, 60, 2*3600, 24*3600) // seconds
+	})
+	add("hang", p.Hang, func(f *Fault) { length(f, 11*time.Second, 3*time.Second); f.Arg = r.IntN(2) })
 	return out
 }
 
@@ -127,6 +140,7 @@ type chaos struct {
 	repairing  bool // partitions may have lost their quorum
 	healedAt   time.Duration
 	drainRand  *rand.Rand
+	clocks     []*wrongClock
 }
 
 // inject starts one fault. It skips a fault that would leave fewer running nodes than a majority.
@@ -162,8 +176,13 @@ func (c *chaos) inject(f Fault) {
 	case "skew":
 		n.Skew(f.Arg)
 	case "stall":
-		n.disk.Stall(true)
-		w.After(f.During, func() { n.disk.Stall(false) })
+		c.stall(n, f.During)
+	case "mute":
+		c.mute(f)
+	case "hang":
+		c.hang(f)
+	case "jump":
+		c.jump(n, time.Duration(f.Arg)*time.Second, f.During)
 	case "syncfail":
 		if c.canSpare(n) && n.Up() {
 			n.disk.FailSync()
@@ -231,6 +250,7 @@ func (c *chaos) cutOff(node int, d time.Duration) {
 // drain starts or ends the draining of a node's replicas. It repeats the command until the metadata contains it.
 func (c *chaos) drain(n *Node, on bool) {
 	n.drains = on
+	n.drained = n.drained || on
 	if !n.drainAsked {
 		n.drainAsked = true
 		c.askToDrain(n)
@@ -241,7 +261,9 @@ func (c *chaos) askToDrain(n *Node) {
 	w := c.world
 	registered := w.observed.table().State().Node(n.NodeID())
 	if registered == nil || registered.GetDrain() == n.drains {
-		n.drainAsked = false
+		if n.drainAsked = n.drained; n.drainAsked { // an earlier command may still be applied
+			w.After(500*time.Millisecond, func() { c.askToDrain(n) })
+		}
 		return
 	}
 	command := &metadata.UpdateNode{NodeId: n.NodeID(), Generation: registered.GetGeneration(), Drain: &n.drains}
@@ -377,6 +399,7 @@ func (c *chaos) partition(f Fault) {
 func (w *World) Heal(core ...int) {
 	w.Record(Event{Kind: "heal"})
 	w.chaos.faultsOver, w.chaos.healedAt = true, w.Now()
+	w.chaos.correctClocks()
 	w.net.ClearFaults()
 	w.net.SetModel(NetModel{Latency: w.net.Model().Latency})
 	for _, n := range w.nodes {

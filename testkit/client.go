@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/check"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
+	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
 // meta is the actor of the metadata group.
@@ -85,6 +86,10 @@ func (c *Client) do(n *Node, group string, message, input any, record func(any, 
 		c.busy = false
 		op.Return, op.Index = max(w.Now(), 1), indexOf(answer)
 		op.Output, op.Outcome = record(answer, err)
+		if op.Outcome == WrongType {
+			w.Fail(load.RightType, "node %d answers %s with %s", n.ID(), world.Describe(message), world.Describe(answer))
+			op.Outcome = Unknown
+		}
 		_, op.Refused = answer.(*consensus.Failed)
 		c.ended[op.Outcome]++
 		c.history = append(c.history, op)
@@ -147,10 +152,10 @@ func (c *Client) get(n *Node, group, key string, done func(Outcome)) {
 		if isNotFound(err) {
 			return "", OK
 		}
-		if err != nil {
+		if OutcomeOf(err) == Unknown {
 			return "", Failed // a read without an answer has no outcome to check
 		}
-		return string(entry.GetValue()), OK
+		return string(entry.GetValue()), OutcomeOf(err)
 	}, done)
 }
 

@@ -1,6 +1,7 @@
 package testkit_test
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -20,13 +21,27 @@ func TestCluster(t *testing.T) { testkit.Run(t, randomCluster()) }
 
 func randomCluster() testkit.Scenario {
 	return testkit.Scenario{
-		Vary: testkit.VaryCluster,
+		Vary: func(r *rand.Rand, s *testkit.Scenario) {
+			testkit.VaryCluster(r, s)
+			if r.IntN(2) == 0 { // with more faults, less work gets done
+				varyTiming(r, &s.Chaos)
+			}
+		},
 		Setup: func(w *testkit.World) {
 			reaches(w)
 			w.Eventually("writes go through again", 30*time.Second, testkit.Progress(2))
 			w.Eventually("all members see each other", 60*time.Second, testkit.AllSeeEachOther)
 			w.Eventually("all replicas agree", 30*time.Second, testkit.SameIndexes)
 		},
+	}
+}
+
+// varyTiming adds wrong clocks, long stalls and faults at moments to some seeds.
+func varyTiming(r *rand.Rand, p *testkit.Plan) {
+	p.Jump = time.Duration(r.IntN(2)) * 4 * time.Second
+	p.Aimed = time.Duration(r.IntN(4)) * time.Second
+	if r.IntN(4) == 0 {
+		p.Hang = 20 * time.Second
 	}
 }
 

@@ -1,13 +1,17 @@
 package testkit
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -72,6 +76,7 @@ func (a *appGroups) add() {
 	for _, n := range members {
 		a.spawn(n, g)
 	}
+	w.After(groupLife/4, g.provokeRefusal)
 	a.runClient(w.Client(groupClient+len(a.groups)), g)
 	w.After(groupLife/2+time.Duration(a.rand.ExpFloat64()*float64(groupLife/2)), func() { a.end(g) })
 }
@@ -94,7 +99,7 @@ func (a *appGroups) spawn(n *Node, g *appGroup) {
 		return
 	}
 	props, err := raftactor.Props(raftactor.Config{
-		Group: g.name, Machine: metadata.New, Store: n.running.Store(), Peers: g.peers, SnapshotThreshold: 10, SnapshotTrailing: 3,
+		Group: g.name, Machine: newAppMachine, Store: n.running.Store(), Peers: g.peers, SnapshotThreshold: 10, SnapshotTrailing: 3,
 	})
 	if err == nil {
 		_, err = n.Spawn(props, g.name)
@@ -125,6 +130,28 @@ func (a *appGroups) runClient(c *Client, g *appGroup) {
 	next(OK)
 }
 
+// appMachine is a key-value map that refuses a Noop, with a text that protobuf can't encode.
+type appMachine struct{ metadata.Machine }
+
+func newAppMachine() consensus.Machine { return &appMachine{} }
+
+func (m *appMachine) Apply(e consensus.Entry) (proto.Message, error) {
+	if _, ok := e.Command.(*metadata.Noop); ok {
+		return nil, &consensus.Refusal{Reason: "caf\xe9", Message: "caf\xe9"}
+	}
+	return m.Machine.Apply(e)
+}
+
+// provokeRefusal puts a refusal into a session of the group, and so into its snapshots.
+func (g *appGroup) provokeRefusal() {
+	n, name := g.members[0], actors.RaftName(g.name)
+	n.Request(name, &consensus.OpenSession{}, time.Hour, func(answer any, _ error) {
+		if session, ok := answer.(*consensus.Session); ok {
+			n.Request(name, consensus.NewProposeOnce(session.GetId(), 1, &metadata.Noop{}), time.Hour, func(any, error) {})
+		}
+	})
+}
+
 func (a *appGroups) end(g *appGroup) {
 	g.ended = true
 	a.world.Record(Event{Kind: "end group", Detail: g.name})
@@ -140,13 +167,22 @@ func (a *appGroups) remove(n *Node, g *appGroup) {
 		return
 	}
 	life := n.host.Life()
+	again := func() {
+		a.world.After(10*time.Millisecond, func() { n.host.WhenAwake(life, func() { a.remove(n, g) }) })
+	}
 	if _, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(g.name)); runs {
 		n.System().Root.Stop(n.System().NewLocalPID(actors.RaftName(g.name)))
-		a.world.After(10*time.Millisecond, func() { n.host.WhenAwake(life, func() { a.remove(n, g) }) })
+		again()
 		return
 	}
 	ask := func(name string, message any, then func()) {
-		n.Request(name, message, time.Hour, func(any, error) { n.host.WhenAwake(life, then) })
+		n.Request(name, message, time.Hour, func(answer any, _ error) {
+			if written, ok := answer.(*logstore.Written); ok && errors.Is(written.Err, logstore.ErrBusy) {
+				again()
+				return
+			}
+			n.host.WhenAwake(life, then)
+		})
 	}
 	ask(actors.NameStore, &logstore.Open{Group: g.name}, func() {
 		ask(actors.NameStore, &logstore.Write{GroupWrite: logstore.GroupWrite{Group: g.name, Remove: true}}, func() {

@@ -109,12 +109,15 @@ func (ch *checks) checkHealth() {
 	w.Sometimes("the cluster ends healthy", true)
 	table := w.View().Table()
 	for p := range table.KindPartitions() {
+		// A move is healthy, and may rest for so long that the cluster seems idle.
+		w.Await("kinds: the replicas are the wanted ones", healthWithin, Placed)
+		p = w.View().Table().KindPartition(p.GetKind(), p.GetPartition())
 		if w.Failure() != nil || w.Stopped() {
 			return
 		}
 		kind := table.Kind(p.GetKind())
 		ch.checkVoters(kind.Group(p).Name(), p)
-		if sum := load.SumKind(kind.GetPartitions()); w.sums != nil && kind.GetName() == sum.Name {
+		if sum := load.SumKind(kind.GetPartitions()); w.sums != nil && kind.GetName() == sum.Name || w.calls != nil && kind.GetName() == load.CallsKind {
 			ch.checkSumAnswers(w.nodes[int(p.GetPartition())%len(w.nodes)], kind, p.GetPartition())
 		}
 	}
@@ -145,7 +148,7 @@ func (ch *checks) checkSumAnswers(n *Node, kind *metadata.Kind, index uint32) {
 	for i := 1; router.PartitionOf(key, kind.GetPartitions()) != index; i++ {
 		key = "s" + strconv.Itoa(i)
 	}
-	pid := load.SumKind(kind.GetPartitions()).PID(key)
+	pid := router.PID(kind.GetName(), key)
 	process, _ := n.System().ProcessRegistry.Get(pid)
 	answered := false
 	n.askProcess(process, pid, wrapperspb.Int64(0), load.KeyTimeout, func(res any, err error) {

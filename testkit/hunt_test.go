@@ -42,6 +42,7 @@ func TestHunt(t *testing.T) {
 	t.Run("liar", func(t *testing.T) { testkit.Run(t, liarHunt()) })
 	t.Run("elections", func(t *testing.T) { testkit.Run(t, electionsHunt()) })
 	t.Run("durable", func(t *testing.T) { testkit.Run(t, durableHunt()) })
+	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 }
 
 var lossy = testkit.NetModel{

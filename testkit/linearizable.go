@@ -61,11 +61,14 @@ func search(model porcupine.Model, operations []check.Operation) error {
 }
 
 // OutcomeOf returns the outcome of a request to a Raft group, or to a key of a kind, that returned err. Only a refusal proves that it had no effect.
+// An answer of the wrong type is WrongType, for which [Client.Do] fails the seed.
 func OutcomeOf(err error) Outcome {
 	var ofKind *partition.Error
 	switch {
 	case err == nil:
 		return OK
+	case errors.Is(err, actors.ErrAnswerType):
+		return WrongType
 	case errors.As(err, &ofKind) && ofKind.Code != partition.CodeUnknownOutcome:
 		return Failed
 	case errors.Is(err, actors.ErrLost):

@@ -23,6 +23,7 @@ func (n loadNode) RequestTo(process actor.Process, pid *actor.PID, message any, 
 func (w *World) newLoad() load.Cluster {
 	return load.Cluster{
 		World: w.World, FaultsOver: func() bool { return w.chaos.faultsOver }, HealedAt: func() time.Duration { return w.chaos.healedAt },
+		ClocksWrong: w.chaos.clocksWrong,
 		Eventually: func(name string, within time.Duration, check func() error) {
 			w.Eventually(name, within, func(View) error { return check() })
 		},
@@ -49,6 +50,9 @@ func (w *World) kindsOf(n *Node) []ringactor.Kind {
 	}
 	if w.scenario.Workload.Sums > 0 {
 		kinds = append(kinds, load.SumKind(4))
+	}
+	if w.calls != nil {
+		kinds = append(kinds, w.calls.Kind())
 	}
 	return kinds
 }

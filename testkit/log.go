@@ -39,6 +39,11 @@ func (l *productLog) add(n *Node, e zapcore.Entry, fields []zapcore.Field) {
 	switch e.Message {
 	case replicaHalted:
 		n.halted(fmt.Sprint(encoder.Fields["reason"]))
+	case notSent, notTaken:
+		unencodable := e.Message == notSent || strings.Contains(text.String(), "invalid UTF-8")
+		if load := l.world.scenario.Workload; unencodable && load.Callers+load.Groups > 0 {
+			l.world.Fail("everything can be encoded", "%s", text.String())
+		}
 	case stateDiffers:
 		l.world.Fail("raft: one state at an index", "%s", text.String())
 	}
@@ -49,6 +54,13 @@ const replicaHalted = "replica halted, it takes no further part in the group"
 
 // stateDiffers is the log message of a Raft replica whose state has another digest than that of another replica at the same index.
 const stateDiffers = "the state differs from another replica's"
+
+// The log messages about a message that is too large or can't be encoded, and about a snapshot
+// that has failed.
+const (
+	notSent  = "message not sent"
+	notTaken = "snapshot not taken"
+)
 
 // logCore is the logger of one node.
 type logCore struct {

@@ -32,9 +32,11 @@ type Node struct {
 	snapshots   int // files that were written
 	leaving     bool
 	downSince   time.Duration
+	stalledTo   time.Duration
 	budgeted    bool   // it may compact as on a full disk
 	threshold   uint64 // of snapshots
 	drains      bool   // the cluster should drain it
+	drained     bool   // a fault has drained it at some time
 	drainAsked  bool   // until the metadata says so
 	planned     bool   // it joined as a plan's fault, and is started again like the scenario's own
 }

@@ -30,6 +30,7 @@ type observer struct {
 	tables        map[string]*check.Metadata // by cluster
 	subscriptions map[*Node]*subscription
 	detector      *check.Detector
+	entries       map[uint64]bool // the ids of the applied entries of durable kinds
 
 	cluster        string // the first one that was formed
 	initialMembers []byte // the initial configuration, as the first node has it
@@ -65,7 +66,7 @@ const (
 func newObserver(w *World) *observer {
 	return &observer{
 		world: w, groups: make(map[groupID]*check.Raft), tables: make(map[string]*check.Metadata), subscriptions: make(map[*Node]*subscription),
-		detector: check.NewDetector(w.Fail),
+		detector: check.NewDetector(w.Fail), entries: make(map[uint64]bool),
 	}
 }
 
@@ -197,8 +198,8 @@ func (s *subscription) SendUserMessage(subscriber *actor.PID, message any) {
 	case *consensus.Applied:
 		after := s.applied[m.Entry.Group]
 		s.applied[m.Entry.Group] = m.Entry.Index
-		if e, ok := m.Entry.Command.(*durable.Entry); ok && m.Err == nil && o.world.sums != nil {
-			o.world.sums.Observe(e)
+		if e, ok := m.Entry.Command.(*durable.Entry); ok && m.Err == nil {
+			o.onEntry(e)
 		}
 		o.groupOf(s.node, m.Entry.Group).Applied(s.node.ID(), after, m)
 	case *consensus.Restored:
@@ -225,6 +226,20 @@ func (s *subscription) SendUserMessage(subscriber *actor.PID, message any) {
 	case *membership.Died:
 		s.members.Event(m)
 		o.onDeclaredDead(s.node, m.GetMember())
+	}
+}
+
+// onEntry shows the workloads each entry of a durable kind when it is first applied.
+func (o *observer) onEntry(e *durable.Entry) {
+	if o.entries[e.GetId()] {
+		return
+	}
+	o.entries[e.GetId()] = true
+	if o.world.sums != nil {
+		o.world.sums.Observe(e)
+	}
+	if o.world.calls != nil {
+		o.world.calls.Observe(e)
 	}
 }
 

@@ -27,7 +27,14 @@ func (b *backups) restore() {
 		w.Fail("restore: it succeeds", "%v", err)
 		return
 	}
+	if from.calls != nil {
+		from.calls.Restore()
+	}
 	served := func(name string) {
+		if w.calls != nil {
+			check := w.calls.Settled()
+			w.Await(name, 2*time.Minute, func(View) error { return check() })
+		}
 		if w.sums != nil {
 			check := w.sums.Restored(from.sums)
 			w.Await(name, 2*time.Minute, func(View) error { return check() })

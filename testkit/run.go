@@ -236,6 +236,7 @@ func (w *World) run() {
 		w.chaos.schedule(f)
 	}
 	w.chaos.onEvents(w.scenario.Chaos, w.SeededRand("events"))
+	w.chaos.aimAtMoments(w.scenario.Chaos.Aimed)
 	if w.scenario.Setup != nil {
 		w.scenario.Setup(w)
 	}
@@ -280,6 +281,11 @@ func (w *World) result() result {
 	}
 	if w.sums != nil {
 		for i, v := range w.sums.Ended {
+			r.ended[i] += v
+		}
+	}
+	if w.calls != nil {
+		for i, v := range w.calls.Ended {
 			r.ended[i] += v
 		}
 	}

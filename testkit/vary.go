@@ -29,6 +29,9 @@ type Workload struct {
 	Groups int
 	// Sums is how many clients add to durable actors, and read them.
 	Sums int
+	// Callers is how many clients use all that durable actors offer: overwrites, refusals, deletes,
+	// reminders, ids, timeouts, odd keys and sizes at the limits. A sequential model checks each key.
+	Callers int
 	// Backups is the mean time between two backups. Each must fail, or have all that was acknowledged.
 	Backups time.Duration
 	// Restore destroys the cluster after all other checks, and restores one of the Backups.
@@ -64,6 +67,11 @@ func (l Workload) start(w *World) {
 	}
 	if l.Sums > 0 {
 		w.sums = load.StartSums(&w.load, l.Sums, max(l.Keys, 3), l.Rate)
+	}
+	if l.Callers > 0 {
+		w.calls.Start(l.Callers, l.Rate)
+	}
+	if l.Sums+l.Callers > 0 {
 		w.Eventually("kinds: the replicas are the wanted ones", 2*time.Minute, Placed)
 	}
 	if l.Backups > 0 {

@@ -38,9 +38,10 @@ const (
 
 // The outcomes of a client's operation.
 const (
-	OK      = check.OK
-	Failed  = check.Failed
-	Unknown = check.Unknown
+	OK        = check.OK
+	Failed    = check.Failed
+	Unknown   = check.Unknown
+	WrongType = check.WrongType
 )
 
 // Scenario is what a test runs, once for each seed.
@@ -106,6 +107,7 @@ type World struct {
 	load      load.Cluster
 	traffic   *load.Traffic // nil where none was asked for
 	sums      *load.Sums
+	calls     *load.Calls
 	backups   *backups
 	reader    reader
 }
@@ -119,6 +121,9 @@ func newWorld(t testing.TB, s Scenario, c world.Config) *World {
 	c.TurnTime = s.Turns.time(world.SeededRand(c.Seed, "turns"))
 	w.World = world.New(c)
 	w.load = w.newLoad()
+	if s.Workload.Callers > 0 {
+		w.calls = load.NewCalls(&w.load, max(s.Workload.Keys, 1))
+	}
 	w.log = newProductLog(w)
 	w.chaos.drainRand = w.SeededRand("drain")
 	w.net = network.New(w.World, s.Net)

@@ -132,7 +132,7 @@ func Reply[T proto.Message](res any, err error) (T, error) {
 	case T:
 		return m, nil
 	}
-	return none, fmt.Errorf("%w: the answer is %T, want %v", ErrInvalid, res, reflect.TypeFor[T]())
+	return none, fmt.Errorf("%w: the answer is %T, want %v: %w", ErrInvalid, res, reflect.TypeFor[T](), actors.ErrAnswerType)
 }
 
 // result decodes the result of a state machine. A concrete T gets an empty message where the machine returned none.
@@ -152,7 +152,7 @@ func result[T proto.Message](packed *anypb.Any, anyType bool) (T, error) {
 	}
 	out, ok := decoded.(T)
 	if !ok {
-		return none, fmt.Errorf("%w: the result is %T, want %v", ErrInvalid, decoded, reflect.TypeFor[T]())
+		return none, fmt.Errorf("%w: the result is %T, want %v: %w", ErrInvalid, decoded, reflect.TypeFor[T](), actors.ErrAnswerType)
 	}
 	return out, nil
 }

@@ -99,7 +99,7 @@ func Reply[T proto.Message](res any, err error) (T, error) {
 	case T:
 		return m, nil
 	case proto.Message:
-		return none, fmt.Errorf("%w: the request was handled, but the answer is %T, want %v", ErrUnknownOutcome, res, reflect.TypeFor[T]())
+		return none, fmt.Errorf("%w: the request was handled, but the answer is %T, want %v: %w", ErrUnknownOutcome, res, reflect.TypeFor[T](), actors.ErrAnswerType)
 	}
-	return none, fmt.Errorf("%w: the answer is %T, want %v", ErrInvalid, res, reflect.TypeFor[T]())
+	return none, fmt.Errorf("%w: the answer is %T, want %v: %w", ErrInvalid, res, reflect.TypeFor[T](), actors.ErrAnswerType)
 }

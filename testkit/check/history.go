@@ -23,9 +23,11 @@ const (
 	Failed
 	// Unknown: it may have taken effect, or may still do so.
 	Unknown
+	// WrongType: the answer has another type than the client expects. It fails the seed.
+	WrongType
 )
 
-func (o Outcome) String() string { return [...]string{"ok", "failed", "unknown"}[o] }
+func (o Outcome) String() string { return [...]string{"ok", "failed", "unknown", "wrong type"}[o] }
 
 // Operation is one request of a client to a replicated state machine, with its outcome.
 type Operation struct {

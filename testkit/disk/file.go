@@ -22,10 +22,11 @@ type fileStore struct {
 }
 
 // openFile makes a store with small segments and a small cache, so that rolling, cleaning and reading from the file happen all the time.
+// The random id of the directory decides how many writes overlap a move out of the journal.
 func openFile(nodeID uint64, directory actors.ID) (*fileStore, error) {
 	f := &fileStore{done: make(chan logstore.Completion, 1), opts: logstore.BoltOptions{
 		NodeID: nodeID, DirectoryID: directory, NowMs: 1, SegmentBytes: 16 << 10, CacheBytes: 24 << 10, PreallocateBytes: 16 << 10,
-		JournalBytes: 32 << 10, Synchronous: true,
+		JournalBytes: 32 << 10, Synchronous: true, WriteBackLag: int(directory[0] % 8),
 	}}
 	return f, f.open("")
 }

@@ -7,6 +7,7 @@
 package load
 
 import (
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -45,8 +46,20 @@ type Cluster struct {
 	// FaultsOver reports whether the faults are over, and HealedAt since when.
 	FaultsOver func() bool
 	HealedAt   func() time.Duration
+	// ClocksWrong reports whether a wall clock that has jumped may have counted between two times.
+	ClocksWrong func(from, to time.Duration) bool
 	// Eventually adds a check that must succeed within some time after the faults.
 	Eventually func(name string, within time.Duration, check func() error)
+}
+
+// RightType is the invariant that an answer of an unexpected type violates.
+const RightType = "answers have the right type"
+
+// checkType looks at the error of a Reply function.
+func (c *Cluster) checkType(err error) {
+	if errors.Is(err, actors.ErrAnswerType) {
+		c.Fail(RightType, "%v", err)
+	}
 }
 
 func (c *Cluster) anyNode(r *rand.Rand) Node { return c.Nodes[r.IntN(len(c.Nodes))] }

@@ -49,6 +49,7 @@ func (c *sessionClient) node() Node { return c.world.anyNode(c.rand) }
 func (c *sessionClient) open() {
 	c.node().Request(meta, &consensus.OpenSession{}, ClientTimeout, func(answer any, err error) {
 		session, err := consensus.Reply[*consensus.Session](answer, err)
+		c.world.checkType(err)
 		if err != nil {
 			c.later(c.open)
 			return
@@ -76,6 +77,7 @@ func (c *sessionClient) write() {
 		c.node().Request(meta, consensus.NewProposeOnce(c.session, number, command), ClientTimeout, func(answer any, err error) {
 			open--
 			done, err := consensus.Reply[*consensus.Proposed](answer, err)
+			c.world.checkType(err)
 			if err == nil {
 				c.judge(number, done.GetIndex())
 			}

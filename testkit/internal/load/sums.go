@@ -66,6 +66,7 @@ type knownSum struct {
 	final   int64 // the last one that was read at the end
 	asked   bool  // the last read is open
 	answers map[int64]bool
+	history history
 }
 
 // StartSums starts clients that add to durable sums and read them, through every node. keys is the number of sums. Every answer is checked, and the sums at the end.
@@ -113,7 +114,7 @@ func (s *Sums) add(key string, done func()) {
 			sum.certain++
 			s.judge(key, "an addition", v, before+1)
 			if sum.answers[v] {
-				s.world.Fail("durable: once", "two additions to %s were answered with %d", key, v)
+				s.world.Fail("durable: once", "two additions to %s were answered with %d\n%s", key, v, sum.history.format(key, forever))
 			}
 			sum.answers[v] = true
 		}
@@ -151,10 +152,10 @@ func (s *Sums) remind(key string, done func()) {
 func (s *Sums) judge(key, what string, v, least int64) {
 	sum := s.sums[key]
 	if v > sum.applied {
-		s.world.Fail("durable: answers after commit", "%s of %s was answered with %d, and no replica has applied more than %d", what, key, v, sum.applied)
+		s.world.Fail("durable: answers after commit", "%s of %s was answered with %d, and no replica has applied more than %d\n%s", what, key, v, sum.applied, sum.history.format(key, forever))
 	}
 	if v < least || v > sum.began {
-		s.world.Fail("durable: linearizable", "%s of %s was answered with %d: it must be at least %d, and %d additions have begun", what, key, v, least, sum.began)
+		s.world.Fail("durable: linearizable", "%s of %s was answered with %d: it must be at least %d, and %d additions have begun\n%s", what, key, v, least, sum.began, sum.history.format(key, forever))
 	}
 	sum.highest = max(sum.highest, v)
 }
@@ -178,6 +179,7 @@ func (s *Sums) request(key string, message proto.Message, done func(int64, check
 		return
 	}
 	s.open++
+	began := w.Now()
 	end := func(res any, err error) {
 		s.open--
 		sum, err := partition.Reply[*wrapperspb.Int64Value](res, err)
@@ -186,6 +188,8 @@ func (s *Sums) request(key string, message proto.Message, done func(int64, check
 		}
 		outcome := sumOutcome(err)
 		s.Ended[outcome]++
+		s.sums[key].history.add(w.Now(), "{%v} through n%d since %v: %v, %d", message, n.ID(), began, outcome, sum.GetValue())
+		w.checkType(err)
 		done(sum.GetValue(), outcome)
 	}
 	pid := actor.NewPID("ring/sum", key)

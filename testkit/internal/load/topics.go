@@ -56,6 +56,7 @@ func (c *topicClient) next() {
 		} else {
 			_, err = partition.Reply[*partition.TopicDeleted](answer, err)
 		}
+		c.world.checkType(err)
 		c.judge(n, create, err)
 		c.later()
 	})
