@@ -128,7 +128,7 @@ func check(s State) error {
 	for p := range s.KindPartitions() {
 		sum += recordHash(recordKindPartition, p)
 		k := s.Kind(p.Kind)
-		if k == nil || len(p.Replicas) == 0 || len(p.Replicas) > int(k.ReplicationFactor) {
+		if k == nil || len(p.Replicas) == 0 || len(p.Replicas) > MaxReplicationFactor {
 			return fmt.Errorf("%v of kind %v", p, k)
 		}
 		for i, r := range p.Replicas {
