@@ -6,8 +6,11 @@ import (
 	"io"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
+	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -52,16 +55,22 @@ func (r *repairRun) takeGroups(in io.Reader, files snapshots.Files) error {
 	for i, step := range r.steps {
 		positions[step.Partition] = i
 	}
+	theirs := &metadata.Machine{}
 	for {
 		group, data, err := backup.Next()
 		if errors.Is(err, io.EOF) {
-			return nil
+			return r.checkKinds(theirs.State())
+		}
+		if err == nil && group.Group == actors.GroupMeta {
+			err = applier.Replay(theirs, snapshotOf(group, group.Group), data, nil)
 		}
 		if err != nil {
 			return err
 		}
-		i, lost := positions[r.plan.PartitionOf(group.Group)]
-		if !lost {
+		// Repairs before or after the backup may have given the partition another group.
+		id, _ := partition.ParseGroup(group.Group)
+		i, lost := positions[r.plan.State.KindPartition(id.Kind, id.Partition)]
+		if !lost || id.KindID < r.plan.State.Kind(id.Kind).GetId() {
 			continue
 		}
 		// Only logs of the same group in the same cluster can be compared.
@@ -83,9 +92,7 @@ func (r *repairRun) takeGroup(i int, group *recovery.GroupHeader, data io.Reader
 	if !r.apply {
 		return nil
 	}
-	ref := members.SoleVoter(&logstore.SnapshotRef{
-		Group: r.plan.NewGroup(r.steps[i].Partition), Index: group.Index, Term: group.Term, Size: group.Size, Checksum: group.Checksum,
-	}, r.plan.Self)
+	ref := members.SoleVoter(snapshotOf(group, r.plan.NewGroup(r.steps[i].Partition)), r.plan.Self)
 	r.steps[i].Snapshot = ref
 	w, err := files.Create(*ref)
 	if err != nil {
@@ -97,4 +104,23 @@ func (r *repairRun) takeGroup(i int, group *recovery.GroupHeader, data io.Reader
 	}
 	_, err = w.Commit()
 	return err
+}
+
+func snapshotOf(h *recovery.GroupHeader, group string) *logstore.SnapshotRef {
+	return &logstore.SnapshotRef{Group: group, Index: h.Index, Term: h.Term, Size: h.Size, Checksum: h.Checksum}
+}
+
+// checkKinds refuses a backup in which a kind only has the same name. Its keys could belong to
+// other partitions. Backups of nodes without a replica of the metadata can't be checked.
+func (r *repairRun) checkKinds(backup metadata.State) error {
+	for _, p := range r.out.Partitions {
+		ours, theirs := r.plan.State.Kind(p.Kind), backup.Kind(p.Kind)
+		if p.Source != client.RepairFromBackup || theirs == nil {
+			continue
+		}
+		if ours.GetId() != theirs.GetId() || ours.GetPartitions() != theirs.GetPartitions() || ours.GetType() != theirs.GetType() {
+			return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("the backup has another kind with the name %s, nothing has changed", p.Kind)}
+		}
+	}
+	return nil
 }

@@ -34,6 +34,7 @@ func TestRepairWithoutASurvivor(t *testing.T) {
 	c.store(later)
 	c.untilReplicasAreDeleted()
 	c.stop(lost)
+	c.command(first, "backup", "save", "--partial", "partial")
 
 	whole, err := os.ReadFile(filepath.Join(c.dir, "whole"))
 	if err != nil {
@@ -41,6 +42,7 @@ func TestRepairWithoutASurvivor(t *testing.T) {
 	}
 	writeFile(t, filepath.Join(c.dir, "cut"), whole[:len(whole)-1])
 	refuses("--confirm-stopped", "repair", "apply", "--lost", "3")
+	refuses("give one --backup", "repair", "plan", "--backup", "whole", "--backup", "cut")
 	refuses("no copy is left", "repair", "apply", "--lost", "3", "--confirm-stopped")
 	refuses("nothing has changed", "repair", "apply", "--lost", "3", "--confirm-stopped", "--empty", "--backup", "cut")
 	c.command(first, "repair", "apply", "--lost", "3", "--confirm-stopped", "--backup", "whole")
@@ -57,7 +59,8 @@ func TestRepairWithoutASurvivor(t *testing.T) {
 	}
 	c.wait(first, 3)
 	c.has(saved, later)
-	c.command(first, "repair", "purge")
+	c.command(first, "backup", "save", "repaired")
+	c.command(first, "repair", "purge", "--accept-loss")
 	c.untilReplicasAreDeleted()
 
 	c.stop(lost)
@@ -66,6 +69,24 @@ func TestRepairWithoutASurvivor(t *testing.T) {
 	c.start(lost)
 	c.wait(first, 3)
 	c.store(batch{"last", 2})
+
+	// The backup that completes a restored cluster has groups that this cluster never had.
+	for _, m := range c.members {
+		m.kill()
+		c.command(m, "recover", "reset", "--config", m.config)
+	}
+	c.command(first, "backup", "restore", "partial", "--config", first.config)
+	c.start(c.members...)
+	c.until("the restored cluster is repaired", patience, func(context.Context) error {
+		out, err := c.try(first, "repair", "apply", "--confirm-stopped", "--backup", "repaired", "--other-cluster")
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+	refuses("--other-cluster", "repair", "plan", "--backup", "repaired")
+	c.wait(first, 3)
+	c.has(saved, later)
 }
 
 // untilReplicasAreDeleted waits until no copy is set aside, and each partition has one replica.

@@ -19,7 +19,7 @@ const (
 	snapshotMagic    = "RVDATA01"
 	oldSnapshotMagic = "rvsnap01" // the same format, as version ed7cc7e wrote it
 
-	sessionTableMax = 256 << 20
+	sessionTableMax = 1<<31 - 1 // the largest message of Protocol Buffers
 )
 
 // snapshotData is the state at one index. It is written while later entries are applied.
@@ -32,6 +32,9 @@ func (d *snapshotData) WriteTo(w io.Writer) (int64, error) {
 	table, err := proto.MarshalOptions{Deterministic: true}.Marshal(d.sessions)
 	if err != nil {
 		return 0, err
+	}
+	if len(table) > sessionTableMax { // the log must not be compacted for what can't be read
+		return 0, fmt.Errorf("the results in client sessions have %d bytes, want at most %d", len(table), sessionTableMax)
 	}
 	head := append([]byte(snapshotMagic), binary.BigEndian.AppendUint32(nil, uint32(len(table)))...)
 	n, err := w.Write(append(head, table...))

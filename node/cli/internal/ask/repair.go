@@ -18,7 +18,7 @@ type repairCommands struct {
 	connection command.Connection
 	options    client.RepairOptions
 	lost       []string
-	backup     string
+	backups    []string
 }
 
 func (a program) repair() *cobra.Command {
@@ -37,7 +37,7 @@ The metadata must have a quorum. If it hasn't, see "recover".`
 
 func (r *repairCommands) sourceFlags(c *cobra.Command) *cobra.Command {
 	f := c.Flags()
-	f.StringVar(&r.backup, "backup", "", "backup for the partitions without a newer replica")
+	f.StringArrayVar(&r.backups, "backup", nil, "backup for the partitions without a newer replica")
 	f.BoolVar(&r.options.OtherCluster, "other-cluster", false, "accept a backup from before a restore or recovery")
 	f.BoolVar(&r.options.Empty, "empty", false, "let partitions of which no copy is left start empty")
 	f.StringVar(&r.options.Group, "from-group", "", "replace one partition, even a working one, by a copy\nof this group that is set aside or has halted")
@@ -55,14 +55,17 @@ func (r *repairCommands) asking(run func(context.Context, *client.Client) error)
 			}
 			r.options.Lost = append(r.options.Lost, id)
 		}
-		if r.backup != "" {
-			f, err := os.Open(r.backup)
+		if len(r.backups) > 1 {
+			return command.Usage("give one --backup, the newest first, and repeat the command with each of the others")
+		}
+		if len(r.backups) == 1 {
+			f, err := os.Open(r.backups[0])
 			if err != nil {
 				return command.Usage("read the backup: %w", err)
 			}
 			defer func() { _ = f.Close() }() // only read
 			if _, err := f.ReadAt(make([]byte, 1), 0); err != nil {
-				return command.Usage("the backup %s must be a file that is not empty: %w", r.backup, err)
+				return command.Usage("the backup %s must be a file that is not empty: %w", f.Name(), err)
 			}
 			r.options.Backup = f
 		}
@@ -81,7 +84,7 @@ func (r *repairCommands) plan() *cobra.Command {
 			return r.Print(plan, func(b *bytes.Buffer) {
 				r.partitionTable(b, plan.Partitions)
 				if len(plan.Partitions) > 0 {
-					b.WriteString("\nNothing has changed. Make sure that the lost nodes are stopped, then run\n\"repair apply --confirm-stopped\" with the same flags.\n")
+					b.WriteString("\nNothing has changed. Make sure that no process runs on the lost data; the nodes\nthat answer keep running. Then run \"repair apply --confirm-stopped\" with the\nsame flags.\n")
 				}
 				if len(plan.SetAside) > 0 {
 					b.WriteString("\nSet aside by earlier repairs, until \"repair purge\":\n")
@@ -126,7 +129,7 @@ func (r *repairCommands) report(result *client.Repair) error {
 	err := r.Print(result, func(b *bytes.Buffer) {
 		r.partitionTable(b, result.Partitions)
 		if len(result.Partitions) > left {
-			fmt.Fprintf(b, "\n%d partitions are repaired. Start the lost nodes with empty disks, or drain and\nremove them. Then run \"wait\", and save a backup.\n", len(result.Partitions)-left)
+			fmt.Fprintf(b, "\nPartitions repaired: %d. If nodes are still down, start them with empty disks, or\ndrain and remove them. Then run \"wait\", and save a backup.\n", len(result.Partitions)-left)
 		}
 	})
 	if err == nil && left > 0 {
@@ -136,16 +139,22 @@ func (r *repairCommands) report(result *client.Repair) error {
 }
 
 func (r *repairCommands) purge() *cobra.Command {
-	return &cobra.Command{
+	var confirmed bool
+	c := &cobra.Command{
 		Use: "purge", Short: "Delete the data that repairs have set aside", Args: cobra.NoArgs,
 		RunE: r.asking(func(ctx context.Context, c *client.Client) error {
+			if !confirmed {
+				return command.Usage(`the copies may have writes that exist nowhere else: list them with "repair plan", and add --accept-loss`)
+			}
 			result, err := c.DeleteSetAside(ctx, r.options.Lost...)
 			if err != nil {
 				return err
 			}
-			return r.Print(result, func(b *bytes.Buffer) { fmt.Fprintf(b, "the nodes delete %d copies\n", len(result.SetAside)) })
+			return r.Print(result, func(b *bytes.Buffer) { fmt.Fprintf(b, "copies that the nodes delete: %d\n", len(result.SetAside)) })
 		}),
 	}
+	c.Flags().BoolVar(&confirmed, "accept-loss", false, "confirm that the copies are not needed")
+	return c
 }
 
 func (r *repairCommands) partitionTable(b *bytes.Buffer, partitions []client.PartitionRepair) {
