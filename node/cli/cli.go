@@ -34,21 +34,30 @@ const (
 	ExitUnauthorized
 )
 
-// Main runs the command that args name and returns the exit code. SIGINT, SIGTERM or the end of ctx stops the commands run and
-// dev after they have drained; another one a second later ends the process at once.
+// nodeProgram is the name of the program without an app.
+const nodeProgram = "rivven-node"
+
+// Main is [App.Run] for rivven-node, which has no kinds of its own.
 func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return App{Name: nodeProgram}.Run(ctx, args, stdout, stderr)
+}
+
+// Run runs the command that args name and returns the exit code. Tests use it in place of
+// [MainWith]. SIGINT, SIGTERM or the end of ctx stops the commands run and dev after they have
+// drained; another signal a second later ends the process at once.
+func (a App) Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	// A second signal ends the process at once. Within the first second it is ignored: some tools send the same signal twice.
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
 	stderr = command.Escaping(stderr)
-	a := &app{Program: command.Program{Out: stdout, Err: stderr, Color: command.Colored(stdout)}}
-	root := a.root()
+	i := &invocation{Program: command.Program{Out: stdout, Err: stderr, Color: command.Colored(stdout)}}
+	root := i.root(a.forCommands())
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	c, err := root.ExecuteContextC(ctx)
-	if err != nil && !a.ran {
+	if err != nil && !i.ran {
 		err = command.Usage("%w\nusage: %s\nsee %q", err, c.UseLine(), c.CommandPath()+" --help")
 	}
 	var exit *command.ExitError
@@ -56,21 +65,21 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exit.Code
 	}
 	if err != nil {
-		a.report(err)
+		i.report(err)
 	}
 	return exitCode(err)
 }
 
-// app is one run of the program.
-type app struct {
+// invocation is one run of the program.
+type invocation struct {
 	command.Program
 	ran bool // the arguments and flags were valid
 }
 
-func (a *app) root() *cobra.Command {
+func (a *invocation) root(own run.App) *cobra.Command {
 	a.Output = command.FormatTable
-	root := command.Group("rivven-node", "Run nodes of a rivven cluster, and ask running ones",
-		slices.Concat(run.Commands(&a.Program), ask.Commands(&a.Program), offline.Commands(&a.Program))...)
+	root := command.Group(own.Name, "Run nodes of a rivven cluster, and ask running ones",
+		slices.Concat(run.Commands(&a.Program, own), ask.Commands(&a.Program), offline.Commands(&a.Program))...)
 	root.Long = root.Short + ".\n\n" + exitCodesHelp
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetHelpFunc(command.WrappedHelp(root.HelpFunc()))
@@ -81,7 +90,7 @@ func (a *app) root() *cobra.Command {
 }
 
 // trackRun makes every command set ran and check its flags before it runs.
-func (a *app) trackRun(c *cobra.Command) {
+func (a *invocation) trackRun(c *cobra.Command) {
 	command.DecimalFlags(c)
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -100,7 +109,7 @@ const exitCodesHelp = `Exit codes: 0 success, 1 failure, 2 wrong usage or config
 compare-and-set lost), 5 unavailable (no node, leader or quorum answers), 6 the outcome of a write is unknown,
 7 the token is missing, wrong or not sufficient. "status" has further codes, one for each cause.`
 
-func (a *app) report(err error) {
+func (a *invocation) report(err error) {
 	if a.Output != command.FormatJSON {
 		_, _ = fmt.Fprintf(a.Err, "error: %v\n", err) // there is no other place to report it
 		return

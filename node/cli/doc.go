@@ -1,4 +1,12 @@
-// Package cli is the command line of rivven-node. [Main] takes the arguments and returns the exit code.
+// Package cli makes a program a full node, with configuration, signals, systemd's notifications,
+// log control, metrics, traces and the commands below:
+//
+//	func main() {
+//		cli.MainWith(cli.App{Kinds: []ringactor.Kind{carts}, Listen: ":8080", Serve: cli.HTTP(routes)})
+//	}
+//
+// "go run . dev" then runs the [App] on three nodes. rivven-node is [MainWith] without kinds, so
+// where a message advises a command of rivven-node, the app has that command too.
 //
 // Run nodes:
 //

@@ -10,6 +10,6 @@ import (
 
 // Command returns the tree of commands, for generators of man pages and other references. To run a command, use [Main].
 func Command() *cobra.Command {
-	a := &app{Program: command.Program{Out: io.Discard, Err: io.Discard}}
-	return a.root()
+	a := &invocation{Program: command.Program{Out: io.Discard, Err: io.Discard}}
+	return a.root(App{Name: nodeProgram}.forCommands())
 }

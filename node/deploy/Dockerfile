@@ -2,14 +2,19 @@
 #
 #     docker build -f node/deploy/Dockerfile -t rivven-node .
 #
+# For an app that calls cli.MainWith, build in the root of its module and name its main package. If
+# its go.mod replaces a module by a directory outside, run "go mod vendor" first. In the image the
+# app is called rivven-node too, so the manifests and the runbooks apply as they are.
+#
+#     docker build -f path/to/this/Dockerfile --build-arg PACKAGE=. -t my-app .
+#
 # It runs as user 65532, and writes below /var/lib/rivven only, so its root file system can be read-only.
 
 FROM golang:1.26 AS build
 WORKDIR /src
-COPY go.mod go.sum ./
-RUN go mod download
+ARG PACKAGE=./node/rivven-node
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /out/ ./node/rivven-node && mkdir /out/data
+RUN --mount=type=cache,target=/go/pkg/mod CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /out/rivven-node "$PACKAGE" && mkdir /out/data
 
 FROM scratch
 COPY --from=build /out/rivven-node /usr/bin/rivven-node

@@ -124,7 +124,7 @@ func TestImage(t *testing.T) {
 	if !strings.Contains(final, "\nUSER 65532:65532\n") {
 		t.Error("the image runs as root")
 	}
-	command := regexp.MustCompile(`RUN CGO_ENABLED=0 (go build .*) -o /out/ (\S+) `).FindStringSubmatch(build)
+	command := regexp.MustCompile(`ARG PACKAGE=(\S+)\n(?s:.*) CGO_ENABLED=0 (go build .*) -o /out/rivven-node "\$PACKAGE" `).FindStringSubmatch(build)
 	if command == nil {
 		t.Fatal("the program is not built without cgo")
 	}
@@ -138,9 +138,9 @@ func TestImage(t *testing.T) {
 			}
 			continue
 		}
-		args := []string{"build", "-trimpath", "-ldflags=-s -w", "-o", target, "../../" + strings.TrimPrefix(command[2], "./")}
-		if want := "go " + strings.Join(args[:2], " ") + " -ldflags='-s -w'"; command[1] != want {
-			t.Errorf("the Dockerfile builds with %q, and this test with %q", command[1], want)
+		args := []string{"build", "-trimpath", "-ldflags=-s -w", "-o", target, "../../" + strings.TrimPrefix(command[1], "./")}
+		if want := "go " + strings.Join(args[:2], " ") + " -ldflags='-s -w'"; command[2] != want {
+			t.Errorf("the Dockerfile builds with %q, and this test with %q", command[2], want)
 		}
 		cmd := exec.CommandContext(t.Context(), "go", args...)
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")

@@ -166,3 +166,21 @@ func TestCertManager(t *testing.T) {
 		}
 	}
 }
+
+func TestManifestsOfAnApp(t *testing.T) {
+	all := render(t, manifests+"-app")
+	set, _ := all["StatefulSet rivven"].(*apps.StatefulSet)
+	service, _ := all["Service rivven-app"].(*core.Service)
+	if set == nil || service == nil {
+		t.Fatalf("rendered %v", all)
+	}
+	pod := &set.Spec.Template.Spec
+	checkContainer(t, pod, service)
+	node := pod.Containers[0]
+	if !slices.Contains(node.Args, "--listen=:8080") || service.Spec.PublishNotReadyAddresses {
+		t.Errorf("clients reach a node that does not serve them: %q, %+v", node.Args, service.Spec)
+	}
+	if node.Lifecycle.PreStop.Sleep.Seconds+drain >= *pod.TerminationGracePeriodSeconds {
+		t.Error("a node is killed before it has drained")
+	}
+}

@@ -1,4 +1,5 @@
-// Command visits counts the visits of a page in a durable actor, on three nodes. It is the program in the README:
+// Command visits counts the visits of a page in a durable actor. Each node visits it once when it
+// starts, and the next run continues the count. This runs it on three nodes:
 //
-//	go run ./node/examples/visits -id 1
+//	go run ./node/examples/visits dev
 package main

@@ -1,6 +1,6 @@
 // Package otlp sends the spans of rivven-node to an OpenTelemetry collector, over HTTP:
 //
-//	traces, err := otlp.FromEnvironment(os.Getenv, log)
+//	traces, err := otlp.FromEnvironment("rivven-node", os.Getenv, log)
 //	if err != nil { … }
 //	defer traces.Shutdown(ctx)
 //	n, err := node.Start(ctx, system, cfg, node.WithTracerProvider(traces))

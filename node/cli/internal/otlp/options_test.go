@@ -30,7 +30,7 @@ func TestOptionsReachTheCollector(t *testing.T) {
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: collector.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	traces, err := otlp.FromEnvironment(environment(map[string]string{
+	traces, err := otlp.FromEnvironment("rivven-node", environment(map[string]string{
 		"OTEL_EXPORTER_OTLP_ENDPOINT":        collector.URL,
 		"OTEL_EXPORTER_OTLP_CERTIFICATE":     ca,
 		"OTEL_EXPORTER_OTLP_HEADERS":         "tenant=all",

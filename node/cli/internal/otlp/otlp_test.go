@@ -36,7 +36,7 @@ func Example() {
 	}))
 	defer collector.Close()
 
-	traces, err := otlp.FromEnvironment(environment(map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": collector.URL}), zap.NewNop())
+	traces, err := otlp.FromEnvironment("rivven-node", environment(map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": collector.URL}), zap.NewNop())
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -56,7 +56,7 @@ func TestSpansAreSentAsOTLP(t *testing.T) {
 	}))
 	defer collector.Close()
 	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "service.instance.id=n1")
-	traces, err := otlp.FromEnvironment(environment(map[string]string{
+	traces, err := otlp.FromEnvironment("rivven-node", environment(map[string]string{
 		"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": collector.URL + "/x", "OTEL_EXPORTER_OTLP_HEADERS": "authorization=Bearer%20secret",
 	}), zap.NewNop())
 	if err != nil {
@@ -99,7 +99,7 @@ func TestEnvironmentIsChecked(t *testing.T) {
 		"grpc":         {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://x:4317", "OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, "over HTTP only"},
 		"wrong header": {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://x", "OTEL_EXPORTER_OTLP_HEADERS": "token"}, "key=value"},
 	} {
-		traces, err := otlp.FromEnvironment(environment(test.variables), zap.NewNop())
+		traces, err := otlp.FromEnvironment("rivven-node", environment(test.variables), zap.NewNop())
 		if traces != nil || (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v and %v, want an error with %q", name, traces, err, test.want)
 		}
@@ -113,7 +113,7 @@ func TestRefusedSpansAreLoggedOnce(t *testing.T) {
 	}))
 	defer collector.Close()
 	core, logs := observer.New(zap.WarnLevel)
-	traces, err := otlp.FromEnvironment(environment(map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": collector.URL}), zap.New(core))
+	traces, err := otlp.FromEnvironment("rivven-node", environment(map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": collector.URL}), zap.New(core))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,8 @@ const exportTimeout = 10 * time.Second
 
 // FromEnvironment returns a provider that sends spans to the collector that the environment variables name, or nil if they name none. Up
 // to 2,048 spans wait to be sent; further ones are dropped. So are those that the collector doesn't accept.
-func FromEnvironment(getenv func(string) string, log *zap.Logger) (*trace.TracerProvider, error) {
+// service names the program, unless OTEL_SERVICE_NAME does.
+func FromEnvironment(service string, getenv func(string) string, log *zap.Logger) (*trace.TracerProvider, error) {
 	endpoint := getenv(tracesEndpointVariable)
 	if base := getenv(endpointVariable); endpoint == "" && base != "" {
 		endpoint = strings.TrimSuffix(base, "/") + "/v1/traces"
@@ -45,7 +46,7 @@ func FromEnvironment(getenv func(string) string, log *zap.Logger) (*trace.Tracer
 		return nil, err
 	}
 	// Attributes of the environment take precedence over the name.
-	described, err := resource.Merge(resource.NewSchemaless(attribute.String("service.name", "rivven-node")), resource.Environment())
+	described, err := resource.Merge(resource.NewSchemaless(attribute.String("service.name", service)), resource.Environment())
 	if err != nil {
 		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}

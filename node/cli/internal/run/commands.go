@@ -6,12 +6,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 )
 
-type program struct{ *command.Program }
+type program struct {
+	*command.Program
+	app App
+}
 
 // Commands returns the commands of this package.
-func Commands(p *command.Program) []*cobra.Command {
-	a := program{p}
+func Commands(p *command.Program, app App) []*cobra.Command {
+	a := program{p, app}
 	return []*cobra.Command{
-		a.devCluster(), a.node(),
+		app.addFlags(a.devCluster()), app.addFlags(a.node()),
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -13,14 +14,18 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/offline"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/otlp"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 const (
@@ -35,10 +40,11 @@ const (
 type devOptions struct {
 	nodes      int
 	adminPort  int
+	port       int // of the app on node 1
 	dataDir    string
 	ephemeral  bool
 	exitAfter  time.Duration
-	topic      string
+	topic      string // "": none
 	partitions uint32
 	verbose    bool
 }
@@ -61,6 +67,9 @@ longer than --exit-after and 15 s.`,
 			if o.adminPort < 0 || o.adminPort > 65535-devNodesMax {
 				return command.Usage("--admin-port is %d, want 0 to %d", o.adminPort, 65535-devNodesMax)
 			}
+			if err := a.checkAppPort(o); err != nil {
+				return err
+			}
 			if o.partitions == 0 {
 				return command.Usage("--partitions is 0, want 1 or more")
 			}
@@ -78,9 +87,9 @@ longer than --exit-after and 15 s.`,
 	f.StringVar(&o.dataDir, "data-dir", offline.DefaultDataDir, "directory for the state of the nodes")
 	f.BoolVar(&o.ephemeral, "ephemeral", false, "use a temporary directory that is removed at the end")
 	f.DurationVar(&o.exitAfter, "exit-after", 0, "stop after that long; 0: run until interrupted")
-	f.StringVar(&o.topic, "topic", "demo", "name of the demo topic")
 	f.Uint32Var(&o.partitions, "partitions", 6, "partitions of the demo topic")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "log to the standard error instead of node.log in each node's directory")
+	a.devAppFlags(c, &o)
 	command.Must(c.MarkFlagDirname("data-dir"))
 	return c
 }
@@ -92,6 +101,7 @@ func (a program) dev(ctx context.Context, o devOptions) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(o.dataDir)) }()
 	}
+	a.Err = zapcore.Lock(zapcore.AddSync(a.Err)) // all nodes write to it
 	began := time.Now()
 	c, err := a.startCluster(ctx, o)
 	if err != nil {
@@ -103,6 +113,9 @@ func (a program) dev(ctx context.Context, o devOptions) (err error) {
 		ctx, cancel = context.WithDeadline(ctx, began.Add(o.exitAfter))
 		defer cancel()
 	}
+	if !a.app.empty() {
+		return c.runApp(ctx, a)
+	}
 	if a.Output == command.FormatJSON {
 		return c.printOnce(ctx, a)
 	}
@@ -111,34 +124,58 @@ func (a program) dev(ctx context.Context, o devOptions) (err error) {
 
 // cluster holds the nodes that run in this process.
 type cluster struct {
-	options devOptions
-	nodes   []*node.Node
-	logs    []*os.File
-	client  *client.Client
-	admin   map[uint64]string
-	failed  chan error // a node that stopped by itself
+	options   devOptions
+	nodes     []*Node
+	kinds     []ringactor.Kind      // of the app
+	listeners []net.Listener        // of the app, one for each node or none
+	traces    *trace.TracerProvider // nil without a collector
+	logs      []*os.File
+	client    *client.Client
+	admin     map[uint64]string
+	failed    chan error // a node that stopped by itself, or whose app failed
 }
 
 func (a program) startCluster(ctx context.Context, o devOptions) (started *cluster, err error) {
-	configs, err := devConfigs(o)
-	if err != nil {
-		return nil, err
-	}
-	c := &cluster{options: o, admin: map[uint64]string{}, failed: make(chan error, len(configs))}
+	c := &cluster{options: o, kinds: a.app.Kinds, admin: map[uint64]string{}, failed: make(chan error, 2*o.nodes)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.stop())
 		}
 	}()
+	if a.app.Listen != "" { // first, so that no admin API takes the app's ports
+		if c.listeners, err = listenFrom(o.port, o.nodes); err != nil {
+			return nil, err
+		}
+	}
+	configs, err := devConfigs(o)
+	if err != nil {
+		return nil, err
+	}
+	terminal, err := newLogger(config.Log{Level: "info", Format: "console"}, a.Err)
+	if err != nil {
+		return nil, err
+	}
+	app := a.app
+	if app.empty() {
+		app.Kinds = []ringactor.Kind{visits}
+	} else if c.traces, err = otlp.FromEnvironment(app.Name, os.Getenv, terminal.Logger); err != nil {
+		return nil, command.Usage("%w", err)
+	}
 	var addresses []string
-	for _, cfg := range configs {
+	for i, cfg := range configs {
 		log, err := a.devLogger(c, cfg)
 		if err != nil {
 			return nil, err
 		}
-		n, err := startNode(ctx, cfg, log, node.WithKinds(visits))
+		n, err := app.startNode(ctx, cfg, log, c.traces)
 		if err != nil {
 			return nil, err
+		}
+		if c.listeners != nil {
+			n.Listener = c.listeners[i]
+		}
+		if !o.verbose {
+			n.Log = newSlog(zapcore.NewTee(log.Core(), terminal.With(zap.Uint64("node_id", cfg.ID)).Core()), "app")
 		}
 		c.nodes = append(c.nodes, n)
 		c.admin[cfg.ID] = n.AdminAddress()
@@ -178,6 +215,8 @@ func (c *cluster) stop() error {
 		all.Go(func() { _ = n.Shutdown(ctx) })
 	}
 	all.Wait()
+	closeListeners(c.listeners)
+	stopTraces(c.traces)
 	if c.client != nil {
 		c.client.Close()
 	}

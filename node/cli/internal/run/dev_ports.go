@@ -70,24 +70,41 @@ func freePorts(n int) ([]nodePorts, error) {
 	return out, nil
 }
 
-// adminPorts returns n TCP ports that are free now: first and those after it, and any free port in place of one that is taken. 0 as
-// first takes any free ports.
-func adminPorts(first, n int) ([]int, error) {
-	out := make([]int, n)
-	for i := range out {
+// listenFrom listens on n TCP ports: first and those after it, and any free port in place of one
+// that is taken. 0 as first takes any free ports.
+func listenFrom(first, n int) ([]net.Listener, error) {
+	var out []net.Listener
+	for i := range n {
 		want := 0
 		if first > 0 {
 			want = first + i
 		}
-		s, err := net.Listen("tcp", local(want))
+		l, err := net.Listen("tcp", local(want))
 		if err != nil {
-			s, err = net.Listen("tcp", local(0))
+			l, err = net.Listen("tcp", local(0))
 		}
 		if err != nil {
+			closeListeners(out)
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
-		defer func() { _ = s.Close() }() // it was open for a moment only
-		out[i] = s.Addr().(*net.TCPAddr).Port
+		out = append(out, l)
 	}
 	return out, nil
+}
+
+func closeListeners(all []net.Listener) {
+	for _, l := range all {
+		closeListener(l)
+	}
+}
+
+// adminPorts returns n TCP ports that are free now, chosen as by listenFrom.
+func adminPorts(first, n int) ([]int, error) {
+	listeners, err := listenFrom(first, n)
+	defer closeListeners(listeners)
+	var out []int
+	for _, l := range listeners {
+		out = append(out, l.Addr().(*net.TCPAddr).Port)
+	}
+	return out, err
 }

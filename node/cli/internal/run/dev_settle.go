@@ -33,6 +33,9 @@ func (c *cluster) checkSettled(s *client.Status) error {
 	case s.Leader == 0 || leaders != 1:
 		return fmt.Errorf("%d nodes lead", leaders)
 	}
+	if err := c.checkKinds(s); err != nil || c.options.topic == "" {
+		return err
+	}
 	topic := topicIn(s, c.options.topic)
 	if topic == nil {
 		return fmt.Errorf("topic %s is not created", c.options.topic)
@@ -67,6 +70,9 @@ func topicIn(s *client.Status, name string) *client.TopicStatus {
 
 // createTopic retries until the topic exists.
 func (c *cluster) createTopic(ctx context.Context) error {
+	if c.options.topic == "" {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, devFormTimeout)
 	defer cancel()
 	for {
@@ -173,6 +179,9 @@ func (c *cluster) waitSettled(ctx context.Context) (*client.Status, error) {
 			}
 		}
 		if stopped := c.wait(ctx, devPoll); stopped != nil {
+			if ctx.Err() == nil {
+				return last, stopped
+			}
 			return last, err
 		}
 	}

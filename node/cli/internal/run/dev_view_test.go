@@ -42,7 +42,7 @@ func newDevTable(width, height int) *devTable {
 	}
 	t := &devTable{width: width, height: height}
 	t.liveTable = newLiveTable(&t.out, func() (int, int, error) { return t.width, t.height, nil }, func(v clusterView, width int) (string, string) {
-		return c.render(program{&command.Program{Color: true}}, v, width)
+		return c.render(program{Program: &command.Program{Color: true}}, v, width)
 	})
 	return t
 }

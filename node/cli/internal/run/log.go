@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"log/slog"
+	"math"
 	"sync"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
+	"go.uber.org/zap/exp/zapslog"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 )
@@ -40,6 +45,25 @@ func newLogger(cfg config.Log, w io.Writer) (*nodeLog, error) {
 
 // control lets the node change the level and read the recent lines.
 func (l *nodeLog) control() node.Option { return node.WithLogControl(l.level, l.recent.bytes) }
+
+// newSlog returns a logger of the standard library that writes to core, without stack traces.
+func newSlog(core zapcore.Core, name string) *slog.Logger {
+	return slog.New(zapslog.NewHandler(core, zapslog.WithName(name), zapslog.AddStacktraceAt(math.MaxInt)))
+}
+
+// newActorSystem returns an actor system whose own warnings and errors go to the node's log. What
+// it logs below that, such as each message to an actor that has stopped, is of no use to operators.
+func newActorSystem(log *zap.Logger) *actor.ActorSystem {
+	// zap ignores a fixed level that is below the log's current one.
+	warnings := log.WithOptions(zap.IncreaseLevel(zap.LevelEnablerFunc(func(l zapcore.Level) bool {
+		return l >= zap.WarnLevel && log.Core().Enabled(l)
+	})))
+	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
+		return newSlog(warnings.Core(), "protoactor")
+	}))
+	actors.ShrinkRegistry(system)
+	return system
+}
 
 // maxRecent is the size of the recent lines that a debug bundle contains.
 const maxRecent = 1 << 20

@@ -11,23 +11,29 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/spf13/cobra"
 	"go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/otlp"
 	"github.com/hupe1980/rivven-cluster/node/config"
 )
 
-const tracesTimeout = 2 * time.Second // for the last spans
+const (
+	tracesTimeout       = 2 * time.Second // for the last spans
+	defaultDrainTimeout = 30 * time.Second
+)
+
+type runOptions struct {
+	file   string // of the configuration; "" if that comes from the environment alone
+	listen string // the app's address; "" if it has none
+	drain  time.Duration
+	start  time.Duration
+}
 
 func (a program) node() *cobra.Command {
-	var file string
-	var drain, start time.Duration
+	var o runOptions
 	c := &cobra.Command{
 		Use: "run --config FILE", Short: "Run one node until SIGTERM or SIGINT, which drains it", Args: cobra.NoArgs,
 		Long: `Run one node. It logs to the standard error.
@@ -47,56 +53,65 @@ With OTEL_EXPORTER_OTLP_ENDPOINT, such as http://127.0.0.1:4318, the node sends
 traces of API requests to an OpenTelemetry collector. OTEL_TRACES_SAMPLER and
 OpenTelemetry's other variables apply.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			hangups := make(chan os.Signal, 1)
-			signal.Notify(hangups, syscall.SIGHUP) // its default is to end the process, without draining
-			defer signal.Stop(hangups)
-			cfg, err := config.Load(file)
-			if err != nil && file == "" {
-				return command.Usage("%w\nname a configuration file with --config, or set the variables, such as RIVVEN_NODE_ID", err)
-			}
-			if err != nil {
-				return command.Usage("%w", err)
-			}
-			if err := cfg.CheckTLSFiles(time.Now()); err != nil {
-				return command.Usage("%w", err)
-			}
-			log, err := newLogger(cfg.Log, a.Err)
-			if err != nil {
-				return command.Usage("%w", err)
-			}
-			traces, err := otlp.FromEnvironment(os.Getenv, log.Logger)
-			if err != nil {
-				return command.Usage("%w", err)
-			}
-			defer stopTraces(traces)
-			starting, cancel := context.WithTimeout(cmd.Context(), cmp.Or(start, math.MaxInt64))
-			defer cancel()
-			n, err := startNode(starting, cfg, log, withTraces(traces)...)
-			if errors.Is(err, context.DeadlineExceeded) {
-				return fmt.Errorf("%w: raise --start-timeout, which is %v", err, start)
-			}
-			if errors.Is(err, context.Canceled) {
-				return nil // a signal came before there was anything to drain
-			}
-			if err != nil {
-				return err
-			}
-			r := &runner{node: n, file: file, drain: drain, log: log, systemd: newNotifier(log.Logger)}
-			return r.run(cmd.Context(), hangups)
+			return a.runNode(cmd.Context(), o)
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "YAML file; without it, the configuration comes from RIVVEN_ variables alone")
-	c.Flags().DurationVar(&drain, "drain-timeout", 30*time.Second, "how long draining may take")
-	c.Flags().DurationVar(&start, "start-timeout", 5*time.Minute, "how long opening the data may take; 0: no limit")
+	c.Flags().StringVar(&o.file, "config", "", "YAML file; without it, the configuration comes from RIVVEN_ variables alone")
+	c.Flags().DurationVar(&o.drain, "drain-timeout", defaultDrainTimeout, "how long draining may take")
+	c.Flags().DurationVar(&o.start, "start-timeout", 5*time.Minute, "how long opening the data may take; 0: no limit")
+	if a.app.Listen != "" {
+		c.Flags().StringVar(&o.listen, "listen", a.app.Listen, "TCP address for the app's clients")
+	}
 	command.Must(c.MarkFlagFilename("config", "yaml", "yml"))
 	return c
 }
 
-func withTraces(traces *trace.TracerProvider) []node.Option {
-	if traces == nil {
-		return nil
+func (a program) runNode(ctx context.Context, o runOptions) error {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // its default is to end the process, without draining
+	defer signal.Stop(hangups)
+	cfg, err := config.Load(o.file)
+	if err != nil && o.file == "" {
+		return command.Usage("%w\nname a configuration file with --config, or set the variables, such as RIVVEN_NODE_ID", err)
 	}
-	return []node.Option{node.WithTracerProvider(traces)}
+	if err != nil {
+		return command.Usage("%w", err)
+	}
+	if err := cfg.CheckTLSFiles(time.Now()); err != nil {
+		return command.Usage("%w", err)
+	}
+	log, err := newLogger(cfg.Log, a.Err)
+	if err != nil {
+		return command.Usage("%w", err)
+	}
+	traces, err := otlp.FromEnvironment(a.app.Name, os.Getenv, log.Logger)
+	if err != nil {
+		return command.Usage("%w", err)
+	}
+	defer stopTraces(traces)
+	listener, err := listen(o.listen)
+	if err != nil {
+		return err
+	}
+	defer closeListener(listener)
+	starting, cancel := context.WithTimeout(ctx, cmp.Or(o.start, math.MaxInt64))
+	defer cancel()
+	n, err := a.app.startNode(starting, cfg, log, traces)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w: raise --start-timeout, which is %v", err, o.start)
+	}
+	if errors.Is(err, context.Canceled) {
+		return nil // a signal came before there was anything to drain
+	}
+	if err != nil {
+		return err
+	}
+	if listener != nil {
+		n.Listener = listener
+		n.Log.Info("app listens", "address", listener.Addr().String())
+	}
+	r := &runner{node: n, app: a.app, file: o.file, drain: o.drain, log: log, systemd: newNotifier(log.Logger)}
+	return r.run(ctx, hangups)
 }
 
 // stopTraces sends the spans that wait, for a short time.
@@ -109,42 +124,42 @@ func stopTraces(traces *trace.TracerProvider) {
 	_ = traces.Shutdown(ctx) // logged already
 }
 
-// startNode runs a node on its own actor system. Its metrics include those of the Go runtime and of the process.
-func startNode(ctx context.Context, cfg node.Config, log *nodeLog, options ...node.Option) (*node.Node, error) {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return node.Start(ctx, newActorSystem(log.Logger), cfg,
-		append(options, node.WithLogger(log.Logger), log.control(), node.WithMetrics(registry, registry))...)
-}
-
 // runner runs a node until it stops.
 type runner struct {
-	node    *node.Node
+	node    *Node
+	app     App
 	file    string // of the configuration; "" if that comes from the environment alone
 	drain   time.Duration
 	log     *nodeLog
 	systemd notifier
 }
 
-// run returns when the node has stopped: with the error if it stopped by itself, or after draining it when ctx ends.
+// run returns when the node has stopped: by itself, or drained because ctx ended or the app failed.
 func (r *runner) run(ctx context.Context, hangups <-chan os.Signal) error {
-	go r.systemd.ready(ctx, r.node)
+	go r.systemd.ready(ctx, r.node.Node)
+	failed := make(chan error, 1)
+	service := r.app.serve(ctx, r.node, failed)
 	for {
 		select {
 		case <-r.node.Done():
-			if err := r.node.Err(); err != nil {
-				return err
-			}
-			return errors.New("the node stopped")
+			return errors.Join(service.stop(r.drain), cmp.Or(r.node.Err(), errors.New("the node stopped")))
 		case <-hangups:
 			r.reload()
+		case <-failed:
+			return r.stop(ctx, service)
 		case <-ctx.Done():
-			r.systemd.send("STOPPING=1", "STATUS=draining")
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.drain)
-			defer cancel()
-			return r.node.Shutdown(ctx)
+			return r.stop(ctx, service)
 		}
 	}
+}
+
+// stop ends the app first, because a node that drains refuses its requests.
+func (r *runner) stop(ctx context.Context, service *service) error {
+	r.systemd.send("STOPPING=1", "STATUS=draining")
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.drain)
+	defer cancel()
+	err := service.stop(r.drain)
+	return errors.Join(err, r.node.Shutdown(ctx))
 }
 
 // reload reads the configuration again. If it has an error, the node keeps the one that it has.

@@ -26,3 +26,17 @@ func TestActorSystemLogsToTheNodesLog(t *testing.T) {
 		t.Errorf("fields %v", fields)
 	}
 }
+
+func TestActorSystemFollowsTheLogLevel(t *testing.T) {
+	level := zap.NewAtomicLevelAt(zap.ErrorLevel)
+	core, logs := observer.New(level)
+	log := newActorSystem(zap.New(core)).Logger()
+	log.Warn("below the level")
+	log.Error("broken")
+	level.SetLevel(zap.DebugLevel)
+	log.Info("dead letter")
+	log.Warn("slow")
+	if got := logs.All(); len(got) != 2 || got[0].Stack != "" || got[1].Message != "slow" {
+		t.Errorf("logged %v", got)
+	}
+}

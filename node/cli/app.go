@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"flag"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/run"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// MainWith makes the program a full node that runs an app. It runs the command in os.Args and ends
+// the process with its exit code.
+//
+// The program has all commands of rivven-node. "dev" runs the app on three nodes in one process,
+// without a configuration or certificates to create. "run" runs it on one node in production.
+func MainWith(app App) {
+	os.Exit(app.Run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
+}
+
+// App is what a program adds to a node. All fields are optional.
+type App struct {
+	// Name is the program's name in help texts and traces. The default is the name of its file.
+	Name string
+
+	// Kinds are the kinds of replicated actors that each node runs.
+	Kinds []ringactor.Kind
+
+	// Serve does the app's work, such as answering its clients; see [HTTP]. It is called once for
+	// each node, when that belongs to a cluster. Under "dev" the calls run concurrently in one
+	// process, so keep what belongs to a node out of global variables.
+	//
+	// If Serve returns nil, the node keeps running. If it returns an error, the node is drained
+	// and the program exits with 1.
+	//
+	// When the program stops, ctx ends and the listener is closed. The node works until Serve has
+	// returned, so that requests in flight can finish. Serve has half of --drain-timeout for that,
+	// 15 s by default and under "dev"; then the node is drained, and the program exits with 1.
+	// Once ctx has ended, context.Canceled, net.ErrClosed and http.ErrServerClosed count as nil.
+	Serve func(ctx context.Context, n *Node) error
+
+	// Listen is the TCP address of Node.Listener, such as ":8080". "run --listen" replaces it.
+	// "dev" listens on 127.0.0.1 only: node 1 at this port or at --port, and the other nodes at
+	// the next ones. It replaces a port that is taken by a free one, and prints the addresses.
+	Listen string
+
+	// Flags become flags of "run" and "dev", with two dashes, and are parsed before a node starts.
+	// Empty values and negative durations are refused. A name that these commands have already
+	// causes a panic.
+	Flags *flag.FlagSet
+
+	// Options apply to each node. They can't replace its log or its registry of metrics.
+	Options []node.Option
+}
+
+// Node is a running node, with what an app needs beside it. Pass it to [ringactor.Request].
+type Node struct {
+	*node.Node
+
+	// Listener accepts the app's clients. It is nil without App.Listen. It is open before the node
+	// starts, so early clients wait until App.Serve accepts them.
+	Listener net.Listener
+
+	// Log writes to the node's log, with its format and current level, and so to debug bundles.
+	// Under "dev" it also writes to the standard error.
+	Log *slog.Logger
+
+	// Metrics takes the app's own metrics, which the node serves at /metrics.
+	Metrics prometheus.Registerer
+
+	// Traces sends spans to the collector that OTEL_EXPORTER_OTLP_ENDPOINT names. Without a
+	// collector it records nothing.
+	Traces trace.TracerProvider
+}
+
+// forCommands returns the app with its defaults, as the commands run and dev take it.
+func (a App) forCommands() run.App {
+	out := run.App{Name: a.Name, Kinds: a.Kinds, Listen: a.Listen, Flags: a.Flags, Options: a.Options}
+	if out.Name == "" {
+		out.Name = filepath.Base(os.Args[0])
+	}
+	if a.Serve != nil {
+		out.Serve = func(ctx context.Context, n *run.Node) error { return a.Serve(ctx, (*Node)(n)) }
+	}
+	return out
+}

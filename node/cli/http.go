@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+)
+
+const (
+	httpHeaderTimeout = 10 * time.Second
+	httpIdleTimeout   = 2 * time.Minute
+)
+
+// HTTP returns a function for App.Serve that serves HTTP at App.Listen. It calls handler once for
+// each node.
+//
+// When the program stops, requests in flight finish before the node is drained. Each request has a
+// span, which continues the trace in its traceparent header. A client has 10 s to send its headers,
+// and an idle connection is closed after two minutes. For TLS, other limits or endless responses,
+// run your own http.Server on Node.Listener.
+func HTTP(handler func(n *Node) http.Handler) func(context.Context, *Node) error {
+	return func(ctx context.Context, n *Node) error {
+		if n.Listener == nil {
+			return errors.New(`cli.HTTP has no address: set App.Listen, for example to ":8080"`)
+		}
+		server := &http.Server{
+			Handler:           traced(n.Traces, handler(n)),
+			ReadHeaderTimeout: httpHeaderTimeout,
+			IdleTimeout:       httpIdleTimeout,
+			ErrorLog:          slog.NewLogLogger(n.Log.Handler(), slog.LevelWarn),
+		}
+		go func() {
+			<-n.Done()
+			_ = server.Close() // ends the requests that have outlasted the node
+		}()
+		if err := server.Serve(n.Listener); ctx.Err() == nil {
+			return err
+		}
+		return server.Shutdown(context.WithoutCancel(ctx))
+	}
+}
+
+// traced gives each request a span, named after its route if next is an http.ServeMux.
+func traced(traces trace.TracerProvider, next http.Handler) http.Handler {
+	tracer := traces.Tracer("github.com/hupe1980/rivven-cluster/node/cli")
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
+		ctx, span := tracer.Start(ctx, "HTTP", trace.WithSpanKind(trace.SpanKindServer))
+		defer span.End()
+		inner := r.WithContext(ctx)
+		next.ServeHTTP(w, inner)
+		r.MultipartForm = inner.MultipartForm // the server removes its temporary files
+		if inner.Pattern != "" {
+			span.SetName(inner.Pattern)
+		}
+	})
+}
