@@ -162,6 +162,24 @@ groups:
           description: The kind was not created, or the leaders of its partitions don't run it.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkindunserved
 
+      - alert: RivvenHandlerBlocked
+        expr: max by (job) (rivven_health_findings{cause="handler_blocked"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The handler of a durable kind doesn't return
+          description: Its partition serves no key until it does.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenhandlerblocked
+
+      - alert: RivvenRemindersFailing
+        expr: max by (job) (rivven_health_findings{cause="reminders_failing"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The handler of a durable kind fails on reminders
+          description: They are kept and tried again, but their work is not done.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenremindersfailing
+
       - alert: RivvenPartitionsStuck
         expr: max by (job) (rivven_ring_partitions_stuck) > 0
         for: 10m

@@ -293,6 +293,34 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenKindUnserved",alertstate="firing",severity="critical",job="rivven"}'
             value: 1
+  - name: RivvenHandlerBlocked
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="handler_blocked"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenHandlerBlocked",alertstate="firing",severity="critical",job="rivven"}'
+            value: 1
+  - name: RivvenRemindersFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="reminders_failing"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenRemindersFailing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenPartitionsStuck
     interval: 1m
     input_series:
