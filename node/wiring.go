@@ -332,9 +332,7 @@ func (r *root) spawnAutopilot(ctx actor.Context) error {
 		if err != nil {
 			return err
 		}
-		if target = 3; len(configuration.GetVoters()) >= 5 {
-			target = 5
-		}
+		target = configuration.DefaultVoters()
 	}
 	r.publish(func(f *nodeState) { f.targetVoters = target })
 	props, err := autopilot.Props(autopilot.Config{

@@ -88,7 +88,10 @@ type Configuration struct {
 	Format      uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
 	ClusterName string                 `protobuf:"bytes,2,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
 	// Sorted by node id.
-	Voters        []*Candidate `protobuf:"bytes,3,rep,name=voters,proto3" json:"voters,omitempty"`
+	Voters []*Candidate `protobuf:"bytes,3,rep,name=voters,proto3" json:"voters,omitempty"`
+	// Number of voters of the cluster that this one was restored or recovered from. It is not part
+	// of the hash, so versions that don't know it derive the same cluster id.
+	FormerVoters  uint32 `protobuf:"varint,4,opt,name=former_voters,json=formerVoters,proto3" json:"former_voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,6 +145,13 @@ func (x *Configuration) GetVoters() []*Candidate {
 		return x.Voters
 	}
 	return nil
+}
+
+func (x *Configuration) GetFormerVoters() uint32 {
+	if x != nil {
+		return x.FormerVoters
+	}
+	return 0
 }
 
 // Report tells a peer which nodes the new sender can reach. The answer is the peer's own Report, or Initialised.
@@ -546,11 +556,12 @@ const file_node_bootstrap_bootstrap_proto_rawDesc = "" +
 	"\tCandidate\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"\x82\x01\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xa7\x01\n" +
 	"\rConfiguration\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12!\n" +
 	"\fcluster_name\x18\x02 \x01(\tR\vclusterName\x126\n" +
-	"\x06voters\x18\x03 \x03(\v2\x1e.rivven.bootstrap.v1.CandidateR\x06voters\"|\n" +
+	"\x06voters\x18\x03 \x03(\v2\x1e.rivven.bootstrap.v1.CandidateR\x06voters\x12#\n" +
+	"\rformer_voters\x18\x04 \x01(\rR\fformerVoters\"|\n" +
 	"\x06Report\x12>\n" +
 	"\n" +
 	"candidates\x18\x01 \x03(\v2\x1e.rivven.bootstrap.v1.CandidateR\n" +

@@ -100,6 +100,11 @@ func (m *Configuration) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FormerVoters != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FormerVoters))
+		i--
+		dAtA[i] = 0x20
+	}
 	if len(m.Voters) > 0 {
 		for iNdEx := len(m.Voters) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Voters[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -542,6 +547,9 @@ func (m *Configuration) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.FormerVoters != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FormerVoters))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -931,6 +939,25 @@ func (m *Configuration) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FormerVoters", wireType)
+			}
+			m.FormerVoters = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FormerVoters |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

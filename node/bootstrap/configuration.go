@@ -89,6 +89,14 @@ func (c *Configuration) Peers() []*consensus.Peer {
 	return out
 }
 
+// DefaultVoters returns the number of voters that the cluster keeps unless one is configured.
+func (c *Configuration) DefaultVoters() int {
+	if len(c.GetVoters()) >= 5 || c.GetFormerVoters() >= 5 {
+		return 5
+	}
+	return 3
+}
+
 func (c *Candidate) directory() actors.ID {
 	id, _ := actors.IDFromBytes(c.GetDirectoryId())
 	return id
@@ -143,6 +151,11 @@ func ParseConfiguration(b []byte) (*Configuration, error) {
 
 // SingleNodeIdentity returns the identity that makes an empty data directory the only node of a new cluster.
 func SingleNodeIdentity(id logstore.Identity, clusterName, address string) (logstore.Identity, error) {
+	return SuccessorIdentity(id, clusterName, address, 0)
+}
+
+// SuccessorIdentity is [SingleNodeIdentity] for a cluster that replaces one with formerVoters voters.
+func SuccessorIdentity(id logstore.Identity, clusterName, address string, formerVoters int) (logstore.Identity, error) {
 	self := &Candidate{NodeId: id.NodeID, DirectoryId: id.DirectoryID[:], Address: address}
 	if err := self.check(); err != nil {
 		return id, err
@@ -151,6 +164,7 @@ func SingleNodeIdentity(id logstore.Identity, clusterName, address string) (logs
 	if err != nil {
 		return id, err
 	}
+	configuration.FormerVoters = uint32(formerVoters)
 	if id.InitialConfig, err = (proto.MarshalOptions{Deterministic: true}).Marshal(configuration); err != nil {
 		return id, fmt.Errorf("encode the initial configuration: %w", err)
 	}

@@ -98,7 +98,8 @@ type Raft struct {
 	SnapshotLogMiB uint64
 
 	// TargetVoters is the number of nodes that vote in the metadata group, odd and at most 7; the others are learners. More voters
-	// tolerate more failures and make writes slower. Default: 3, or 5 if the cluster was formed by five nodes or more. With
+	// tolerate more failures and make writes slower. Default: 3, or 5 if the cluster was formed by five nodes or more,
+	// or restored or recovered from one with five voters. With
 	// AutopilotOff only the operator changes the voters. [raft.target_voters]
 	TargetVoters int
 

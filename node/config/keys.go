@@ -42,7 +42,7 @@ var settings = []setting{
 	{"raft.heartbeat_interval_ms", func(c *Config) any { return &c.Raft.Heartbeat }, "The time between two heartbeats of a leader; at most half of election_timeout_min_ms.\nDefault: fast 50, default 100, wan 300.", ""},
 	{"raft.snapshot_threshold", func(c *Config) any { return &c.Raft.SnapshotThreshold }, "Applied log entries between two snapshots.", ""},
 	{"raft.snapshot_log_mib", func(c *Config) any { return &c.Raft.SnapshotLogMiB }, "MiB of applied log entries between two snapshots, where these are fewer. A group's log takes about twice as much.", ""},
-	{"raft.target_voters", func(c *Config) any { return &c.Raft.TargetVoters }, "The number of voters. Default: 3, or 5 if the cluster was formed by five nodes or more; -1 leaves the choice to the operator.", "5"},
+	{"raft.target_voters", func(c *Config) any { return &c.Raft.TargetVoters }, "The number of voters. Default: 3, or 5 if the cluster was formed by five nodes or more, or restored or recovered from one with five voters; -1 leaves the choice to the operator.", "5"},
 	{"raft.dead_voter_grace_ms", func(c *Config) any { return &c.Raft.DeadVoterGrace }, "How long a voter may be silent before a learner takes its place.", ""},
 
 	{"budget.log_mib", func(c *Config) any { return &c.Budget.LogMiB }, "MiB of log entries that all groups of the node keep together. Their files take up to three times as much.\nDefault: an eighth of the disk.", "1024"},

@@ -85,7 +85,7 @@ func (p *Plan) stage(s *dataDirectory, t Target) (*staging, *NewCluster, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	cluster, err := st.writeIdentity()
+	cluster, err := st.writeIdentity(s.formerVoters(now))
 	if err != nil {
 		return st, nil, err
 	}

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -54,6 +56,8 @@ type GroupPlan struct {
 	Entries  uint64   `json:"entries"`
 	Voters   []Member `json:"voters"`   // at the snapshot
 	Learners []Member `json:"learners"` // at the snapshot
+	// ChangedVoters are the voters at the end of the log, if they differ from Voters.
+	ChangedVoters []Member `json:"changed_voters,omitempty"`
 	// Problem says why this replica can't be recovered. Use a surviving node that has the group intact, or recover without the group
 	// ([Target.WithoutGroups]).
 	Problem string `json:"problem,omitempty"`
@@ -133,6 +137,7 @@ func (s *dataDirectory) plan(now time.Time) (*Plan, error) {
 	for _, group := range logstore.GroupsWithState(s.store) {
 		g := s.planGroup(group)
 		p.Groups = append(p.Groups, g)
+		g.ChangedVoters = nil // the plans of earlier versions stay valid
 		b, err := json.Marshal(g)
 		if err != nil {
 			return nil, err
@@ -149,8 +154,9 @@ func (s *dataDirectory) planGroup(group string) GroupPlan {
 	gs := s.store.State(group)
 	g := GroupPlan{Group: group, Term: gs.HardState.GetTerm(), Commit: gs.HardState.GetCommit(), LastIndex: gs.LastIndex, Voters: []Member{}, Learners: []Member{}}
 	base, problem := s.baseSnapshot(group, gs)
+	var changes []*raftpb.Entry
 	if problem == "" {
-		problem = s.findUnreadable(base, gs.LastIndex)
+		changes, problem = s.readChanges(base, gs.LastIndex)
 	}
 	last, err := s.store.Term(group, gs.LastIndex)
 	if err != nil && problem == "" {
@@ -166,19 +172,28 @@ func (s *dataDirectory) planGroup(group string) GroupPlan {
 		return g
 	}
 	g.Snapshot, g.Entries, g.Voters, g.Learners = base.Index, gs.LastIndex-base.Index, membersOf(voters), membersOf(learners)
+	if after := votersAfter(voters, learners, changes); !slices.Equal(after, voters) {
+		g.ChangedVoters = membersOf(after)
+	}
 	return g
 }
 
-// findUnreadable describes the first log entry after the snapshot that can't be read, or returns "".
-func (s *dataDirectory) findUnreadable(base *logstore.SnapshotRef, last uint64) string {
+// readChanges reads the whole log after the snapshot. It returns the membership changes in it, or
+// describes the first entry that can't be read.
+func (s *dataDirectory) readChanges(base *logstore.SnapshotRef, last uint64) (changes []*raftpb.Entry, problem string) {
 	for next := base.Index + 1; next <= last; {
 		entries, err := s.store.Entries(base.Group, next, last+1, copyBatchBytes)
 		if err != nil {
-			return fmt.Sprintf("its log can't be read from index %d: %v", next, err)
+			return nil, fmt.Sprintf("its log can't be read from index %d: %v", next, err)
+		}
+		for _, e := range entries {
+			if e.GetType() == raftpb.EntryConfChangeV2 {
+				changes = append(changes, e)
+			}
 		}
 		next += uint64(len(entries))
 	}
-	return ""
+	return changes, ""
 }
 
 // baseSnapshot returns the newest intact snapshot that the log continues from, or the reason why there is none.

@@ -55,6 +55,7 @@ func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	formerVoters := 0
 	for {
 		head, data, err := r.Next()
 		if errors.Is(err, io.EOF) {
@@ -65,6 +66,9 @@ func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
 		}
 		if err := st.addSnapshot(head.ref(), data); err != nil {
 			return nil, err
+		}
+		if head.Group == actors.GroupMeta {
+			formerVoters = len(head.Voters)
 		}
 		if head.Group == actors.GroupMeta && head.Size > 0 {
 			staged, err := st.files.Open(*head.ref())
@@ -78,7 +82,7 @@ func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
 	if len(st.groups) == 0 {
 		return nil, errors.New("the backup contains no group")
 	}
-	cluster, err := st.writeIdentity()
+	cluster, err := st.writeIdentity(formerVoters)
 	if err != nil {
 		return nil, err
 	}

@@ -106,8 +106,8 @@ func (st *staging) addSnapshot(ref *logstore.SnapshotRef, data io.Reader) error 
 }
 
 // writeIdentity makes the staged state that of a new cluster with a single node.
-func (st *staging) writeIdentity() (*NewCluster, error) {
-	id, err := bootstrap.SingleNodeIdentity(st.store.Identity(), st.target.ClusterName, st.target.Address)
+func (st *staging) writeIdentity(formerVoters int) (*NewCluster, error) {
+	id, err := bootstrap.SuccessorIdentity(st.store.Identity(), st.target.ClusterName, st.target.Address, formerVoters)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ cluster:
     snapshot_threshold: 10000
     # MiB of applied log entries between two snapshots, where these are fewer. A group's log takes about twice as much.
     snapshot_log_mib: 64
-    # The number of voters. Default: 3, or 5 if the cluster was formed by five nodes or more; -1 leaves the choice to the operator.
+    # The number of voters. Default: 3, or 5 if the cluster was formed by five nodes or more, or restored or recovered from one with five voters; -1 leaves the choice to the operator.
     # target_voters: 5
     # How long a voter may be silent before a learner takes its place.
     dead_voter_grace_ms: 60000

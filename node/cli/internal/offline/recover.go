@@ -130,7 +130,7 @@ func (a recoverCommands) replicaTable(b *bytes.Buffer, p *recovery.Plan, groups 
 	fmt.Fprintf(b, "node %d of cluster %s\n\n", p.NodeID, p.ClusterID)
 	t := command.Table{Header: []string{"GROUP", "LAST TERM", "LAST INDEX", "COMMIT", "SNAPSHOT", "ENTRIES", "VOTERS", "FROM NODE", "PROBLEM"}}
 	for _, g := range groups {
-		t.Row(g.Group, g.LastTerm, g.LastIndex, g.Commit, g.Snapshot, g.Entries, nodeList(g.Voters), g.NodeID, command.Cell{Text: g.Problem, Color: command.Red})
+		t.Row(g.Group, g.LastTerm, g.LastIndex, g.Commit, g.Snapshot, g.Entries, nodeList(g.LastVoters()), g.NodeID, command.Cell{Text: g.Problem, Color: command.Red})
 	}
 	t.Write(b, a.Color)
 	b.WriteByte('\n')
