@@ -58,7 +58,7 @@ func TestDrainAndRemoveAMember(t *testing.T) {
 	}
 
 	out, exit := command("members", "drain", "3", "--server", server)
-	if exit != 0 || !strings.Contains(out, "replicas and") || !strings.Contains(out, "node 3 is drained") {
+	if exit != 0 || !strings.Contains(out, "leadership") || !strings.Contains(out, "node 3 is drained") {
 		t.Fatalf("exit code %d: %s", exit, out)
 	}
 	t.Log(out)

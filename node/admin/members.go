@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
 )
@@ -35,6 +36,11 @@ func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, drain b
 	if err != nil {
 		return err
 	}
+	if drain {
+		if err := s.checkOthersStay(r.Context(), n.GetNodeId()); err != nil {
+			return err
+		}
+	}
 	if n.GetDrain() != drain {
 		command := &metadata.UpdateNode{NodeId: n.GetNodeId(), Generation: n.GetGeneration(), Drain: &drain}
 		if _, err := backend.Propose[*metadata.NodeChanged](r.Context(), s.backend, command); err != nil {
@@ -43,6 +49,22 @@ func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, drain b
 		s.log.Info("drain of a node changed", zap.Uint64("node_id", n.GetNodeId()), zap.Bool("drain", drain), zap.String("client", r.RemoteAddr))
 	}
 	return s.getDrain(w, r)
+}
+
+// checkOthersStay refuses the drain of the last node, which could never end.
+func (s memberHandlers) checkOthersStay(ctx context.Context, id uint64) error {
+	nodes, err := backend.Query[*metadata.NodeList](ctx, s.backend, &metadata.ListNodes{}, false)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(nodes.GetNodes(), func(n *metadata.Node) bool { return n.GetNodeId() != id && !n.GetDrain() }) {
+		return nil
+	}
+	reason := "it is the only node: add another one first; a restart needs no drain"
+	if len(nodes.GetNodes()) > 1 {
+		reason = `all other nodes drain: add a node, or end a drain with "rivven-node members undrain"`
+	}
+	return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("node %d can't be drained, because %s", id, reason)}
 }
 
 // registeredNode returns the node in the request's path as the metadata has it.
@@ -191,7 +213,7 @@ func (s memberHandlers) removeMember(w http.ResponseWriter, r *http.Request) err
 	held := client.DrainStatus{Node: id}
 	s.countHoldings(r.Context(), o, &held)
 	if held.Replicas > 0 {
-		return refused(`node %d still has replicas of %d partitions, whose data could be lost: move them to other nodes first, with "rivven-node members drain %d"`, id, held.Replicas, id)
+		return refused(`node %d still has replicas of %s, whose data could be lost: move them to other nodes first, with "rivven-node members drain %d"`, id, plural.Of(held.Replicas, "partition"), id)
 	}
 	if err := s.removeReplicas(r.Context(), id); err != nil {
 		return err

@@ -513,6 +513,11 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":5}`}, 200, "")
 	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":99}`}, 400, client.CodeInvalid)
 	judge("PUT /v1/certificate", w.url, request{method: "PUT", path: "/v1/certificate", body: w.signedCertificate(t)}, 200, "")
+	draining := newWorld(t)
+	for _, id := range []uint64{1, 2} {
+		draining.setUp(t, &metadata.UpdateNode{NodeId: id, Generation: 1, Drain: new(true)})
+	}
+	judge("PUT /v1/members/{node}/drain", draining.url, request{method: "PUT", path: "/v1/members/3/drain"}, 409, client.CodeRefused)
 	judge("POST /v1/certificate", newWorld(t, func(c *admin.Config) { c.Renewer = nil }).url, request{method: "POST", path: "/v1/certificate"}, 409, client.CodeRefused)
 	w.mu.Lock()
 	w.live, w.ready[1] = errors.New("the store does not answer"), client.Condition{Name: "caught_up", Detail: "9 behind"}

@@ -15,6 +15,7 @@ import (
 	"net/http/httptrace"
 	"net/netip"
 	"net/url"
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -255,6 +256,10 @@ func (r call) classifyError(res *http.Response, answer []byte, out any) *Error {
 		return lost(r, true, res.StatusCode, err)
 	}
 	failure.Status = res.StatusCode
+	if sent := res.Request.URL.Path; failure.isUnknownRoute() && path.Clean(sent) == sent { // else a name is empty
+		failure.Message = fmt.Sprintf("the node at %s doesn't know %s %s, so it probably runs an older version: ask an upgraded node",
+			res.Request.URL.Host, res.Request.Method, res.Request.URL.EscapedPath())
+	}
 	if r.write && failure.Code == CodeTimeout {
 		failure.Code = CodeUnknownOutcome
 	}

@@ -251,3 +251,23 @@ func TestWriteWithAMisspelledRevisionIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestOldNodeLacksARoute(t *testing.T) {
+	for _, c := range []struct {
+		code    client.Code
+		message string
+		want    string
+	}{
+		{client.CodeNotFound, "no such path: see openapi.yaml for the list", "ask an upgraded node"},
+		{client.CodeMethodNotAllowed, "it supports only DELETE", "ask an upgraded node"},
+		{client.CodeNotFound, "no such key", "no such key"},
+	} {
+		old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			answer(w, c.code.HTTPStatus(), `{"code":"`+string(c.code)+`","message":"`+c.message+`"}`)
+		}))
+		t.Cleanup(old.Close)
+		if _, err := connect(t, old.URL).GetConfig(t.Context(), "k"); !errors.Is(err, c.code) || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %s with %q", err, c.code, c.want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"net/http"
+	"strings"
 )
 
 // Code is the reason why a request failed. Codes are stable. A Code can be used with errors.Is: errors.Is(err, client.CodeNotFound).
@@ -96,6 +97,12 @@ func (e *Error) Error() string {
 		return fmt.Sprintf("%s (leader is node %d)", e.Message, e.Leader)
 	}
 	return e.Message
+}
+
+// isUnknownRoute reports whether the node lacks the request's path or method. Only the text tells
+// an unknown path from a missing key.
+func (e *Error) isUnknownRoute() bool {
+	return e.Code == CodeMethodNotAllowed || e.Code == CodeNotFound && strings.HasPrefix(e.Message, "no such path:")
 }
 
 // Is reports whether target is the error's code.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 // The limits of the checks.
@@ -31,6 +32,9 @@ func Diagnose(f Facts) client.Diagnosis {
 	if f.Blocked != "" { // it reaches no other node, so all else that it sees would mislead
 		step := fmt.Sprintf(`stop it; or, to let it join again, run "rivven-node members unblock %d" on a member`, f.Self)
 		found := one(client.CauseNotJoined, []uint64{f.Self}, step, "the cluster has blocked node %d: %s", f.Self, f.Blocked)
+		return client.Diagnosis{Verdict: client.VerdictUnavailable, Findings: found}
+	}
+	if found := checkLeftBehind(f); found != nil { // the same holds here
 		return client.Diagnosis{Verdict: client.VerdictUnavailable, Findings: found}
 	}
 	d := client.Diagnosis{Verdict: client.VerdictHealthy, Findings: []client.Finding{}}
@@ -129,18 +133,30 @@ func checkNodes(f Facts) []client.Finding {
 			continue // a node that was stopped and has nothing is only listed
 		}
 		if n.Blocked {
-			step := fmt.Sprintf(`run "rivven-node members remove %d", or let it back with "rivven-node members unblock %[1]d"`, n.ID)
+			step := fmt.Sprintf(`run %s, or let it back with "rivven-node members unblock %d"`, removal(n.ID, holds[n.ID]), n.ID)
 			out = append(out, one(client.CauseNodeDown, []uint64{n.ID}, step, "node %d at %s is blocked", n.ID, n.Address)...)
+			continue
+		}
+		if n.OtherCluster {
+			out = append(out, inOtherCluster(&n)...)
 			continue
 		}
 		what := map[client.State]string{client.StateDead: "does not answer any more", client.StateSuspect: "does not answer at the moment", client.StateLeft: "was stopped"}[n.State]
 		if what == "" {
 			what = "has not been seen"
 		}
-		out = append(out, one(client.CauseNodeDown, []uint64{n.ID}, fmt.Sprintf(`start it, or remove it for good with "rivven-node members remove %d"`, n.ID),
+		out = append(out, one(client.CauseNodeDown, []uint64{n.ID}, "start it, or remove it for good with "+removal(n.ID, holds[n.ID]),
 			"node %d at %s %s", n.ID, n.Address, what)...)
 	}
 	return out
+}
+
+// removal returns the commands that remove a node that doesn't run.
+func removal(node uint64, hasReplicas bool) string {
+	if hasReplicas {
+		return fmt.Sprintf(`"rivven-node members drain %d" and then "rivven-node members remove %[1]d"`, node)
+	}
+	return fmt.Sprintf(`"rivven-node members remove %d"`, node)
 }
 
 // checkCertificate splits a warning into the problem and the command that solves it.
@@ -222,12 +238,7 @@ func checkVersions(f Facts) []client.Finding {
 	return one(client.CauseVersionSkew, nil, "finish the upgrade, so that all nodes run the same version", "the nodes run different versions: %s", strings.Join(parts, ", "))
 }
 
-func partitionCount(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
-}
+func partitionCount(n int) string { return plural.Of(n, "partition") }
 
 func nodeList(ids []uint64) string {
 	if len(ids) == 1 {

@@ -60,7 +60,7 @@ func TestFindings(t *testing.T) {
 		}, client.VerdictHealthy, nil},
 		"upgrade":             {func(f *Facts) { f.Nodes[1].Version = "v1.1.0" }, client.VerdictDegraded, []string{"version_skew [] node 2 runs v1.1.0|finish"}},
 		"old feature level":   {func(f *Facts) { f.Nodes[1].FeatureLevel = 1 }, client.VerdictDegraded, []string{"version_skew [2] level 2 yet, so the cluster uses level 1|upgrade node 2"}},
-		"dead node":           {func(f *Facts) { f.Nodes[1].State = client.StateDead }, client.VerdictDegraded, []string{"node_down [2] does not answer any more|remove 2"}},
+		"dead node":           {func(f *Facts) { f.Nodes[1].State = client.StateDead }, client.VerdictDegraded, []string{"node_down [2] does not answer any more|drain 2\" and then \"rivven-node members remove 2"}},
 		"killed a moment ago": {func(f *Facts) { f.Nodes[1].Replica = nil }, client.VerdictDegraded, []string{"node_down [2] at the moment|ask again"}},
 		"removed node": {func(f *Facts) {
 			f.Nodes = append(f.Nodes, Node{ID: 4, State: client.StateDead})
@@ -69,6 +69,17 @@ func TestFindings(t *testing.T) {
 			"partition_down [2 3] 1 partition can|start nodes 2, 3", "node_down [2] any more|", "node_down [3] was stopped|",
 		}},
 		"blocked drain": {func(f *Facts) { f.Nodes[1].Drains = true }, client.VerdictDegraded, []string{"move_blocked [2] 2 partitions can't leave node 2|undrain 2"}},
+		"blocked drain beside too few replicas": {func(f *Facts) {
+			f.Nodes[1].Drains = true
+			f.Partitions[0].Replicas = []uint64{1, 3}
+		}, client.VerdictDegraded, []string{"move_blocked [2] 1 partition can't leave|kinds update cart --replicas 2", "move_blocked [] of 1 partition|add nodes"}},
+		"blocked drain of a topic": {func(f *Facts) {
+			f.Nodes[1].Drains, f.Partitions = true, f.Partitions[:1]
+		}, client.VerdictDegraded, []string{"move_blocked [2] orders needs 3 nodes|add a node, or end the drain"}},
+		"new cluster without a quorum": {func(f *Facts) {
+			f.Leader, f.LostQuorum = 0, "1 of 3 voters are up"
+			f.Nodes = append(f.Nodes, Node{ID: 4, Registered: true, OtherCluster: true})
+		}, client.VerdictUnavailable, []string{"lost_quorum [] 1 of 3|start the missing", "node_down [4] another cluster|stop node 4"}},
 		"too few nodes": {func(f *Facts) {
 			f.Partitions[0].Replicas = []uint64{1, 2}
 			f.Nodes[2].Weight = 0
@@ -76,7 +87,7 @@ func TestFindings(t *testing.T) {
 		"nobody else runs the kind": {func(f *Facts) {
 			f.Partitions[1].Replicas = []uint64{1, 2}
 			f.Nodes[2].Kinds = nil
-		}, client.VerdictDegraded, []string{"move_blocked [] cart/0 with 2 of 3|add nodes"}},
+		}, client.VerdictDegraded, []string{"move_blocked [] cart/0 with 2 of 3|kinds update cart --replicas 2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := healthy()

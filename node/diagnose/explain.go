@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 // Explain says why the replicas of a topic or a kind are on their nodes, and not on others. It returns nil if the facts have no such partitions.
@@ -71,7 +72,7 @@ func placementReason(n *Node, p *Partition, held, able int, weights uint32) stri
 	case !n.takes(p):
 		return "does not run the kind: " + leaves
 	case able <= p.Factor:
-		return fmt.Sprintf("one of each partition: %d nodes for %d replicas", able, p.Factor)
+		return fmt.Sprintf("one of each partition: %s for %s", plural.Of(able, "node"), plural.Of(p.Factor, "replica"))
 	}
 	return fmt.Sprintf("its share: weight %d of %d", n.Weight, weights)
 }

@@ -35,6 +35,9 @@ type Node struct {
 	Address string
 	State   client.State // according to the membership
 
+	// OtherCluster is true if the last connection to the node was refused for its cluster id.
+	OtherCluster bool
+
 	// These come from the metadata.
 	Registered bool
 	Voter      bool // in the metadata group

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 // partitionName returns the name of a partition as the commands show it.
@@ -57,31 +58,43 @@ func checkMoves(f Facts) []client.Finding {
 		drains[n.ID] = n.Drains
 	}
 	able := takers(f)
-	var first *Partition
+	var held, short []*Partition // on nodes that drain; with too few replicas
 	var leaving []uint64
-	count := 0
 	for i := range f.Partitions {
 		p := &f.Partitions[i]
 		away := slices.DeleteFunc(slices.Clone(p.Replicas), func(id uint64) bool { return !drains[id] })
-		if able[p.Name] >= p.Factor || len(p.Replicas) >= p.Factor && len(away) == 0 {
-			continue
+		switch {
+		case able[p.Name] >= p.Factor:
+		case len(away) > 0:
+			held, leaving = append(held, p), append(leaving, away...)
+		case len(p.Replicas) < p.Factor:
+			short = append(short, p)
 		}
-		if count++; first == nil || len(away) > 0 && len(leaving) == 0 {
-			first = p
-		}
-		leaving = append(leaving, away...)
 	}
-	if first == nil {
-		return nil
+	var out []client.Finding
+	if len(held) > 0 {
+		p := held[0]
+		slices.Sort(leaving)
+		leaving = slices.Compact(leaving)
+		step := fmt.Sprintf(`add a node%s, or end the drain with "rivven-node members undrain %d"`, orFewerReplicas(p, able[p.Name]), leaving[0])
+		out = one(client.CauseMoveBlocked, leaving, step, "%s can't leave %s: %s needs %s for its replicas, and has %d",
+			partitionCount(len(held)), nodeList(leaving), p.Name, plural.Of(p.Factor, "node"), able[p.Name])
 	}
-	slices.Sort(leaving)
-	leaving = slices.Compact(leaving)
-	if len(leaving) > 0 {
-		return one(client.CauseMoveBlocked, leaving, fmt.Sprintf(`add a node, or end the drain with "rivven-node members undrain %d"`, leaving[0]),
-			"%s can't leave %s: %s needs %d nodes that take replicas, and there are %d", partitionCount(count), nodeList(leaving), first.Name, first.Factor, able[first.Name])
+	if len(short) > 0 {
+		p := short[0]
+		out = append(out, one(client.CauseMoveBlocked, nil, "add nodes"+orFewerReplicas(p, able[p.Name]),
+			"too few replicas of %s, such as %s with %d of %d: the number of nodes that can take them is %d",
+			partitionCount(len(short)), partitionName(p), len(p.Replicas), p.Factor, able[p.Name])...)
 	}
-	return one(client.CauseMoveBlocked, nil, "add nodes",
-		"too few replicas of %s, such as %s with %d of %d: the number of nodes that can take them is %d", partitionCount(count), partitionName(first), len(first.Replicas), first.Factor, able[first.Name])
+	return out
+}
+
+// orFewerReplicas returns the alternative to more nodes, or "". Topics have none.
+func orFewerReplicas(p *Partition, nodes int) string {
+	if !p.Kind || nodes == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`, or accept less redundancy with "rivven-node kinds update %s --replicas %d"`, p.Name, nodes)
 }
 
 // takers returns for each topic and kind how many nodes can take replicas.

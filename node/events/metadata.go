@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -109,13 +110,13 @@ func eventOf(index uint64, command, result proto.Message) (client.Event, bool) {
 		return client.Event{Type: client.EventNodeRemoved, Node: c.GetNodeId(), Message: fmt.Sprintf("node %d is removed from the metadata", c.GetNodeId())}, true
 	case *metadata.CreateTopic:
 		t := result.(*metadata.TopicChanged).GetTopic().GetTopic()
-		return client.Event{Type: client.EventTopicCreated, Topic: c.GetName(), Message: fmt.Sprintf("topic %s is created with %d partitions", c.GetName(), t.GetPartitions())}, true
+		return client.Event{Type: client.EventTopicCreated, Topic: c.GetName(), Message: fmt.Sprintf("topic %s is created with %s", c.GetName(), plural.Of(t.GetPartitions(), "partition"))}, true
 	case *metadata.DeleteTopic:
 		t := result.(*metadata.TopicChanged).GetTopic().GetTopic()
 		deleted := !t.GetRemoving() || t.GetRevision() != index // otherwise further partitions are left
 		return client.Event{Type: client.EventTopicDeleted, Topic: c.GetName(), Message: fmt.Sprintf("topic %s is deleted", c.GetName())}, deleted
 	case *metadata.CreateKind:
-		return client.Event{Type: client.EventKindCreated, Kind: c.GetName(), Message: fmt.Sprintf("kind %s is created with %d partitions", c.GetName(), len(c.GetPartitions()))}, true
+		return client.Event{Type: client.EventKindCreated, Kind: c.GetName(), Message: fmt.Sprintf("kind %s is created with %s", c.GetName(), plural.Of(len(c.GetPartitions()), "partition"))}, true
 	case *metadata.DeleteKind:
 		return client.Event{Type: client.EventKindDeleted, Kind: c.GetName(), Message: fmt.Sprintf("kind %s is deleted", c.GetName())}, true
 	}

@@ -133,7 +133,7 @@ func TestCommandsOfTheMetadata(t *testing.T) {
 	l.apply(&metadata.UpdateNode{NodeId: 2, Generation: 1, Drain: &drain})
 	l.apply(&metadata.MoveKindPartition{Kind: "cart", Id: kind, Version: 1, Replicas: replicas(1, 3).GetReplicas(), Reason: "node drains"})
 	l.apply(&metadata.MoveKindPartition{Kind: "cart", Id: kind, Version: 1}) // refused
-	l.expect("kind_created: kind cart is created with 1 partitions", "move_finished: cart/0 is on nodes [1 2]", "drain_started: node 2 drains: its replicas move to other nodes",
+	l.expect("kind_created: kind cart is created with 1 partition", "move_finished: cart/0 is on nodes [1 2]", "drain_started: node 2 drains: its replicas move to other nodes",
 		"move_started: cart/0 moves to nodes [1 3]: node drains")
 
 	topic := &metadata.CreateTopic{Name: "orders", Id: []byte("0123456789abcdef"), ReplicationFactor: 1, MinIsr: 1}

@@ -2,12 +2,14 @@ package survey_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -71,12 +73,28 @@ func TestLostPartitionsLeaveTheNodesReady(t *testing.T) {
 		c.replaceDisk(a)
 		c.replaceDisk(b)
 		c.RunFor(30 * time.Second)
-		c.finds(survivor, client.CausePartitionDown, "store/0", "has lost its data", fmt.Sprintf("repair plan --lost %d,%d", a, b))
+		c.finds(survivor, client.CausePartitionDown, "store/0", "has lost its data", `"rivven-node repair plan"`)
 		for id := 1; id <= 5; id++ {
 			c.until("the node is ready", func() string { return c.unready(id) })
 		}
 		v := c.view(a)
 		c.Require("it is not safe", v.Redundancy().MissingOnRunningNodes != "" && v.CanStop(pair[2].NodeId).Answer == client.StopUnsafe, "%v", v.Redundancy())
+	})
+}
+
+func TestRepairAdviceNamesAllSilentNodes(t *testing.T) {
+	simulate(t, 5, 1, func(c cluster) {
+		replicas := c.View().Table().KindPartition("store", 0).GetReplicas()
+		holders := []int{int(replicas[0].NodeId), int(replicas[1].NodeId), int(replicas[2].NodeId)}
+		c.replaceDisk(holders[0])
+		c.replaceDisk(holders[1])
+		c.RunFor(30 * time.Second)
+		other := 1
+		for slices.Contains(holders, other) {
+			other++
+		}
+		c.Node(other).Crash(testkit.LoseUnsynced)
+		c.finds(holders[2], client.CausePartitionDown, fmt.Sprintf(`"rivven-node repair plan --lost %d"`, other))
 	})
 }
 
@@ -89,6 +107,27 @@ func TestFailingSnapshots(t *testing.T) {
 		c.noSnapshot = false
 		ask[consensus.SnapshotTaken](c, 1, c.replicas()[0], &consensus.TakeSnapshot{})
 		c.requireHealthy(2)
+	})
+}
+
+func TestLogsStayAboveTheirBudget(t *testing.T) {
+	simulateWith(t, 3, 1, func(_ int, cfg *node.Config) { cfg.Budget.LogMiB = 8 }, func(c cluster) {
+		c.noSnapshot = true
+		for range 145 {
+			write := consensus.NewPropose(&metadata.SetConfig{Key: "k", Value: make([]byte, 60_000)})
+			_, _ = c.Node(1).Ask(c.replicas()[0], write, 200*time.Millisecond) // the last ones may wait for room
+		}
+		c.RunFor(2 * time.Second)
+		early := c.diagnosis(2).Findings
+		c.Require("a burst is no finding", !slices.ContainsFunc(early, func(f client.Finding) bool { return f.Cause == client.CauseLogBudget }), "%v", early)
+		c.finds(2, client.CauseLogBudget, "budget of 8 MiB for logs", "budget.log_mib")
+		c.noSnapshot = false
+		c.until("the findings end", func() string {
+			if d := c.diagnosis(2); d.Verdict != client.VerdictHealthy {
+				return fmt.Sprint(d)
+			}
+			return ""
+		})
 	})
 }
 

@@ -52,8 +52,8 @@ func collect(ctx actor.Context, cfg Config, r *reporter, then func(*View)) {
 	v, env := newView(cfg.NodeID, cfg.Local()), actors.EnvOf(ctx)
 	c := &collection{ctx: ctx, env: env, cfg: cfg, reporter: r, view: v, deadline: env.Boot() + collectTime}
 	steps := []func(next func()){
-		c.readMembers, c.askMetadataReplicas, c.findRefusal,
-		c.readNodes, c.readBlocked, c.readTopics, c.readKinds,
+		c.readMembers, c.askMetadataReplicas,
+		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds,
 		c.askForReports, c.askOldNodes, c.judgeAndRecheck,
 	}
 	var next func()
@@ -128,17 +128,33 @@ func (c *collection) askMetadataReplicas(next func()) {
 	}, next)
 }
 
-// findRefusal finds out whether this node reaches no other one because it is blocked.
+// findRefusal finds out whether nodes are silent because they belong to another cluster, or all
+// because this node is blocked.
 func (c *collection) findRefusal(next func()) {
-	if count(c.view.nodes, func(n *node) bool { return n.meta != nil }) > 1 {
+	alone := count(c.view.nodes, func(n *node) bool { return n.meta != nil }) <= 1
+	silent := map[string]*node{}
+	for _, n := range c.view.nodes {
+		if n.record == nil || n.meta != nil || n.member.Up() {
+			continue
+		}
+		silent[n.record.GetAddress()] = n
+		if n.member == nil && !n.blocked { // nothing else may dial it; the next view has the result
+			askStatus(c.ctx, actor.NewPID(n.record.GetAddress(), c.cfg.Meta.GetId()), func(*consensus.Status, error) {})
+		}
+	}
+	if !alone && len(silent) == 0 {
 		next()
 		return
 	}
 	ask(c.ctx, c.cfg.Remote, &remote.GetStatus{}, statusTimeout, func(res any, _ error) {
 		if st, ok := res.(*remote.Status); ok {
 			for i := range st.Peers {
-				if p := &st.Peers[i]; p.State != remote.PeerConnected && strings.Contains(p.LastError, "by the peer (blocked)") {
+				switch p := &st.Peers[i]; {
+				case p.State == remote.PeerConnected:
+				case alone && strings.Contains(p.LastError, "by the peer (blocked)"):
 					c.view.refusal = clip(p.Address + ": " + p.LastError)
+				case silent[p.Address] != nil:
+					silent[p.Address].foreign = strings.Contains(p.LastError, "(cluster)")
 				}
 			}
 		}

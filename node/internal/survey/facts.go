@@ -64,6 +64,7 @@ func (n *node) facts(voters []*consensus.Peer) diagnose.Node {
 		Name:         cmp.Or(n.member.GetName(), n.record.GetName()),
 		Address:      cmp.Or(n.member.GetAddress(), n.record.GetAddress()),
 		State:        StateName(n.member.GetState()),
+		OtherCluster: n.foreign,
 		Registered:   n.record != nil,
 		Voter:        slices.ContainsFunc(voters, func(p *consensus.Peer) bool { return p.GetNodeId() == n.id }),
 		Blocked:      n.blocked,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 const (
@@ -27,12 +28,7 @@ func (v *View) findings() []client.Finding {
 	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.reportedFindings())
 }
 
-func groupCount(n int) string {
-	if n == 1 {
-		return "1 group"
-	}
-	return fmt.Sprintf("%d groups", n)
-}
+func groupCount(n int) string { return plural.Of(n, "group") }
 
 func idList(ids []uint64) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
@@ -97,9 +93,24 @@ func (v *View) lostFindings() []client.Finding {
 		steps = append(steps, "start the nodes that have its data")
 	}
 	if empty || len(gone) > 0 && lost[0].Kind != nil {
-		steps = append(steps, fmt.Sprintf("if the data is gone for good, run %q", "rivven-node repair plan --lost "+cmp.Or(idList(gone), "IDS")))
+		steps = append(steps, fmt.Sprintf("if the data is gone for good, run %q", v.repairCommand()))
 	}
 	return summarize(client.CausePartitionDown, lost, below(unobserved), "the quorum is lost", strings.Join(steps, "; "))
+}
+
+// repairCommand returns the command that plans a repair. It must name every node that doesn't
+// answer, also one that the lost groups are not known to have a replica on.
+func (v *View) repairCommand() string {
+	var silent []uint64
+	for _, n := range v.nodes {
+		if n.record != nil && n.meta == nil && !n.reported {
+			silent = append(silent, n.id)
+		}
+	}
+	if len(silent) == 0 {
+		return "rivven-node repair plan"
+	}
+	return "rivven-node repair plan --lost " + idList(silent)
 }
 
 func (v *View) stateFindings() []client.Finding {

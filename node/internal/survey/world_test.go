@@ -46,11 +46,16 @@ type cluster struct {
 // simulate runs a script once the redundancy is complete.
 func simulate(t *testing.T, nodes int, partitions uint32, script func(cluster)) {
 	t.Helper()
+	simulateWith(t, nodes, partitions, nil, script)
+}
+
+func simulateWith(t *testing.T, nodes int, partitions uint32, configure func(int, *node.Config), script func(cluster)) {
+	t.Helper()
 	f := &faults{}
 	kind := ringactor.Kind{Name: "store", Type: metadata.KindMachine, Partitions: partitions, ReplicationFactor: 3, Open: func(partition.Group) ringactor.Replica {
 		return ringactor.Replica{Machine: func() consensus.Machine { return machine{metadata.New(), f} }}
 	}}
-	testkit.Run(t, testkit.Scenario{Nodes: nodes, For: time.Millisecond, Kinds: []ringactor.Kind{kind}, Setup: func(w *testkit.World) {
+	testkit.Run(t, testkit.Scenario{Nodes: nodes, Configure: configure, For: time.Millisecond, Kinds: []ringactor.Kind{kind}, Setup: func(w *testkit.World) {
 		*f = faults{}
 		c := cluster{w, f}
 		w.AwaitLeader(10 * time.Second)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 const drainPoll = time.Second
@@ -62,7 +63,7 @@ func (a program) followDrain(ctx context.Context, c *client.Client, status *clie
 			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("the drain of node %d was ended by somebody else", status.Node)}
 		}
 		if status.Blocked != "" && status.Leaders == 0 {
-			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("node %d leads nothing any more, but keeps %d replicas: %s", status.Node, status.Replicas, status.Blocked)}
+			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("node %d leads nothing any more, but its drain is blocked: %s", status.Node, status.Blocked)}
 		}
 		if line := progress.line(status, time.Now()); line != said && a.Output != command.FormatJSON {
 			_, _ = fmt.Fprintln(a.Err, line) // progress: the result doesn't depend on it
@@ -71,7 +72,7 @@ func (a program) followDrain(ctx context.Context, c *client.Client, status *clie
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
-			return nil, &client.Error{Code: client.CodeTimeout, Message: fmt.Sprintf("node %d still has %d replicas and %d leaderships; the drain continues", status.Node, status.Replicas, status.Leaders), Cause: ctx.Err()}
+			return nil, &client.Error{Code: client.CodeTimeout, Message: fmt.Sprintf("node %d still has %s; the drain continues", status.Node, holdings(status)), Cause: ctx.Err()}
 		}
 		next, err := c.Drained(ctx, status.Node)
 		switch {
@@ -84,6 +85,10 @@ func (a program) followDrain(ctx context.Context, c *client.Client, status *clie
 	return status, nil
 }
 
+func holdings(s *client.DrainStatus) string {
+	return plural.Of(s.Replicas, "replica") + " and " + plural.Of(s.Leaders, "leadership")
+}
+
 // drainProgress estimates when a drain ends.
 type drainProgress struct {
 	began    time.Time
@@ -91,9 +96,12 @@ type drainProgress struct {
 }
 
 func (p drainProgress) line(s *client.DrainStatus, now time.Time) string {
-	line := fmt.Sprintf("node %d: %d replicas and %d leaderships left", s.Node, s.Replicas, s.Leaders)
+	line := fmt.Sprintf("node %d: %s left", s.Node, holdings(s))
 	if s.VoteNeeded {
 		line += ", and the metadata needs its vote"
+	}
+	if s.Blocked != "" {
+		return line + "; " + s.Blocked
 	}
 	if moved := p.replicas - s.Replicas; moved > 0 && s.Replicas > 0 {
 		left := now.Sub(p.began) * time.Duration(s.Replicas) / time.Duration(moved)

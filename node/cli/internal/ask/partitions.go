@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 func (a program) partitions() *cobra.Command {
@@ -46,7 +47,7 @@ func (a program) explanationTables(b *bytes.Buffer, e *client.Explanation) {
 	if e.Topic {
 		what = "topic"
 	}
-	fmt.Fprintf(b, "%s %s, %d replicas of each partition\n\n", what, e.Name, e.ReplicationFactor)
+	fmt.Fprintf(b, "%s %s, %s of each partition\n\n", what, e.Name, plural.Of(e.ReplicationFactor, "replica"))
 	nodes := command.Table{Header: []string{"NODE", "ZONE", "REPLICAS", "OF ALL", "WHY"}}
 	for _, n := range e.Nodes {
 		nodes.Row(n.ID, orDash(n.Zone), n.Replicas, n.All, n.Reason)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 func (a program) peers() *cobra.Command {
@@ -36,7 +37,7 @@ func (a program) peers() *cobra.Command {
 }
 
 func (a program) peerTables(b *bytes.Buffer, p *client.Peers, classes bool) {
-	fmt.Fprintf(b, "node %d, other nodes have opened %d connections to it\n\n", p.Self, p.Connections)
+	fmt.Fprintf(b, "node %d, other nodes have opened %s to it\n\n", p.Self, plural.Of(p.Connections, "connection"))
 	t := command.Table{Header: []string{"ID", "NAME", "STATE", "ADDRESS", "RTT", "LOST", "SENT", "RECEIVED", "DROPPED"}}
 	perClass := command.Table{Header: []string{"ADDRESS", "CLASS", "SENT", "BYTES", "RECEIVED", "BYTES", "QUEUED", "OF", "DROPPED"}}
 	for i := range p.Peers {

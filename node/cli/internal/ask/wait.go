@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 const (
@@ -69,7 +70,7 @@ Exit codes: 0 the cluster is ready, 2 wrong usage, 5 it was not ready within --t
 				_, _ = fmt.Fprintln(a.Err, "warning: the node that answered is too old to say whether replicas have caught up: ask an upgraded one")
 			}
 			return a.Print(result, func(b *bytes.Buffer) {
-				fmt.Fprintf(b, "cluster %s is ready: %d nodes, leader %d\n", result.ClusterID, result.Nodes, result.Leader)
+				fmt.Fprintf(b, "cluster %s is ready: %s, leader %d\n", result.ClusterID, plural.Of(result.Nodes, "node"), result.Leader)
 			})
 		},
 	}

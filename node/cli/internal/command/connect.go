@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
@@ -151,7 +152,7 @@ func (o *Connection) CompleteTopics(cmd *cobra.Command, args []string, prefix st
 		}
 		var names []string
 		for _, t := range topics.Topics {
-			names = append(names, fmt.Sprintf("%s\t%d partitions", t.Name, len(t.Partitions)))
+			names = append(names, fmt.Sprintf("%s\t%s", t.Name, plural.Of(len(t.Partitions), "partition")))
 		}
 		return names, nil
 	})
