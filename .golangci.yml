@@ -271,7 +271,7 @@ linters:
             - $gostd
         ringactor:
           list-mode: strict
-          files: ["**/ringactor/*.go", "!$test"]
+          files: ["**/ringactor/*.go", "**/ringactor/internal/manager/**", "!$test"]
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/actors$

@@ -1,39 +1,44 @@
-// Package ringactor has replicated actors, which any node reaches by key, and the partition manager, which decides on which nodes they are.
+// Package ringactor is the API of apps: replicated actors, which any node reaches by key.
+// An app imports this package and package node.
 //
-// # Replicated actors
+// # Kinds
 //
-// [Durable] defines actors with a state that survives the loss of a node, [Machine] a replicated state machine of your own:
+// [Durable] defines actors with a state that survives the loss of a node:
 //
-//	var carts = ringactor.Durable("cart", func(t *ringactor.Turn, cart *pb.Cart, message proto.Message) (proto.Message, error) { … })
+//	var carts = ringactor.Durable("cart", handle)
 //
-//	n, err := node.Start(ctx, system, cfg, node.WithKinds(carts))                                // on every node
-//	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})      // from any node
-//	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})                                         // from an actor
+//	n, err := node.Start(ctx, system, cfg, node.WithKinds(carts)) // on every node
 //
-// The keys of a kind are divided into partitions. Each is a Raft group on three nodes, which the cluster chooses and changes when nodes join, drain or fail.
+// The keys of a kind are divided into [Partitions]. Each is a Raft group with three [Replicas],
+// which the cluster moves when nodes join, drain or fail. [Machine] replicates a state machine of
+// your own in the same way.
 //
-// # The partition manager
+// # Turns
 //
-// Every node runs one, the actor [actors.NameRing]. [Props] makes it from a [Config]; package node spawns it. It also places the partitions of topics, which belong to data planes outside of the
-// cluster; [github.com/hupe1980/rivven-cluster/actors/partition] has the requests for them.
+// The handler gets the messages of a key one after the other. It changes the state and answers:
 //
-// Partitions are placed by the metadata, a replicated table that all nodes agree on, and not by a hash ring. For sharding that needs no consensus, package node
-// offers a consistent-hash ring over the alive members, (*Node).HashRing().
+//	func handle(t *ringactor.Turn, cart *pb.Cart, message proto.Message) (proto.Message, error)
 //
-//	swim ────── Joined, Died, Left, … ───────▶ ring ── Propose(plan) ──▶ raft/meta     on the controller
-//	raft/meta ─ Applied, LeaderChanged ──────▶ ring ── HostGroups ─────▶ groups        which runs the replicas of kinds
-//	groups ──── GroupSettled ────────────────▶ ring ── ReportSettled ──▶ ring of the controller
-//	clients ─── CreateTopic, ListTopics, … ──▶ ring ── forward once ───▶ ring of the controller
+// Its [Turn] has the key and the time, sets reminders and deletes the key. A unit test calls the
+// handler with [NewTurn].
 //
-// The controller is the node whose replica leads the metadata group. It registers nodes, creates kinds, plans with package placement, and proposes each plan as one batch of
-// commands of package metadata.
+// # Requests
 //
-// Guarantees:
-//   - Only commands of the metadata group change the partition table. Each is a compare-and-set on epochs, versions and generations, so a plan that was made on an old state is
-//     refused and planned again.
-//   - A dead node keeps the leadership of its topics' partitions for the grace period. Then in-sync replicas are elected with higher epochs. A node that leaves
-//     loses leadership at once. One that restarts within the grace period continues to lead, with a higher epoch.
-//   - The partitions of a kind are Raft groups, which elect their leaders themselves. The metadata only says which replicas they should have. The replicas of a group are not
-//     changed before the first ones have created it.
-//   - A request that fails says with its code whether it had no effect, or may have had one.
+// [Request] waits for the answer. An actor must not wait, so it sends to [Kind.PID]:
+//
+//	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
+//	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})
+//
+// [Apply] and [Read] send commands and queries to a [Machine].
+//
+// # Errors
+//
+// After [ErrUnknownOutcome] a request may have taken effect; [WithRequestID] makes it safe to
+// repeat. After any other error it had none. A handler says no with [Refuse], and [RefusalReason]
+// tells the caller why.
+//
+// # What apps don't need
+//
+// Package node starts the partition manager, which places the partitions, with [Props], [Config],
+// [Reconfigure], [KindTags], [WireTypes] and the tags.
 package ringactor

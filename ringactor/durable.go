@@ -23,7 +23,12 @@ import (
 //	At(time, message)
 //	CancelReminders()
 //	Delete()                     removes the state of the key and its reminders
+//	Reminders() []Reminder       for tests: the reminders that this turn has set
+//	Deleted() bool               for tests: whether it has called Delete
 type Turn = durable.Turn
+
+// Reminder is a reminder that a turn has set: its Message is due At a time.
+type Reminder = durable.TurnReminder
 
 // NewTurn returns a turn for a unit test that calls a handler.
 func NewTurn(key string, now time.Time) *Turn { return durable.NewTurn(key, now) }
@@ -120,7 +125,8 @@ func wrapHandler[S proto.Message](handler func(*Turn, S, proto.Message) (proto.M
 	}
 }
 
-// Refuse returns an error for a handler to refuse a request. The caller receives a *[partition.Error] with the reason, a stable word such as "overdraft", and the message.
+// Refuse returns an error for a handler to refuse a request. The caller receives [ErrRefused] with
+// the message. [RefusalReason] returns the reason, a stable word such as "overdraft".
 func Refuse(reason, format string, args ...any) error {
 	return &consensus.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
@@ -133,7 +139,7 @@ func Unhandled(message proto.Message) error {
 // Machine returns a kind of replicated state machines: each partition applies the same commands in the same order on all its replicas. It has one partition by default. [Apply] sends a
 // command, [Read] a query.
 //
-// A command that the machine refuses with a *[consensus.Refusal] fails with a *[partition.Error] that has the reason.
+// A command that the machine refuses with a *[consensus.Refusal] fails with [ErrRefused] and its [RefusalReason].
 //
 // Unlike the handler of a durable kind, Apply runs on every replica, and again after a restart. So a change of what a command does must only take effect for commands that ask for it,
 // for example by a new field, once all nodes have the new version. Replicas run only on nodes that have the kind.
@@ -147,9 +153,14 @@ func Machine(name string, machine func() consensus.Machine, options ...KindOptio
 //
 //	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})
 //
-// The answer is the handler's message, an emptypb.Empty where it returned none, or a *[partition.Failed]. It comes within ten seconds. The requests of one actor to a key are handled in their
+// The answer is the handler's message, an emptypb.Empty where it returned none, or a *[Failed]. It comes within ten seconds. The requests of one actor to a key are handled in their
 // order.
 func (k Kind) PID(key string) *actor.PID { return router.PID(k.Name, key) }
+
+// Call gives an actor's request the options of [Request]:
+//
+//	ctx.Request(carts.PID("user-42"), &ringactor.Call{Message: add, ID: order, Timeout: time.Minute})
+type Call = router.Call
 
 // Node is a running node; *node.Node implements it.
 type Node interface{ System() *actor.ActorSystem }
@@ -161,15 +172,15 @@ type RequestOption = router.Option
 // receives the first answer. A request that was refused had no effect, so it is handled again.
 //
 // [RequestIDRetention] sets another time. The same id with another type of message fails with
-// partition.ErrInvalid. A read with an id is stored like a change.
+// [ErrInvalid]. A read with an id is stored like a change.
 func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 
 // Request sends a message to a key of a durable kind and returns the answer. It takes effect at most once. It waits until ctx ends, or for 10 seconds if ctx has no deadline.
 //
 //	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
 //
-// Errors are those of package [github.com/hupe1980/rivven-cluster/actors/partition], for errors.Is. After partition.ErrUnknownOutcome the request may have taken effect: repeat it safely with the
-// same [WithRequestID]. After any other error it had none. A handler's [Refuse] arrives as a *partition.Error with its Reason.
+// After [ErrUnknownOutcome] the request may have taken effect: repeat it safely with the
+// same [WithRequestID]. After any other error it had none. A handler's [Refuse] arrives as [ErrRefused].
 //
 // A key has 1 to 1,024 bytes of UTF-8. An answer of another type than T is ErrUnknownOutcome. The
 // error after a timeout also matches context.DeadlineExceeded, and that after a cancellation

@@ -1,0 +1,66 @@
+package ringactor
+
+import (
+	"errors"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+// The errors of requests, for errors.Is. After all but the first, the request had no effect.
+
+// ErrUnknownOutcome means that the request may have taken effect, or may still do so.
+// It is safe to repeat with the same [WithRequestID].
+var ErrUnknownOutcome = partition.ErrUnknownOutcome
+
+// ErrRefused means that the handler or the state machine said no. See [RefusalReason].
+var ErrRefused = partition.ErrRefused
+
+// ErrInvalid means that the request is wrong, for example its key, or is [Unhandled].
+var ErrInvalid = partition.ErrInvalid
+
+// ErrNotFound means that the cluster doesn't have the kind.
+var ErrNotFound = partition.ErrNotFound
+
+// ErrNoLeader means that no leader is known. Try again later.
+var ErrNoLeader = partition.ErrNoLeader
+
+// ErrUnavailable means that the partition wasn't reached in time, or the node is stopping.
+var ErrUnavailable = partition.ErrUnavailable
+
+// ErrBusy means that a limit is reached, such as that of waiting requests. Try again later.
+var ErrBusy = partition.ErrBusy
+
+// ErrOverBudget means that the state would grow while a node is at its budget.
+// It is a case of [ErrBusy]. Reads and deletes still work.
+var ErrOverBudget = partition.ErrOverBudget
+
+// ErrTooLarge means that a message, a state or a whole turn exceeds its limit.
+var ErrTooLarge = partition.ErrTooLarge
+
+// ErrPanicked means that the handler panicked.
+var ErrPanicked = partition.ErrPanicked
+
+// Error is the failure of a request, for errors.As. It has a Code, a Message and a Reason.
+type Error = partition.Error
+
+// Failed is the answer that an actor receives if its request to [Kind.PID] fails. Its method
+// AsError returns an *[Error].
+type Failed = partition.Failed
+
+// RefusalReason returns the reason that was given to [Refuse], or "" if err is no such refusal.
+// err may be wrapped, and may come from a request or from a handler that a test calls.
+func RefusalReason(err error) string {
+	if failure, ok := errors.AsType[*Error](err); ok {
+		// Other failures have reasons too, but not the app's. An Error without a code reaches the
+		// caller as a refusal.
+		if failure.Code == partition.CodeRefused || failure.Code == partition.CodeUnspecified {
+			return failure.Reason
+		}
+		return ""
+	}
+	if refusal, ok := errors.AsType[*consensus.Refusal](err); ok {
+		return refusal.Reason
+	}
+	return ""
+}

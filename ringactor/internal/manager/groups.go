@@ -1,0 +1,282 @@
+package manager
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// maxReported bounds the groups in one report to the controller.
+const maxReported = 1_000
+
+// kindGroups tells the actor [actors.NameGroups] which replicas of kinds this node should have, and the router where they are. It runs the servers of their partitions, and reports
+// to the controller which groups have reached the wanted replicas.
+type kindGroups struct {
+	m      *manager
+	opened *openedReplicas
+	// sentState is the state that the hosting actor and the router received last, sentIndex the last log index at which the kinds were those, and sentGroups the message with
+	// the groups that this node runs in it.
+	sentState  *metadata.State
+	sentIndex  uint64
+	sentGroups *consensus.HostGroups
+	// servers has the running servers by the name of the group.
+	servers map[string]*server
+	// stopping is set once the manager stops, and its servers with it.
+	stopping bool
+	// retryNeeded is true if a server could not be started or has stopped by itself.
+	retryNeeded bool
+	// openedCount is the number of opened replicas when syncServers last ran.
+	openedCount int
+	// unreported has the groups that are not reported yet. While it isn't nil, a reportDue is in the mailbox.
+	unreported *partition.ReportSettled
+	// comparedKinds has the ids of the kinds whose settings were compared with those of this node.
+	comparedKinds map[string]uint64
+}
+
+type server struct {
+	pid      *actor.PID
+	stopping bool
+}
+
+// reportDue is sent to the manager itself. It arrives behind the GroupSettled events that are already in the mailbox, so that they go into one report.
+type reportDue struct{}
+
+// update sends the wanted groups to the hosting actor and to the router if they have changed. With again it sends them in any case, because a receiver may have restarted.
+func (g *kindGroups) update(ctx actor.Context, again bool) {
+	cache := &g.m.cache
+	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState)
+	if !g.m.freshness.confirmed {
+		return
+	}
+	g.opened.setFeatureLevel(cache.state.MinFeatureLevel())
+	if g.sentIndex = cache.index; !changed && !again {
+		return
+	}
+	if changed {
+		state := cache.state
+		wanted := wantedGroups{state: state, index: cache.index, node: g.m.cfg.NodeID, opened: g.opened, leaders: map[string][]uint64{}}
+		for k := range state.Kinds() {
+			if canLead(state.Node(wanted.node), k.Name) { // otherwise this node gives up its leaderships anyway
+				wanted.leaders[k.Name] = preferredLeaders(state, k)
+			}
+		}
+		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate}
+		g.compareSettings()
+		g.syncServers(ctx)
+	}
+	ctx.Request(g.m.cfg.Groups, g.sentGroups)
+	ctx.Send(g.m.cfg.Router, g.m.detour.table(*g.sentState))
+}
+
+// wantedGroups derives from one state of the metadata which groups should exist, and with which replicas. It is immutable.
+type wantedGroups struct {
+	state   metadata.State
+	index   uint64 // the log index of the state
+	node    uint64
+	opened  *openedReplicas
+	leaders map[string][]uint64 // the preferred ones, by kind and partition
+}
+
+// onThisNode returns the groups with a wanted replica on this node, in the order of their names.
+func (w wantedGroups) onThisNode() []consensus.HostedGroup {
+	var groups []consensus.HostedGroup
+	for p := range w.state.KindPartitions() {
+		if isWantedOn(w.state.Node(w.node), p) {
+			groups = append(groups, w.hostedGroup(w.state.Kind(p.Kind), p))
+		}
+	}
+	slices.SortFunc(groups, func(a, b consensus.HostedGroup) int { return strings.Compare(a.Group, b.Group) })
+	return groups
+}
+
+// isWantedOn reports whether a partition should have a replica on a node, in its present data directory.
+func isWantedOn(n *metadata.Node, p *metadata.KindPartition) bool {
+	return slices.ContainsFunc(p.Replicas, func(r *metadata.KindReplica) bool { return r.NodeId == n.GetNodeId() && r.Replica == n.GetReplica() })
+}
+
+// locate implements Locate of [consensus.HostGroups].
+func (w wantedGroups) locate(group string) (consensus.HostedGroup, bool) {
+	id, ok := partition.ParseGroup(group)
+	if k := w.state.Kind(id.Kind); ok && k != nil && k.Id <= id.KindID {
+		switch p := w.state.KindPartition(id.Kind, id.Partition); {
+		case p == nil:
+		case k.Group(p) == id:
+			return w.hostedGroup(k, p), true
+		default: // a repair has replaced it, or has written it and is not complete
+			return consensus.HostedGroup{Group: group, Fenced: id.KindID < p.GroupId}, true
+		}
+	}
+	// The id of a kind is the log index of its creation: if the state contains that, the kind was deleted.
+	return consensus.HostedGroup{Group: group}, !ok || id.KindID > w.index
+}
+
+func (w wantedGroups) hostedGroup(k *metadata.Kind, p *metadata.KindPartition) consensus.HostedGroup {
+	id := k.Group(p)
+	hosted := consensus.HostedGroup{Group: id.Name(), Version: p.Version, SettledVersion: p.SettledVersion, Machine: w.opened.machine(k, id)}
+	leaders := w.leaders[k.Name]
+	for _, r := range p.Replicas {
+		n := w.state.Node(r.NodeId)
+		hosted.Replicas = append(hosted.Replicas, consensus.HostedReplica{
+			Peer:    &consensus.Peer{NodeId: r.NodeId, Replica: r.Replica, Address: n.GetAddress()},
+			CanLead: canLead(n, k.Name), Preferred: leaders != nil && leaders[p.Partition] == r.NodeId,
+		})
+	}
+	return hosted
+}
+
+// compareSettings warns once if a kind was created with other settings than this node has.
+func (g *kindGroups) compareSettings() {
+	for i := range g.m.cfg.Kinds {
+		own := g.m.cfg.Kinds[i].toMetadata()
+		created := g.m.cache.state.Kind(own.Name)
+		if created == nil || g.comparedKinds[own.Name] == created.Id {
+			continue
+		}
+		g.comparedKinds[own.Name] = created.Id
+		fields := []zap.Field{zap.String("kind", own.Name), zap.String("created", kindTagValue(created)), zap.String("configured", kindTagValue(own))}
+		switch {
+		case own.Type != created.Type:
+			g.m.log.Error("kind has another type in the cluster, this node doesn't run it: give one of the two another name", fields...)
+		case own.Partitions != created.Partitions || own.ReplicationFactor != created.ReplicationFactor:
+			g.m.log.Warn(`kind was created with other settings, which stay: "kinds update" changes the replicas`, fields...)
+		}
+	}
+}
+
+// retryServers starts servers again that failed, and those of replicas that started although they are no longer wanted: these vote, and may lead, until the group has removed them.
+func (g *kindGroups) retryServers(ctx actor.Context) {
+	if g.retryNeeded || g.opened.count() != g.openedCount {
+		g.syncServers(ctx)
+	}
+}
+
+// syncServers starts and stops servers until there is one for each partition that this node runs and has a replica of.
+func (g *kindGroups) syncServers(ctx actor.Context) {
+	if g.sentState == nil {
+		return
+	}
+	g.retryNeeded = false
+	state, wanted := *g.sentState, map[string]bool{}
+	self := state.Node(g.m.cfg.NodeID)
+	for i := range g.m.cfg.Kinds {
+		k := state.Kind(g.m.cfg.Kinds[i].Name)
+		if k == nil || !g.opened.runs(k) {
+			continue
+		}
+		for p := range state.KindPartitionsOf(k.Name) {
+			if isWantedOn(self, p) {
+				id := k.Group(p)
+				wanted[id.Name()] = true
+				g.startServer(ctx, id)
+			}
+		}
+	}
+	for _, group := range g.opened.groups() {
+		if wanted[group] {
+			continue
+		}
+		id, _ := partition.ParseGroup(group)
+		if id.KindID > g.sentIndex { // the metadata of this node are behind, after a restart
+			continue
+		}
+		p := state.KindPartition(id.Kind, id.Partition)
+		switch deleted := state.Kind(id.Kind).Group(p) != id; {
+		case deleted:
+			g.opened.forget(group)
+			g.stopServer(ctx, group)
+		case p.GetSettledVersion() < p.GetVersion(): // the replica may lead until others have replaced it
+			g.startServer(ctx, id)
+		default:
+			g.stopServer(ctx, group)
+		}
+	}
+	g.openedCount = g.opened.count()
+	g.m.metrics.servers.Set(float64(len(g.servers)))
+}
+
+func (g *kindGroups) startServer(ctx actor.Context, id partition.Group) {
+	group := id.Name()
+	if g.servers[group] != nil {
+		return
+	}
+	r, err := g.opened.open(id)
+	if err == nil && r.Server == nil {
+		return
+	}
+	var pid *actor.PID
+	if err == nil {
+		name := actors.DurablePrefix + group
+		pid, err = ctx.SpawnNamed(r.Server.Clone(actors.Named(name)), name)
+	}
+	if err != nil {
+		g.retryNeeded = true
+		g.m.log.Error("starting the server of a partition failed, retrying", zap.String("group", group), zap.Error(err))
+		return
+	}
+	g.servers[group] = &server{pid: pid}
+}
+
+func (g *kindGroups) stopServer(ctx actor.Context, group string) {
+	if s := g.servers[group]; s != nil && !s.stopping {
+		s.stopping = true
+		ctx.Stop(s.pid)
+	}
+}
+
+// onTerminated forgets a server. One that stopped by itself is started again at the next tick.
+func (g *kindGroups) onTerminated(ctx actor.Context, who *actor.PID) {
+	group := strings.TrimPrefix(who.GetId(), actors.DurablePrefix)
+	ended := g.servers[group]
+	if ended == nil || g.stopping {
+		return
+	}
+	delete(g.servers, group)
+	if ended.stopping {
+		g.syncServers(ctx)
+		return
+	}
+	g.retryNeeded = true
+	g.m.log.Warn("the server of a partition stopped by itself, restarting it", zap.String("group", group))
+}
+
+// onSettled reports a group to the controller, together with those whose events are in the mailbox. If a report is lost, the group sends its event again.
+func (g *kindGroups) onSettled(ctx actor.Context, e *consensus.GroupSettled) {
+	report := g.nextReport(ctx)
+	report.Groups = append(report.Groups, &partition.SettledGroup{Group: e.Group, Version: e.Version})
+}
+
+func (g *kindGroups) onUnsettled(ctx actor.Context, e *consensus.GroupUnsettled) {
+	report := g.nextReport(ctx)
+	report.Unsettled = append(report.Unsettled, &partition.UnsettledGroup{Group: e.Group, Version: e.Version, Voters: e.Voters})
+}
+
+// nextReport returns a report that has room for another group.
+func (g *kindGroups) nextReport(ctx actor.Context) *partition.ReportSettled {
+	if len(g.unreported.GetGroups())+len(g.unreported.GetUnsettled()) == maxReported {
+		g.report(ctx)
+	}
+	if g.unreported == nil {
+		g.unreported = &partition.ReportSettled{}
+		ctx.Send(ctx.Self(), &reportDue{})
+	}
+	return g.unreported
+}
+
+func (g *kindGroups) report(ctx actor.Context) {
+	report := g.unreported
+	g.unreported = nil
+	switch {
+	case report == nil:
+	case g.m.isController():
+		g.m.controller.kinds.onReport(ctx, g.m.cfg.NodeID, report)
+	case g.m.leader != nil:
+		ctx.Send(g.m.controllerPID(), report)
+	}
+}

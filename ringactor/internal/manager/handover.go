@@ -1,0 +1,63 @@
+package manager
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// handOver transfers the leadership of the metadata group to a node that doesn't drain if this node leads it and drains. The groups of kinds do the same themselves: see
+// [consensus.HostedReplica].
+func (m *manager) handOver(ctx actor.Context) {
+	if m.handingOver || !m.isController() || !m.cache.state.Node(m.cfg.NodeID).GetDrain() {
+		return
+	}
+	m.handingOver = true
+	actors.Ask(ctx, m.cfg.Meta, &consensus.GetStatus{}, m.cfg.RequestTimeout, func(res any, err error) {
+		status, err := consensus.Reply[*consensus.Status](res, err)
+		to := m.successor(status)
+		if err != nil || to == nil {
+			m.handingOver = false
+			return
+		}
+		m.log.Info("transferring the leadership of the metadata because this node drains", zap.Uint64("to", to.GetNodeId()))
+		actors.Ask(ctx, m.cfg.Meta, &consensus.TransferLeadership{ToReplica: to.GetReplica()}, m.cfg.RequestTimeout, func(res any, err error) {
+			m.handingOver = false
+			if _, err := consensus.Reply[*consensus.LeadershipTransferred](res, err); err != nil {
+				m.log.Warn("leadership of the metadata not transferred, trying again", zap.Uint64("to", to.GetNodeId()), zap.Error(err))
+			}
+		})
+	})
+}
+
+// successor returns the voter with the most log entries whose node runs and doesn't drain, or nil.
+func (m *manager) successor(status *consensus.Status) *consensus.Peer {
+	var best *consensus.Progress
+	for _, p := range status.GetProgress() {
+		n := m.cache.state.Node(p.GetPeer().GetNodeId())
+		if p.GetLearner() || !p.GetRecentActive() || n == nil || n.State != metadata.NodeAlive || n.Drain || !m.monitor.isUp(n) {
+			continue
+		}
+		if best == nil || p.GetMatch() > best.GetMatch() {
+			best = p
+		}
+	}
+	return best.GetPeer()
+}
+
+// publishDraining tells the autopilot of the metadata group which nodes are about to go.
+func (m *manager) publishDraining() {
+	if m.cfg.Draining == nil {
+		return
+	}
+	var draining []uint64
+	for n := range m.cache.state.Nodes() {
+		if n.Drain {
+			draining = append(draining, n.NodeId)
+		}
+	}
+	m.cfg.Draining.Set(draining)
+}

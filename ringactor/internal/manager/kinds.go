@@ -1,0 +1,105 @@
+package manager
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// Kind is a kind that this node runs. ringactor.Kind describes the fields.
+type Kind struct {
+	Name              string
+	Type              metadata.KindType
+	Partitions        uint32
+	ReplicationFactor uint32
+	Open              func(partition.Group) Replica
+	IDRetention       time.Duration // see ringactor.RequestIDRetention
+}
+
+// Replica is what a node runs for one partition of a kind. See ringactor.Replica.
+type Replica struct {
+	Machine func() consensus.Machine
+	Server  *actor.Props     // nil for kinds without one
+	Durable *durable.Replica // nil for other types of kinds
+}
+
+// kindTag and the name of a kind form the tag by which a node announces it. The value has the type, the number of partitions and the replication factor, such as
+// durable:16:3.
+const kindTag = "kind."
+
+var kindTypes = map[string]metadata.KindType{"durable": metadata.KindDurable, "machine": metadata.KindMachine}
+
+// kindTagValue returns the value of a kind's tag. Log messages use it to show a kind's settings.
+func kindTagValue(k *metadata.Kind) string {
+	return fmt.Sprintf("%s:%d:%d", strings.ToLower(strings.TrimPrefix(k.Type.String(), "KIND_TYPE_")), k.Partitions, k.ReplicationFactor)
+}
+
+// KindTags returns the tags by which a node announces that it runs kinds.
+func KindTags(kinds []Kind) map[string]string {
+	tags := make(map[string]string, len(kinds))
+	for _, k := range kinds {
+		tags[kindTag+k.Name] = kindTagValue(k.toMetadata())
+	}
+	return tags
+}
+
+// announcedKinds returns the kinds that a member announces, in the order of their names. It ignores what only a newer version knows.
+func announcedKinds(member *membership.Member) []*metadata.Kind {
+	var kinds []*metadata.Kind
+	for tag, value := range member.GetTags() { //nolint:determinism // sorted below
+		name, ok := strings.CutPrefix(tag, kindTag)
+		parts := strings.Split(value, ":")
+		if !ok || len(parts) != 3 {
+			continue
+		}
+		partitions, errPartitions := strconv.ParseUint(parts[1], 10, 32)
+		factor, errFactor := strconv.ParseUint(parts[2], 10, 32)
+		k := &metadata.Kind{Name: name, Type: kindTypes[parts[0]], Partitions: uint32(partitions), ReplicationFactor: uint32(factor)}
+		if errors.Join(errPartitions, errFactor, metadata.ValidKind(k)) == nil {
+			kinds = append(kinds, k)
+		}
+	}
+	slices.SortFunc(kinds, func(a, b *metadata.Kind) int { return strings.Compare(a.Name, b.Name) })
+	return kinds
+}
+
+// toMetadata returns the record of the kind in the metadata, without an id.
+func (k *Kind) toMetadata() *metadata.Kind {
+	return &metadata.Kind{Name: k.Name, Type: k.Type, Partitions: k.Partitions, ReplicationFactor: k.ReplicationFactor}
+}
+
+// validateKinds returns all faults of the kinds that a node runs.
+func validateKinds(kinds []Kind) []error {
+	var faults []error
+	if len(kinds) > metadata.MaxNodeKinds {
+		faults = append(faults, fmt.Errorf("ring: %d kinds: want at most %d", len(kinds), metadata.MaxNodeKinds))
+	}
+	seen := map[string]bool{}
+	for i, k := range kinds {
+		if err := metadata.ValidKind(k.toMetadata()); err != nil {
+			faults = append(faults, fmt.Errorf("ring: kind %d: %w", i, err))
+		}
+		if k.Open == nil {
+			faults = append(faults, fmt.Errorf("ring: kind %q has no Open: make it with Durable or Machine", k.Name))
+		}
+		if d := k.IDRetention; d != 0 && (d < time.Second || k.Type != metadata.KindDurable) {
+			faults = append(faults, fmt.Errorf("ring: kind %q keeps request ids for %v: want a durable kind and at least 1s", k.Name, d))
+		}
+		if seen[k.Name] {
+			faults = append(faults, fmt.Errorf("ring: kind %q is registered twice", k.Name))
+		}
+		seen[k.Name] = true
+	}
+	return faults
+}

@@ -1,0 +1,155 @@
+package manager
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// nodeMonitor compares the membership with the nodes that the metadata has registered. Every node runs it, not only the controller, so that the next controller
+// knows since when a node has been down.
+type nodeMonitor struct {
+	m    *manager
+	view membership.View // nil until the first snapshot
+	// downSince has the nodes that are registered as alive but are not up in the membership, and when that was first noticed on the boot clock.
+	downSince map[uint64]time.Duration
+	// deadOrLeftSince has the nodes that are registered as dead or left, and when that was first noticed.
+	deadOrLeftSince map[uint64]time.Duration
+}
+
+// planDue is the timer that starts a plan when a grace period or another delay ends.
+type planDue struct{}
+
+// apply updates the view. It returns false for an event before the first snapshot, which will contain its effect.
+func (n *nodeMonitor) apply(event any) bool {
+	if _, ok := event.(*membership.Snapshot); ok && n.view == nil {
+		n.view = membership.View{}
+	}
+	if n.view == nil {
+		return false
+	}
+	n.view.Apply(event)
+	return true
+}
+
+// updateDownNodes starts FailoverGrace for each node that went down, and ReplacementDelay for each node that is registered as dead or left. A node that is up again
+// leaves both tables.
+func (n *nodeMonitor) updateDownNodes(ctx actor.Context) {
+	if n.view == nil || !n.m.cache.loaded {
+		return
+	}
+	down, deadOrLeft := make(map[uint64]time.Duration), make(map[uint64]time.Duration)
+	for registered := range n.m.cache.state.Nodes() {
+		switch {
+		case registered.State != metadata.NodeAlive:
+			deadOrLeft[registered.NodeId] = n.firstNoticed(ctx, n.deadOrLeftSince, registered.NodeId, n.m.cfg.ReplacementDelay)
+		case !n.isUp(registered):
+			down[registered.NodeId] = n.firstNoticed(ctx, n.downSince, registered.NodeId, n.m.cfg.FailoverGrace)
+		}
+	}
+	n.downSince, n.deadOrLeftSince = down, deadOrLeft
+}
+
+// firstNoticed returns when a node was first seen in one of these states. If that is now, it schedules a plan for the end of the grace period.
+func (n *nodeMonitor) firstNoticed(ctx actor.Context, known map[uint64]time.Duration, id uint64, grace time.Duration) time.Duration {
+	if since, ok := known[id]; ok {
+		return since
+	}
+	n.m.env.After(grace, ctx.Self(), &planDue{})
+	return n.m.env.Boot()
+}
+
+// replacementDue reports whether a node has been dead or away for so long that its replicas are replaced.
+func (n *nodeMonitor) replacementDue(id uint64) bool {
+	since, ok := n.deadOrLeftSince[id]
+	return ok && n.m.env.Boot()-since >= n.m.cfg.ReplacementDelay
+}
+
+func (n *nodeMonitor) isUp(registered *metadata.Node) bool {
+	member := n.view[registered.NodeId]
+	return member.Up() && member.GetGeneration() >= registered.Generation
+}
+
+// failoverDue reports whether a node has been down for the whole grace period, so that its partitions get other leaders.
+func (n *nodeMonitor) failoverDue(id uint64) bool {
+	since, down := n.downSince[id]
+	return down && n.m.env.Boot()-since >= n.m.cfg.FailoverGrace
+}
+
+// commands returns the commands that bring the registered nodes in line with the membership.
+func (n *nodeMonitor) commands() []proto.Message {
+	var commands []proto.Message
+	state := n.m.cache.state
+	for _, member := range n.view.Sorted() {
+		registered := state.Node(member.GetNodeId())
+		if member.GetGeneration() < registered.GetGeneration() || !n.m.cfg.Members.Has(member.GetNodeId()) {
+			continue
+		}
+		switch {
+		case member.Up():
+			if want := n.nodeOf(member); want != nil && !sameNode(registered, want) {
+				commands = append(commands, &metadata.RegisterNode{Node: want})
+			}
+		case member.GetState() == membership.StateLeft && registered != nil && registered.State != metadata.NodeLeft:
+			commands = append(commands, setState(registered, metadata.NodeLeft))
+		}
+	}
+	for registered := range state.Nodes() {
+		left := n.view[registered.NodeId].GetState() == membership.StateLeft
+		if registered.State == metadata.NodeAlive && !left && n.failoverDue(registered.NodeId) {
+			commands = append(commands, setState(registered, metadata.NodeDead))
+		}
+	}
+	return commands
+}
+
+func setState(n *metadata.Node, state metadata.NodeState) *metadata.UpdateNode {
+	return &metadata.UpdateNode{NodeId: n.NodeId, Generation: n.Generation, State: state.Enum()}
+}
+
+// nodeOf returns the record to register for a member, or nil if the member's directory id is invalid.
+func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
+	directory, ok := actors.IDFromBytes(member.GetDirectoryId())
+	if !ok || directory.IsZero() {
+		n.m.metrics.invalidMembers.Add(1)
+		return nil
+	}
+	registered := &metadata.Node{
+		NodeId: member.GetNodeId(), Replica: actors.ReplicaID(directory), Generation: member.GetGeneration(),
+		Name: member.GetName(), Address: member.GetAddress(), GossipAddress: member.GetGossipAddress(),
+		Zone: member.GetTags()[TagZone], State: metadata.NodeAlive,
+		Weight: numberTag(member, TagWeight), FeatureLevel: numberTag(member, TagFeatureLevel),
+	}
+	if state := n.m.cache.state; state.MinFeatureLevel() >= metadata.LevelKinds {
+		for _, k := range announcedKinds(member) {
+			if created := state.Kind(k.Name); created == nil || created.Type == k.Type {
+				registered.Kinds = append(registered.Kinds, k.Name)
+			}
+		}
+	}
+	return registered
+}
+
+// numberTag returns the number in a tag, 1 where the tag is missing or not a number.
+func numberTag(member *membership.Member, tag string) uint32 {
+	n, err := strconv.ParseUint(member.GetTags()[tag], 10, 32)
+	if err != nil {
+		return 1
+	}
+	return uint32(n)
+}
+
+// sameNode ignores the fields that a registration doesn't set.
+func sameNode(registered, want *metadata.Node) bool {
+	if registered == nil {
+		return false
+	}
+	want.Drain, want.Revision = registered.Drain, registered.Revision
+	return proto.Equal(registered, want)
+}

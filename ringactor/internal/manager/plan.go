@@ -1,0 +1,193 @@
+package manager
+
+import (
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/placement"
+)
+
+// maxBatch bounds the commands of one proposal. The rest is planned again after it.
+const maxBatch = 256
+
+// plan proposes the changes that nodes and partitions need now, as one batch, and reports whether there are any. Each command was tried on a copy of the state,
+// so the group refuses the batch only if the state changes in between; then it is planned again.
+func (c *controller) plan(ctx actor.Context) bool {
+	t := &commandBatch{state: c.m.cache.state, index: c.m.cache.index + 1}
+	for _, command := range c.m.monitor.commands() {
+		c.try(t, command)
+	}
+	topics := c.topicInput(t.state)
+	changed := !topics.equal(c.unchangedInput)
+	if changed && !c.planLeaders(t) {
+		return false
+	}
+	c.kinds.plan(ctx, t)
+	if changed {
+		c.moveTopicReplicas(t)
+	}
+	if len(t.commands) == 0 {
+		c.unchangedInput = topics
+		return false
+	}
+	c.m.log.Info("proposing a plan", zap.Int("commands", len(t.commands)), zap.Int("nodes", t.state.NodeCount()))
+	c.propose(ctx, &metadata.Batch{Commands: t.commands}, func(ctx actor.Context, _ *consensus.Proposed, err error) {
+		c.planNeeded = true
+		if err == nil {
+			c.retryDelay = retryMin
+			return
+		}
+		c.m.log.Warn("proposing a plan failed, planning again", zap.Error(err), zap.Duration("in", c.retryDelay))
+		c.retryLater(ctx)
+	})
+	return true
+}
+
+// planLeaders adds the commands that change the leaders and in-sync sets of topics. It returns false if the partitions are inconsistent.
+func (c *controller) planLeaders(t *commandBatch) bool {
+	plan, err := placement.Solve(partitionTable(t.state), c.nodes(t.state), placement.Config{BalanceLeaders: len(c.m.monitor.downSince) == 0})
+	if err != nil {
+		c.m.log.Error("planning failed because the partition table is inconsistent", zap.Error(err))
+		return false
+	}
+	c.reportStuck(plan.Stuck)
+	for i := range plan.Moves {
+		move := &plan.Moves[i]
+		if !c.try(t, moveCommand(t.state, move)) {
+			continue
+		}
+		c.m.metrics.countMove(move.Reason)
+		c.m.log.Debug("planned a move", zap.String("topic", move.Topic), zap.Uint32("partition", move.Index), zap.Stringer("reason", move.Reason),
+			zap.Uint64("leader", move.Leader), zap.Uint64s("isr", move.ISR))
+	}
+	return true
+}
+
+// topicInput is all that the plan for topics depends on.
+type topicInput struct {
+	state metadata.State
+	nodes []placement.Status
+}
+
+func (c *controller) topicInput(s metadata.State) topicInput {
+	input := topicInput{state: s}
+	for _, n := range c.kinds.nodes(s) {
+		input.nodes = append(input.nodes, n.Status)
+	}
+	return input
+}
+
+func (i topicInput) equal(o topicInput) bool {
+	return i.state.SameTopics(o.state) && slices.Equal(i.nodes, o.nodes)
+}
+
+// commandBatch collects commands for one proposal. Each is tried on a copy of the state.
+type commandBatch struct {
+	state    metadata.State
+	index    uint64
+	commands []*anypb.Any
+}
+
+func (t *commandBatch) isFull() bool { return len(t.commands) >= maxBatch }
+
+// try adds a command to the batch unless the state refuses it, some node doesn't know it, or the batch is full.
+func (c *controller) try(t *commandBatch, command proto.Message) bool {
+	if t.isFull() {
+		return false
+	}
+	if level, _ := metadata.CommandLevel(command); level > max(1, t.state.MinFeatureLevel()) {
+		c.m.metrics.withheld.Add(1)
+		return false
+	}
+	next, _, err := t.state.Apply(t.index, command)
+	if err != nil {
+		c.m.metrics.withheld.Add(1)
+		c.m.log.Warn("left out a planned command that would be refused", zap.String("command", string(command.ProtoReflect().Descriptor().Name())), zap.Error(err))
+		return false
+	}
+	t.state = next
+	t.commands = append(t.commands, consensus.Pack(command))
+	return true
+}
+
+// nodes returns the registered nodes as placement sees them.
+func (c *controller) nodes(s metadata.State) []placement.Node {
+	nodes := make([]placement.Node, 0, s.NodeCount())
+	for n := range s.Nodes() {
+		status := placement.Dead
+		switch n.State {
+		case metadata.NodeAlive:
+			status = placement.Alive
+			if _, down := c.m.monitor.downSince[n.NodeId]; down {
+				status = placement.Unreachable
+			}
+		case metadata.NodeLeft:
+			status = placement.Left
+		}
+		nodes = append(nodes, placement.Node{ID: n.NodeId, Zone: n.Zone, Weight: n.Weight, Status: status, Drain: n.Drain})
+	}
+	return nodes
+}
+
+// partitionTable returns all partitions as placement sees them.
+func partitionTable(s metadata.State) []placement.Partition {
+	table := make([]placement.Partition, 0, s.PartitionCount())
+	generations := make(map[uint64]uint64, s.NodeCount())
+	for n := range s.Nodes() {
+		generations[n.NodeId] = n.Generation
+	}
+	var t *metadata.Topic
+	for p := range s.Partitions() {
+		if t.GetName() != p.Topic {
+			t = s.Topic(p.Topic)
+		}
+		table = append(table, placement.Partition{
+			Topic: p.Topic, Index: p.Partition, ReplicationFactor: int(t.ReplicationFactor), MinISR: int(t.MinIsr),
+			Leader: p.Leader, Replicas: p.Replicas, ISR: p.Isr, UncleanElection: t.UncleanElection,
+			// The data of topics is outside of this cluster, so a live replica counts as in sync.
+			ImmediateSync:   true,
+			LeaderRestarted: generations[p.Leader] != p.LeaderGeneration,
+		})
+	}
+	return table
+}
+
+// moveCommand returns a move as a compare-and-set on the epochs that the partition has in the state.
+func moveCommand(s metadata.State, move *placement.Move) proto.Message {
+	p := s.Partition(move.Topic, move.Index)
+	if move.Reason == placement.ReplicaDead || move.Reason == placement.ReplicaSynced {
+		update := &metadata.UpdatePartitionISR{
+			Topic: move.Topic, Partition: move.Index, LeaderEpoch: p.GetLeaderEpoch(), PartitionEpoch: p.GetPartitionEpoch(), Isr: move.ISR,
+		}
+		for _, id := range move.ISR {
+			if !slices.Contains(p.GetIsr(), id) {
+				update.Gained = append(update.Gained, generationOf(s, id))
+			}
+		}
+		return update
+	}
+	return &metadata.UpdatePartitionLeader{
+		Topic: move.Topic, Partition: move.Index, LeaderEpoch: p.GetLeaderEpoch(), PartitionEpoch: p.GetPartitionEpoch(),
+		Leader: generationOf(s, move.Leader), Isr: move.ISR, Unclean: move.Reason == placement.UncleanElection,
+	}
+}
+
+func generationOf(s metadata.State, node uint64) *metadata.NodeGeneration {
+	return &metadata.NodeGeneration{NodeId: node, Generation: s.Node(node).GetGeneration()}
+}
+
+func (c *controller) reportStuck(stuck []placement.Stuck) {
+	c.m.metrics.stuck.Set(float64(len(stuck)))
+	if len(stuck) != c.stuck && len(stuck) > 0 {
+		first := stuck[0]
+		c.m.log.Warn("partitions have no electable replica, or too few nodes", zap.Int("partitions", len(stuck)),
+			zap.String("topic", first.Topic), zap.Uint32("partition", first.Index), zap.String("cause", first.Cause))
+	}
+	c.stuck = len(stuck)
+}

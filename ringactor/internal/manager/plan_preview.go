@@ -1,0 +1,78 @@
+package manager
+
+import (
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/placement"
+)
+
+// maxPreviewed bounds the moves in an answer to GetPlan.
+const maxPreviewed = 1_000
+
+// previewPlan answers GetPlan. Only the controller knows for how long nodes have been down, so other nodes ask it.
+func (m *manager) previewPlan(ctx actor.Context, request *partition.GetPlan, done respond) {
+	switch {
+	case m.isController() && m.cache.loaded && m.monitor.view != nil:
+		done(ctx, m.controller.preview(request.GetDrain()))
+	case m.isController():
+		done(ctx, m.notLoaded())
+	case m.leader == nil || request.GetForwarded():
+		done(ctx, m.notController())
+	default:
+		forwarded := proto.CloneOf(request)
+		forwarded.Forwarded = true
+		actors.Ask(ctx, m.controllerPID(), forwarded, m.cfg.RequestTimeout, func(res any, err error) {
+			switch answer := res.(type) {
+			case *partition.Plan:
+				done(ctx, answer)
+			case *partition.Failed:
+				done(ctx, answer)
+			default:
+				done(ctx, failed(partition.CodeUnavailable, "the controller, node %d, did not answer: %v", m.leader.GetNodeId(), err))
+			}
+		})
+	}
+}
+
+// preview plans all moves of replicas as if some nodes were draining.
+func (c *controller) preview(drain []uint64) proto.Message {
+	state := c.m.cache.state
+	nodes := c.kinds.nodes(state)
+	for _, id := range drain {
+		i := slices.IndexFunc(nodes, func(n placement.Node) bool { return n.ID == id })
+		if i < 0 {
+			return failed(partition.CodeNotFound, "node %d is not registered", id)
+		}
+		nodes[i].Drain = true
+	}
+	sets := replicaSets(state, nodes, countRunners(nodes))
+	kinds, errKinds := placement.PlanReplicas(sets, nodes, placement.Unlimited)
+	topics, errTopics := placement.PlanReplicas(topicReplicaSets(state), nodes, placement.Unlimited)
+	if errKinds != nil || errTopics != nil {
+		return failed(partition.CodeUnavailable, "planning failed: %v, %v", errKinds, errTopics)
+	}
+	plan := &partition.Plan{}
+	add := func(moves []placement.ReplicaMove, topic bool) {
+		for i := range moves {
+			if len(plan.Moves) == maxPreviewed {
+				plan.More += uint32(len(moves) - i)
+				return
+			}
+			move := &moves[i]
+			kept := slices.DeleteFunc(slices.Clone(move.Replicas), func(id uint64) bool { return slices.Contains(move.Added, id) })
+			before := slices.Concat(kept, move.Removed)
+			slices.Sort(before)
+			plan.Moves = append(plan.Moves, &partition.ReplicaMove{
+				Name: move.Name, Topic: topic, Partition: move.Index, Before: before, After: move.Replicas, Reason: move.Reason.String(),
+			})
+		}
+	}
+	add(kinds, false)
+	add(topics, true)
+	return plan
+}

@@ -1,0 +1,198 @@
+package manager
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/placement"
+)
+
+// execute runs a request on the controller.
+func (r *topicRequests) execute(ctx actor.Context, request proto.Message, done respond) {
+	switch request := request.(type) {
+	case *partition.CreateTopic:
+		r.createTopic(ctx, request, done)
+	case *partition.DeleteTopic:
+		r.deleteTopic(ctx, request, done)
+	}
+}
+
+func (r *topicRequests) deleteTopic(ctx actor.Context, request *partition.DeleteTopic, done respond) {
+	deleted := &partition.TopicDeleted{Name: request.GetName()}
+	t := r.m.cache.state.Topic(request.GetName())
+	isRetry := len(request.GetId()) > 0
+	switch {
+	case t == nil && isRetry:
+		done(ctx, deleted) // by an earlier attempt
+		return
+	case t == nil:
+		r.confirm(ctx, request.GetName(), failed(partition.CodeNotFound, "topic %q does not exist", request.GetName()), done)
+		return
+	case isRetry && !bytes.Equal(t.GetId(), request.GetId()):
+		done(ctx, failed(partition.CodeUnknownOutcome, "topic %q was created again in the meantime: check whether it is the one to delete", request.GetName()))
+		return
+	}
+	refuse := func(ctx actor.Context, answer proto.Message) {
+		if f, ok := answer.(*partition.Failed); ok && f.GetCode() == partition.CodeNotFound { // this topic is deleted, and there may be a later one
+			r.confirm(ctx, request.GetName(), f, done)
+			return
+		}
+		done(ctx, answer)
+	}
+	r.propose(ctx, &metadata.DeleteTopic{Name: request.GetName(), Id: t.GetId()}, refuse, func(ctx actor.Context, _ *metadata.TopicChanged) { done(ctx, deleted) })
+}
+
+// confirm asks the metadata group whether a topic exists before it sends an answer that says so, or that it does not. The cache of a controller that was deposed without knowing it may be
+// out of date.
+func (r *topicRequests) confirm(ctx actor.Context, topic string, answer *partition.Failed, done respond) {
+	actors.Ask(ctx, r.m.cfg.Meta, consensus.NewQuery(&metadata.GetTopic{Name: topic}), r.m.cfg.RequestTimeout, func(res any, err error) {
+		_, err = consensus.Reply[*metadata.TopicView](res, err)
+		var refusal *consensus.Error
+		missing := errors.As(err, &refusal) && refusal.Reason == metadata.ReasonNotFound
+		if answer.GetCode() == partition.CodeNotFound && missing || answer.GetCode() == partition.CodeAlreadyExists && err == nil {
+			done(ctx, answer)
+			return
+		}
+		done(ctx, r.m.notController())
+	})
+}
+
+func (r *topicRequests) createTopic(ctx actor.Context, request *partition.CreateTopic, done respond) {
+	state := r.m.cache.state
+	factor := request.GetReplicationFactor()
+	if factor == 0 {
+		factor = uint32(r.m.cfg.ReplicationFactor)
+	}
+	t, floor := state.Topic(request.GetName()), state.EpochFloor()
+	switch {
+	case t != nil && bytes.Equal(t.GetId(), request.GetId()): // an earlier attempt created it
+		created := &partition.Topic{Name: t.GetName(), Id: t.GetId(), ReplicationFactor: t.GetReplicationFactor()}
+		if t.GetPartitions() <= metadata.PartitionsPerCommand {
+			created = topicWithPartitions(state, t)
+		}
+		done(ctx, &partition.TopicCreated{Topic: created})
+		return
+	case request.EpochFloor != nil && request.GetEpochFloor() != floor:
+		done(ctx, failed(partition.CodeUnknownOutcome, "topics were deleted in the meantime, perhaps %q among them: check whether it exists before retrying", request.GetName()))
+		return
+	case t != nil:
+		r.confirm(ctx, request.GetName(), failed(partition.CodeAlreadyExists, "topic %q already exists", request.GetName()), done)
+		return
+	case request.GetPartitions() == 0 || request.GetPartitions() > metadata.MaxPartitions:
+		done(ctx, failed(partition.CodeInvalid, "topic %q with %d partitions: want 1 to %d", request.GetName(), request.GetPartitions(), metadata.MaxPartitions))
+		return
+	case factor > metadata.MaxReplicationFactor:
+		done(ctx, failed(partition.CodeInvalid, "topic %q with replication factor %d: want 1 to %d", request.GetName(), factor, metadata.MaxReplicationFactor))
+		return
+	}
+	command := &metadata.CreateTopic{Name: request.GetName(), ReplicationFactor: factor, MinIsr: factor/2 + 1, Id: request.GetId(), EpochFloor: &floor}
+	var failure *partition.Failed
+	if command.Assignments, failure = r.assign(command, request.GetPartitions()); failure != nil {
+		done(ctx, failure)
+		return
+	}
+	r.proposeCreation(ctx, command, done)
+}
+
+// assign chooses the replicas and leaders of a new topic's partitions.
+func (r *topicRequests) assign(command *metadata.CreateTopic, partitions uint32) ([]*metadata.Assignment, *partition.Failed) {
+	state := r.m.cache.state
+	table := partitionTable(state)
+	for i := range partitions {
+		table = append(table, placement.Partition{Topic: command.Name, Index: i, ReplicationFactor: int(command.ReplicationFactor), MinISR: int(command.MinIsr), ImmediateSync: true})
+	}
+	plan, err := placement.Solve(table, r.m.controller.nodes(state), placement.Config{})
+	if err != nil {
+		return nil, failed(partition.CodeUnavailable, "%v", err)
+	}
+	for _, s := range plan.Stuck {
+		if s.Topic == command.Name {
+			return nil, failed(partition.CodeNotEnoughNodes, "topic %q: %s", command.Name, s.Cause)
+		}
+	}
+	var assignments []*metadata.Assignment
+	for i := range plan.Moves {
+		if move := &plan.Moves[i]; move.Reason == placement.Assign {
+			assignments = append(assignments, &metadata.Assignment{Partition: move.Index, Replicas: move.Replicas, Leader: move.Leader})
+		}
+	}
+	return assignments, nil
+}
+
+// proposeCreation creates a topic with one command for each metadata.PartitionsPerCommand partitions. The topic becomes visible with the last command; where one
+// fails, the controller removes the partitions that exist.
+func (r *topicRequests) proposeCreation(ctx actor.Context, command *metadata.CreateTopic, done respond) {
+	rest := command.Assignments
+	command.Partitions = uint32(len(rest))
+	nextAssignments := func() []*metadata.Assignment {
+		next := rest[:min(len(rest), metadata.PartitionsPerCommand)]
+		rest = rest[len(next):]
+		return next
+	}
+	var onCommitted func(ctx actor.Context, changed *metadata.TopicChanged)
+	onCommitted = func(ctx actor.Context, changed *metadata.TopicChanged) {
+		if len(rest) > 0 {
+			r.propose(ctx, &metadata.AddPartitions{Name: command.Name, Id: command.Id, Assignments: nextAssignments()}, done, onCommitted)
+			return
+		}
+		r.m.log.Info("created a topic", zap.String("topic", command.Name), zap.Uint32("partitions", command.Partitions), zap.Uint32("replication_factor", command.ReplicationFactor))
+		done(ctx, &partition.TopicCreated{Topic: topicMessage(changed.GetTopic().GetTopic(), changed.GetTopic().GetPartitions())})
+	}
+	command.Assignments = nextAssignments()
+	r.propose(ctx, command, done, onCommitted)
+}
+
+// propose calls onCommitted with the result of a command, or answers the request where the command failed.
+func (r *topicRequests) propose(ctx actor.Context, command proto.Message, done respond, onCommitted func(actor.Context, *metadata.TopicChanged)) {
+	r.m.controller.propose(ctx, command, func(ctx actor.Context, proposed *consensus.Proposed, err error) {
+		var changed *metadata.TopicChanged
+		if err == nil {
+			changed, err = consensus.Reply[*metadata.TopicChanged](proposed, nil)
+		}
+		if err != nil {
+			done(ctx, r.m.proposalFailed(err))
+			return
+		}
+		onCommitted(ctx, changed)
+	})
+}
+
+// proposalFailed translates the failure of a proposal into the answer to the request that caused it.
+func (m *manager) proposalFailed(err error) *partition.Failed {
+	var failure *consensus.Error
+	code := partition.CodeUnknownOutcome
+	if errors.As(err, &failure) {
+		switch failure.Code {
+		case consensus.CodeNotLeader, consensus.CodeDropped:
+			return m.notController()
+		case consensus.CodeBusy:
+			return &partition.Failed{Code: partition.CodeBusy, Reason: failure.Reason, Message: err.Error()}
+		case consensus.CodeHalted, consensus.CodeShuttingDown:
+			code = partition.CodeUnavailable
+		case consensus.CodeTooLarge, consensus.CodeInvalid:
+			code = partition.CodeInvalid
+		case consensus.CodeRefused:
+			code = refusalCodes[failure.Reason]
+		}
+	}
+	return failed(code, "%v", err)
+}
+
+// refusalCodes has the answer for each reason for which the metadata refuses a topic command.
+var refusalCodes = map[string]partition.Code{
+	metadata.ReasonInvalid:         partition.CodeInvalid,
+	metadata.ReasonLimit:           partition.CodeInvalid,
+	metadata.ReasonNotFound:        partition.CodeNotFound,
+	metadata.ReasonAlreadyExists:   partition.CodeAlreadyExists,
+	metadata.ReasonNodeUnavailable: partition.CodeNotEnoughNodes,
+	metadata.ReasonNotInSync:       partition.CodeInvalid,
+	metadata.ReasonStaleEpoch:      partition.CodeUnknownOutcome,
+}

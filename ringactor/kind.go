@@ -1,0 +1,59 @@
+package ringactor
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// Kind describes a kind of replicated actors, like an entity type in Akka Cluster Sharding. Its keys are divided into partitions, and each partition is a Raft group. The controller creates a kind once a node announces it.
+type Kind struct {
+	// Name has 1 to 64 of a-z, A-Z, 0-9, underscore and dash.
+	Name string
+	Type metadata.KindType
+	// Partitions, 1 to [metadata.MaxKindPartitions], and ReplicationFactor, 1 to [metadata.MaxReplicationFactor], count when the kind is created. Later differences have no
+	// effect.
+	Partitions, ReplicationFactor uint32
+	// Open returns what this node runs for its replica of a partition. It is called once for each partition and start of the node, from several goroutines, and must not block.
+	Open func(partition.Group) Replica
+
+	idRetention time.Duration // see RequestIDRetention
+}
+
+// Replica is what a node runs for one partition of a kind.
+type Replica struct {
+	// Machine returns a new state machine for the partition's group. It is called each time the replica starts.
+	Machine func() consensus.Machine
+	// Server is the actor that serves the partition's requests, nil for kinds without one. It runs beside the replica, with the id [actors.DurablePrefix] and the name of the
+	// group, and is started again when it fails.
+	Server *actor.Props
+
+	durable *durable.Replica // nil for other types of kinds
+}
+
+func kindsForManager(kinds []Kind) []manager.Kind {
+	out := make([]manager.Kind, len(kinds))
+	for i, k := range kinds {
+		out[i] = manager.Kind{
+			Name:              k.Name,
+			Type:              k.Type,
+			Partitions:        k.Partitions,
+			ReplicationFactor: k.ReplicationFactor,
+			IDRetention:       k.idRetention,
+		}
+		if k.Open == nil {
+			continue // the manager's validation reports it
+		}
+		out[i].Open = func(g partition.Group) manager.Replica {
+			r := k.Open(g)
+			return manager.Replica{Machine: r.Machine, Server: r.Server, Durable: r.durable}
+		}
+	}
+	return out
+}

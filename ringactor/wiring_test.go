@@ -1,0 +1,49 @@
+package ringactor
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+func TestEveryFieldReachesTheManager(t *testing.T) {
+	cfg := Config{
+		NodeID:        1,
+		Meta:          &actor.PID{},
+		Membership:    &actor.PID{},
+		Members:       &actors.Members{},
+		Draining:      &actors.Members{},
+		Kinds:         []Kind{Durable[*emptypb.Empty]("cart", nil, RequestIDRetention(time.Hour))},
+		InitialVoters: 3,
+		Groups:        &actor.PID{},
+		Router:        &actor.PID{},
+	}
+	cfg.EnsureDefaults()
+	got := cfg.forManager()
+	replica := got.Kinds[0].Open(partition.Group{Kind: "cart"})
+	for _, pair := range [][2]any{{cfg, *got}, {Kind{}, got.Kinds[0]}, {Replica{}, replica}} {
+		from, to := reflect.TypeOf(pair[0]), reflect.ValueOf(pair[1])
+		if from.NumField() != to.NumField() {
+			t.Errorf("%v has %d fields, the manager's has %d", from, from.NumField(), to.NumField())
+		}
+		for i := range to.NumField() {
+			if to.Field(i).IsZero() {
+				t.Errorf("%v.%s is not passed on", from, to.Type().Field(i).Name)
+			}
+		}
+	}
+}
+
+func TestKindWithoutOpenIsRefused(t *testing.T) {
+	k := Machine("locks", nil)
+	k.Open = nil
+	if _, err := Props(Config{NodeID: 1, Kinds: []Kind{k}}); err == nil {
+		t.Error("Props accepts it")
+	}
+}
