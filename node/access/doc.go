@@ -1,5 +1,7 @@
 // Package access decides who may use the admin API of a node, and records what they do.
 //
+// Apps don't need this package: it is part of the implementation of node.
+//
 //	tokens, err := access.OpenTokens("tokens", log)      // reads the file again when it changes
 //	principal, ok := tokens.Authenticate(bearerToken)
 //	if !ok || !principal.Role.Allows(access.Admin) { … } // refuse the request

@@ -1,6 +1,8 @@
 // Package bootstrap makes a node part of a cluster. At the first start it forms a new cluster with the configured peers, adopts the
 // configuration of a cluster that they formed while this node was down, or joins an existing cluster as a learner.
 //
+// Apps don't need this package: it is part of the implementation of node.
+//
 // Spawn the actor with the [Props] of a [Config], and start the node's groups when Config.Report receives [*Ready].
 //
 // A new node, whose data directory has no cluster id yet, does the following, each [Config.PollInterval]:

@@ -1,5 +1,7 @@
 // Package diagnose turns what a node knows about its cluster into a diagnosis: what is wrong, and what the operator can do about it.
 //
+// Apps don't need this package: it is part of the implementation of node.
+//
 //	diagnosis := diagnose.Diagnose(facts)
 //	for _, f := range diagnosis.Findings {
 //		fmt.Println(f.Message, "→", f.NextStep)

@@ -1,5 +1,7 @@
 // Package autopilot manages the members of a Raft group: it keeps the number of voters, and replaces those that are dead.
 //
+// Apps don't need this package: it is part of the implementation of raftactor.
+//
 // [Props] makes the actor. Every node runs one for its replica of the group, and only that of the leader acts. It makes one change at a time:
 //
 //   - A learner that has caught up becomes a voter if there are fewer voters than the target.

@@ -1,2 +1,4 @@
 // Package meters has the metrics of one replica of a group. [New] registers them; [Meters.Refuse] counts messages that were refused, by reason, and limits the log lines about them.
+//
+// Apps don't need this package: it is part of the implementation of raftactor.
 package meters

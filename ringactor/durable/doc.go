@@ -1,5 +1,7 @@
 // Package durable serves the keys of one partition of a durable kind: actors whose state survives the loss of a node.
 //
+// Apps don't need this package: it is part of the implementation of ringactor.
+//
 // Applications use it through package ringactor. A node that runs the kind starts, for its replica of a partition:
 //
 //	replica := &durable.Replica{}

@@ -1,6 +1,8 @@
 // Package metadata is the replicated state machine of the group [github.com/hupe1980/rivven-cluster/actors.GroupMeta]: the nodes of the cluster, its topics and kinds with their
 // partitions, and configuration keys.
 //
+// Apps don't need this package: it is part of the implementation of ringactor.
+//
 // [New] returns the [Machine] that the group replicates. Its commands and queries are protobuf messages of this package:
 //
 //	RegisterNode, UpdateNode, DeregisterNode                            nodes

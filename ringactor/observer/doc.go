@@ -1,5 +1,7 @@
 // Package observer lets nodes work in a cluster that have no replica of the metadata group, because the group has as many replicas as it may have.
 //
+// Apps don't need this package: it is part of the implementation of ringactor.
+//
 // On such a node an observer runs under the name of the group's actor, and answers the same messages. So the actors of the node don't notice the difference:
 //
 //	props, err := observer.Props(observer.Config{NodeID: 70, Replica: replica, Address: "10.0.0.70:9093", Replicas: members, Report: root})

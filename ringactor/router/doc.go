@@ -1,5 +1,7 @@
 // Package router carries messages to the keys of replicated kinds. Each node runs one router, the actor [actors.NameRouter].
 //
+// Apps don't need this package: it is part of the implementation of ringactor.
+//
 // A key has the same plain PID on every node, which may also be sent in a message:
 //
 //	ctx.Request(router.PID("cart", "user-42"), &pb.Add{Sku: "x"})

@@ -5,6 +5,8 @@
 // monotonic clock. Each input returns an Output: messages to send, events to
 // publish, seeds to resolve, and the time at which Tick is due.
 //
+// Apps don't need this package: it is part of the implementation of swimactor.
+//
 //	           Tick(now)  Receive(now, from, msg)  Leave(now) …
 //	                │            │                    │
 //	                ▼            ▼                    ▼

@@ -1,6 +1,8 @@
 // Package console serves a page that shows the state of a cluster in a browser: the verdict, the nodes, the partitions with their leaders, and
 // what happens.
 //
+// Apps don't need this package: it is part of the implementation of node.
+//
 //	handler = console.Handler(handler) // the page is at /, its files are below /console/
 //
 // The page is static and contains no data, so it needs no token. Its script reads the admin API like any other client: /v1/status,

@@ -1,5 +1,7 @@
 // Package journal is a redo journal: a preallocated file to which frames are appended, each of them durable after one sync.
 //
+// Apps don't need this package: it is part of the implementation of raftactor.
+//
 //	file, err := journal.CreateFile(path, 16<<20) // once
 //	j, err := journal.Open(file)
 //	frames, err := j.Recover(generation, 0) // what the database doesn't have yet
