@@ -1,0 +1,4 @@
+package membership
+
+// Deprecated: Use [Died].
+type Failed = Died

@@ -1,0 +1,4 @@
+package partition
+
+// Deprecated: Use [Failed].
+type Refused = Failed

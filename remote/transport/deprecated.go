@@ -1,0 +1,6 @@
+package transport
+
+import "github.com/hupe1980/rivven-cluster/actors"
+
+// Deprecated: Use [Kind.Classes].
+func (k Kind) Lanes() []actors.Class { return k.Classes() }

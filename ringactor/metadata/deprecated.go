@@ -1,0 +1,7 @@
+package metadata
+
+// Deprecated: Use [MaxReplicationFactor].
+const MaxReplicas = MaxReplicationFactor
+
+// Deprecated: Use [NodeDead].
+const NodeState_NODE_STATE_FAILED = NodeDead

@@ -1,0 +1,24 @@
+package testkit
+
+import (
+	"time"
+)
+
+// Deprecated: Use [SameIndexes].
+func Agreed(v View) error { return SameIndexes(v) }
+
+// Deprecated: Use [AllSeeEachOther].
+func Seen(v View) error { return AllSeeEachOther(v) }
+
+// Deprecated: Use [World.Consistently].
+func (w *World) Holds(name string, d time.Duration, f func(View) error) {
+	w.Consistently(name, d, f)
+}
+
+// Deprecated: Use [World.NodesWithout].
+func (w *World) Others(but ...*Node) []*Node { return w.NodesWithout(but...) }
+
+// Deprecated: Use [World.PutEventually].
+func (w *World) Must(client int, n *Node, key, value string, limit time.Duration) {
+	w.PutEventually(client, n, key, value, limit)
+}
