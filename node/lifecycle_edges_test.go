@@ -55,13 +55,17 @@ func TestReloadReportsThatItResetsTheLogLevel(t *testing.T) {
 
 func TestReloadBeforeTheClusterFormsTakesEffect(t *testing.T) {
 	f := newFleet(t, 2)
-	n := f.start(0)
-	cfg := f.config(0)
-	cfg.Partitioning.ReplicationFactor = 1
-	if _, _, err := n.Reload(cfg); err != nil {
-		t.Fatal(err)
+	// The controller's setting counts, and either node may become the controller.
+	start := func(i int) *node.Node {
+		n, cfg := f.start(i), f.config(i)
+		cfg.Partitioning.ReplicationFactor = 1
+		if _, _, err := n.Reload(cfg); err != nil {
+			t.Fatal(err)
+		}
+		return n
 	}
-	f.ready(f.start(1))
+	n := start(0)
+	f.ready(start(1))
 	f.ready(n)
 	c, err := client.New(client.Config{Addresses: []string{n.AdminAddress()}})
 	if err != nil {
