@@ -28,7 +28,9 @@ func (c *chaos) changeFactor(f Fault) {
 func (c *chaos) lose(f Fault) {
 	w := c.world
 	leader, _ := w.Leader()
-	if leader == nil || c.faultsOver {
+	// A node without peers that has lost its disk can't know of its cluster unless a member
+	// reaches it in time (docs/joining.md).
+	if leader == nil || c.faultsOver || w.scenario.Nodes == 1 {
 		return
 	}
 	leader.Request(meta, &consensus.GetStatus{}, time.Second, func(answer any, _ error) {
