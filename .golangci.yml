@@ -191,6 +191,7 @@ linters:
           files: ["**/raftactor/applier/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/raftactor/internal/answers$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore$
@@ -296,6 +297,7 @@ linters:
           files: ["**/ringactor/router/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/partition$

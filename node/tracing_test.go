@@ -29,7 +29,7 @@ func spansOf(recorder *tracetest.SpanRecorder, traceID string) (names []string) 
 		name := s.Name()
 		for _, a := range s.Attributes() {
 			if a.Key == "rivven.node_id" {
-				name += " on node " + a.Value.Emit()
+				name += " on node " + a.Value.String()
 			}
 		}
 		names = append(names, name)

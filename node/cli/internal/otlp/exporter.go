@@ -219,10 +219,10 @@ func encodeSpan(s trace.ReadOnlySpan) span {
 func keyValues(attributes []attribute.KeyValue) []keyValue {
 	out := make([]keyValue, 0, len(attributes))
 	for _, a := range attributes {
-		value := map[string]any{"stringValue": a.Value.Emit()}
+		value := map[string]any{"stringValue": a.Value.String()}
 		switch a.Value.Type() {
 		case attribute.INT64:
-			value = map[string]any{"intValue": a.Value.Emit()} // 64-bit numbers are strings in JSON
+			value = map[string]any{"intValue": a.Value.String()} // 64-bit numbers are strings in JSON
 		case attribute.BOOL:
 			value = map[string]any{"boolValue": a.Value.AsBool()}
 		}

@@ -43,7 +43,7 @@ func (m message) attributes(field protowire.Number, list []keyValue) message {
 		case a.typed.Type() == attribute.INT64:
 			value = value.number(3, a.typed.AsInt64())
 		case a.typed.Type() != attribute.BOOL:
-			value = value.text(1, a.typed.Emit())
+			value = value.text(1, a.typed.String())
 		case a.typed.AsBool():
 			value = value.number(2, 1)
 		default:
