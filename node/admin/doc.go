@@ -26,20 +26,4 @@
 //     probes, metrics and profiles.
 //   - The size, the duration and the number of concurrent requests are limited.
 //   - /debug/pprof is served only on loopback.
-//
-// # Cost of a write
-//
-// A write to the configuration, PUT /v1/config/{key} with 128 bytes and 64 clients, takes 130 µs of processor time on the leader's node and 240 µs on three nodes
-// together. A profile of the leader's node shows where it goes:
-//
-//	HTTP: connections, headers, answers   30 %
-//	JSON                                   6 %
-//	session, proposal, wait for the result 8 %
-//	Raft, state machine, events           19 %
-//	messages to the followers (QUIC)       8 %
-//	log                                    3 %
-//	garbage collection                     9 %
-//	scheduling of goroutines and the rest 17 %
-//
-// To repeat it, read /debug/pprof/profile from the leader's node under load.
 package admin
