@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,23 +19,32 @@ import (
 
 const readmeTimeout = 15 * time.Minute
 
-// readmeShell precedes the README's commands. It replaces three of them: the development cluster is stopped as with Ctrl-C once it is
-// ready, the tests of this repository are skipped, and a new module takes its dependencies from the disk if they are there.
+// readmeShell precedes the commands of a page. It replaces some of them: a development cluster
+// keeps its data outside the repository and is stopped as with Ctrl-C once it is ready, the tests
+// of this repository are skipped, and a new module takes its dependencies from the disk if they
+// are there.
 const readmeShell = `set -eE -o pipefail
-trap 'echo "README.md: this command failed: $BASH_COMMAND" >&2' ERR
-trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
-tree=$PWD
+trap 'echo "this command failed: $BASH_COMMAND" >&2' ERR
+trap 'kill -- $(jobs -p) ${dev:+-$dev} 2>/dev/null || true; wait' EXIT
+tree=$PWD dev=
 go() {
 	case "$*" in
 	"test ./...") ;;
-	"run ./node/rivven-node dev")
+	"run "*" dev"*)
+		local data=$TMPDIR/${2##*/}
+		command go run "$2" version # links it once for both commands
 		set -m # a process group of its own, as terminals make one
-		command go "$@" &
-		local dev=$!
+		command go run "$2" dev "${@:4}" --data-dir "$data" > "$data.log" &
+		dev=$!
 		set +m
-		command go run ./node/rivven-node wait --nodes 3 --timeout 5m
+		command go run "$2" wait --nodes 3 --timeout 5m
+		if [ "${2##*/}" = visits ]; then
+			until [ "$(grep -c '^visit ' "$data.log")" = 3 ]; do kill -0 "$dev"; sleep 0.1; done
+		fi
 		kill -INT -- "-$dev"
 		wait "$dev" || [ $? = 1 ] # as go run ends whenever it is interrupted
+		dev=
+		cat "$data.log"
 		;;
 	"mod init "*)
 		command go "$@"
@@ -53,13 +61,10 @@ go() {
 // readmeBlock is a fenced block.
 type readmeBlock struct {
 	language string
-	line     int // of its first line
+	saveAs   string // the file name that follows the language, if any
+	section  string // the heading above it
+	line     int    // of its first line
 	text     string
-}
-
-func readmeBlocks(t *testing.T, root string) []readmeBlock {
-	t.Helper()
-	return blocksOf(t, filepath.Join(root, "README.md"))
 }
 
 // shellBlocks returns the shell commands in a Markdown file.
@@ -75,23 +80,41 @@ func blocksOf(t *testing.T, file string) []readmeBlock {
 		t.Fatal(err)
 	}
 	var blocks []readmeBlock
-	open := false
+	open, section := false, ""
 	for i, line := range strings.Split(string(b), "\n") {
 		switch {
 		case strings.HasPrefix(line, "```"):
 			if open = !open; open {
-				blocks = append(blocks, readmeBlock{language: strings.TrimPrefix(line, "```"), line: i + 2})
+				language, name, _ := strings.Cut(strings.TrimPrefix(line, "```"), " ")
+				blocks = append(blocks, readmeBlock{language: language, saveAs: name, line: i + 2, section: section})
 			}
 		case open:
 			blocks[len(blocks)-1].text += line + "\n"
+		case strings.HasPrefix(line, "#"):
+			section = strings.TrimLeft(line, "# ")
 		}
 	}
 	return blocks
 }
 
-// TestReadme runs the README's shell blocks in order in a copy of this repository. The README's program is saved as main.go at its
-// place in the order.
+// TestReadme runs the README's shell blocks in order.
 func TestReadme(t *testing.T) {
+	var script strings.Builder
+	for _, b := range shellBlocks(t, filepath.Join(repositoryRoot(t), "README.md")) {
+		script.WriteString(b.text)
+	}
+	out := runCommands(t, script.String())
+	for visit := 1; visit <= 3; visit++ {
+		if want := fmt.Sprintf("visit %d <nil>\n", visit); !strings.Contains(out, want) {
+			t.Errorf("the program didn't print %q", want)
+		}
+	}
+}
+
+// runCommands runs a script and returns its output. The script begins in the repository itself,
+// because a copy would not share its build cache, and must write nothing there.
+func runCommands(t *testing.T, script string) string {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("real processes: skipped with -short")
 	}
@@ -99,7 +122,7 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Skip("bash is missing")
 	}
-	// The README's nodes have fixed ports, so tests on the same machine run one after the other.
+	// The manual's nodes have fixed ports, so tests on the same machine run one after the other.
 	lock, err := os.OpenFile(filepath.Join(os.TempDir(), "rivven-readme.lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		t.Fatal(err)
@@ -108,39 +131,23 @@ func TestReadme(t *testing.T) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}
-	root := repositoryRoot(t)
-	dir := t.TempDir()
-	tree, temp := filepath.Join(dir, "rivven-cluster"), filepath.Join(dir, "tmp")
-	copyTree(t, root, tree)
-	if err := os.Mkdir(temp, 0o750); err != nil {
-		t.Fatal(err)
-	}
-
-	script := strings.Builder{}
-	script.WriteString(readmeShell)
-	for _, b := range readmeBlocks(t, root) {
-		switch b.language {
-		case "sh":
-			fmt.Fprintf(&script, "echo '== README.md:%d'\n%s", b.line, b.text)
-		case "go":
-			fmt.Fprintf(&script, "cat > main.go <<'README PROGRAM'\n%sREADME PROGRAM\n", b.text)
-		}
-	}
-	file := filepath.Join(dir, "readme.sh")
-	writeFile(t, file, []byte(script.String()))
+	temp := t.TempDir()
+	file := filepath.Join(temp, "commands.sh")
+	writeFile(t, file, []byte(readmeShell+script))
 	ctx, cancel := context.WithTimeout(t.Context(), readmeTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, bash, file)
-	cmd.Dir = tree
+	cmd.Dir = repositoryRoot(t)
 	cmd.Env = append(os.Environ(), "TMPDIR="+temp, "RIVVEN_SERVER=")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute
-	out := &output{}
-	cmd.Stdout = io.MultiWriter(out, t.Output())
+	var out strings.Builder
+	cmd.Stdout = io.MultiWriter(&out, t.Output())
 	cmd.Stderr = cmd.Stdout
 	if err := cmd.Run(); err != nil {
-		t.Errorf("%v:\n%s%s", err, out.tail(4000), nodeLogs(t, temp))
+		t.Fatalf("%v%s", err, nodeLogs(t, temp))
 	}
+	return out.String()
 }
 
 // TestReadmeProgram checks that the README's program equals the one in examples/visits.
@@ -150,29 +157,9 @@ func TestReadmeProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, b := range readmeBlocks(t, root) {
+	for _, b := range blocksOf(t, filepath.Join(root, "README.md")) {
 		if b.language == "go" && b.text != string(program) {
 			t.Errorf("README.md:%d differs from node/examples/visits/main.go: copy it from there", b.line)
-		}
-	}
-}
-
-// TestReadmeLinks checks that the files and sections to which the README links exist.
-func TestReadmeLinks(t *testing.T) {
-	root := repositoryRoot(t)
-	b, err := os.ReadFile(filepath.Join(root, "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, link := range regexp.MustCompile(`\]\(([\w./:-]+)(?:#([\w-]+))?\)`).FindAllStringSubmatch(string(b), -1) {
-		if strings.Contains(link[1], "://") {
-			continue
-		}
-		target, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(link[1])))
-		if err != nil {
-			t.Error(err)
-		} else if heading := strings.ReplaceAll(link[2], "-", " "); heading != "" && !strings.Contains(strings.ToLower(string(target)), "# "+heading+"\n") {
-			t.Errorf("%s has no section %q", link[1], heading)
 		}
 	}
 }
@@ -184,39 +171,6 @@ func repositoryRoot(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return root
-}
-
-// copyTree copies a repository without the files that git ignores.
-func copyTree(t *testing.T, from, to string) {
-	t.Helper()
-	err := filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		name, err := filepath.Rel(from, path)
-		if err != nil {
-			return err
-		}
-		switch {
-		case name == ".git", name == "bin", name == "rivven-data":
-			if entry.IsDir() {
-				return filepath.SkipDir
-			}
-			return nil
-		case entry.IsDir():
-			return os.MkdirAll(filepath.Join(to, name), 0o750)
-		case !entry.Type().IsRegular():
-			return nil
-		}
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(to, name), b, 0o600)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // nodeLogs returns the ends of the logs below a directory.

@@ -1,0 +1,213 @@
+//go:build unix
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/hupe1980/rivven-cluster/node/cli"
+)
+
+// TestDocs checks the manual against the code.
+func TestDocs(t *testing.T) {
+	t.Run("reference", checkReference)
+	t.Run("links", checkLinks)
+	t.Run("names", checkNamesInDocs)
+	t.Run("tutorial", runTutorial)
+}
+
+// tutorialCommands returns the blocks of a page that pass a filter as a script, and what it must
+// print. A block with a file name is saved, one of "sh" runs, and one of "text" is output.
+func tutorialCommands(t *testing.T, page string, use func(readmeBlock) bool) (string, []string) {
+	t.Helper()
+	var script strings.Builder
+	var want []string
+	for _, b := range blocksOf(t, filepath.Join(repositoryRoot(t), "docs", page)) {
+		switch {
+		case !use(b):
+		case b.saveAs != "":
+			fmt.Fprintf(&script, "cat > %s <<'END OF FILE'\n%sEND OF FILE\n", b.saveAs, b.text)
+		case b.language == "sh":
+			fmt.Fprintf(&script, "echo '== %s:%d'\n%s", page, b.line, b.text)
+		case b.language == "text":
+			want = append(want, b.text)
+		default:
+			t.Errorf("%s:%d is never used: add a file name after its language", page, b.line)
+		}
+	}
+	if script.Len() == 0 {
+		t.Fatalf("%s lacks the commands that the tutorial runs", page)
+	}
+	return script.String(), want
+}
+
+// runTutorial builds and tests the app of the manual, and operates its cluster as other pages say.
+func runTutorial(t *testing.T) {
+	for _, name := range []string{"curl", "protoc"} {
+		if _, err := exec.LookPath(name); err != nil {
+			if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
+				t.Fatal(err)
+			}
+			t.Skip(err)
+		}
+	}
+	script := "rivven-node() { ./shop \"$@\"; }\n"
+	var want []string
+	add := func(page string, use func(readmeBlock) bool) {
+		commands, prints := tutorialCommands(t, page, use)
+		script += commands
+		want = append(want, prints...)
+	}
+	all := func(readmeBlock) bool { return true }
+	add("getting-started.md", func(b readmeBlock) bool { return b.section != "Stop" })
+	add("backup.md", func(b readmeBlock) bool { return b.section == "Save a backup" })
+	add("repair.md", func(b readmeBlock) bool { return strings.Contains(b.text, "kinds update") })
+	add("security.md", all)
+	served := filepath.Join(t.TempDir(), "metrics")
+	script += fmt.Sprintf("curl -fsS -o %q 127.0.0.1:9291/metrics\n", served)
+	add("getting-started.md", func(b readmeBlock) bool { return b.section == "Stop" })
+	add("testing.md", all)
+
+	out := runCommands(t, script)
+	for _, text := range want {
+		if !strings.Contains(out, text) {
+			t.Errorf("the commands didn't print:\n%s", text)
+		}
+	}
+	reference := textOf(t, filepath.Join(repositoryRoot(t), "docs", "reference", "metrics.md"))
+	metrics := regexp.MustCompile(`# TYPE (rivven_\w+) (\w+)`).FindAllStringSubmatch(textOf(t, served), -1)
+	if len(metrics) == 0 {
+		t.Error("the node serves no metrics")
+	}
+	for _, m := range metrics {
+		if !strings.Contains(reference, "`"+m[1]+"` | "+m[2]) {
+			t.Errorf("the node serves the %s %s, which the reference lacks", m[2], m[1])
+		}
+	}
+}
+
+// checkLinks checks that the files and sections exist to which Markdown files link, and that the
+// README links to every page of the manual.
+func checkLinks(t *testing.T) {
+	root := repositoryRoot(t)
+	links := regexp.MustCompile(`\]\(([\w./-]*)(?:#([\w-]+))?\)`)
+	readme := textOf(t, filepath.Join(root, "README.md"))
+	for _, page := range sourceFiles(t, ".md") {
+		if strings.HasPrefix(page, "docs/") && !strings.Contains(readme, "]("+page+")") {
+			t.Errorf("README.md has no link to %s", page)
+		}
+		file := filepath.Join(root, page)
+		for _, link := range links.FindAllStringSubmatch(proseOf(t, file), -1) {
+			target := file
+			if link[1] != "" {
+				target = filepath.Join(filepath.Dir(file), link[1])
+			}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: %v", page, err)
+			} else if link[2] != "" && !slices.Contains(anchorsOf(t, target), link[2]) {
+				t.Errorf("%s: there is no section %s#%s", page, link[1], link[2])
+			}
+		}
+	}
+}
+
+// anchorsOf returns the names that GitHub gives to the headings of a page.
+func anchorsOf(t *testing.T, file string) []string {
+	t.Helper()
+	punctuation := regexp.MustCompile(`[^\w -]`)
+	var anchors []string
+	for line := range strings.Lines(proseOf(t, file)) {
+		if strings.HasPrefix(line, "#") {
+			words := strings.TrimSpace(punctuation.ReplaceAllString(line, ""))
+			anchors = append(anchors, strings.ToLower(strings.ReplaceAll(words, " ", "-")))
+		}
+	}
+	return anchors
+}
+
+// checkNamesInDocs checks that the commands, flags and metrics in the manual exist. That covers
+// the commands that the tutorial can't run, because they need other machines or a disaster.
+func checkNamesInDocs(t *testing.T) {
+	root := repositoryRoot(t)
+	commands := regexp.MustCompile("(?m)(?:^ *|`|-- /usr/bin/)rivven-node ([a-z][^`#&|>\n]*)")
+	metrics := regexp.MustCompile("`(rivven_\\w+)[`{]")
+	reference := textOf(t, filepath.Join(root, "docs", "reference", "metrics.md"))
+	for _, page := range sourceFiles(t, ".md") {
+		if filepath.Dir(page) != "docs" {
+			continue
+		}
+		text := textOf(t, filepath.Join(root, page))
+		for _, m := range commands.FindAllStringSubmatch(text, -1) {
+			if err := findCommand(strings.Fields(m[1])); err != nil {
+				t.Errorf("%s: rivven-node %s: %v", page, m[1], err)
+			}
+		}
+		for _, m := range metrics.FindAllStringSubmatch(text, -1) {
+			if !strings.Contains(reference, "`"+m[1]+"`") {
+				t.Errorf("%s: there is no metric %s", page, m[1])
+			}
+		}
+	}
+}
+
+// findCommand ignores the values of flags, which may be placeholders.
+func findCommand(words []string) error {
+	c, rest, err := cli.Command().Find(words)
+	if err != nil {
+		return err
+	}
+	c.InitDefaultHelpFlag() // also adds the inherited flags
+	if err := c.Flags().ParseAll(rest, func(*pflag.Flag, string) error { return nil }); err != nil {
+		return err
+	}
+	if c.HasSubCommands() && c.Flags().NArg() > 0 {
+		return errors.New("unknown command")
+	}
+	return nil
+}
+
+// sourceFiles returns the repository's files with an extension, relative to its root.
+func sourceFiles(t *testing.T, extension string) []string {
+	t.Helper()
+	skipped := []string{".git", ".ci", "dist", "rivven-data", "testdata", "vendor"}
+	var files []string
+	err := fs.WalkDir(os.DirFS(repositoryRoot(t)), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && slices.Contains(skipped, entry.Name()) {
+			return fs.SkipDir
+		}
+		if filepath.Ext(name) == extension {
+			files = append(files, name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// proseOf returns a page without its fenced blocks.
+func proseOf(t *testing.T, file string) string {
+	t.Helper()
+	return regexp.MustCompile("(?ms)^```.*?^```").ReplaceAllString(textOf(t, file), "")
+}
+
+func textOf(t *testing.T, file string) string {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
