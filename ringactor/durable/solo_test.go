@@ -177,15 +177,3 @@ func BenchmarkServer(b *testing.B) {
 		})
 	}
 }
-
-// BenchmarkSustainedIDs sends 2,000 ids a second to one partition for twelve virtual minutes.
-func BenchmarkSustainedIDs(b *testing.B) {
-	for b.Loop() {
-		s := newSolo(b, Config{Handler: add})
-		for s.Now() < 12*time.Minute {
-			answerOf(b, s.addWithIDs(200))
-		}
-		b.ReportMetric(float64(s.replica.State().ids.Len()), "ids")
-		b.ReportMetric(float64(s.replica.State().memory>>20), "MiB")
-	}
-}
