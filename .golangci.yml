@@ -425,6 +425,7 @@ linters:
           files: ["**/node/events/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/node/internal/plural$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$

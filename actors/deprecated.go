@@ -5,6 +5,8 @@ import (
 	"fmt"
 )
 
+// PeerVerdict is a name of an earlier release.
+//
 // Deprecated: Use [PeerLiveness].
 type PeerVerdict = PeerLiveness
 
@@ -19,6 +21,8 @@ func ParseID(s string) (ID, error) {
 	return ID(b), nil
 }
 
+// InvalidIDError is a name of an earlier release.
+//
 // Deprecated: Only [ParseID] returns it.
 type InvalidIDError struct{ Text string }
 

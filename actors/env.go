@@ -13,7 +13,7 @@ import (
 type Env interface {
 	// Now returns the wall clock. It may jump: use it for timestamps, not for deadlines.
 	Now() time.Time
-	// Boot returns the time since the machine started, including the time that it was suspended. It never goes back. Leases need it, because Go's monotonic clock
+	// Boot returns the time since the machine started, including the time that it was suspended. It never goes back. Go's monotonic clock
 	// stops while a machine is suspended.
 	Boot() time.Duration
 	// After delivers msg to pid after d, as a system message if it is an actor.SystemMessage. Where d is zero or less, it delivers msg as soon as possible, but not

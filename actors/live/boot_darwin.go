@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BootClock reports whether [Env.Boot] counts the time that the machine was suspended. Where it doesn't, a node refuses leases.
+// BootClock reports whether [Env.Boot] counts the time that the machine was suspended.
 const BootClock = true
 
 // On Darwin, CLOCK_MONOTONIC continues while the machine is suspended (clock_gettime(3)).

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BootClock reports whether [Env.Boot] counts the time that the machine was suspended. Where it doesn't, a node refuses leases.
+// BootClock reports whether [Env.Boot] counts the time that the machine was suspended.
 const BootClock = true
 
 func bootTime() time.Duration { return systemBootClock.now() }

@@ -4,7 +4,7 @@ package live
 
 import "time"
 
-// BootClock reports whether [Env.Boot] counts the time that the machine was suspended. Where it doesn't, a node refuses leases.
+// BootClock reports whether [Env.Boot] counts the time that the machine was suspended.
 const BootClock = false
 
 var processStart = time.Now()

@@ -1,4 +1,6 @@
 package membership
 
+// Failed is a name of an earlier release.
+//
 // Deprecated: Use [Died].
 type Failed = Died

@@ -6,9 +6,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
+// Refused is a name of an earlier release.
+//
 // Deprecated: Use [JoinRefused].
 type Refused = JoinRefused
 
+// Found is a name of an earlier release.
+//
 // Deprecated: Use [SingleNodeIdentity].
 func Found(id logstore.Identity, clusterName, address string) (logstore.Identity, error) {
 	return SingleNodeIdentity(id, clusterName, address)

@@ -4,9 +4,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
 )
 
+// Durable is a name of an earlier release.
+//
 // Deprecated: Use [Completion].
 type Durable = Completion
 
+// WriterConfig is a name of an earlier release.
+//
 // Deprecated: Use [Config].
 type WriterConfig = Config
 
@@ -33,6 +37,24 @@ const (
 	Reason_REASON_UNKNOWN     = snapshotpb.Reason_REASON_UNKNOWN
 )
 
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
+// These are names of an earlier release.
+//
 // Deprecated: Only nodes read and write the wire format.
 var (
 	Reason_name                             = snapshotpb.Reason_name

@@ -145,8 +145,8 @@ func (r *runner) run(ctx context.Context, hangups <-chan os.Signal) error {
 			return errors.Join(service.stop(r.drain), cmp.Or(r.node.Err(), errors.New("the node stopped")))
 		case <-hangups:
 			r.reload()
-		case <-failed:
-			return r.stop(ctx, service)
+		case err := <-failed:
+			return cmp.Or(r.stop(ctx, service), err)
 		case <-ctx.Done():
 			return r.stop(ctx, service)
 		}
