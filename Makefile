@@ -3,7 +3,7 @@ FUZZTIME ?= 10s
 KILLS ?= 10
 
 build: ; CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o bin/ ./node/rivven-node
-test: ; go test ./...
+test: ; RIVVEN_LONG_TESTS=1 go test -timeout 30m ./...
 lint:
 	tool=$$(go tool -C .ci/tools -n detlint) && go vet -vettool="$$tool" ./...
 	go tool -modfile=.ci/tools/go.mod golangci-lint run ./...
@@ -11,6 +11,6 @@ lint:
 fuzz: ; bash .ci/fuzz $(FUZZTIME)
 bench: ; go test -run '^$$' -bench . -benchmem ./...
 sim: ; go test -count=1 -v -timeout 60m ./testkit -run '^Test(Cluster|Durable)$$' -testkit.seeds=150 -testkit.twice
-e2e: ; go test -count=1 -v ./node/e2e -timeout 60m -e2e.kills=$(KILLS)
+e2e: ; RIVVEN_LONG_TESTS=1 go test -count=1 -v ./node/e2e -timeout 60m -e2e.kills=$(KILLS)
 proto: ; bash .ci/proto
 release: ; go run -C node/deploy/release . -root $(CURDIR) -out $(CURDIR)/dist

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The test binary runs itself again as a peer of its own process. The variable says where it listens and whom it greets.
@@ -119,9 +120,7 @@ func nextWithin(t *testing.T, from <-chan any, d time.Duration) any {
 // A suspended process is noticed and reconnects when it continues. A process that was killed and restarted reconnects as a new
 // generation.
 func TestProcessThatStopsAndOneThatRestarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits until a silent connection ends")
-	}
+	await.Long(t)
 	identity := testIdentity(1)
 	identity.ClusterID = DefaultTrustDomain
 	system := live.NewSystem().ActorSystem

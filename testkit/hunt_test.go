@@ -20,13 +20,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestHunt has scenarios that press on one part each. They pass; package mutants breaks the code and wants them to fail.
 func TestHunt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("several whole clusters")
-	}
+	await.Long(t)
 	t.Run("random", func(t *testing.T) { testkit.Run(t, randomCluster()) })
 	t.Run("mixed", func(t *testing.T) { testkit.Run(t, mixedHunt()) })
 	t.Run("transfers", func(t *testing.T) { testkit.Run(t, transfersHunt()) })

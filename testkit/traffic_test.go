@@ -5,15 +5,14 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
 
 // TestTrafficUnderEveryFault presses each kind of fault on messages of all classes, one kind at a time: what arrives is in order and came
 // once, watchers are told, and both the fault and every class were really there.
 func TestTrafficUnderEveryFault(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a whole cluster for each kind of fault")
-	}
+	await.Long(t)
 	often := 2 * time.Second
 	latency := Dist{Min: 200 * time.Microsecond, Tail: 300 * time.Microsecond, Max: 30 * time.Millisecond}
 	for _, c := range []struct {

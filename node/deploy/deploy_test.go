@@ -17,6 +17,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func read(t *testing.T, path string) string {
@@ -111,9 +112,7 @@ func TestKubernetesConfiguration(t *testing.T) {
 
 // TestImage puts the file system of the image together, as the Dockerfile says, and runs the program in it.
 func TestImage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the program")
-	}
+	await.Long(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the image is for Linux")
 	}

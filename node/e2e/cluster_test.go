@@ -25,6 +25,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // program builds rivven-node once for all tests.
@@ -89,9 +90,7 @@ type member struct {
 
 func newCluster(t *testing.T, count int) *cluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("real processes: skipped with -short")
-	}
+	await.Long(t)
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
 	if err != nil {
 		t.Fatal(err)

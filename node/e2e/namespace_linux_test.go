@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // namespaceEnvironment has the path of the app, in a test process with namespaces of its own.
@@ -37,9 +39,7 @@ func inNamespace(t *testing.T, test func(*network)) {
 		test(n)
 		return
 	}
-	if testing.Short() {
-		t.Skip("real processes: skipped with -short")
-	}
+	await.Long(t)
 	t.Parallel()
 	unshare := func(args ...string) *exec.Cmd {
 		flags := []string{"--map-root-user", "--net", "--mount", "--pid", "--kill-child"}

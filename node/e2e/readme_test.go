@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const readmeTimeout = 15 * time.Minute
@@ -115,9 +117,7 @@ func TestReadme(t *testing.T) {
 // because a copy would not share its build cache, and must write nothing there.
 func runCommands(t *testing.T, script string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("real processes: skipped with -short")
-	}
+	await.Long(t)
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("bash is missing")

@@ -13,11 +13,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
 // TestDiskIsAStore runs the conformance suite of log stores on the simulated disk, with each kind of crash.
 func TestDiskIsAStore(t *testing.T) {
+	await.Long(t)
 	models := map[string]Model{"memory": {}, "file": {File: true}}
 	for i := range 6 {
 		kind := CrashKind(i % 3)

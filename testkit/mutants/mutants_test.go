@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/mutants"
 )
 
@@ -65,9 +66,7 @@ type table struct {
 // TestMutants hunts known bugs, each within its budget. Nine of ten must be found, by an invariant that speaks of them, and half by random clusters; where
 // only some are chosen, all of them must be. The same hunts find nothing in the code as it is.
 func TestMutants(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the kit's tests several times")
-	}
+	await.Long(t)
 	root, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // batches is a worker that takes a minute for each batch and notes the seeds.
@@ -125,9 +127,7 @@ func TestFaultsOfTheCommandLineAreToldAtOnce(t *testing.T) {
 
 // The real thing, once: the kit's own test binary, two seeds.
 func TestSoakRunsTheClusterInProcesses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the kit's tests")
-	}
+	await.Long(t)
 	var out, stderr bytes.Buffer
 	code := run(t.Context(), []string{"--package", "github.com/hupe1980/rivven-cluster/testkit", "--seed", "1", "--jobs", "1", "--batch", "1", "--for", "1s"}, &out, &stderr)
 	for _, want := range []string{"% of github.com/hupe1980/rivven-cluster/raftactor", "no seed reached", "points"} {
