@@ -242,6 +242,8 @@ func CertifiedNode(c *tls.Certificate) (trustDomain string, node uint64, err err
 	return certs.NodeOfCertificate(c)
 }
 
+// These are names of an earlier release.
+//
 // Deprecated: Only nodes read and write the wire format.
 type (
 	Frame_Kind         = wire.Frame_Kind
@@ -269,30 +271,6 @@ const (
 	Frame_CHUNK      = wire.Frame_CHUNK
 )
 
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
 // These are names of an earlier release.
 //
 // Deprecated: Only nodes read and write the wire format.

@@ -14,6 +14,8 @@ type Durable = Completion
 // Deprecated: Use [Config].
 type WriterConfig = Config
 
+// These are names of an earlier release.
+//
 // Deprecated: Only nodes read and write the wire format.
 type (
 	Reason   = snapshotpb.Reason
@@ -37,22 +39,6 @@ const (
 	Reason_REASON_UNKNOWN     = snapshotpb.Reason_REASON_UNKNOWN
 )
 
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
-// These are names of an earlier release.
-//
 // These are names of an earlier release.
 //
 // Deprecated: Only nodes read and write the wire format.
