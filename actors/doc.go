@@ -13,5 +13,6 @@
 //
 // The packages below this one hold the messages by which the subsystems talk to each other: consensus (Raft groups), membership (SWIM) and partition (topics).
 //
-// Code in this package is deterministic: it reads no clock, draws no random numbers and starts no goroutines.
+// Code in this package is deterministic: it reads no clock and draws no random numbers. Only [Go]
+// starts a goroutine, and not in a simulation.
 package actors
