@@ -15,6 +15,9 @@
 //	read-only  grafana  sha256:60303ae22b998861bce3b28f33eec1be758a213c86c93c076dbe9f558c11c752
 //	admin      deploy   a-token-in-plain-text
 //
+// A role can be limited to kinds, as "caller:cart,order" is, and "+states" lets it read their
+// states: see [Role.With] and [Role.Permits].
+//
 // [NewToken] makes a token and the hash of it. A hash needs no protection, because a random token can't be found from it. A file with tokens
 // in plain text must not be readable by all users. A line that has only a token is one of the principal "admin" with the role admin.
 // If that word looks like a heading, such as "[monitoring]", the file is refused.

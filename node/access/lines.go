@@ -22,6 +22,7 @@ var (
 		`[\pL_-]+\d*:`,                               // headings
 		`[^\pL\d]+`,                                  // rules
 		`(?i:"?(admin|read-only|role)"?([,;:|].*)?)`, // rows that lack their spaces or their end
+		`(?i:"?(caller[:+]|read-only\+).*)`,
 	}, "|") + `)$`)
 
 	// title matches words that are more likely a heading than a token, if other lines have tokens.

@@ -19,18 +19,6 @@ import (
 	"go.uber.org/zap"
 )
 
-// Role says what a principal may do.
-type Role string
-
-// The roles. ReadOnly allows requests that change nothing and return no secrets; Admin allows all requests.
-const (
-	ReadOnly Role = "read-only"
-	Admin    Role = "admin"
-)
-
-// Allows reports whether a principal with this role may send a request that needs the given role.
-func (r Role) Allows(needed Role) bool { return r == Admin || r == ReadOnly && needed == ReadOnly }
-
 // Principal is a user or program that was given a token.
 type Principal struct {
 	Name string
@@ -222,8 +210,8 @@ func parseEntry(fields []string) (e entry, plain bool, err error) {
 		return entry{}, false, fmt.Errorf("it has %d words, want \"ROLE NAME TOKEN\"", len(fields))
 	}
 	e.principal = Principal{Name: fields[1], Role: Role(fields[0])}
-	if e.principal.Role != Admin && e.principal.Role != ReadOnly {
-		return entry{}, false, fmt.Errorf("role %.40q is neither %s nor %s", fields[0], Admin, ReadOnly)
+	if err := e.principal.Role.check(); err != nil {
+		return entry{}, false, err
 	}
 	if err := CheckName(e.principal.Name); err != nil {
 		return entry{}, false, err

@@ -90,3 +90,23 @@ func TestAdminAPIOnTheNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagsChooseTheRoleOfAToken(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--kinds cart,order":                     "caller:cart,order",
+		"--kinds cart --kinds order":             "caller:cart,order",
+		"--kinds cart --read-states":             "caller+states:cart",
+		"--kinds cart --read-only":               "read-only:cart",
+		"--read-only --read-states":              "read-only+states",
+		"--read-only --read-states --kinds cart": "read-only+states:cart",
+		"--read-states":                          "",
+		"--kinds=":                               "",
+		"--kinds= --read-only":                   "",
+		"--kinds cart,":                          "",
+	} {
+		stdout, stderr, exit := run(t, strings.Fields("access create shop "+flags)...)
+		if want == "" && exit != cli.ExitUsage || want != "" && !strings.Contains(stdout, "\n"+want+" shop sha256:") {
+			t.Errorf("%s: exit %d, want the role %q\n%s%s", flags, exit, want, stdout, stderr)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
@@ -21,21 +22,27 @@ func (a program) access() *cobra.Command {
 }
 
 func (a program) accessCreate() *cobra.Command {
-	var readOnly bool
+	var readOnly, readStates bool
+	var kinds []string
 	var file string
 	c := &cobra.Command{
 		Use: "create NAME", Short: "Make a token for a user or a program", Args: cobra.ExactArgs(1),
 		Long: `Make a token for a user or a program, and add its hash to the token file of the
 nodes (admin.token_file). The nodes read the file again when it changes. To
-revoke the token, remove its line.`,
+revoke the token, remove its line.
+
+The token allows everything, unless it has --read-only or --kinds. With --kinds
+it sends the messages and follows the events that these kinds expose, and can do
+nothing else. With both it only follows their events.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := access.CheckName(args[0]); err != nil {
 				return command.Usage("%w", err)
 			}
-			p := access.Principal{Name: args[0], Role: access.Admin}
-			if readOnly {
-				p.Role = access.ReadOnly
+			role, err := roleOf(readOnly, readStates, kinds)
+			if err != nil {
+				return command.Usage("%w", err)
 			}
+			p := access.Principal{Name: args[0], Role: role}
 			token, line := access.NewToken(p)
 			if file != "" {
 				if err := appendLine(file, line); err != nil {
@@ -58,8 +65,28 @@ revoke the token, remove its line.`,
 		},
 	}
 	c.Flags().BoolVar(&readOnly, "read-only", false, "allow only requests that change nothing")
+	c.Flags().StringArrayVar(&kinds, "kinds", nil, "limit the token to these `kinds`, separated by commas")
+	c.Flags().BoolVar(&readStates, "read-states", false, "with --read-only or --kinds: also allow reading the\nkeys, states and events of kinds")
 	c.Flags().StringVar(&file, "file", "", "token file to add the hash to; then the output is only\nthe token")
 	return c
+}
+
+// roleOf returns the role for the flags. An empty list of kinds is an error, so that an unset
+// variable in a script doesn't make a token without limits.
+func roleOf(readOnly, readStates bool, lists []string) (access.Role, error) {
+	var kinds []string
+	for _, list := range lists {
+		kinds = append(kinds, strings.Split(list, ",")...)
+	}
+	switch {
+	case readOnly:
+		return access.ReadOnly.With(readStates, kinds)
+	case len(kinds) > 0:
+		return access.Caller.With(readStates, kinds)
+	case readStates:
+		return "", errors.New("--read-states needs --read-only or --kinds: without them a token allows everything")
+	}
+	return access.Admin, nil
 }
 
 // appendLine adds a line to a file, also if the file does not end with a line break.
