@@ -73,23 +73,13 @@ func (d *drainer) begin(ctx actor.Context) {
 // finishRequests waits for the answers to this node's requests to kinds, while all groups still
 // have their leaders.
 func (d *drainer) finishRequests(ctx actor.Context) {
-	if !d.root.isReady() || !d.root.isRunning(actors.NameRouter) {
+	if !d.root.spawned || !d.root.isRunning(actors.NameRouter) {
 		d.transferLeaderships(ctx)
 		return
 	}
 	actors.Ask(ctx, d.root.pid(actors.NameRouter), &router.Drain{}, routerTimeout, func(any, error) {
 		d.transferLeaderships(ctx)
 	})
-}
-
-// isReady reports whether the node belongs to a cluster and all its actors run.
-func (r *root) isReady() bool {
-	select {
-	case <-r.node.ready:
-		return true
-	default:
-		return false
-	}
 }
 
 // isRunning reports whether this node has an actor with that id.
@@ -154,7 +144,7 @@ func (d *drainer) leave(ctx actor.Context) {
 	if d.notTransferred > 0 {
 		d.root.log.Warn("leadership transfer failed, which is expected if the other nodes stop, too", zap.Int("groups", d.notTransferred), zap.Error(d.transferErr))
 	}
-	if !d.root.isReady() || !d.root.node.opts.components.swim {
+	if !d.root.spawned || !d.root.node.opts.components.swim {
 		d.stopActors(ctx)
 		return
 	}

@@ -7,9 +7,11 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 // RemoveGroup stops this node's replica of an app's own group and removes its log and snapshots. It also removes the data of a group
@@ -45,6 +47,10 @@ func (n *Node) ForceRemoveGroup(ctx context.Context, group string) error {
 func (n *Node) checkAppGroup(group string) error {
 	if group == n.opts.group {
 		return fmt.Errorf("group %s is the node's own: stop the node instead", group)
+	}
+	g, ok := partition.ParseGroup(group)
+	if ok && slices.ContainsFunc(n.opts.kinds, func(k ringactor.Kind) bool { return k.Name == g.Kind }) {
+		return fmt.Errorf("group %s is a partition of kind %q: drain the node or delete the kind instead", group, g.Kind)
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func start(ctx context.Context, system *actor.ActorSystem, cfg Config, opts []Op
 }
 
 // Props returns the props of a node's root actor, for apps that spawn it under their own supervisor; see [WithStarted] and [Get]. The
-// error contains all faults of the config. A stopped node can't be restarted: spawn new Props instead.
+// error contains all faults of the config, or else of the kinds. A stopped node can't be restarted: spawn new Props instead.
 //
 // No other actor on the system may send messages while the node starts, because protoactor keeps the system's address, which the node
 // sets, in a field without a lock.
@@ -126,6 +126,9 @@ func newNode(cfg Config, opts []Option) (*Node, error) {
 	for _, opt := range opts {
 		opt(&n.opts)
 	}
+	if err := n.opts.check(cfg); err != nil {
+		return nil, err
+	}
 	if n.opts.registry == nil {
 		own := prometheus.NewRegistry()
 		n.opts.registry, n.opts.gatherer = own, own
@@ -135,12 +138,11 @@ func newNode(cfg Config, opts []Option) (*Node, error) {
 	return n, nil
 }
 
+// props produces the same root after a restart, which then closes what it has opened before.
 func (n *Node) props() *actor.Props {
-	return actor.PropsFromProducer(func() actor.Actor {
-		r := &root{node: n}
-		r.drainer.root = r
-		return r
-	},
+	r := &root{node: n}
+	r.drainer.root = r
+	return actor.PropsFromProducer(func() actor.Actor { return r },
 		actors.Named(actors.NameNode), actor.WithSupervisor(n.supervision()))
 }
 

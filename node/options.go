@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -15,10 +17,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
+	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 )
 
 // Config is the configuration of a node. Package [config] describes its fields and reads it from YAML and the environment.
@@ -44,6 +48,24 @@ type options struct {
 	limits     Limits
 	logLevel   *zap.AtomicLevel // nil: the node can't change it
 	recentLog  func() []byte    // nil: unknown
+}
+
+// check returns the faults that would otherwise stop the node only once it belongs to a cluster.
+func (o *options) check(cfg Config) error {
+	var faults []error
+	if !wire.ValidGroup(o.group) {
+		faults = append(faults, fmt.Errorf("group %.140q: want 1 to %d letters, digits, '-', '_' or '.'",
+			o.group, logstore.MaxGroupName))
+	}
+	if o.components.ring {
+		faults = append(faults, (&ringactor.Config{NodeID: cfg.ID, Kinds: o.kinds}).Validate())
+	}
+	tags := memberTags(cfg, BuildVersion().Version, o.kinds)
+	if err := swim.ValidateTags(tags); err != nil && o.components.swim {
+		faults = append(faults, fmt.Errorf("the node announces its version, its feature level, zone, rack "+
+			"and each kind as a tag, beside those of the setting tags: %w", err))
+	}
+	return errors.Join(faults...)
 }
 
 // Limits contains limits of queues, batches and transfers that are not part of [Config]. Zero values select the defaults of the
@@ -94,7 +116,9 @@ func WithMetrics(registry prometheus.Registerer, gatherer prometheus.Gatherer) O
 // WithInstruments replaces the Prometheus metrics. /metrics is then empty.
 func WithInstruments(m actors.Metrics) Option { return func(o *options) { o.metrics = m } }
 
-// WithKinds registers kinds of replicated actors that this node runs.
+// WithKinds registers kinds of replicated actors that this node runs. Each is announced as a tag
+// of the member, which has at most 64 tags of 2 KiB together. That is room for 62 kinds with names
+// of 12 bytes, less one for Config.Zone, Config.Rack and each of Config.Tags.
 func WithKinds(kinds ...ringactor.Kind) Option {
 	return func(o *options) { o.kinds = append(o.kinds, kinds...) }
 }

@@ -43,6 +43,7 @@ type root struct {
 	replacing        map[string]bool // actors that must stop before the replica replaces the observer, or the other way round
 	quorum           quorumMonitor
 	budget           budgetMonitor
+	spawned          bool // the actors that need a cluster were started
 	draining         bool
 	drainer          drainer
 }
@@ -54,7 +55,7 @@ func (r *root) Receive(ctx actor.Context) {
 	case *bootstrap.Waiting:
 		r.publish(func(f *nodeState) { f.waitingFor = m.For })
 	case *bootstrap.Ready:
-		if r.isReady() {
+		if r.spawned {
 			r.replaceGroup(ctx, m.ObservedReplicas)
 			return
 		}
@@ -101,14 +102,12 @@ func (r *root) start(ctx actor.Context) {
 	if n.system == nil {
 		n.install(ctx.ActorSystem())
 	}
-	r.log = n.system.Log().Named("node")
-	r.quorum = quorumMonitor{node: n, log: r.log}
-	select {
-	case <-n.started: // an app's supervisor restarted the actor, but its files and connections are closed
+	if r.log != nil { // a supervisor has restarted the actor, or the props were spawned again
 		n.fail(fmt.Errorf("node %d can't be restarted: spawn new Props", n.cfg.ID))
 		return
-	default:
 	}
+	r.log = n.system.Log().Named("node")
+	r.quorum = quorumMonitor{node: n, log: r.log}
 	r.members = make(membership.View)
 	r.hashRing = ring.New(n.cfg.Partitioning.VirtualNodes)
 	if err := r.open(ctx); err != nil {
@@ -170,7 +169,9 @@ func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 	r.publish(func(f *nodeState) { f.clusterID, f.peers, f.waitingFor = m.ClusterID, peers, nil })
 	r.log.Info("node runs", zap.Uint64("node_id", r.node.cfg.ID), zap.String("cluster_id", m.ClusterID),
 		zap.String("address", r.node.Address()), zap.String("admin", r.node.AdminAddress()), zap.Bool("joined", m.Joined))
-	close(r.node.ready)
+	if r.spawned = true; !run.swim { // otherwise it is ready once it has a hash ring
+		close(r.node.ready)
+	}
 }
 
 func (r *root) publish(change func(*nodeState)) {
@@ -189,6 +190,9 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 		}
 		r.updateHashRing()
 		r.quorum.schedule(ctx)
+		if r.spawned && !isClosed(r.node.ready) {
+			close(r.node.ready)
+		}
 	case *membership.Joined, *membership.Updated, *membership.Recovered, *membership.Died, *membership.Left:
 		if m := r.members.Apply(event); m != nil {
 			r.sendPeerLiveness(ctx, m)
@@ -217,6 +221,9 @@ func (r *root) stopGroups(ctx actor.Context) {
 
 // close runs after all children have stopped.
 func (r *root) close() {
+	if isClosed(r.node.done) {
+		return
+	}
 	if r.http != nil {
 		r.http.close()
 	}

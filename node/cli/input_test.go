@@ -19,6 +19,7 @@ func TestFlagsAndFilesAreHonouredOrRefused(t *testing.T) {
 	for name, text := range map[string]string{
 		"large": strings.Repeat("x", 1<<20+1), "tokens": "[monitoring]\n", "utf16": "x\x00y\x00",
 		"node.yaml": `cluster: {node_id: 1, bind_address: "127.0.0.1:9093", admin: {token_file: tokens}}`,
+		"tags.yaml": `cluster: {node_id: 1, bind_address: "127.0.0.1:9093", tags: {x: ` + strings.Repeat("x", 2047) + `}}`,
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -37,6 +38,7 @@ func TestFlagsAndFilesAreHonouredOrRefused(t *testing.T) {
 		{"status --token-file utf16", 2, "UTF-8"},
 		{"status --ca large", 2, "larger than"},
 		{"config check node.yaml", 2, "token file tokens: line 1"},
+		{"config check tags.yaml", 2, "at most 2048"},
 		{"config print node.yaml -o json", 0, `"node_id": 1`},
 		{"access create bob --file tokens", 0, "once the file is corrected"},
 		{"tls ca create --out=~/ca", 2, "not expanded"},

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"go.yaml.in/yaml/v4"
 
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/config"
@@ -31,7 +32,8 @@ func (a program) configCheck() *cobra.Command {
 				return command.Usage("%w", err)
 			}
 			warnings := slices.Concat([]string{}, cfg.Warnings(), cfg.TLSWarnings(time.Now()))
-			var faults []error
+			_, err = node.Props(cfg) // the node's own tags must fit beside the configured ones
+			faults := []error{err}
 			for _, err := range []error{cfg.CheckTLSFiles(time.Now()), checkTokenFile(cfg.Admin)} {
 				if errors.Is(err, fs.ErrNotExist) { // the file may be checked on another machine than the node's
 					warnings = append(warnings, err.Error())
