@@ -1,0 +1,47 @@
+//go:build !race
+
+package metadata
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// A state takes as many records as its limit says, refuses one more, and can still be restored.
+// The test has one goroutine, and would take ten times as long with the race detector.
+func TestStateAtItsLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit  uint64
+		create func(i uint64) proto.Message
+	}{
+		"nodes": {MaxNodes - 1, func(i uint64) proto.Message { return &RegisterNode{Node: node(i + 2)} }},
+		"keys":  {MaxConfigKeys, func(i uint64) proto.Message { return &SetConfig{Key: fmt.Sprint(i)} }},
+		"kinds": {MaxKinds, func(i uint64) proto.Message {
+			return &CreateKind{
+				Name: fmt.Sprint(i), Type: KindMachine, ReplicationFactor: 1,
+				Partitions: []*KindReplicas{{Replicas: on(1)}},
+			}
+		}},
+		"topics": {MaxTopics, func(i uint64) proto.Message {
+			return &CreateTopic{
+				Name: fmt.Sprint(i), Id: binary.BigEndian.AppendUint64(topicID(1)[8:], i), ReplicationFactor: 1, MinIsr: 1,
+				Assignments: []*Assignment{{Replicas: []uint64{1}, Leader: 1}},
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 1)
+			for i := range c.limit {
+				w.must(c.create(i))
+			}
+			w.refused(ReasonLimit, c.create(c.limit))
+			if restored, err := ReadState(bytes.NewReader(written(t, w.state))); err != nil || restored.Digest() != w.state.Digest() {
+				t.Errorf("the restored state differs: %v", err)
+			}
+		})
+	}
+}
