@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -133,6 +134,29 @@ func TestLimitsOfATurn(t *testing.T) {
 		failure, ok := errors.AsType[*ringactor.Error](err)
 		if !ok || failure.Message != strings.Repeat("x", 16<<10)+cut || ringactor.RefusalReason(err) != strings.Repeat("r", 1<<10)+cut {
 			t.Errorf("a refusal of %d bytes arrives as %.100v", size, err)
+		}
+	}
+}
+
+// A Duration is an Int64Value with a second field.
+func TestOldHandlerKeepsUnknownFieldsOfTheState(t *testing.T) {
+	newer := ringactor.Durable("sum", func(_ *ringactor.Turn, d *durationpb.Duration, _ proto.Message) (proto.Message, error) {
+		d.Nanos += 10
+		return wrapperspb.Int64(d.GetSeconds() + int64(d.GetNanos())), nil
+	}, ringactor.Partitions(1))
+	older := ringactor.Durable("sum", func(_ *ringactor.Turn, sum *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
+		sum.Value++
+		return wrapperspb.Int64(sum.GetValue()), nil
+	}, ringactor.Partitions(1))
+	f := newFleet(t, 1)
+	for _, step := range []struct {
+		kind ringactor.Kind
+		want int64
+	}{{newer, 10}, {older, 1}, {newer, 21}} {
+		n := f.start(0, node.WithKinds(step.kind))
+		wantSum(t, n, step.kind, "a", 0, step.want)
+		if err := n.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

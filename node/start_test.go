@@ -215,3 +215,16 @@ func TestNodeWithActorsOnlyServesNoKind(t *testing.T) {
 		t.Errorf("got %v, and the groups %v", err, n.Store().Reader.Groups())
 	}
 }
+
+func TestStartEndsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	hanging := node.WithStorage(func(node.Config, actors.Env) (node.Storage, error) {
+		cancel()
+		<-t.Context().Done()
+		return node.Storage{}, errors.New("the disk hangs")
+	})
+	system := live.NewSystem(actors.WithLogger(zap.NewNop())).ActorSystem
+	if _, err := node.Start(ctx, system, node.Config{ID: 1, Bind: "127.0.0.1:0"}, hanging); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
+	}
+}

@@ -32,3 +32,15 @@ func TestBytesOfOpenRequestsAreLimited(t *testing.T) {
 		wantCode(t, s.replies[s.number-1], 0)
 	}
 }
+
+func TestOpenRequestsAreLimited(t *testing.T) {
+	for keys, limit := range map[int]int{1: 6144, 2: 8192} {
+		s := newSolo(t, Config{Handler: add})
+		requests := make([]*Request, limit+1)
+		for i := range requests {
+			requests[i] = s.request(fmt.Sprint(i%keys), "", wrapperspb.Int64(1))
+		}
+		wantCode(t, s.run(requests...), partition.CodeBusy)
+		wantCode(t, s.replies[s.number-1], 0)
+	}
+}
