@@ -118,8 +118,9 @@ var laws = []law{
 
 // testsOf is what the tests of single packages import beside that.
 var testsOf = map[string][]string{
-	"node/internal/survey": {"node"}, // they survey whole clusters
-	"ringactor/observer":   {"node"}, // they observe whole clusters that the test kit simulates
+	"node/internal/survey": {"node"},        // they survey whole clusters
+	"testkit/world":        {"actors/live"}, // their tasks wait in it
+	"ringactor/observer":   {"node"},        // they observe whole clusters that the test kit simulates
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.

@@ -21,6 +21,7 @@
 // # Where to find what
 //
 //   - Actors of the test: [Node.Spawn], [World.Probe] with [ExpectMsg], [Node.Ask].
+//   - Code that blocks: Scenario.Serve, [Node.Go], [Sleep].
 //   - Nodes and leaders: [World.Node], [World.Leader], [World.AwaitLeader], [World.NodesWithout], [World.AddNode].
 //   - Faults: Scenario.Chaos, [World.Net] for links, [Node.Disk] for disks, [Node.Crash], [Node.Pause], [World.Heal].
 //   - Load: Scenario.Workload, [World.Load], [World.Traffic], [World.Drive] for operations of the test.
@@ -29,6 +30,18 @@
 //   - Checks after every step: [World.Invariant], [World.Consistently].
 //   - Checks at the end: [World.Eventually] with [SameIndexes], [AllSeeEachOther] and [Progress], [World.Linearizable], [World.EndsIdle].
 //   - Checks in a script: [World.Require], [World.Await].
+//
+// # Code that blocks
+//
+// Setup can call [ringactor.Request] and its like with a [Node]; the world runs until the answer comes.
+// Code that runs beside Setup is a task: Scenario.Serve starts one with each process of each node,
+// and [Node.Go] one in the present process. Tasks wait in virtual time, take turns in an order that
+// the seed decides, and end with their process. Setup waits for them with [World.Await].
+//
+// A task may wait in such calls, in [Sleep] and in <-ctx.Done(). With [Scenario.Bubble] it may also
+// use package time, context.WithTimeout, channels and goroutines. A pause of the node doesn't hold
+// those, but everything that they send. Goroutines that run at the same virtual time are ordered by
+// what they send; if they race for something else, or send the same, a seed may not replay.
 //
 // # Actors without a cluster
 //
@@ -72,5 +85,5 @@
 // # Limits
 //
 // A world runs on the goroutine that calls [Run], so tests may run side by side with t.Parallel. Actors that start goroutines or use protoactor's own
-// timers need [Scenario.Bubble], which is ten times slower.
+// timers need [Scenario.Bubble], which is several times slower.
 package testkit

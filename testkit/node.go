@@ -134,6 +134,9 @@ func (n *Node) start() {
 		n.running, _ = answer.(*node.Node)
 		n.awaitReady(life)
 	})
+	if w.scenario.Serve != nil {
+		n.Go("serve", w.scenario.Serve)
+	}
 }
 
 // awaitReady calls the scenario's OnReady, and the workload's, once the node belongs to a cluster.

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
 // savedPlan is a plan as a file.
@@ -61,7 +63,7 @@ func reportFailure(t *testing.T, s Scenario, r result) {
 		t.Fatalf("seed %d: %s", r.seed, r.report)
 	}
 	faults := r.injected
-	if *shrinkFlag && len(faults) > 0 {
+	if *shrinkFlag && len(faults) > 0 && r.failure.Invariant != world.Blocked { // each try may take seconds
 		faults = shrink(t, s, r)
 	}
 	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, Invariant: r.failure.Invariant, Message: r.failure.Message, Faults: faults}, r.log)

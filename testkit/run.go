@@ -230,6 +230,7 @@ func divergence(t testing.TB, seed uint64, s Scenario) string {
 
 // run runs a world from its first turn to its last check.
 func (w *World) run() {
+	defer w.Close()
 	w.start()
 	w.observed.watch()
 	for _, f := range w.scenario.Chaos.draw(w) {

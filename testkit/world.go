@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -58,7 +59,10 @@ type Scenario struct {
 	Configure func(id int, cfg *node.Config)
 	// OnReady is called after each start of a node, once the node belongs to a cluster. Start the app's own actors there.
 	OnReady func(*World, *Node)
-	// Setup runs before the first turn: actors, faults, invariants.
+	// Serve is the app's own code that blocks. It runs after each start of each node, as with [Node.Go].
+	Serve func(ctx context.Context, n *node.Node) error
+	// Setup runs before the first turn: actors, faults, invariants. It may also run the world, by
+	// [World.Await] for example, or by a call such as [ringactor.Request] with a [Node].
 	Setup func(*World)
 	Net   NetModel
 	Disk  DiskModel
@@ -71,7 +75,9 @@ type Scenario struct {
 	Chaos Plan
 	// Vary, if set, changes the scenario for each seed before anything else happens. It draws from r alone. [VaryCluster] varies everything.
 	Vary func(r *rand.Rand, s *Scenario)
-	// Bubble is for actors that use goroutines, RequestFuture with a timeout or SetReceiveTimeout.
+	// Bubble runs the world under testing/synctest. It is for tasks that use goroutines, channels,
+	// package time or context.WithTimeout, and for actors that use goroutines, RequestFuture with a
+	// timeout or SetReceiveTimeout.
 	Bubble bool
 	// ActorsOnly is for apps without a cluster: the nodes run the actors that the scenario spawns and what connects them, but no Raft, membership or
 	// partitions.
@@ -89,7 +95,8 @@ func (s *Scenario) setDefaults() {
 	}
 }
 
-// World is one run of one seed: nodes, network, disks and clock. It must be used only on the goroutine that runs it.
+// World is one run of one seed: nodes, network, disks and clock. It must be used only on the goroutine that runs it,
+// and by tasks ([Node.Go]).
 type World struct {
 	*world.World
 	t         testing.TB

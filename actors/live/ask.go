@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,6 +14,13 @@ import (
 // target on another node, and that of ctx. [actors.IsOutcomeUnknown] tells whether the message may have taken effect. If ctx carries a span that is recorded, the message's
 // headers do, too: see [actors.Tracer].
 func Ask(ctx context.Context, as *actor.ActorSystem, pid *actor.PID, msg any) (any, error) {
+	if sim := simulationOf(as); sim != nil {
+		answer, err := sim.Ask(ctx, msg, func(sender *actor.PID) { send(ctx, as, pid, msg, sender) })
+		if err != nil {
+			return nil, err
+		}
+		return result(as, pid, answer)
+	}
 	idle := idleOf(as)
 	address := idle.take(as)
 	answered := false
@@ -22,32 +30,87 @@ func Ask(ctx context.Context, as *actor.ActorSystem, pid *actor.PID, msg any) (a
 		}
 		idle.give(address)
 	}()
-	envelope := &actor.MessageEnvelope{Message: msg, Sender: address.next()}
+	send(ctx, as, pid, msg, address.next())
+	select {
+	case answer := <-address.answers:
+		answered = true
+		return result(as, pid, answer)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func send(ctx context.Context, as *actor.ActorSystem, pid *actor.PID, msg any, sender *actor.PID) {
+	envelope := &actor.MessageEnvelope{Message: msg, Sender: sender}
 	if system, ok := actors.From(as); ok {
 		if trace := system.Tracer().FromContext(ctx); trace != "" {
 			envelope.SetHeader(actors.TraceHeader, string(trace))
 		}
 	}
 	actors.SendEnvelope(actors.Default, as.Root, pid, envelope)
-	select {
-	case answer := <-address.answers:
-		answered = true
-		if _, dead := answer.(*actor.DeadLetterResponse); dead {
-			if pid.Address != as.Address() {
-				return nil, actors.ErrLost
-			}
-			return nil, actors.ErrDeadLetter
-		}
+}
+
+// result turns the answer of a dead letter into an error.
+func result(as *actor.ActorSystem, pid *actor.PID, answer any) (any, error) {
+	if _, dead := answer.(*actor.DeadLetterResponse); !dead {
 		return answer, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
+	if pid.Address != as.Address() {
+		return nil, actors.ErrLost
+	}
+	return nil, actors.ErrDeadLetter
 }
 
 // Remaining returns the time until the deadline of ctx, or otherwise if it has none.
 func Remaining(ctx context.Context, otherwise time.Duration) time.Duration {
-	if deadline, ok := ctx.Deadline(); ok {
+	if sim := simulationOf(systemOf(ctx)); sim != nil {
+		if remaining, ok := sim.Until(ctx); ok {
+			return remaining
+		}
+	} else if deadline, ok := ctx.Deadline(); ok {
 		return time.Until(deadline)
 	}
 	return otherwise
+}
+
+// Sleep waits for d outside of an actor, and returns the error of ctx if that ends first. The time
+// is virtual if a simulation runs the system, or has made ctx. The system may be nil.
+func Sleep(ctx context.Context, as *actor.ActorSystem, d time.Duration) error {
+	if sim := simulationOf(cmp.Or(systemOf(ctx), as)); sim != nil {
+		return sim.Sleep(ctx, d)
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// simulation is an Env that decides when callers outside of actors go on. That of the test kit is.
+type simulation interface {
+	Ask(ctx context.Context, msg any, send func(sender *actor.PID)) (answer any, err error)
+	Sleep(ctx context.Context, d time.Duration) error
+	Until(ctx context.Context) (remaining time.Duration, hasDeadline bool)
+}
+
+// simulationOf returns nil for a system that is nil or not simulated.
+func simulationOf(as *actor.ActorSystem) simulation {
+	if as == nil {
+		return nil
+	}
+	system, ok := actors.From(as)
+	if !ok {
+		return nil
+	}
+	sim, _ := system.Env().(simulation)
+	return sim
+}
+
+// systemOf returns the system of the simulated task that ctx belongs to, and nil for any other ctx.
+func systemOf(ctx context.Context) *actor.ActorSystem {
+	as, _ := ctx.Value((*actor.ActorSystem)(nil)).(*actor.ActorSystem)
+	return as
 }

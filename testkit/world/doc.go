@@ -7,6 +7,8 @@
 // message a turn from the world, and whose [actors.Env] takes time and randomness from it. [World.RunFor] and [World.RunUntil] let time
 // pass. The same seed gives the same turns: compare [World.Hash].
 //
+// Code that blocks runs as a task: see [Host.Go] and [actors.Go]. [World.Close] ends all tasks.
+//
 // The package knows actors alone, so tests of any package can use it. Packages network and disk add what nodes need, package testkit runs
 // whole clusters.
 package world

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -20,6 +21,9 @@ type env struct {
 	life       int
 	generators int // makes two generators of one name differ
 	ids        *rand.Rand
+	system     *actor.ActorSystem
+	over       atomic.Bool  // the life has ended
+	futile     atomic.Int64 // calls since then that no task made
 }
 
 func newEnv(h *Host) *env {
@@ -36,7 +40,7 @@ func (e *env) stream(name string) string {
 func (e *env) Now() time.Time { return Epoch.Add(e.Boot() + e.host.jump) }
 
 // Boot runs at the host's own rate and never jumps.
-func (e *env) Boot() time.Duration { return e.host.localTime(e.host.world.now) }
+func (e *env) Boot() time.Duration { return e.host.localTime(e.host.world.Now()) }
 
 func (e *env) After(d time.Duration, pid *actor.PID, msg any) actors.Timer {
 	t := &messageTimer{env: e, due: e.Boot() + max(d, 0), pid: pid, msg: msg}

@@ -62,6 +62,7 @@ func (x *matcher) matches(e Event) bool {
 
 // Record counts an event, adds it to the trace and notifies those who asked for it with [World.On].
 func (w *World) Record(e Event) {
+	w.catchUp()
 	w.Count(e.Kind)
 	w.traceEvent(e)
 	w.Notify(e)

@@ -40,6 +40,7 @@ type Host struct {
 	id        int
 	addresses []string
 	system    *actors.System
+	env       *env // of the present or last life
 	up        bool
 	life      int // counts starts and stops
 	probes    int // counts them, for their names
@@ -90,19 +91,24 @@ func (h *Host) System() *actor.ActorSystem { return h.system.ActorSystem }
 
 // Boot begins a life: it makes an actor system whose actors take their turns from the world, and their time and randomness too.
 func (h *Host) Boot(options ...actors.Option) *actors.System {
+	h.env.end()
 	h.up = true
 	h.life++
 	life := h.life
 	options = append(options, actors.WithMailbox(func() actor.Mailbox { return &mailbox{host: h, life: life} }))
-	h.system = actors.NewSystem(newEnv(h), options...)
+	h.env = newEnv(h)
+	h.system = actors.NewSystem(h.env, options...)
+	h.env.system = h.system.ActorSystem
 	useOneMap(h.system)
 	return h.system
 }
 
-// Kill ends the present life at once: none of its actors gets another turn.
+// Kill ends the present life at once: none of its actors gets another turn, and the contexts of its
+// tasks end.
 func (h *Host) Kill() {
 	h.up, h.paused, h.ready, h.delayed = false, false, nil, nil
 	h.life++
+	h.env.end()
 }
 
 // Awake reports whether a life still runs and is not paused.

@@ -29,8 +29,8 @@ func (m *mailbox) PostUserMessage(message any)   { m.post(&m.user, message) }
 func (m *mailbox) PostSystemMessage(message any) { m.post(&m.system, message) }
 
 func (m *mailbox) post(q *messageQueue, message any) {
-	b := m.host.world.bubble
-	if b != nil && b.keep(m.String(), contentKey(message), func() { m.post(q, message) }) {
+	if b := m.host.world.bubble; b != nil && !b.onOwnGoroutine() {
+		b.keep(m.String(), func() string { return contentKey(message) }, func() { m.post(q, message) })
 		return
 	}
 	q.push(message)

@@ -136,7 +136,7 @@ func (w *World) After(d time.Duration, f func()) *Timer {
 }
 
 // At calls f at a virtual time.
-func (w *World) At(at time.Duration, f func()) { w.After(at-w.now, f) }
+func (w *World) At(at time.Duration, f func()) { w.After(at-w.Now(), f) }
 
 // Post is After for what is never stopped.
 func (w *World) Post(d time.Duration, a Action) {
@@ -146,6 +146,7 @@ func (w *World) Post(d time.Duration, a Action) {
 }
 
 func (w *World) schedule(t *Timer, d time.Duration, a Action) {
+	w.catchUp()
 	w.seq++
 	t.at, t.seq, t.action, t.stopped = w.now+max(d, 0), w.seq, a, false
 	if d <= 0 {

@@ -126,6 +126,15 @@ func (w *World) traceTurn(m *mailbox, message any) {
 	t.keep(record{step: t.steps, now: int64(w.now), node: m.host.id, actor: m.id, what: content})
 }
 
+// traceTask adds to the trace that a task starts or goes on.
+func (w *World) traceTask(task *task, what any) {
+	t := w.trace
+	t.number(uint64(w.now))
+	t.number(task.number)
+	t.fold()
+	t.keep(record{step: t.steps, now: int64(w.now), node: task.env.host.id, actor: "task " + task.name, what: what})
+}
+
 // TraceFrame adds a frame that arrives to the hash.
 func (w *World) TraceFrame(conn uint64, class actors.Class, frame []byte) {
 	t := w.trace

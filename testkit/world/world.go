@@ -30,7 +30,7 @@ type Config struct {
 }
 
 // World runs the actors of all its hosts on the goroutine that calls it, in an order that the seed decides and in virtual time. Nothing in
-// it may be used from another goroutine.
+// it may be used from another goroutine, except by a task ([Host.Go]).
 type World struct {
 	config   Config
 	now      time.Duration
@@ -47,6 +47,9 @@ type World struct {
 	stopped  bool
 	turns    int    // since the clock moved
 	changes  uint64 // what was scheduled and counted
+	tasks    tasks
+	stepping int  // calls of Step that have not returned
+	closed   bool // see Close
 }
 
 // Failure is the reason why a run ended early.
@@ -68,6 +71,7 @@ const maxTurnsAtOnce = 500_000
 func New(c Config) *World {
 	w := &World{config: c, trace: newTrace(c), counts: make(map[string]int)}
 	w.pick = w.SeededRand("schedule")
+	w.tasks.init(w)
 	return w
 }
 
@@ -75,20 +79,29 @@ func New(c Config) *World {
 func (w *World) Seed() uint64 { return w.config.Seed }
 
 // Now is the virtual time since the world began.
-func (w *World) Now() time.Duration { return w.now }
+func (w *World) Now() time.Duration {
+	if w.bubble != nil && w.bubble.sleeping.Load() { // a goroutine asks that a timer has woken
+		return bubbleTime()
+	}
+	return w.now
+}
 
 // Step runs one turn of one actor or, if no actor has a message, the next timer. It returns false if nothing is left to do, and after a
 // failure.
 func (w *World) Step() bool {
+	w.checkCaller()
 	if w.failure != nil || w.stopped {
 		return false
 	}
+	w.stepping++
+	defer func() { w.stepping-- }()
 	if w.bubble != nil {
 		w.bubble.deliver()
 	}
 	if len(w.ready) > 0 {
 		w.runTurn()
 	} else {
+		w.endCancelledWaits()
 		before := w.now
 		if !w.fireNext() {
 			return false
@@ -174,8 +187,16 @@ func (w *World) Changes() uint64 { return w.seq + w.changes }
 // Counts returns how often each thing happened that was counted.
 func (w *World) Counts() map[string]int { return w.counts }
 
-// Fail ends the run: an invariant does not hold. Only the first failure counts.
+// Fail ends the run: an invariant does not hold. Only the first failure counts, and none once
+// [World.Close] has begun to end the tasks.
 func (w *World) Fail(invariant, format string, args ...any) {
+	if !w.closed {
+		w.catchUp()
+		w.fail(invariant, format, args...)
+	}
+}
+
+func (w *World) fail(invariant, format string, args ...any) {
 	if w.failure == nil {
 		w.failure = &Failure{Invariant: invariant, Message: fmt.Sprintf(format, args...), Step: w.trace.steps, At: w.now}
 	}

@@ -29,6 +29,8 @@ var exempt = []string{
 	"testkit/run.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
 	"testkit/await/**",                                                           // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file.go", // the door to goroutines of app actors; their wall clock is the bubble's
+	// They schedule the goroutines of tasks.
+	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",
 }
 
 // allowed lists forbidden names that a file may use nevertheless, in the notation of forbidden.go.
