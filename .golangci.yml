@@ -286,6 +286,14 @@ linters:
             - go.uber.org/zap
             - google.golang.org/protobuf
             - github.com/planetscale/vtprotobuf
+        gateway:
+          list-mode: strict
+          files: ["**/ringactor/internal/gateway/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/hupe1980/rivven-cluster/actors$
+            - github.com/hupe1980/rivven-cluster/actors/partition$
+            - google.golang.org/protobuf
         ring:
           list-mode: strict
           files: ["**/ringactor/ring/**", "**/ringactor/placement/**", "!$test"]

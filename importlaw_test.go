@@ -78,6 +78,8 @@ var laws = []law{
 	{"swimactor/swim", nil, nil, "the protocol is a pure state machine"},
 	{"ringactor", allow(actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"ringactor/internal/manager", allow(actors, []string{"ringactor/durable", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
+	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
+	{"ringactor/internal/gateway/conformance", allow([]string{"actors", "ringactor/internal/gateway/...", "github.com/getkin/kin-openapi/openapi3"}, protobuf), nil, "only these tests need a validator, so apps never download it"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
 	{"ringactor/placement", xxhash, nil, "the solver is pure integer arithmetic"},
 	{"ringactor/durable", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/records", "ringactor/internal/tree"}, protoactor, protobuf, zap, xxhash), nil, "the state of a partition knows neither routers nor placement"},

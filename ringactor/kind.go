@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -24,6 +25,8 @@ type Kind struct {
 	Open func(partition.Group) Replica
 
 	idRetention time.Duration // see RequestIDRetention
+
+	exposed gateway.Exposed // see Expose
 }
 
 // Replica is what a node runs for one partition of a kind.

@@ -97,7 +97,8 @@ func (r Role) Allows(needed Role) bool {
 	return r == Admin || needed == ReadOnly && (r == ReadOnly || r == ReadOnly+statesSuffix)
 }
 
-// Permits reports whether a principal with this role has a permission for a kind.
+// Permits reports whether a principal with this role has a permission for a kind. Only Admin has
+// those that are none of the constants.
 func (r Role) Permits(p Permission, kind string) bool {
 	if r == Admin {
 		return true

@@ -14,6 +14,9 @@
 //   - cluster (cluster.go), which collects what this node knows about all nodes, and diagnoses it (diagnosis.go)
 //   - package sse, to stream events
 //
+// The routes to the data of kinds have a table of their own (kind_routes.go), with the permission
+// that each needs. Exposed messages and events are passed to ringactor.Handler (exposed.go).
+//
 // Browsers get a page at / that shows the cluster (package console).
 //
 // Guarantees:

@@ -1,9 +1,12 @@
 package admin
 
 // Routes returns "METHOD /path" of all routes except profiles.
-func Routes() []string {
+func (s *Server) Routes() []string {
 	var out []string
-	for _, r := range (&Server{}).routeTable() {
+	for _, r := range s.kindRoutes {
+		out = append(out, r.method+" "+r.path)
+	}
+	for _, r := range s.routeTable() {
 		out = append(out, r.method+" "+r.path)
 	}
 	return out
@@ -14,3 +17,6 @@ func Input(route string) ([]string, bool) { return inputs[route].query, inputs[r
 
 // CheckLossless checks valid JSON.
 var CheckLossless = checkLossless
+
+// Segments splits a path.
+var Segments = segments

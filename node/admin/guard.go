@@ -40,12 +40,16 @@ func (s *Server) limitRequests(next http.Handler, most int) http.Handler {
 func (s *Server) authorize(next http.Handler) http.Handler {
 	origin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		needed := neededRole(r)
+		needed := s.needOf(r)
 		principal, refusal := s.identify(r, needed)
 		if err := checkOrigin(origin, r); err != nil {
 			refusal = err
 		}
 		record := access.Record{Time: time.Now(), Principal: principal.Name, Role: principal.Role, Remote: r.RemoteAddr, Method: r.Method, Path: r.URL.RequestURI()}
+		serve := next
+		if s.cfg.Tokens != nil && needed.revocable {
+			serve = s.untilRevoked(next, needed)
+		}
 		switch {
 		case refusal != nil:
 			record.Result = string(refusal.Code)
@@ -54,34 +58,34 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="rivven"`)
 			}
 			s.refuse(w, r, refusal.Code, refusal.Message)
-		case needed != access.ReadOnly && s.cfg.Audit != nil:
-			s.serveAudited(w, r, next, record)
-		case s.cfg.Tokens != nil && slowPaths[r.URL.Path] && needed == access.ReadOnly:
-			s.serveUntilRevoked(w, r, next)
+		case needed.audited() && s.cfg.Audit != nil:
+			s.serveAudited(w, r, serve, record)
 		default:
-			next.ServeHTTP(w, r)
+			serve.ServeHTTP(w, r)
 		}
 	})
 }
 
-// serveUntilRevoked serves a stream, and checks its token again every second.
-func (s *Server) serveUntilRevoked(w http.ResponseWriter, r *http.Request, next http.Handler) {
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	checked := r.Clone(ctx)
-	go func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(time.Second):
-				if _, refusal := s.identify(checked, access.ReadOnly); refusal != nil {
-					cancel()
+// untilRevoked serves a stream, and checks its token again every second.
+func (s *Server) untilRevoked(next http.Handler, needed need) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		checked := r.Clone(ctx)
+		go func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(time.Second):
+					if _, refusal := s.identify(checked, needed); refusal != nil {
+						cancel()
+					}
 				}
 			}
-		}
-	}()
-	next.ServeHTTP(w, r.WithContext(ctx))
+		}()
+		next.ServeHTTP(w, r.WithContext(ctx))
+	})
 }
 
 // failureKey is the key of a *client.Code in the context of an audited request. The method fail sets it.
@@ -93,6 +97,43 @@ func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, next http.
 	var failure client.Code
 	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), failureKey{}, &failure)))
 	record.Result = cmp.Or(string(failure), "ok")
+}
+
+// need is what a request needs: a role, or else a permission for a kind. Anybody may send a request
+// that needs neither.
+type need struct {
+	role       access.Role
+	permission access.Permission
+	kind       string // empty if any kind will do
+	revocable  bool   // the request is a stream, which ends with its token
+}
+
+func (s *Server) needOf(r *http.Request) need {
+	if found := s.findKindRoute(r); found.route != nil {
+		return need{permission: found.route.needs, kind: found.values["name"], revocable: slowPaths[found.route.path]}
+	}
+	role := neededRole(r)
+	return need{role: role, revocable: role == access.ReadOnly && slowPaths[r.URL.Path]}
+}
+
+// audited reports whether the request changes something or shows users' data.
+func (n need) audited() bool { return n.role != access.ReadOnly && n.permission != access.Describe }
+
+// lacking returns what a role lacks for the request, or "".
+func (n need) lacking(role access.Role) string {
+	switch {
+	case n.role != noRole && !role.Allows(n.role):
+		return "the role " + string(n.role)
+	case n.role != noRole, n.permission == access.Describe && n.kind == "", role.Permits(n.permission, n.kind):
+		return ""
+	case n.permission == adminOnly:
+		return "the role " + string(access.Admin)
+	case n.permission == access.ReadStates:
+		return fmt.Sprintf("a token with --read-states for kind %.70q", n.kind)
+	case n.permission == access.Call:
+		return fmt.Sprintf("the role %s for kind %.70q", access.Caller, n.kind)
+	}
+	return fmt.Sprintf("a token for kind %.70q", n.kind)
 }
 
 // noRole is needed for requests that anybody may send.
@@ -112,23 +153,23 @@ func neededRole(r *http.Request) access.Role {
 }
 
 // identify returns who sent a request, or why the request is refused.
-func (s *Server) identify(r *http.Request, needed access.Role) (access.Principal, *client.Error) {
+func (s *Server) identify(r *http.Request, needed need) (access.Principal, *client.Error) {
 	if s.cfg.Tokens == nil {
 		if !s.ownHost(r.Host) {
 			return access.Principal{}, &client.Error{Code: client.CodeForbidden, Message: fmt.Sprintf("host %.260q is not a name of this server: use its IP address, or set a token", r.Host)}
 		}
 		return access.Principal{}, nil
 	}
-	if needed == noRole {
+	if needed == (need{}) {
 		return access.Principal{}, nil
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	principal, known := s.cfg.Tokens.Authenticate(token)
-	switch {
+	switch lacking := needed.lacking(principal.Role); {
 	case !known || !strings.EqualFold(scheme, "bearer"):
 		return access.Principal{}, &client.Error{Code: client.CodeUnauthorized, Message: "the bearer token is missing or wrong"}
-	case !principal.Role.Allows(needed):
-		return principal, &client.Error{Code: client.CodeForbidden, Message: fmt.Sprintf("%s has the role %s, and %s %.100s needs the role %s", principal.Name, principal.Role, r.Method, r.URL.Path, needed)}
+	case lacking != "":
+		return principal, &client.Error{Code: client.CodeForbidden, Message: fmt.Sprintf("%s has the role %s, and %s %.100s needs %s", principal.Name, principal.Role, r.Method, r.URL.Path, lacking)}
 	}
 	return principal, nil
 }

@@ -47,6 +47,10 @@ var inputs = map[string]input{
 	"POST /v1/raft/{group}/transfer": {query: []string{"to"}},
 	"POST /v1/raft/{group}/members":  {query: []string{"change", "node", "replica"}},
 	"PUT /v1/log/level":              {body: true},
+
+	"GET " + kindEventsPath:                      {query: []string{"after"}},
+	"GET " + keyEventsPath:                       {query: []string{"after"}},
+	"POST /v1/kinds/{name}/keys/{key}/{message}": {body: true},
 }
 
 var (

@@ -20,7 +20,7 @@ func TestInputsMatchOpenAPI(t *testing.T) {
 				want = append(want, fmt.Sprint(p["name"]))
 			}
 		}
-		query, body := admin.Input(strings.Replace(name, "{key}", "{key...}", 1))
+		query, body := admin.Input(strings.Replace(name, "config/{key}", "config/{key...}", 1))
 		if !slices.Equal(query, want) || body != (operation["requestBody"] != nil) {
 			t.Errorf("%s accepts %v and a body: %t; documented are %v", name, query, body, want)
 		}

@@ -6,7 +6,8 @@ info:
     Served by every node of a cluster, by default on 127.0.0.1:9094. Any node answers any request: writes and linearizable
     reads are forwarded to the leader. Every failure is an Error with a stable code. A write that is answered with the code
     unknown_outcome may or may not take effect: read before writing again. Where tokens are configured, GET requests need the
-    role read-only, all others and GET /v1/backup the role admin. admin.health_address serves /livez, /readyz and
+    role read-only, all others and GET /v1/backup the role admin. The messages and events of a kind need the role
+    admin or a token for that kind. admin.health_address serves /livez, /readyz and
     /metrics alone, to anybody. On loopback there is /debug/pprof as well. All other routes refuse parameters, bodies
     and conditions of writes that are not described here.
   license:
@@ -413,6 +414,78 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
+  /v1/kinds/openapi.json:
+    get:
+      summary: The OpenAPI document of the messages and events that the token's kinds expose on this node.
+      responses:
+        "200":
+          description: The document.
+          content: {application/json: {schema: {}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/kinds/{name}/keys/{key}/{message}:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/kindKey"
+      - {name: message, in: path, required: true, description: "The protobuf name of an exposed message, with or without its package.", schema: {type: string}}
+    post:
+      summary: Send an exposed message to a key, as protobuf JSON.
+      parameters:
+        - {name: Idempotency-Key, in: header, description: "A request that repeats this value has no further effect, and gets the first answer.", schema: {type: string, minLength: 1, maxLength: 64}}
+      requestBody:
+        required: true
+        description: The message, of at most 2 MiB. /v1/kinds/openapi.json has its schema.
+        content: {application/json: {schema: {}}}
+      responses:
+        "200":
+          description: The handler's answer.
+          content: {application/json: {schema: {}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "500": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/kinds/{name}/keys/{key}/events:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/kindKey"
+    get:
+      summary: Follow the exposed events of a key, as server-sent events.
+      parameters:
+        - $ref: "#/components/parameters/cursor"
+        - $ref: "#/components/parameters/lastEventID"
+      responses:
+        "200": {$ref: "#/components/responses/KindEvents"}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/kinds/{name}/events:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: Follow the exposed events of all keys of a kind, as server-sent events.
+      parameters:
+        - $ref: "#/components/parameters/cursor"
+        - $ref: "#/components/parameters/lastEventID"
+      responses:
+        "200": {$ref: "#/components/responses/KindEvents"}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
   /v1/repair/plan:
     post:
       summary: What a repair would do now. Nothing changes.
@@ -755,10 +828,16 @@ components:
     stale: {name: stale, in: query, description: "Read from this node's replica, which may be outdated, instead of asking the leader.", schema: {type: boolean}}
     follow: {name: follow, in: query, description: "false: end the stream after what has already happened.", schema: {type: boolean, default: true}}
     lastEventID: {name: Last-Event-ID, in: header, description: "The id of the last frame that the client has. It replaces the parameter after.", schema: {type: string}}
+    kind: {name: name, in: path, required: true, description: The name of a kind., schema: {type: string}}
+    kindKey: {name: key, in: path, required: true, description: "At most 1,024 bytes of UTF-8, percent-encoded: a slash is %2F.", schema: {type: string, minLength: 1, maxLength: 1024}}
+    cursor: {name: after, in: query, description: "The id of the last frame that the client has, or now. Default: from the oldest event that is kept.", schema: {type: string}}
     ifMatch: {name: If-Match, in: header, description: A revision in double quotes., schema: {type: string}}
     ifNoneMatch: {name: If-None-Match, in: header, description: "The key must not exist: *", schema: {type: string, enum: ["*"]}}
 
   responses:
+    KindEvents:
+      description: Server-sent events, whose data /v1/kinds/openapi.json describes. The last frame has the name end, and an Error as its data.
+      content: {text/event-stream: {schema: {}}}
     Health:
       description: The node is healthy.
       content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}
@@ -915,7 +994,10 @@ components:
             - not_live
             - timeout
             - unknown_outcome
+            - cursor_lost
+            - panicked
         message: {type: string}
+        reason: {type: string, description: The reason that the handler of a kind gave for a refusal.}
         leader: {$ref: "#/components/schemas/NodeID"}
         conditions: {type: array, items: {$ref: "#/components/schemas/Condition"}}
         diagnosis: {$ref: "#/components/schemas/Diagnosis"}

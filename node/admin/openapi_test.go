@@ -76,6 +76,7 @@ func (s spec) check(schema object, value any, at string) error {
 		return fmt.Errorf("%s is %v, want one of %v", at, value, enum)
 	}
 	switch kind := schema["type"]; kind {
+	case nil: // any value
 	case "object":
 		o, ok := value.(object)
 		if !ok {
@@ -452,7 +453,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	document := loadSpec(t)
 	operations := document.operations()
 	var served []string
-	for _, r := range admin.Routes() {
+	for _, r := range newWorld(t).server.Routes() {
 		served = append(served, strings.ReplaceAll(r, "...", ""))
 	}
 	slices.Sort(served)
@@ -531,6 +532,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	judge("GET /v1/log/level", embedded.url, request{method: "GET", path: "/v1/log/level"}, 404, client.CodeNotFound)
 	judge("PUT /v1/log/level", embedded.url, request{method: "PUT", path: "/v1/log/level"}, 404, client.CodeNotFound)
 
+	exchangeWithKinds(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })
 	release := full.occupy(t)
@@ -549,7 +551,9 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 
 	for operation, op := range operations {
 		for status := range op["responses"].(object) {
-			if !seen[operation+" "+status] {
+			// Events of kinds need real partitions: TestHTTPEvents in package node has these answers.
+			streamed := strings.HasPrefix(operation, "GET /v1/kinds/") && strings.HasSuffix(operation, "/events") && (status == "200" || status == "410")
+			if !seen[operation+" "+status] && !streamed {
 				t.Errorf("%s never answered with the documented status %s", operation, status)
 			}
 		}
@@ -561,11 +565,11 @@ func TestEveryCodeIsDocumented(t *testing.T) {
 	var documented []string
 	for _, code := range document.resolve(object{"$ref": "#/components/schemas/Error/properties/code"})["enum"].([]any) {
 		documented = append(documented, code.(string))
-		if client.Code(code.(string)).HTTPStatus() == 500 && code != "internal" {
+		if client.Code(code.(string)).HTTPStatus() == 500 && code != "internal" && code != "panicked" {
 			t.Errorf("code %s has no status of its own", code)
 		}
 	}
-	if len(documented) != 22 {
+	if len(documented) != 24 {
 		t.Errorf("%d codes are documented", len(documented))
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/enroll"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/raftactor"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 // Config contains the parts of the node that the server uses, and its limits.
@@ -33,17 +34,22 @@ type Config struct {
 	// KeyOwner returns the member that the hash ring assigns a key to; required.
 	KeyOwner func(key string) (*membership.Member, error)
 
+	// Kinds are the kinds whose exposed messages and events the API serves. Optional.
+	Kinds []ringactor.Kind
+
 	// Tokens decides who may use the API. If it is nil, everybody who can connect may do everything, but the Host header of requests must
 	// be an IP address, "localhost" or one of Hosts. Otherwise a web site could use a DNS name of its own to reach the API through a browser.
 	Tokens *access.Tokens
 	Hosts  []string
-	// Audit records every request that needs the role admin, and every refused one. Optional.
+	// Audit records every request that needs the role admin or reaches the data of a kind, and every
+	// refused one. Optional.
 	Audit *access.Audit
 	// Renewer replaces the node's certificate. Optional.
 	Renewer *enroll.Renewer
 	// RequestTimeout limits the handling of one request. Default 10 s.
 	RequestTimeout time.Duration
 	// MaxRequests limits concurrent requests. Further ones are answered with the code busy. Default 256.
+	// Half of them may be calls to kinds, and a quarter streams of their events.
 	MaxRequests int
 	// Tracing records the traces of requests. Default: none are recorded.
 	Tracing trace.TracerProvider

@@ -26,6 +26,7 @@ type route struct {
 var slowPaths = map[string]bool{
 	"/v1/repair": true, "/v1/repair/plan": true, "/v1/repair/set-aside": true,
 	"/v1/backup": true, "/debug/bundle": true, "/v1/events": true, "/v1/watch": true,
+	kindEventsPath: true, keyEventsPath: true,
 }
 
 // The handlers of the API, by resource.
@@ -118,7 +119,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("/debug/pprof/profile", s.loopbackOnly(pprof.Profile))
 	mux.HandleFunc("/debug/pprof/symbol", s.loopbackOnly(pprof.Symbol))
 	mux.HandleFunc("/debug/pprof/trace", s.loopbackOnly(pprof.Trace))
-	return s.exactPaths(mux)
+	return s.routeKinds(s.exactPaths(mux))
 }
 
 func (s *Server) healthRoutes() http.Handler { return s.exactPaths(s.mux(s.healthTable())) }
@@ -144,7 +145,11 @@ func (s *Server) exactPaths(next http.Handler) http.Handler {
 }
 
 func (s *Server) noSuchPath(w http.ResponseWriter, r *http.Request) {
-	s.fail(w, r, &client.Error{Code: client.CodeNotFound, Message: "no such path: see openapi.yaml for the list"})
+	message := "no such path: see openapi.yaml for the list"
+	if strings.HasPrefix(r.URL.Path, kindsPath) {
+		message += ", and write a slash in a key as %2F"
+	}
+	s.fail(w, r, &client.Error{Code: client.CodeNotFound, Message: message})
 }
 
 // mux returns a handler for the routes. It answers unknown paths and methods in JSON as well.

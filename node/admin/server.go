@@ -30,6 +30,8 @@ type Server struct {
 	backend *backend.Client
 	cluster *cluster
 
+	kindRoutes []kindRoute
+
 	requests    requests     // requests to the API, without health, metrics and profiles
 	connections atomic.Int64 // to the API
 	streams     *sse.Streams
@@ -56,6 +58,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.PIDs.Health == nil {
 		s.cluster.startSurvey()
 	}
+	s.kindRoutes = s.kindRouteTable()
 	failures := errorLog(s.log)
 	s.api = s.httpServer(s.limitRequests(console.Handler(s.authorize(s.routes())), cfg.MaxRequests), failures)
 	s.api.ConnState = s.countConnections
@@ -135,7 +138,7 @@ func (s *Server) httpServer(handler http.Handler, errors *log.Logger) *http.Serv
 		ReadTimeout:       15 * time.Second,
 		WriteTimeout:      s.cfg.RequestTimeout + 50*time.Second, // a CPU profile of 30 s fits
 		IdleTimeout:       time.Minute,
-		MaxHeaderBytes:    16 << 10,
+		MaxHeaderBytes:    64 << 10, // the cursor of a kind with 1,024 partitions fits twice
 		ErrorLog:          errors,
 	}
 }

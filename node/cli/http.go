@@ -14,6 +14,7 @@ import (
 const (
 	httpHeaderTimeout = 10 * time.Second
 	httpIdleTimeout   = 2 * time.Minute
+	httpShutdownRound = time.Second
 )
 
 // HTTP returns a function for App.Serve that serves HTTP at App.Listen. It calls handler once for
@@ -21,8 +22,9 @@ const (
 //
 // When the program stops, requests in flight finish before the node is drained. Each request has a
 // span, which continues the trace in its traceparent header. A client has 10 s to send its headers,
-// and an idle connection is closed after two minutes. For TLS, other limits or endless responses,
-// run your own http.Server on Node.Listener.
+// and an idle connection is closed after two minutes. The streams of ringactor.Handler end when the
+// program stops. For TLS, other limits or endless responses of your own, run your own http.Server
+// on Node.Listener.
 func HTTP(handler func(n *Node) http.Handler) func(context.Context, *Node) error {
 	return func(ctx context.Context, n *Node) error {
 		if n.Listener == nil {
@@ -41,7 +43,20 @@ func HTTP(handler func(n *Node) http.Handler) func(context.Context, *Node) error
 		if err := server.Serve(n.Listener); ctx.Err() == nil {
 			return err
 		}
-		return server.Shutdown(context.WithoutCancel(ctx))
+		return shutDown(context.WithoutCancel(ctx), server)
+	}
+}
+
+// shutDown waits for the running requests. Each call of Shutdown also tells those handlers to end
+// their streams that have called RegisterOnShutdown only after the previous one.
+func shutDown(ctx context.Context, server *http.Server) error {
+	for {
+		round, cancel := context.WithTimeout(ctx, httpShutdownRound)
+		err := server.Shutdown(round)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
 	}
 }
 

@@ -17,13 +17,15 @@ const (
 	CodeNotFound         Code = "not_found"              // 404: no such topic, key or path
 	CodeMethodNotAllowed Code = "method_not_allowed"     // 405
 	CodeAlreadyExists    Code = "already_exists"         // 409: the topic exists
-	CodeRefused          Code = "refused"                // 409: the cluster's metadata refused the change for another reason
+	CodeRefused          Code = "refused"                // 409: the cluster's metadata refused the change for another reason, or a handler the message
+	CodeCursorLost       Code = "cursor_lost"            // 410: events of a kind after the cursor are no longer kept
 	CodeRevisionMismatch Code = "revision_mismatch"      // 412: the key has another revision
 	CodeTooLarge         Code = "too_large"              // 413
 	CodeMediaType        Code = "unsupported_media_type" // 415: the body is not application/json
 	CodeLimitExceeded    Code = "limit_exceeded"         // 422: a limit of the cluster's metadata would be exceeded
 	CodeNotEnoughNodes   Code = "not_enough_nodes"       // 422: the replication factor is higher than the number of eligible nodes
 	CodeInternal         Code = "internal"               // 500: a defect; a write may or may not have taken effect
+	CodePanicked         Code = "panicked"               // 500: the handler of a kind panicked; the request had no effect
 	CodeNotLeader        Code = "not_leader"             // 503: no leader is known or reachable
 	CodeUnavailable      Code = "unavailable"            // 503: a part of the node is not running
 	CodeBusy             Code = "busy"                   // 503: a queue is full
@@ -44,6 +46,7 @@ var statuses = map[Code]int{
 	CodeMethodNotAllowed: http.StatusMethodNotAllowed,
 	CodeAlreadyExists:    http.StatusConflict,
 	CodeRefused:          http.StatusConflict,
+	CodeCursorLost:       http.StatusGone,
 	CodeRevisionMismatch: http.StatusPreconditionFailed,
 	CodeTooLarge:         http.StatusRequestEntityTooLarge,
 	CodeMediaType:        http.StatusUnsupportedMediaType,
@@ -84,6 +87,7 @@ func (c Code) isTemporary() bool {
 type Error struct {
 	Code       Code        `json:"code"`
 	Message    string      `json:"message"`
+	Reason     string      `json:"reason,omitempty"`     // that the handler of a kind gave for a refusal
 	Leader     uint64      `json:"leader,omitempty"`     // node id of the leader, if known; it may be outdated
 	Conditions []Condition `json:"conditions,omitempty"` // of /readyz?verbose
 	Diagnosis  *Diagnosis  `json:"diagnosis,omitempty"`  // of /readyz?verbose

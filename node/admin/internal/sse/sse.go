@@ -39,6 +39,19 @@ func New(metrics actors.Metrics) *Streams {
 	return s
 }
 
+// UntilEnd returns a context that also ends with End, for a stream that is served elsewhere.
+func (s *Streams) UntilEnd(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		select {
+		case <-s.ending:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
 // add changes the number of open streams, and returns false if there would be too many.
 func (s *Streams) add(n int) bool {
 	s.mu.Lock()

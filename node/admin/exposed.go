@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// exposedHandlers pass requests for exposed messages and events to ringactor.Handler.
+type exposedHandlers struct {
+	*Server
+	kinds http.Handler
+	// The app's clients get only a part of MaxRequests, so that operators are answered under load.
+	callSlots, streamSlots chan struct{}
+}
+
+// systemNode is a ringactor.Node.
+type systemNode struct{ system *actor.ActorSystem }
+
+func (n systemNode) System() *actor.ActorSystem { return n.system }
+
+func (s *Server) newExposedHandlers() exposedHandlers {
+	return exposedHandlers{
+		Server:      s,
+		kinds:       ringactor.Handler(systemNode{s.cfg.System}, s.cfg.Kinds...),
+		callSlots:   make(chan struct{}, max(s.cfg.MaxRequests/2, 1)),
+		streamSlots: make(chan struct{}, max(s.cfg.MaxRequests/4, 1)),
+	}
+}
+
+// getDocument describes the kinds that the token is for.
+func (s exposedHandlers) getDocument(w http.ResponseWriter, r *http.Request) error {
+	kinds := slices.DeleteFunc(slices.Clone(s.cfg.Kinds), func(k ringactor.Kind) bool { return !s.mayUse(r, access.Describe, k.Name) })
+	ringactor.Handler(systemNode{s.cfg.System}, kinds...).ServeHTTP(w, r)
+	return nil
+}
+
+func (s exposedHandlers) postMessage(w http.ResponseWriter, r *http.Request) error {
+	return s.pass(w, r, s.callSlots, "calls to kinds")
+}
+
+func (s exposedHandlers) getEvents(w http.ResponseWriter, r *http.Request) error {
+	ctx, cancel := s.streams.UntilEnd(r.Context())
+	defer cancel()
+	return s.pass(w, r.WithContext(ctx), s.streamSlots, "streams of kinds")
+}
+
+func (s exposedHandlers) pass(w http.ResponseWriter, r *http.Request, slots chan struct{}, what string) error {
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	default:
+		s.countRefusal(client.CodeBusy)
+		w.Header().Set("Retry-After", "1")
+		return &client.Error{Code: client.CodeBusy, Message: fmt.Sprintf("%d %s are being served already: try again, or ask another node", cap(slots), what)}
+	}
+	if failure, audited := r.Context().Value(failureKey{}).(*client.Code); audited {
+		w = &failureReader{ResponseWriter: w, failure: failure}
+	}
+	s.kinds.ServeHTTP(w, r)
+	return nil
+}
+
+// failureReader finds the code of an error for the audit stream. An error's body is written at once.
+type failureReader struct {
+	http.ResponseWriter
+	failed  bool
+	failure *client.Code
+}
+
+func (f *failureReader) WriteHeader(status int) {
+	f.failed = status >= http.StatusBadRequest
+	f.ResponseWriter.WriteHeader(status)
+}
+
+func (f *failureReader) Write(b []byte) (int, error) {
+	if f.failed {
+		e := client.Error{Code: client.CodeInternal}
+		_ = json.Unmarshal(b, &e) // or the code remains
+		*f.failure = e.Code
+	}
+	return f.ResponseWriter.Write(b)
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (f *failureReader) Unwrap() http.ResponseWriter { return f.ResponseWriter }

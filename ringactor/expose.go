@@ -1,0 +1,70 @@
+package ringactor
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"reflect"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
+)
+
+// Expose lets HTTP clients send messages of type M to the keys of a durable kind, through [Handler]
+// and the admin API. The handler must answer with an A; a nil answer is an *emptypb.Empty.
+//
+//	var orders = ringactor.Durable("order", handle, ringactor.Expose[*pb.Place, *pb.Placed]())
+//
+// The path names the message by its protobuf name, with or without the package. If several have
+// the same name, that without the package means the first. Expose panics if M or A is an interface.
+func Expose[M, A proto.Message]() KindOption {
+	message, answer := exposedType[M](), exposedType[A]()
+	return func(k *Kind) { k.exposed = k.exposed.WithMessage(message, answer) }
+}
+
+func exposedType[M proto.Message]() protoreflect.MessageType {
+	if t := reflect.TypeFor[M](); t.Kind() == reflect.Interface {
+		panic(fmt.Sprintf("ringactor: can't expose the interface %v: name the type of a message", t))
+	}
+	var none M
+	return none.ProtoReflect().Type()
+}
+
+// Handler serves what the kinds expose, as protobuf JSON and server-sent events:
+//
+//	POST /v1/kinds/{kind}/keys/{key}/{Message}   the header Idempotency-Key is the request id
+//	GET  /v1/kinds/{kind}/keys/{key}/events
+//	GET  /v1/kinds/{kind}/events
+//	GET  /v1/kinds/openapi.json
+//
+// It authenticates nobody, so mount it behind your own check:
+//
+//	mux.Handle("/v1/kinds/", requireLogin(ringactor.Handler(n, orders)))
+//
+// It refuses what browsers post for pages of other sites, and ends its streams when their
+// http.Server shuts down. A body has at most 2 MiB. The handlers of a node serve at most 4,096 calls
+// and 10,000 streams at once. docs/http.md describes the errors.
+func Handler(n Node, kinds ...Kind) http.Handler {
+	metrics := actors.NoMetrics
+	if system, ok := actors.From(n.System()); ok {
+		metrics = system.Metrics()
+	}
+	served := make([]gateway.Kind, len(kinds))
+	for i, k := range kinds {
+		served[i] = k.forGateway(n)
+	}
+	return gateway.New(n.System(), metrics, served)
+}
+
+func (k Kind) forGateway(n Node) gateway.Kind {
+	return gateway.Kind{
+		Name:    k.Name,
+		Exposed: k.exposed,
+		Request: func(ctx context.Context, key, id string, message proto.Message) (proto.Message, error) {
+			return Request[proto.Message](ctx, n, k, key, message, WithRequestID(id))
+		},
+	}
+}

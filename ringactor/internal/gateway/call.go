@@ -1,0 +1,175 @@
+package gateway
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	maxBodyBytes = 2 << 20
+	maxDepth     = 100 // of nested messages
+	maxIDBytes   = 64
+	bodyTimeout  = 15 * time.Second
+)
+
+// serveCall sends the message in the body to a key.
+func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to target) *failure {
+	m, ok := k.Exposed.message(to.last)
+	if !ok {
+		return failf(codeNotFound, "kind %s exposes no message %.100q; its messages: %s", k.Name, to.last, listOf(k.Exposed.messageNames()))
+	}
+	if _, f := accept(w, r, http.MethodPost); f != nil {
+		return f
+	}
+	if f := checkHeaders(r.Header); f != nil {
+		return f
+	}
+	id, f := requestID(r.Header)
+	if f != nil {
+		return f
+	}
+	if !h.limits.calls.take(1) {
+		return failf(codeBusy, "this node serves %d calls already, this one had no effect: try again", h.limits.calls.most)
+	}
+	defer h.limits.calls.release(1)
+	counted := &countedBody{ReadCloser: r.Body, limit: h.limits.callBytes}
+	defer func() { h.limits.callBytes.release(counted.taken) }()
+	body, f := readBody(w, r, counted)
+	if f != nil {
+		return f
+	}
+	request := m.request.New().Interface()
+	if f := decode(body, request); f != nil {
+		return f
+	}
+	answer, err := k.Request(r.Context(), to.key, id, request)
+	if err != nil {
+		return failureOf(err)
+	}
+	if got := fullName(answer.ProtoReflect().Type()); got != fullName(m.answer) {
+		return failf(codeInternal, "the request was handled, but its answer is %s, and kind %s exposes it as %s", got, k.Name, fullName(m.answer))
+	}
+	if body, err = encode(answer); err != nil {
+		return failf(codeInternal, "the request was handled, but its answer can't be written as JSON: %s", causeOf(err))
+	}
+	if server := serverOf(r); server != nil && server.WriteTimeout == 0 { // or a client that doesn't read keeps its slot
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout))
+	}
+	writeJSON(w, http.StatusOK, body)
+	return nil
+}
+
+// checkHeaders refuses what the call would ignore. It needs the content type also because a
+// browser sends that for a page of another site only if the server agrees.
+func checkHeaders(header http.Header) *failure {
+	given := header.Get("Content-Type")
+	mediaType, parameters, err := mime.ParseMediaType(given)
+	if err != nil || mediaType != "application/json" {
+		return failf(codeMediaType, "content type is %.100q, want application/json", given)
+	}
+	if charset := strings.ToLower(parameters["charset"]); charset != "" && charset != "utf-8" && charset != "utf8" {
+		return failf(codeMediaType, "charset is %.50q, want utf-8", charset)
+	}
+	if encoding := header.Get("Content-Encoding"); encoding != "" && !strings.EqualFold(encoding, "identity") {
+		return failf(codeMediaType, "content encoding is %.50q: send the body uncompressed", encoding)
+	}
+	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
+		if len(header[name]) > 0 {
+			return failf(codeInvalid, "this request does not support the header %s", name)
+		}
+	}
+	return nil
+}
+
+// requestID returns the Idempotency-Key, which some clients put in double quotes.
+func requestID(header http.Header) (string, *failure) {
+	values := header.Values("Idempotency-Key")
+	if len(values) == 0 {
+		return "", nil
+	}
+	id := values[0]
+	if len(id) >= 2 && id[0] == '"' && id[len(id)-1] == '"' {
+		id = id[1 : len(id)-1]
+	}
+	if len(values) > 1 || id == "" || len(id) > maxIDBytes {
+		return "", failf(codeInvalid, "header Idempotency-Key is repeated or has %d bytes, want one value of 1 to %d", len(id), maxIDBytes)
+	}
+	return id, nil
+}
+
+var errNoRoom = errors.New("no room for the body")
+
+// countedBody counts bytes as they arrive, so that announcing a long body takes nothing from others.
+type countedBody struct {
+	io.ReadCloser
+	limit *limit
+	taken int
+}
+
+func (b *countedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if !b.limit.take(n) {
+		return 0, errNoRoom
+	}
+	b.taken += n
+	return n, err
+}
+
+func readBody(w http.ResponseWriter, r *http.Request, from io.ReadCloser) ([]byte, *failure) {
+	if r.ContentLength > maxBodyBytes {
+		return nil, failf(codeTooLarge, "the body has %d bytes, at most %d are allowed", r.ContentLength, maxBodyBytes)
+	}
+	if server := serverOf(r); server != nil && server.ReadTimeout == 0 {
+		// The server lifts the deadline at the end of the body.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, from, maxBodyBytes))
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return nil, failf(codeTooLarge, "the body has more than %d bytes", tooLarge.Limit)
+	}
+	switch {
+	case errors.Is(err, errNoRoom):
+		return nil, failf(codeBusy, "the calls at this node have too many bytes, this one had no effect: try again")
+	case err != nil:
+		return nil, failf(codeInvalid, "reading the body: %v", err)
+	}
+	return body, nil
+}
+
+func decode(body []byte, into proto.Message) *failure {
+	body = bytes.TrimPrefix(body, []byte("\ufeff")) // editors on Windows add it
+	switch {
+	case len(bytes.TrimSpace(body)) == 0:
+		return failf(codeInvalid, "the body is empty: send {} for a message without fields")
+	case !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0:
+		return failf(codeInvalid, "the body is not UTF-8 text: convert it, and give bytes as base64")
+	}
+	if err := (protojson.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(body, into); err != nil {
+		return failf(codeInvalid, "the body is no JSON of %s: %.300s", into.ProtoReflect().Descriptor().FullName(), causeOf(err))
+	}
+	return nil
+}
+
+// encode returns one line with all fields, also those that are zero, but for those that can be unset.
+func encode(m proto.Message) ([]byte, error) {
+	b, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	err = json.Compact(&out, b) // protojson adds spaces that differ between programs
+	return out.Bytes(), err
+}
+
+// causeOf returns an error of protojson without its prefix.
+func causeOf(err error) string { return strings.TrimSpace(strings.TrimPrefix(err.Error(), "proto:")) }

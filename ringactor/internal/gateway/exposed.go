@@ -1,0 +1,70 @@
+package gateway
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// Exposed is what a kind offers over HTTP. Its methods return copies, because kinds share it.
+type Exposed struct {
+	messages []message
+	events   []protoreflect.MessageType
+}
+
+type message struct {
+	name    string // in the path
+	request protoreflect.MessageType
+	answer  protoreflect.MessageType
+}
+
+// WithMessage adds a message, or replaces the type of its answer.
+func (e Exposed) WithMessage(request, answer protoreflect.MessageType) Exposed {
+	e.messages = slices.Clone(e.messages)
+	for i, m := range e.messages {
+		if fullName(m.request) == fullName(request) {
+			e.messages[i].answer = answer
+			return e
+		}
+	}
+	name := string(request.Descriptor().Name())
+	if _, taken := e.message(name); taken {
+		name = fullName(request)
+	}
+	e.messages = append(e.messages, message{name, request, answer})
+	return e
+}
+
+// WithEvent adds a type of events.
+func (e Exposed) WithEvent(event protoreflect.MessageType) Exposed {
+	if !e.hasEvent(event) {
+		e.events = append(slices.Clone(e.events), event)
+	}
+	return e
+}
+
+// message finds a message by its name in a path. A full name counts first.
+func (e Exposed) message(name string) (message, bool) {
+	i := slices.IndexFunc(e.messages, func(m message) bool { return fullName(m.request) == name })
+	if i < 0 {
+		i = slices.IndexFunc(e.messages, func(m message) bool { return m.name == name })
+	}
+	if i < 0 {
+		return message{}, false
+	}
+	return e.messages[i], true
+}
+
+func (e Exposed) messageNames() []string {
+	var names []string
+	for _, m := range e.messages {
+		names = append(names, m.name)
+	}
+	return names
+}
+
+func (e Exposed) hasEvent(event protoreflect.MessageType) bool {
+	return slices.ContainsFunc(e.events, func(t protoreflect.MessageType) bool { return fullName(t) == fullName(event) })
+}
+
+func fullName(t protoreflect.MessageType) string { return string(t.Descriptor().FullName()) }

@@ -1,0 +1,110 @@
+package gateway
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+// ErrCursorLost is the error of Kind.Watch if events after the cursor are no longer kept.
+var ErrCursorLost = errors.New("the cursor is lost")
+
+// code says why a request failed. The codes are those of the admin API, in package client.
+type code string
+
+const (
+	codeInvalid        code = "invalid"
+	codeForbidden      code = "forbidden"
+	codeNotFound       code = "not_found"
+	codeMethod         code = "method_not_allowed"
+	codeRefused        code = "refused"
+	codeCursorLost     code = "cursor_lost"
+	codeTooLarge       code = "too_large"
+	codeMediaType      code = "unsupported_media_type"
+	codeInternal       code = "internal"
+	codePanicked       code = "panicked"
+	codeNoLeader       code = "not_leader"
+	codeUnavailable    code = "unavailable"
+	codeBusy           code = "busy"
+	codeShuttingDown   code = "shutting_down"
+	codeUnknownOutcome code = "unknown_outcome"
+)
+
+var statuses = map[code]int{
+	codeInvalid:        http.StatusBadRequest,
+	codeForbidden:      http.StatusForbidden,
+	codeNotFound:       http.StatusNotFound,
+	codeMethod:         http.StatusMethodNotAllowed,
+	codeRefused:        http.StatusConflict,
+	codeCursorLost:     http.StatusGone,
+	codeTooLarge:       http.StatusRequestEntityTooLarge,
+	codeMediaType:      http.StatusUnsupportedMediaType,
+	codeInternal:       http.StatusInternalServerError,
+	codePanicked:       http.StatusInternalServerError,
+	codeNoLeader:       http.StatusServiceUnavailable,
+	codeUnavailable:    http.StatusServiceUnavailable,
+	codeBusy:           http.StatusServiceUnavailable,
+	codeShuttingDown:   http.StatusServiceUnavailable,
+	codeUnknownOutcome: http.StatusGatewayTimeout,
+}
+
+// failure is the body of every unsuccessful answer.
+type failure struct {
+	Code    code   `json:"code"`
+	Message string `json:"message"`
+	Reason  string `json:"reason,omitempty"` // that the handler gave to Refuse
+}
+
+func failf(c code, format string, args ...any) *failure {
+	return &failure{Code: c, Message: fmt.Sprintf(format, args...)}
+}
+
+// knownErrors has the unknown outcome first, because it may wrap any of the others.
+var knownErrors = []struct {
+	err  error
+	code code
+}{
+	{partition.ErrUnknownOutcome, codeUnknownOutcome},
+	{ErrCursorLost, codeCursorLost},
+	{partition.ErrRefused, codeRefused},
+	{partition.ErrInvalid, codeInvalid},
+	{partition.ErrNotFound, codeNotFound},
+	{partition.ErrTooLarge, codeTooLarge},
+	{partition.ErrPanicked, codePanicked},
+	{partition.ErrNoLeader, codeNoLeader},
+	{partition.ErrBusy, codeBusy},
+	{partition.ErrUnavailable, codeUnavailable},
+}
+
+// failureOf converts an error of a kind.
+func failureOf(err error) *failure {
+	f := &failure{Code: codeInternal, Message: err.Error()}
+	for _, known := range knownErrors {
+		if errors.Is(err, known.err) {
+			f.Code = known.code
+			break
+		}
+	}
+	if cause, ok := errors.AsType[*partition.Error](err); ok && f.Code == codeRefused {
+		f.Reason = cause.Reason
+	}
+	if f.Code == codePanicked { // the value of a panic isn't written for clients
+		f.Message = "the handler panicked, and the request had no effect: see the log of the partition's leader"
+	}
+	return f
+}
+
+func (f *failure) encode() []byte {
+	b, _ := json.Marshal(f) // strings can always be encoded
+	return b
+}
+
+func (f *failure) write(w http.ResponseWriter) {
+	if statuses[f.Code] == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "1")
+	}
+	writeJSON(w, statuses[f.Code], f.encode())
+}

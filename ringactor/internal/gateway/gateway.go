@@ -1,0 +1,189 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+)
+
+// Kind is a kind as the gateway uses it. The errors of its functions are those of package
+// partition, and [ErrCursorLost].
+type Kind struct {
+	Name    string
+	Exposed Exposed
+	// Request sends a message to a key. An empty id means none.
+	Request func(ctx context.Context, key, id string, message proto.Message) (proto.Message, error)
+	// Watch yields the events after a cursor until ctx ends or an error occurs. An empty key means
+	// all keys, and an empty cursor the oldest event.
+	Watch func(ctx context.Context, key, cursor string) iter.Seq2[Event, error]
+	// CurrentCursor returns the cursor after the latest event.
+	CurrentCursor func(ctx context.Context) (string, error)
+}
+
+// Event is an event that a key has published.
+type Event struct {
+	Key      string
+	Sequence uint64
+	Time     time.Time
+	Message  proto.Message
+	Cursor   func() string
+}
+
+const (
+	documentName = "openapi.json" // no kind has a dot in its name
+	eventsName   = "events"
+	maxKeyBytes  = 1024
+)
+
+type handler struct {
+	kinds   map[string]Kind
+	metrics actors.Metrics
+	origins *http.CrossOriginProtection
+	limits  limits
+
+	mu      sync.Mutex
+	servers map[*http.Server]context.Context // each ends when its server shuts down
+}
+
+// New returns the handler for the kinds that expose anything. Handlers with the same node, which
+// is a pointer, share their limits.
+func New[Node comparable](node Node, metrics actors.Metrics, kinds []Kind) http.Handler {
+	h := &handler{
+		kinds:   map[string]Kind{},
+		metrics: metrics,
+		origins: http.NewCrossOriginProtection(),
+		limits:  newLimits(node, metrics),
+		servers: map[*http.Server]context.Context{},
+	}
+	for _, k := range kinds {
+		if len(k.Exposed.messages)+len(k.Exposed.events) > 0 {
+			h.kinds[k.Name] = k
+		}
+	}
+	return h
+}
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	to, f := parsePath(r.URL)
+	if f == nil {
+		f = h.serve(w, r, to)
+	}
+	code := "ok"
+	if f != nil {
+		code = string(f.Code)
+		f.write(w)
+	}
+	// Only names that the program has chosen become labels.
+	h.metrics.Counter("rivven_http_requests_total", "HTTP requests for exposed messages and events, by their result: ok, or the code of the error.",
+		"kind", h.kinds[to.kind].Name, "code", code).Add(1)
+}
+
+// serve answers a request, unless it returns a failure.
+func (h *handler) serve(w http.ResponseWriter, r *http.Request, to target) *failure {
+	if err := h.origins.Check(r); err != nil {
+		return failf(codeForbidden, "the request comes from a page of another site")
+	}
+	if to.last == documentName && to.kind == "" {
+		return h.serveDocument(w, r)
+	}
+	k, ok := h.kinds[to.kind]
+	if !ok {
+		return failf(codeNotFound, "this server has no kind %.70q that exposes messages or events", to.kind)
+	}
+	if to.key == "" || to.last == eventsName && r.Method != http.MethodPost {
+		return h.serveEvents(w, r, k, to.key)
+	}
+	return h.serveCall(w, r, k, to)
+}
+
+// target is what a path names: the document, the events of a kind, or a message to a key or the
+// key's events.
+type target struct{ kind, key, last string }
+
+func parsePath(u *url.URL) (target, *failure) {
+	s := segments(u)
+	switch {
+	case len(s) < 4 || s[0] != "" || s[1] != "v1" || s[2] != "kinds" || s[3] == "":
+	case len(s) == 4 && s[3] == documentName:
+		return target{last: documentName}, nil
+	case len(s) == 5 && s[4] == eventsName:
+		return target{kind: s[3], last: eventsName}, nil
+	case len(s) == 7 && s[4] == "keys":
+		to := target{kind: s[3], key: s[5], last: s[6]}
+		if to.key == "" || len(to.key) > maxKeyBytes || !utf8.ValidString(to.key) {
+			return to, failf(codeInvalid, "the key has %d bytes or is not UTF-8, want 1 to %d bytes of UTF-8", len(to.key), maxKeyBytes)
+		}
+		return to, nil
+	}
+	return target{}, failf(codeNotFound, "no such path: see /v1/kinds/%s for the list, and write a slash in a key as %%2F", documentName)
+}
+
+// segments splits the path as it was sent. URL.EscapedPath would turn %2F into a slash if the
+// client left another character unescaped.
+func segments(u *url.URL) []string {
+	if plain, err := url.PathUnescape(u.RawPath); err != nil || plain != u.Path {
+		return strings.Split(u.Path, "/")
+	}
+	s := strings.Split(u.RawPath, "/")
+	for i := range s {
+		s[i], _ = url.PathUnescape(s[i]) // the whole is valid
+	}
+	return s
+}
+
+// accept refuses other methods and parameters than those given, and returns the parameters.
+func accept(w http.ResponseWriter, r *http.Request, method string, parameters ...string) (url.Values, *failure) {
+	allowed := []string{method}
+	if method == http.MethodGet {
+		allowed = append(allowed, http.MethodHead)
+	}
+	if !slices.Contains(allowed, r.Method) {
+		w.Header().Set("Allow", strings.Join(allowed, ", "))
+		return nil, failf(codeMethod, "this path supports only %s; write a slash in a key as %%2F", method)
+	}
+	query, err := url.ParseQuery(r.URL.RawQuery) // URL.Query drops what it can't parse
+	if err != nil {
+		return nil, failf(codeInvalid, "the query is malformed: %.100s", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		switch values := query[name]; {
+		case name == "_": // browsers' libraries add it to avoid caches
+		case !slices.Contains(parameters, name):
+			return nil, failf(codeInvalid, "parameter %.50q is unknown; parameters of this request: %s", name, listOf(parameters))
+		case len(values) > 1 || values[0] == "":
+			return nil, failf(codeInvalid, "parameter %s is empty or repeated, want one value", name)
+		}
+	}
+	return query, nil
+}
+
+// serverOf returns the server of a request, or nil.
+func serverOf(r *http.Request) *http.Server {
+	server, _ := r.Context().Value(http.ServerContextKey).(*http.Server)
+	return server
+}
+
+func listOf(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }
+
+// writeJSON answers with a body.
+func writeJSON(w http.ResponseWriter, status int, body []byte) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)+1))
+	w.WriteHeader(status)
+	_, _ = w.Write(append(body, '\n')) // the client may have closed the connection
+}

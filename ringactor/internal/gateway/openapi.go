@@ -1,0 +1,162 @@
+package gateway
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+const kindsPath = "/v1/kinds/"
+
+// The names of the gateway's own schemas have a dash, which no name of a message has.
+const errorSchema = "rivven-Error"
+
+// serveDocument answers with the OpenAPI document.
+func (h *handler) serveDocument(w http.ResponseWriter, r *http.Request) *failure {
+	if _, f := accept(w, r, http.MethodGet); f != nil {
+		return f
+	}
+	b, err := json.MarshalIndent(h.document(mountPoint(r)), "", "  ")
+	if err != nil {
+		return failf(codeInternal, "the document can't be written: %v", err)
+	}
+	writeJSON(w, http.StatusOK, b)
+	return nil
+}
+
+// mountPoint returns what http.StripPrefix has removed from the path, or "/".
+func mountPoint(r *http.Request) string {
+	sent, err := url.ParseRequestURI(r.RequestURI)
+	if err != nil {
+		return "/"
+	}
+	prefix, ok := strings.CutSuffix(sent.EscapedPath(), kindsPath+documentName)
+	if !ok || strings.HasPrefix(prefix, "//") { // that would name another host
+		return "/"
+	}
+	return cmp.Or(prefix, "/")
+}
+
+func (h *handler) document(server string) object {
+	paths := object{}
+	types := schemas{errorSchema: {
+		"type":     "object",
+		"required": []string{"code", "message"},
+		"properties": object{
+			"code":    object{"type": "string", "description": "A stable word, such as invalid, refused, busy or unknown_outcome."},
+			"message": object{"type": "string"},
+			"reason":  object{"type": "string", "description": "With the code refused: the reason that the handler gave."},
+		},
+	}}
+	for _, name := range slices.Sorted(maps.Keys(h.kinds)) {
+		k := h.kinds[name]
+		keyPath := kindsPath + name + "/keys/{key}/"
+		for _, m := range k.Exposed.messages {
+			paths[keyPath+m.name] = object{"post": callOperation(k, m, types)}
+		}
+		if len(k.Exposed.events) == 0 {
+			continue
+		}
+		event := eventSchema(k, types)
+		ofKey, _ := paths[keyPath+eventsName].(object) // a message may have that name
+		paths[keyPath+eventsName] = merged(ofKey, object{"get": eventsOperation(k, "watch-key", "one key", event, keyParameter)})
+		paths[kindsPath+name+"/"+eventsName] = object{"get": eventsOperation(k, "watch-kind", "all keys", event)}
+	}
+	return object{
+		"openapi":  "3.1.0",
+		"info":     object{"title": "Messages and events of kinds", "version": "1"},
+		"servers":  []object{{"url": server}},
+		"security": []object{{}, {"bearer": []string{}}},
+		"paths":    paths,
+		"components": object{
+			"schemas":         types,
+			"securitySchemes": object{"bearer": object{"type": "http", "scheme": "bearer", "description": "If the server needs a token."}},
+		},
+	}
+}
+
+func merged(a, b object) object {
+	maps.Copy(b, a)
+	return b
+}
+
+var keyParameter = object{
+	"name": "key", "in": "path", "required": true, "schema": object{"type": "string", "minLength": 1, "maxLength": maxKeyBytes},
+	"description": "At most 1,024 bytes of UTF-8, percent-encoded: a slash is %2F.",
+}
+
+func content(mediaType string, schema object) object {
+	return object{mediaType: object{"schema": schema}}
+}
+
+func errorResponse(description string) object {
+	return object{"description": description, "content": content("application/json", reference(errorSchema))}
+}
+
+func callOperation(k Kind, m message, types schemas) object {
+	return object{
+		"operationId": k.Name + "." + m.name,
+		"tags":        []string{k.Name},
+		"summary":     "Send " + fullName(m.request) + " to a key.",
+		"parameters": []object{keyParameter, {
+			"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string", "minLength": 1, "maxLength": maxIDBytes},
+			"description": "A request that repeats this value has no further effect, and gets the first answer.",
+		}},
+		"requestBody": object{"required": true, "content": content("application/json", types.message(m.request.Descriptor()))},
+		"responses": object{
+			"200":     object{"description": "The handler's answer.", "content": content("application/json", types.message(m.answer.Descriptor()))},
+			"409":     errorResponse("The handler refused the request, which had no effect."),
+			"4XX":     errorResponse("The request is wrong, and had no effect."),
+			"503":     errorResponse("The request had no effect. Try again later."),
+			"504":     errorResponse("The request may have taken effect. Repeat it with the same Idempotency-Key."),
+			"default": errorResponse("A defect. Unless the code is panicked, the request may have taken effect."),
+		},
+	}
+}
+
+func eventsOperation(k Kind, id, of string, event object, parameters ...object) object {
+	cursor := object{"type": "string"}
+	return object{
+		"operationId": k.Name + "." + id,
+		"tags":        []string{k.Name},
+		"summary":     "Follow the events of " + of + ".",
+		"parameters": append(parameters,
+			object{"name": "after", "in": "query", "schema": cursor, "description": "The id of the last frame that the client has, or now. Default: from the oldest event that is kept."},
+			object{"name": "Last-Event-ID", "in": "header", "schema": cursor, "description": "It replaces the parameter after."},
+		),
+		"responses": object{
+			"200": object{
+				"description": "Server-sent events with this data. The last frame has the name end, and an error as its data.",
+				"content":     content("text/event-stream", event),
+			},
+			"410":     errorResponse("Events after the cursor are no longer kept."),
+			"default": errorResponse("The request failed."),
+		},
+	}
+}
+
+// eventSchema adds the schema of [eventJSON] for a kind, and returns a reference.
+func eventSchema(k Kind, types schemas) object {
+	var each []object
+	for _, e := range k.Exposed.events {
+		name := fullName(e) + "-Frame"
+		types[name] = object{
+			"type":     "object",
+			"required": []string{"key", "sequence", "time", "type", "message"},
+			"properties": object{
+				"key":      object{"type": "string"},
+				"sequence": unsignedSchema(),
+				"time":     object{"type": "string", "format": "date-time"},
+				"type":     object{"type": "string", "enum": []string{fullName(e)}},
+				"message":  types.message(e.Descriptor()),
+			},
+		}
+		each = append(each, reference(name))
+	}
+	types[k.Name+"-Event"] = object{"oneOf": each}
+	return reference(k.Name + "-Event")
+}
