@@ -39,9 +39,13 @@ func (tracer) FromContext(ctx context.Context) actors.TraceContext {
 	return actors.TraceContext("00-" + span.TraceID().String() + "-" + span.SpanID().String() + "-01")
 }
 
+// WithTrace returns a context whose spans are children of parent. Activities get it.
+func (tracer) WithTrace(ctx context.Context, parent actors.TraceContext) context.Context {
+	return propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{actors.TraceHeader: string(parent)})
+}
+
 func (t tracer) Record(parent actors.TraceContext, name string, start, end time.Time, attributes ...string) {
-	header := propagation.MapCarrier{actors.TraceHeader: string(parent)}
-	ctx := propagation.TraceContext{}.Extract(context.Background(), header)
+	ctx := t.WithTrace(context.Background(), parent)
 	all := append(make([]attribute.KeyValue, 0, 1+len(attributes)/2), t.node)
 	for i := 1; i < len(attributes); i += 2 {
 		all = append(all, attribute.String(attributes[i-1], attributes[i]))

@@ -3,14 +3,17 @@ package ringactor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -19,16 +22,32 @@ import (
 //
 //	Key() string                 the key that the request is for
 //	Time() time.Time             the time of the request, the same on every replica
-//	After(d, message)            sends a message to this key later: a reminder, which survives every restart
-//	At(time, message)
-//	CancelReminders()
 //	Delete()                     removes the state of the key and its reminders
-//	Reminders() []Reminder       for tests: the reminders that this turn has set
-//	Deleted() bool               for tests: whether it has called Delete
+//
+// What a turn asks for is committed with its state, and happens after the commit:
+//
+//	Send(kind, key, message)     sends a message to another key: exactly once, and in order
+//	Call(kind, key, message)     the same, and the answer or a *Failure comes back as a message
+//	Sender() (kind, key)         says from which key the message of this turn is
+//	Run(message)                 starts an Activity, whose result or *Failure comes back as a message
+//	Publish(event)               adds an event for Watch
+//
+// A reminder is a message to this key for later. One with a name replaces the last of that name:
+//
+//	After(d, message)            Remind(name, d, message)
+//	At(time, message)            RemindAt(name, time, message)
+//	                             Every(name, interval, message)
+//	                             Cron(name, expression, message)
+//	CancelReminders()            Cancel(name)
+//
+// A test sees what a turn has done with Reminders, Sent, Started, Published and Deleted.
 type Turn = durable.Turn
 
 // Reminder is a reminder that a turn has set: its Message is due At a time.
 type Reminder = durable.TurnReminder
+
+// SentMessage is a Message that a turn has sent to a Key of a Kind.
+type SentMessage = durable.TurnMessage
 
 // NewTurn returns a turn for a unit test that calls a handler.
 func NewTurn(key string, now time.Time) *Turn { return durable.NewTurn(key, now) }
@@ -46,6 +65,15 @@ func Replicas(n uint32) KindOption { return func(k *Kind) { k.ReplicationFactor 
 // answers: at least a second, or 0 for the default of ten minutes. They count in the budget of each
 // node with a replica. A change applies to later requests.
 func RequestIDRetention(d time.Duration) KindOption { return func(k *Kind) { k.idRetention = d } }
+
+// Renamed says that a proto package or a message has a new name, such as "shop" and "shop.v2".
+// Reminders, messages, activities, events and the answers of request ids store the name of their
+// type; a durable kind then reads them under the new one. Callers that still use the old name get
+// their answers under it. After several changes, give each old name with the latest one.
+func Renamed(from, to string) KindOption {
+	rename := effects.Rename{Old: protoreflect.FullName(from), New: protoreflect.FullName(to)}
+	return func(k *Kind) { k.settings.Renames = append(slices.Clip(k.settings.Renames), rename) }
+}
 
 // Durable returns a kind of durable actors. Each key has a state of type S, which starts as an empty message and survives the loss of a node.
 //
@@ -78,27 +106,16 @@ func RequestIDRetention(d time.Duration) KindOption { return func(k *Kind) { k.i
 //		return nil, nil
 //
 // The handler may be called more than once for a request, for example if the node loses its leadership, but only one call takes effect. So it must not block, start goroutines or
-// send messages, and takes the time from the turn. It runs on one node only, and its result is replicated: it may be changed at any time, even while nodes run different versions.
+// have effects but through its turn, from which it also takes the time. It runs on one node only, and its result is replicated: it may be changed at any time, even while nodes run different versions.
 //
 // The encoded state of a key is at most 1 MiB, and is written as a whole with each change.
-// The state, the answer and the reminders of one turn have at most 3 MiB together. A handler that
+// The state, the answer and all that one turn asks for have at most 3 MiB together. A handler that
 // blocks stops all keys of its partition; the log and the status then name its key and its stack.
 func Durable[S proto.Message](name string, handler func(turn *Turn, state S, message proto.Message) (proto.Message, error), options ...KindOption) Kind {
-	k := newKind(name, metadata.KindDurable, 16, options)
-	k.Open = func(p partition.Group) Replica {
-		replica := &durable.Replica{}
-		server := durable.Props(durable.Config{Group: p, Replica: replica, Handler: wrapHandler(handler), IDRetention: k.idRetention})
-		return Replica{Machine: replica.NewMachine, Server: server, durable: replica}
-	}
-	return k
-}
-
-func newKind(name string, kindType metadata.KindType, partitions uint32, options []KindOption) Kind {
-	k := Kind{Name: name, Type: kindType, Partitions: partitions, ReplicationFactor: 3}
-	for _, option := range options {
-		option(&k)
-	}
-	return k
+	var none S
+	k := Kind{Name: name, Type: metadata.KindDurable, Partitions: 16, ReplicationFactor: 3, handler: wrapHandler(handler)}
+	k.settings.State = none.ProtoReflect().Type()
+	return k.With(options...)
 }
 
 // wrapHandler returns a handler of encoded states that decodes the state, calls handler, and encodes the result.
@@ -144,7 +161,7 @@ func Unhandled(message proto.Message) error {
 // Unlike the handler of a durable kind, Apply runs on every replica, and again after a restart. So a change of what a command does must only take effect for commands that ask for it,
 // for example by a new field, once all nodes have the new version. Replicas run only on nodes that have the kind.
 func Machine(name string, machine func() consensus.Machine, options ...KindOption) Kind {
-	k := newKind(name, metadata.KindMachine, 1, options)
+	k := Kind{Name: name, Type: metadata.KindMachine, Partitions: 1, ReplicationFactor: 3}.With(options...)
 	k.Open = func(partition.Group) Replica { return Replica{Machine: machine} }
 	return k
 }

@@ -35,6 +35,10 @@ var ErrBusy = partition.ErrBusy
 // It is a case of [ErrBusy]. Reads and deletes still work.
 var ErrOverBudget = partition.ErrOverBudget
 
+// ErrCursorLost means that a watcher would miss events: those behind its cursor are no longer kept,
+// or a restore or repair has gone back behind it. It is a case of [ErrInvalid].
+var ErrCursorLost = partition.ErrCursorLost
+
 // ErrTooLarge means that a message, a state or a whole turn exceeds its limit.
 var ErrTooLarge = partition.ErrTooLarge
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -24,9 +25,28 @@ type Kind struct {
 	// Open returns what this node runs for its replica of a partition. It is called once for each partition and start of the node, from several goroutines, and must not block.
 	Open func(partition.Group) Replica
 
-	idRetention time.Duration // see RequestIDRetention
+	idRetention time.Duration   // see RequestIDRetention
+	exposed     gateway.Exposed // see Expose
+	settings    effects.Settings
+	handler     durable.Handler // nil unless Durable has made the kind
+}
 
-	exposed gateway.Exposed // see Expose
+// With returns a copy of the kind with further options. Use it for those that belong to a node, such
+// as an [Activity] with a client or a fake. Requests reach the same actors through either copy.
+func (k Kind) With(options ...KindOption) Kind {
+	for _, option := range options {
+		option(&k)
+	}
+	if k.handler != nil {
+		k.Open = k.openDurable
+	}
+	return k
+}
+
+func (k Kind) openDurable(p partition.Group) Replica {
+	replica := &durable.Replica{}
+	server := durable.Props(durable.Config{Group: p, Replica: replica, Handler: k.handler, IDRetention: k.idRetention, Settings: k.settings})
+	return Replica{Machine: replica.NewMachine, Server: server, durable: replica}
 }
 
 // Replica is what a node runs for one partition of a kind.
@@ -49,6 +69,7 @@ func kindsForManager(kinds []Kind) []manager.Kind {
 			Partitions:        k.Partitions,
 			ReplicationFactor: k.ReplicationFactor,
 			IDRetention:       k.idRetention,
+			Settings:          k.settings,
 		}
 		if k.Open == nil {
 			continue // the manager's validation reports it

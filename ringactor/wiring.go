@@ -24,6 +24,8 @@ const (
 type Config struct {
 	// NodeID is the id of this node. Required.
 	NodeID uint64
+	// ClusterID is the id of the cluster. Durable actors tell by it that they were restored.
+	ClusterID string
 	// Meta is the actor of the metadata group. Default: the one of this node, raft/meta.
 	Meta *actor.PID
 	// Membership is the membership actor. Default: the one of this node, swim.
@@ -98,6 +100,7 @@ func KindTags(kinds []Kind) map[string]string { return manager.KindTags(kindsFor
 func (c *Config) forManager() *manager.Config {
 	return &manager.Config{
 		NodeID:            c.NodeID,
+		ClusterID:         c.ClusterID,
 		Meta:              c.Meta,
 		Membership:        c.Membership,
 		Members:           c.Members,

@@ -2,6 +2,7 @@ package ringactor
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 func TestEveryFieldReachesTheManager(t *testing.T) {
 	cfg := Config{
 		NodeID:        1,
+		ClusterID:     "c",
 		Meta:          &actor.PID{},
 		Membership:    &actor.PID{},
 		Members:       &actors.Members{},
@@ -29,8 +31,11 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 	replica := got.Kinds[0].Open(partition.Group{Kind: "cart"})
 	for _, pair := range [][2]any{{cfg, *got}, {Kind{}, got.Kinds[0]}, {Replica{}, replica}} {
 		from, to := reflect.TypeOf(pair[0]), reflect.ValueOf(pair[1])
-		if from.NumField() != to.NumField() {
-			t.Errorf("%v has %d fields, the manager's has %d", from, from.NumField(), to.NumField())
+		for field := range from.Fields() {
+			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
+			if !passed && field.Name != "handler" && field.Name != "exposed" { // the manager needs neither
+				t.Errorf("the manager lacks %v.%s", from, field.Name)
+			}
 		}
 		for i := range to.NumField() {
 			if to.Field(i).IsZero() {

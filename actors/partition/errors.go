@@ -30,6 +30,13 @@ var (
 // budget. It is a case of [ErrBusy], so the request had no effect. Reads and deletes still work.
 var ErrOverBudget = errors.New("a node is at its budget, it had no effect")
 
+// ErrCursorLost means that a watcher can't continue without missing events. It is a case of
+// [ErrInvalid].
+var ErrCursorLost = errors.New("the cursor can't be continued")
+
+// reasonCursorLost is sent between nodes.
+const reasonCursorLost = "cursor_lost"
+
 // reasonOverBudget is sent between nodes, and is the same in package consensus.
 const reasonOverBudget = "over_budget"
 
@@ -65,6 +72,9 @@ func (e *Error) Error() string { return e.Message }
 func (e *Error) Is(target error) bool {
 	if target == ErrOverBudget {
 		return e.Code == CodeBusy && e.Reason == reasonOverBudget
+	}
+	if target == ErrCursorLost {
+		return e.Code == CodeInvalid && e.Reason == reasonCursorLost
 	}
 	if target == context.DeadlineExceeded {
 		return e.Reason == ReasonDeadline && (e.Code == CodeUnavailable || e.Code == CodeUnknownOutcome)

@@ -16,10 +16,15 @@ const repliesBytes = 512 << 10
 func (s *server) answer(ctx actor.Context, b *batch) {
 	byRouter := map[*router][]*Reply{}
 	var order []*router
+	var answered uint64
 	for i, r := range b.requests {
 		reply := b.replies[i]
 		if r.stack != "" && reply.GetFailed().GetCode() == partition.CodePanicked {
 			s.notePanic(r, reply.GetFailed())
+		}
+		if r.job != nil {
+			r.job.done()
+			continue
 		}
 		if r.router == nil {
 			s.reminded(r, reply)
@@ -31,15 +36,22 @@ func (s *server) answer(ctx actor.Context, b *batch) {
 			continue
 		}
 		r.router.passives.markSent(r.number)
+		if renames := s.around.settings.Renames; len(renames) > 0 && reply.GetMessage() != nil {
+			reply = &Reply{Number: reply.GetNumber(), Message: renames.AnswerTo(r.message, reply.GetMessage())}
+		}
+		if !r.ofRuntime {
+			answered++
+		}
 		if byRouter[r.router] == nil {
 			order = append(order, r.router)
 		}
 		byRouter[r.router] = append(byRouter[r.router], reply)
 	}
+	s.metrics.requests.Add(answered)
 	for _, r := range order {
-		s.metrics.requests.Add(uint64(len(byRouter[r])))
 		s.sendReplies(ctx, r, byRouter[r])
 	}
+	s.reportEffects(ctx, b)
 }
 
 // sendReplies sends answers to a router, in messages that fit a frame of the remote.

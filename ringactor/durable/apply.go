@@ -67,6 +67,13 @@ func (s State) Apply(term uint64, e *Entry) (State, error) {
 	for _, r := range e.GetAdded() {
 		next.putReminder(r)
 	}
+	if len(e.GetEffects()) > 0 {
+		changed := *s.effectState()
+		for _, c := range e.GetEffects() {
+			changed.Apply(c)
+		}
+		next.effects = &changed
+	}
 	next.forgetIDs()
 	return next, nil
 }
@@ -115,6 +122,12 @@ func (s *State) forgetIDs() {
 
 // Check refuses a command that can't be applied to any state.
 func Check(command proto.Message) error {
+	if h, ok := command.(*Hold); ok {
+		if h.GetId() == 0 || h.GetStep() < Hold_STEP_BEGIN || h.GetStep() > Hold_STEP_END || consensus.HasUnknownFields(h) {
+			return invalid("the hold has id %x and step %d, or fields that this version doesn't know", h.GetId(), h.GetStep())
+		}
+		return nil
+	}
 	e, ok := command.(*Entry)
 	if !ok {
 		return invalid("%T is not a command of a partition", command)
@@ -138,6 +151,11 @@ func Check(command proto.Message) error {
 	for _, r := range e.GetAdded() {
 		if r.GetId().GetNumber() == 0 || len(r.GetKey()) > MaxKey {
 			return invalid("the entry has an invalid reminder for key %.100q", r.GetKey())
+		}
+	}
+	for i, c := range e.GetEffects() {
+		if !c.Valid() {
+			return invalid("effect %d of the entry is invalid", i)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
 const (
@@ -29,9 +30,9 @@ const (
 	maxFailureReason = 1 << 10
 )
 
-// request is one request of a router, or a reminder that is due.
+// request is one request of a router, a reminder that is due, a job, or the turn for a message.
 type request struct {
-	router   *router // nil for a reminder
+	router   *router // nil for all but the first
 	number   uint64
 	key      string
 	message  *anypb.Any
@@ -48,6 +49,12 @@ type request struct {
 	// refusal is the answer in place of the handler's, unless the request has taken effect.
 	refusal *partition.Failed
 	next    *request // of the same key in the queue
+
+	ofRuntime bool          // it is for the partition, and not for a key
+	job       *job          // nil unless it is one
+	item      *effects.Item // the message that the turn is for, or nil
+	delivered *Reminder     // the reminder that the turn is for, or nil
+	final     bool          // the turn has failed, and its message is not to be tried again
 }
 
 // batch evaluates requests on a state and collects what they change in one entry.
@@ -63,6 +70,15 @@ type batch struct {
 	ids    map[keyID]*RequestID // added by this batch
 	stored map[*passive]bool    // answers without an effect that this batch adds to sessions
 
+	addedNames map[keyID]*Reminder // the reminders with names among those that it adds
+
+	around    *surroundings
+	effects   effects.State  // with the changes so far
+	epoch     *effects.Epoch // nil until it is needed
+	handled   []handled
+	published int  // events
+	tidied    bool // the entry began with changes of the server
+
 	allowance allowance
 	retention time.Duration // of ids
 
@@ -73,7 +89,10 @@ type batch struct {
 }
 
 func newBatch(base State, handler Handler, now time.Time) *batch {
-	return &batch{base: base, handler: handler, retention: IDRetention, entry: &Entry{Base: base.last, TimeMs: max(now.UnixMilli(), base.timeMs)}, keys: map[string]*Key{}, removed: map[uint64]bool{}}
+	return &batch{
+		base: base, handler: handler, retention: IDRetention, around: noSurroundings, effects: *base.effectState(),
+		entry: &Entry{Base: base.last, TimeMs: max(now.UnixMilli(), base.timeMs)}, keys: map[string]*Key{}, removed: map[uint64]bool{},
+	}
 }
 
 // trace returns the first trace among those of its requests. The others have no spans for the replication of their common entry.
@@ -91,7 +110,7 @@ func (b *batch) full() bool { return b.size >= batchBytes || len(b.requests) >= 
 // changes reports whether the entry has an effect. Otherwise all requests were reads.
 func (b *batch) changes() bool {
 	e := b.entry
-	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+len(e.Cancelled) > 0
+	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+len(e.Cancelled)+len(e.Effects) > 0
 }
 
 func (b *batch) state(key string) []byte {
@@ -111,6 +130,15 @@ func (b *batch) run(r *request) {
 func (b *batch) evaluate(r *request) *Reply {
 	if r.reminder != nil {
 		return b.remind(r)
+	}
+	if r.job != nil {
+		r.job.run(b, r)
+		return nil
+	}
+	if r.ofRuntime {
+		if reply := b.serve(r); reply != nil {
+			return reply
+		}
 	}
 	switch session := b.base.session(r.router.node); {
 	case r.router.ended || session.GetIncarnation() > r.router.incarnation:
@@ -157,11 +185,17 @@ func (b *batch) call(r *request) (*anypb.Any, *partition.Failed) {
 	if r.refusal != nil {
 		return nil, r.refusal
 	}
+	if r.ofRuntime {
+		return b.operate(r)
+	}
 	e, failed := b.guarded(r)
 	if failed != nil {
 		return nil, failed
 	}
 	if err := b.checkLimits(r, e); err != nil {
+		return nil, failure(r.key, err)
+	}
+	if err := b.checkRoom(r, e); err != nil {
 		return nil, failure(r.key, err)
 	}
 	if err := b.admit(r, e); err != nil {
@@ -173,9 +207,11 @@ func (b *batch) call(r *request) (*anypb.Any, *partition.Failed) {
 	if e.cancelled {
 		b.cancelReminders(r.key)
 	}
+	b.cancelNamed(r.key, e.names)
 	for _, reminder := range e.added {
 		b.addReminder(reminder)
 	}
+	b.addEffects(e)
 	return e.answer, nil
 }
 
@@ -189,20 +225,24 @@ func (b *batch) guarded(r *request) (e effect, failed *partition.Failed) {
 			failed = failedf(partition.CodePanicked, "the handler panicked on %T: %v", message, fault)
 		}
 	}()
-	message, err := consensus.Unpack(r.message)
+	message, err := decode(b.around.settings.Renames, r.message)
 	if err != nil {
 		return e, failedf(partition.CodeInvalid, "the message is of type %q, which the leader's program does not know: %v", r.message.GetTypeUrl(), err)
 	}
-	if e, err = b.takeTurn(r.key, message); err != nil {
+	if e, err = b.takeTurn(r, message); err != nil {
+		r.final = isRefusal(err)
 		return e, failure(r.key, err)
 	}
 	return e, nil
 }
 
 // takeTurn calls the handler and encodes all that it asks for. It doesn't change the batch.
-func (b *batch) takeTurn(key string, message proto.Message) (effect, error) {
-	turn := NewTurn(key, time.UnixMilli(b.entry.TimeMs))
-	e := effect{before: b.state(key)}
+func (b *batch) takeTurn(r *request, message proto.Message) (effect, error) {
+	turn := NewTurn(r.key, time.UnixMilli(b.entry.TimeMs))
+	if isFromKey(r.item) {
+		turn.senderKind, turn.senderKey = r.item.GetOtherKind(), r.item.GetOtherKey()
+	}
+	e := effect{before: b.state(r.key)}
 	next, answer, err := b.handler(turn, e.before, message)
 	if err != nil {
 		return e, err
@@ -214,7 +254,10 @@ func (b *batch) takeTurn(key string, message proto.Message) (effect, error) {
 		return e, fmt.Errorf("the answer can't be encoded: %w", err)
 	}
 	e.cancelled = turn.cancelled
-	e.added, err = b.encodeReminders(turn)
+	if err = b.encodeEffects(r, turn, &e); err != nil {
+		return e, err
+	}
+	e.added, err = b.encodeReminders(turn, r.delivered)
 	return e, err
 }
 
@@ -224,7 +267,7 @@ func (b *batch) checkLimits(r *request, e effect) error {
 	if len(e.after) > MaxState || size > MaxMessage {
 		return tooLarge("the new state has %d bytes and the answer %d, allowed are %d and %d", len(e.after), size, MaxState, MaxMessage)
 	}
-	if len(e.added) == 0 {
+	if len(e.added)+len(e.items)+len(e.events) == 0 {
 		return nil
 	}
 	if !bytes.Equal(e.before, e.after) {
@@ -233,8 +276,10 @@ func (b *batch) checkLimits(r *request, e effect) error {
 	for _, reminder := range e.added {
 		size += reminder.SizeVT()
 	}
+	size += e.effectBytes()
 	if size > maxTurnBytes {
-		return tooLarge("the new state, the answer and %d reminders have %d bytes together, allowed are %d", len(e.added), size, maxTurnBytes)
+		return tooLarge("the new state, the answer, %d reminders and %d messages, activities and events have %d bytes together, allowed are %d",
+			len(e.added), len(e.items)+len(e.events), size, maxTurnBytes)
 	}
 	return b.checkReminderCount(r.key, e)
 }

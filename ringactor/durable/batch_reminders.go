@@ -26,7 +26,7 @@ func (b *batch) remind(r *request) *Reply {
 	if !waits || waiting.GetKey() != r.key || b.removed[r.reminder.GetNumber()] {
 		return nil // cancelled, delivered before, or set by an entry that had no effect
 	}
-	r.message = waiting.GetMessage()
+	r.message, r.delivered = waiting.GetMessage(), waiting
 	// A handler that compares the time with a deadline in its state must find that it has come,
 	// although clocks drift. Without a bound, a periodic reminder would keep a wrong time for ever.
 	if at := waiting.GetExpectedMs(); at <= b.entry.Clock.GetWallMs()+maxTimeLead.Milliseconds() {
@@ -40,6 +40,7 @@ func (b *batch) remind(r *request) *Reply {
 	delay := min(reminderRetryMin<<min(waiting.GetFailures(), 16), reminderRetryMax)
 	again := b.newReminder(r.key, r.message, b.entry.TimeMs+delay.Milliseconds(), true)
 	again.Failures = waiting.GetFailures() + 1
+	again.inherit(waiting)
 	b.addReminder(again)
 	return &Reply{Failed: failed}
 }
@@ -62,6 +63,12 @@ func (b *batch) addReminder(r *Reminder) {
 	b.edits++
 	b.size += r.SizeVT()
 	b.entry.Added = append(b.entry.Added, r)
+	if r.GetName() != "" {
+		if b.addedNames == nil {
+			b.addedNames = map[keyID]*Reminder{}
+		}
+		b.addedNames[keyID{r.GetKey(), r.GetName()}] = r
+	}
 }
 
 func (b *batch) remove(id *ReminderID) {
@@ -71,7 +78,9 @@ func (b *batch) remove(id *ReminderID) {
 	b.entry.Removed = append(b.entry.Removed, id)
 }
 
-func (b *batch) encodeReminders(turn *Turn) ([]*Reminder, error) {
+// encodeReminders returns the reminders of a turn. If it is that of a repeating reminder, which it
+// neither cancels nor replaces, the next one is among them.
+func (b *batch) encodeReminders(turn *Turn, delivered *Reminder) ([]*Reminder, error) {
 	out := make([]*Reminder, 0, len(turn.reminders))
 	for i, r := range turn.reminders {
 		message, err := anypb.New(r.Message)
@@ -81,9 +90,18 @@ func (b *batch) encodeReminders(turn *Turn) ([]*Reminder, error) {
 		if len(message.GetValue()) > MaxMessage {
 			return nil, tooLarge("a reminder has %d bytes, allowed are %d", len(message.GetValue()), MaxMessage)
 		}
-		out = append(out, b.newReminder(turn.key, message, ceilMilli(r.At), turn.relative[i]))
+		added := b.newReminder(turn.key, message, ceilMilli(r.At), turn.relative[i])
+		added.Name, added.EveryMs, added.Cron = r.Name, r.Every.Milliseconds(), r.Cron
+		out = append(out, added)
 	}
-	return out, nil
+	if delivered.GetName() == "" || turn.cancelled || turn.replaced[delivered.GetName()] {
+		return out, nil
+	}
+	next, err := b.repetition(delivered)
+	if next != nil {
+		out = append(out, next)
+	}
+	return out, err
 }
 
 // ceilMilli rounds a time up to Unix milliseconds, so that no reminder is early. A time that is
@@ -95,7 +113,7 @@ func ceilMilli(t time.Time) int64 {
 
 // checkReminderCount refuses a turn after which the partition would have too many reminders.
 func (b *batch) checkReminderCount(key string, e effect) error {
-	count := b.base.Reminders() - len(b.removed) + len(b.entry.Added) + len(e.added)
+	count := b.base.Reminders() - len(b.removed) + len(b.entry.Added) + len(e.added) - len(b.replacedBy(key, e))
 	if count > MaxReminders && e.cancelled {
 		count -= len(b.earlierReminders(key))
 		for _, r := range b.entry.Added {
@@ -117,6 +135,11 @@ func (b *batch) earlierReminders(key string) []*ReminderID {
 
 func (b *batch) cancelReminders(key string) {
 	added := len(b.entry.Added)
+	for _, r := range b.entry.Added {
+		if r.GetKey() == key {
+			delete(b.addedNames, keyID{key, r.GetName()})
+		}
+	}
 	b.entry.Added = slices.DeleteFunc(b.entry.Added, func(r *Reminder) bool { return r.GetKey() == key })
 	b.edits += added - len(b.entry.Added)
 	listed := len(b.entry.Removed)

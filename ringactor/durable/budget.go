@@ -5,6 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
 
@@ -19,7 +20,9 @@ var overhead = [...]int64{
 }
 
 // memoryOf estimates the memory that a record takes in a state.
-func memoryOf(kind byte, r record) int64 { return overhead[kind] + records.HeapBytes(r.SizeVT()) }
+func memoryOf(kind byte, r records.Record) int64 {
+	return overhead[kind] + records.HeapBytes(r.SizeVT())
+}
 
 // memoryOfKey is memoryOf for the state of a key, which has no record if it is empty.
 func memoryOfKey(key string, state []byte) int64 {
@@ -30,8 +33,8 @@ func memoryOfKey(key string, state []byte) int64 {
 	return overhead[kindKey] + records.HeapBytes(k.SizeVT())
 }
 
-// StateBytes counts keys, reminders, request ids, sessions and their answers.
-func (m *machine) StateBytes() uint64 { return uint64(m.state.memory) }
+// StateBytes counts keys, reminders, request ids, sessions, messages, activities and events.
+func (m *machine) StateBytes() uint64 { return uint64(m.state.bytes()) }
 
 // UseBudget passes the budget on to the server.
 func (m *machine) UseBudget(b consensus.Budget) { m.replica.budget.Store(&b) }
@@ -48,7 +51,8 @@ func (r *Replica) allowance(head State) allowance {
 	if budget == nil {
 		return allowance{}
 	}
-	return allowance{budget: *budget, pending: head.memory - r.State().memory}
+	applied := r.State()
+	return allowance{budget: *budget, pending: head.bytes() - applied.bytes()}
 }
 
 // effect is what one turn is about to change.
@@ -58,13 +62,24 @@ type effect struct {
 	added     []*Reminder
 	cancelled bool // the earlier reminders of the key are removed
 	answer    *anypb.Any
+	names     []string        // of the reminders that are removed
+	items     []*effects.Item // messages and activities, without numbers
+	events    []*effects.Event
 }
+
+// deleteAllowance is what the messages and events of a turn that deletes its key may add at the
+// budget, in bytes. They end by themselves.
+const deleteAllowance = 4 << 10
 
 // admit refuses a turn that grows the state while a node is at its budget. The answer in the
 // router's session is no growth, because the router's next request removes it.
 func (b *batch) admit(r *request, e effect) error {
-	growth := memoryOfKey(r.key, e.after) - memoryOfKey(r.key, e.before) + b.reminderGrowth(r, e)
-	deletes := growth < 0 && len(e.after) == 0 // it works with an id, too
+	growth := memoryOfKey(r.key, e.after) - memoryOfKey(r.key, e.before) + b.reminderGrowth(r, e) + e.effectGrowth()
+	if r.item.GetNumber() != 0 { // it leaves the inbox
+		growth -= r.item.Memory()
+	}
+	// A delete works with an id, too, and if it tells others.
+	deletes := len(e.after) == 0 && (growth < 0 || len(e.before) > 0 && growth < e.effectGrowth() && growth < deleteAllowance)
 	if len(r.id) > 0 {
 		reply := &Reply{Number: r.number, Message: e.answer}
 		growth += memoryOf(kindID, &RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply})
@@ -90,6 +105,9 @@ func (b *batch) reminderGrowth(r *request, e effect) (growth int64) {
 	if r.reminder != nil {
 		growth -= stored(r.reminder)
 	}
+	for _, replaced := range b.replacedBy(r.key, e) {
+		growth -= memoryOfReminder(replaced)
+	}
 	if !e.cancelled {
 		return growth
 	}
@@ -108,7 +126,7 @@ func (b *batch) reminderGrowth(r *request, e effect) (growth int64) {
 
 // memoryOfReminder leaves out number and time, so that setting a reminder again is never growth.
 func memoryOfReminder(r *Reminder) int64 {
-	data := len(r.GetKey()) + len(r.GetMessage().GetTypeUrl()) + len(r.GetMessage().GetValue())
+	data := len(r.GetKey()) + len(r.GetName()) + len(r.GetMessage().GetTypeUrl()) + len(r.GetMessage().GetValue())
 	return overhead[kindReminder] + records.HeapBytes(data)
 }
 

@@ -9,6 +9,7 @@ package durable
 import (
 	consensus "github.com/hupe1980/rivven-cluster/actors/consensus"
 	partition "github.com/hupe1980/rivven-cluster/actors/partition"
+	effects "github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	anypb "google.golang.org/protobuf/types/known/anypb"
@@ -23,6 +24,55 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+type Hold_Step int32
+
+const (
+	Hold_STEP_BEGIN Hold_Step = 0
+	Hold_STEP_RENEW Hold_Step = 1
+	Hold_STEP_END   Hold_Step = 2
+)
+
+// Enum value maps for Hold_Step.
+var (
+	Hold_Step_name = map[int32]string{
+		0: "STEP_BEGIN",
+		1: "STEP_RENEW",
+		2: "STEP_END",
+	}
+	Hold_Step_value = map[string]int32{
+		"STEP_BEGIN": 0,
+		"STEP_RENEW": 1,
+		"STEP_END":   2,
+	}
+)
+
+func (x Hold_Step) Enum() *Hold_Step {
+	p := new(Hold_Step)
+	*p = x
+	return p
+}
+
+func (x Hold_Step) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Hold_Step) Descriptor() protoreflect.EnumDescriptor {
+	return file_ringactor_durable_durable_proto_enumTypes[0].Descriptor()
+}
+
+func (Hold_Step) Type() protoreflect.EnumType {
+	return &file_ringactor_durable_durable_proto_enumTypes[0]
+}
+
+func (x Hold_Step) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Hold_Step.Descriptor instead.
+func (Hold_Step) EnumDescriptor() ([]byte, []int) {
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{17, 0}
+}
 
 // Requests carries requests for keys of one partition, in their order.
 type Requests struct {
@@ -117,7 +167,8 @@ func (x *Requests) GetRequests() []*Request {
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Rises with each request from this router process to the partition. A number may be missing.
-	Number  uint64     `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// Empty for a request of the runtime.
 	Key     string     `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Message *anypb.Any `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// If set, another request for the key with the same id has no effect and receives the same answer.
@@ -200,7 +251,9 @@ type Replies struct {
 	Stream  uint64                 `protobuf:"varint,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	Replies []*Reply               `protobuf:"bytes,3,rep,name=replies,proto3" json:"replies,omitempty"`
 	// That of the requests. A message may wait in a queue until the process that it was for has been replaced.
-	Incarnation   uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Incarnation uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// Feature level 3. The partition has new events. Only the group is set beside it.
+	Published     bool `protobuf:"varint,5,opt,name=published,proto3" json:"published,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +314,13 @@ func (x *Replies) GetIncarnation() uint64 {
 		return x.Incarnation
 	}
 	return 0
+}
+
+func (x *Replies) GetPublished() bool {
+	if x != nil {
+		return x.Published
+	}
+	return false
 }
 
 type Reply struct {
@@ -425,6 +485,8 @@ type Entry struct {
 	Removed []*ReminderID `protobuf:"bytes,9,rep,name=removed,proto3" json:"removed,omitempty"`
 	// Ids of nodes whose sessions end because they have not been used for long.
 	Closed []uint64 `protobuf:"varint,10,rep,packed,name=closed,proto3" json:"closed,omitempty"`
+	// Feature level 3. Messages, activities and events, in the order in which they change.
+	Effects []*effects.Change `protobuf:"bytes,11,rep,name=effects,proto3" json:"effects,omitempty"`
 	// Feature level 3. From the first entry with a clock on, ids and sessions go by its elapsed
 	// time, and no id is forgotten early.
 	Clock *Clock `protobuf:"bytes,19,opt,name=clock,proto3" json:"clock,omitempty"`
@@ -530,6 +592,13 @@ func (x *Entry) GetRemoved() []*ReminderID {
 func (x *Entry) GetClosed() []uint64 {
 	if x != nil {
 		return x.Closed
+	}
+	return nil
+}
+
+func (x *Entry) GetEffects() []*effects.Change {
+	if x != nil {
+		return x.Effects
 	}
 	return nil
 }
@@ -958,7 +1027,12 @@ type Reminder struct {
 	// How often the handler has failed on it.
 	Failures uint32 `protobuf:"varint,4,opt,name=failures,proto3" json:"failures,omitempty"`
 	// Feature level 3. With a relative id: the time of the turn that set it, plus the delay.
-	ExpectedMs    int64 `protobuf:"varint,5,opt,name=expected_ms,json=expectedMs,proto3" json:"expected_ms,omitempty"`
+	ExpectedMs int64 `protobuf:"varint,5,opt,name=expected_ms,json=expectedMs,proto3" json:"expected_ms,omitempty"`
+	// Feature level 3. A key has one reminder of each name. It repeats if it has an interval or a
+	// cron expression.
+	Name          string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
+	EveryMs       int64  `protobuf:"varint,7,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
+	Cron          string `protobuf:"bytes,8,opt,name=cron,proto3" json:"cron,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1026,6 +1100,27 @@ func (x *Reminder) GetExpectedMs() int64 {
 		return x.ExpectedMs
 	}
 	return 0
+}
+
+func (x *Reminder) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Reminder) GetEveryMs() int64 {
+	if x != nil {
+		return x.EveryMs
+	}
+	return 0
+}
+
+func (x *Reminder) GetCron() string {
+	if x != nil {
+		return x.Cron
+	}
+	return ""
 }
 
 type ReminderID struct {
@@ -1101,8 +1196,10 @@ type SnapshotEnd struct {
 	Ids          uint64                 `protobuf:"varint,7,opt,name=ids,proto3" json:"ids,omitempty"`
 	Answers      uint64                 `protobuf:"varint,8,opt,name=answers,proto3" json:"answers,omitempty"`
 	Digest       uint64                 `protobuf:"varint,9,opt,name=digest,proto3" json:"digest,omitempty"`
-	// Set in format 2.
-	Clock         *Clock `protobuf:"bytes,10,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Set from format 2 on.
+	Clock *Clock `protobuf:"bytes,10,opt,name=clock,proto3" json:"clock,omitempty"`
+	// Only in format 3.
+	Effects       *effects.Counters `protobuf:"bytes,11,opt,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1207,6 +1304,13 @@ func (x *SnapshotEnd) GetClock() *Clock {
 	return nil
 }
 
+func (x *SnapshotEnd) GetEffects() *effects.Counters {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
 // GetInfo is a query of a partition's group.
 type GetInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1245,11 +1349,13 @@ func (*GetInfo) Descriptor() ([]byte, []int) {
 }
 
 type Info struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Last          uint64                 `protobuf:"fixed64,1,opt,name=last,proto3" json:"last,omitempty"`
-	Keys          uint64                 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
-	Reminders     uint64                 `protobuf:"varint,3,opt,name=reminders,proto3" json:"reminders,omitempty"`
-	Digest        uint64                 `protobuf:"varint,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Last      uint64                 `protobuf:"fixed64,1,opt,name=last,proto3" json:"last,omitempty"`
+	Keys      uint64                 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	Reminders uint64                 `protobuf:"varint,3,opt,name=reminders,proto3" json:"reminders,omitempty"`
+	Digest    uint64                 `protobuf:"varint,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The partition has sent or received messages of keys.
+	Messages      bool `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1312,11 +1418,136 @@ func (x *Info) GetDigest() uint64 {
 	return 0
 }
 
+func (x *Info) GetMessages() bool {
+	if x != nil {
+		return x.Messages
+	}
+	return false
+}
+
+// Hold is a command of a partition's group, from feature level 3 on. It begins, renews or ends a
+// hold, under which the partition neither receives messages nor forgets those that it has sent.
+// Copies of all partitions are consistent if each was taken under its hold, after all holds had
+// begun. The leader ends a hold that is not renewed for 15 to 20 s. The result is a Held.
+type Hold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random, and not 0. It must not be used to begin a hold again.
+	Id            uint64    `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	ClusterId     string    `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	Group         string    `protobuf:"bytes,3,opt,name=group,proto3" json:"group,omitempty"`
+	Step          Hold_Step `protobuf:"varint,4,opt,name=step,proto3,enum=rivven.durable.v1.Hold_Step" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hold) Reset() {
+	*x = Hold{}
+	mi := &file_ringactor_durable_durable_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hold) ProtoMessage() {}
+
+func (x *Hold) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_durable_durable_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hold.ProtoReflect.Descriptor instead.
+func (*Hold) Descriptor() ([]byte, []int) {
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Hold) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Hold) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *Hold) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Hold) GetStep() Hold_Step {
+	if x != nil {
+		return x.Step
+	}
+	return Hold_STEP_BEGIN
+}
+
+type Held struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// After a renewal and the end: the hold has lasted until then. After the beginning: it exists.
+	Lasted        bool `protobuf:"varint,1,opt,name=lasted,proto3" json:"lasted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Held) Reset() {
+	*x = Held{}
+	mi := &file_ringactor_durable_durable_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Held) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Held) ProtoMessage() {}
+
+func (x *Held) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_durable_durable_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Held.ProtoReflect.Descriptor instead.
+func (*Held) Descriptor() ([]byte, []int) {
+	return file_ringactor_durable_durable_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Held) GetLasted() bool {
+	if x != nil {
+		return x.Lasted
+	}
+	return false
+}
+
 var File_ringactor_durable_durable_proto protoreflect.FileDescriptor
 
 const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\n" +
-	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\"\xc8\x01\n" +
+	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\x1a(ringactor/internal/effects/effects.proto\"\xc8\x01\n" +
 	"\bRequests\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -1330,12 +1561,13 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\fR\x02id\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\"\x8d\x01\n" +
+	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\"\xab\x01\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
 	"\areplies\x18\x03 \x03(\v2\x18.rivven.durable.v1.ReplyR\areplies\x12 \n" +
-	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\"\x84\x01\n" +
+	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12\x1c\n" +
+	"\tpublished\x18\x05 \x01(\bR\tpublished\"\x84\x01\n" +
 	"\x05Reply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x123\n" +
@@ -1345,7 +1577,7 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x121\n" +
 	"\x06leader\x18\x04 \x01(\v2\x19.rivven.consensus.v1.PeerR\x06leader\x12\x17\n" +
-	"\awall_ms\x18\x0f \x01(\x03R\x06wallMs\"\xc5\x03\n" +
+	"\awall_ms\x18\x0f \x01(\x03R\x06wallMs\"\xfa\x03\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +
@@ -1357,9 +1589,10 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x05added\x18\b \x03(\v2\x1b.rivven.durable.v1.ReminderR\x05added\x127\n" +
 	"\aremoved\x18\t \x03(\v2\x1d.rivven.durable.v1.ReminderIDR\aremoved\x12\x16\n" +
 	"\x06closed\x18\n" +
-	" \x03(\x04R\x06closed\x12.\n" +
+	" \x03(\x04R\x06closed\x123\n" +
+	"\aeffects\x18\v \x03(\v2\x19.rivven.effects.v1.ChangeR\aeffects\x12.\n" +
 	"\x05clock\x18\x13 \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\x12\x1c\n" +
-	"\tcancelled\x18\x14 \x03(\tR\tcancelledJ\x04\b\v\x10\x13\"\\\n" +
+	"\tcancelled\x18\x14 \x03(\tR\tcancelledJ\x04\b\f\x10\x13\"\\\n" +
 	"\x05Clock\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\x03R\telapsedMs\x12\x1b\n" +
@@ -1388,19 +1621,22 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"Q\n" +
 	"\x06Answer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12.\n" +
-	"\x05reply\x18\x02 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05reply\"\xb8\x01\n" +
+	"\x05reply\x18\x02 \x01(\v2\x18.rivven.durable.v1.ReplyR\x05reply\"\xfb\x01\n" +
 	"\bReminder\x12-\n" +
 	"\x02id\x18\x01 \x01(\v2\x1d.rivven.durable.v1.ReminderIDR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
 	"\amessage\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x1a\n" +
 	"\bfailures\x18\x04 \x01(\rR\bfailures\x12\x1f\n" +
 	"\vexpected_ms\x18\x05 \x01(\x03R\n" +
-	"expectedMs\"W\n" +
+	"expectedMs\x12\x12\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\x12\x19\n" +
+	"\bevery_ms\x18\a \x01(\x03R\aeveryMs\x12\x12\n" +
+	"\x04cron\x18\b \x01(\tR\x04cron\"W\n" +
 	"\n" +
 	"ReminderID\x12\x15\n" +
 	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
-	"\brelative\x18\x03 \x01(\bR\brelative\"\xa1\x02\n" +
+	"\brelative\x18\x03 \x01(\bR\brelative\"\xd8\x02\n" +
 	"\vSnapshotEnd\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12#\n" +
@@ -1412,13 +1648,29 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\aanswers\x18\b \x01(\x04R\aanswers\x12\x16\n" +
 	"\x06digest\x18\t \x01(\x04R\x06digest\x12.\n" +
 	"\x05clock\x18\n" +
-	" \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\"\t\n" +
-	"\aGetInfo\"d\n" +
+	" \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\x125\n" +
+	"\aeffects\x18\v \x01(\v2\x1b.rivven.effects.v1.CountersR\aeffects\"\t\n" +
+	"\aGetInfo\"\x80\x01\n" +
 	"\x04Info\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12\x1c\n" +
 	"\treminders\x18\x03 \x01(\x04R\treminders\x12\x16\n" +
-	"\x06digest\x18\x04 \x01(\x04R\x06digestB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableb\x06proto3"
+	"\x06digest\x18\x04 \x01(\x04R\x06digest\x12\x1a\n" +
+	"\bmessages\x18\x05 \x01(\bR\bmessages\"\xb3\x01\n" +
+	"\x04Hold\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\tR\x05group\x120\n" +
+	"\x04step\x18\x04 \x01(\x0e2\x1c.rivven.durable.v1.Hold.StepR\x04step\"4\n" +
+	"\x04Step\x12\x0e\n" +
+	"\n" +
+	"STEP_BEGIN\x10\x00\x12\x0e\n" +
+	"\n" +
+	"STEP_RENEW\x10\x01\x12\f\n" +
+	"\bSTEP_END\x10\x02\"\x1e\n" +
+	"\x04Held\x12\x16\n" +
+	"\x06lasted\x18\x01 \x01(\bR\x06lastedB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableb\x06proto3"
 
 var (
 	file_ringactor_durable_durable_proto_rawDescOnce sync.Once
@@ -1432,53 +1684,62 @@ func file_ringactor_durable_durable_proto_rawDescGZIP() []byte {
 	return file_ringactor_durable_durable_proto_rawDescData
 }
 
-var file_ringactor_durable_durable_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_ringactor_durable_durable_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_ringactor_durable_durable_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_ringactor_durable_durable_proto_goTypes = []any{
-	(*Requests)(nil),         // 0: rivven.durable.v1.Requests
-	(*Request)(nil),          // 1: rivven.durable.v1.Request
-	(*Replies)(nil),          // 2: rivven.durable.v1.Replies
-	(*Reply)(nil),            // 3: rivven.durable.v1.Reply
-	(*Redirect)(nil),         // 4: rivven.durable.v1.Redirect
-	(*Entry)(nil),            // 5: rivven.durable.v1.Entry
-	(*Clock)(nil),            // 6: rivven.durable.v1.Clock
-	(*Key)(nil),              // 7: rivven.durable.v1.Key
-	(*RequestID)(nil),        // 8: rivven.durable.v1.RequestID
-	(*Answered)(nil),         // 9: rivven.durable.v1.Answered
-	(*Session)(nil),          // 10: rivven.durable.v1.Session
-	(*Answer)(nil),           // 11: rivven.durable.v1.Answer
-	(*Reminder)(nil),         // 12: rivven.durable.v1.Reminder
-	(*ReminderID)(nil),       // 13: rivven.durable.v1.ReminderID
-	(*SnapshotEnd)(nil),      // 14: rivven.durable.v1.SnapshotEnd
-	(*GetInfo)(nil),          // 15: rivven.durable.v1.GetInfo
-	(*Info)(nil),             // 16: rivven.durable.v1.Info
-	(*anypb.Any)(nil),        // 17: google.protobuf.Any
-	(*partition.Failed)(nil), // 18: rivven.partition.v1.Failed
-	(*consensus.Peer)(nil),   // 19: rivven.consensus.v1.Peer
+	(Hold_Step)(0),           // 0: rivven.durable.v1.Hold.Step
+	(*Requests)(nil),         // 1: rivven.durable.v1.Requests
+	(*Request)(nil),          // 2: rivven.durable.v1.Request
+	(*Replies)(nil),          // 3: rivven.durable.v1.Replies
+	(*Reply)(nil),            // 4: rivven.durable.v1.Reply
+	(*Redirect)(nil),         // 5: rivven.durable.v1.Redirect
+	(*Entry)(nil),            // 6: rivven.durable.v1.Entry
+	(*Clock)(nil),            // 7: rivven.durable.v1.Clock
+	(*Key)(nil),              // 8: rivven.durable.v1.Key
+	(*RequestID)(nil),        // 9: rivven.durable.v1.RequestID
+	(*Answered)(nil),         // 10: rivven.durable.v1.Answered
+	(*Session)(nil),          // 11: rivven.durable.v1.Session
+	(*Answer)(nil),           // 12: rivven.durable.v1.Answer
+	(*Reminder)(nil),         // 13: rivven.durable.v1.Reminder
+	(*ReminderID)(nil),       // 14: rivven.durable.v1.ReminderID
+	(*SnapshotEnd)(nil),      // 15: rivven.durable.v1.SnapshotEnd
+	(*GetInfo)(nil),          // 16: rivven.durable.v1.GetInfo
+	(*Info)(nil),             // 17: rivven.durable.v1.Info
+	(*Hold)(nil),             // 18: rivven.durable.v1.Hold
+	(*Held)(nil),             // 19: rivven.durable.v1.Held
+	(*anypb.Any)(nil),        // 20: google.protobuf.Any
+	(*partition.Failed)(nil), // 21: rivven.partition.v1.Failed
+	(*consensus.Peer)(nil),   // 22: rivven.consensus.v1.Peer
+	(*effects.Change)(nil),   // 23: rivven.effects.v1.Change
+	(*effects.Counters)(nil), // 24: rivven.effects.v1.Counters
 }
 var file_ringactor_durable_durable_proto_depIdxs = []int32{
-	1,  // 0: rivven.durable.v1.Requests.requests:type_name -> rivven.durable.v1.Request
-	17, // 1: rivven.durable.v1.Request.message:type_name -> google.protobuf.Any
-	3,  // 2: rivven.durable.v1.Replies.replies:type_name -> rivven.durable.v1.Reply
-	17, // 3: rivven.durable.v1.Reply.message:type_name -> google.protobuf.Any
-	18, // 4: rivven.durable.v1.Reply.failed:type_name -> rivven.partition.v1.Failed
-	19, // 5: rivven.durable.v1.Redirect.leader:type_name -> rivven.consensus.v1.Peer
-	7,  // 6: rivven.durable.v1.Entry.keys:type_name -> rivven.durable.v1.Key
-	9,  // 7: rivven.durable.v1.Entry.answered:type_name -> rivven.durable.v1.Answered
-	8,  // 8: rivven.durable.v1.Entry.ids:type_name -> rivven.durable.v1.RequestID
-	12, // 9: rivven.durable.v1.Entry.added:type_name -> rivven.durable.v1.Reminder
-	13, // 10: rivven.durable.v1.Entry.removed:type_name -> rivven.durable.v1.ReminderID
-	6,  // 11: rivven.durable.v1.Entry.clock:type_name -> rivven.durable.v1.Clock
-	3,  // 12: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
-	3,  // 13: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
-	3,  // 14: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
-	13, // 15: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
-	17, // 16: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
-	6,  // 17: rivven.durable.v1.SnapshotEnd.clock:type_name -> rivven.durable.v1.Clock
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	2,  // 0: rivven.durable.v1.Requests.requests:type_name -> rivven.durable.v1.Request
+	20, // 1: rivven.durable.v1.Request.message:type_name -> google.protobuf.Any
+	4,  // 2: rivven.durable.v1.Replies.replies:type_name -> rivven.durable.v1.Reply
+	20, // 3: rivven.durable.v1.Reply.message:type_name -> google.protobuf.Any
+	21, // 4: rivven.durable.v1.Reply.failed:type_name -> rivven.partition.v1.Failed
+	22, // 5: rivven.durable.v1.Redirect.leader:type_name -> rivven.consensus.v1.Peer
+	8,  // 6: rivven.durable.v1.Entry.keys:type_name -> rivven.durable.v1.Key
+	10, // 7: rivven.durable.v1.Entry.answered:type_name -> rivven.durable.v1.Answered
+	9,  // 8: rivven.durable.v1.Entry.ids:type_name -> rivven.durable.v1.RequestID
+	13, // 9: rivven.durable.v1.Entry.added:type_name -> rivven.durable.v1.Reminder
+	14, // 10: rivven.durable.v1.Entry.removed:type_name -> rivven.durable.v1.ReminderID
+	23, // 11: rivven.durable.v1.Entry.effects:type_name -> rivven.effects.v1.Change
+	7,  // 12: rivven.durable.v1.Entry.clock:type_name -> rivven.durable.v1.Clock
+	4,  // 13: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
+	4,  // 14: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
+	4,  // 15: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
+	14, // 16: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
+	20, // 17: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
+	7,  // 18: rivven.durable.v1.SnapshotEnd.clock:type_name -> rivven.durable.v1.Clock
+	24, // 19: rivven.durable.v1.SnapshotEnd.effects:type_name -> rivven.effects.v1.Counters
+	0,  // 20: rivven.durable.v1.Hold.step:type_name -> rivven.durable.v1.Hold.Step
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_durable_durable_proto_init() }
@@ -1491,13 +1752,14 @@ func file_ringactor_durable_durable_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_durable_durable_proto_rawDesc), len(file_ringactor_durable_durable_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   17,
+			NumEnums:      1,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_ringactor_durable_durable_proto_goTypes,
 		DependencyIndexes: file_ringactor_durable_durable_proto_depIdxs,
+		EnumInfos:         file_ringactor_durable_durable_proto_enumTypes,
 		MessageInfos:      file_ringactor_durable_durable_proto_msgTypes,
 	}.Build()
 	File_ringactor_durable_durable_proto = out.File

@@ -25,6 +25,8 @@ const faultLogInterval = 30 * time.Second
 type faults struct {
 	panics       logLimit
 	reminders    logLimit
+	messages     logLimit
+	activities   logLimit
 	lastReminder string // describes the last failure of a reminder
 	reported     bool   // the status has a finding about reminders
 }

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -28,6 +29,8 @@ func (b *batch) checkID(r *request) *Reply {
 		first = b.base.requestID(r.key, r.id)
 	}
 	switch {
+	case first != nil && b.isRenamed(r.message, first.GetMessageType()):
+		return &Reply{Number: r.number, Message: first.GetReply().GetMessage()}
 	case first.GetMessageType() != 0 && first.GetMessageType() != typeOf(r.message):
 		return &Reply{Number: r.number, Failed: failedf(partition.CodeInvalid,
 			"key %q has had the request id %q with another type of message than %s: give each request an id of its own", r.key, r.id, r.message.MessageName())}
@@ -38,6 +41,16 @@ func (b *batch) checkID(r *request) *Reply {
 			"the partition has %d request ids, which is the limit until all nodes are upgraded: try again later", maxIDs)}
 	}
 	return nil
+}
+
+// isRenamed reports whether a RequestID.MessageType is that of a message under another name.
+func (b *batch) isRenamed(message *anypb.Any, stored uint64) bool {
+	renames := b.around.settings.Renames
+	if len(renames) == 0 {
+		return false
+	}
+	current := renames.Current(message)
+	return slices.ContainsFunc(append(renames.Former(current), current), func(m *anypb.Any) bool { return typeOf(m) == stored })
 }
 
 // addID remembers the answer to a request with an id.

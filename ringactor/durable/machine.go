@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
 // Replica holds the state that this node's replica of a partition has applied. The server of the partition reads it. Safe for concurrent use.
@@ -23,6 +24,7 @@ type Replica struct {
 	// It is kept here because they outlive a server that restarts.
 	unsettled atomic.Uint64
 	released  atomic.Bool // see Release
+	cluster   atomic.Pointer[effects.Cluster]
 }
 
 // levelClock is the feature level of entries with a Clock.
@@ -31,6 +33,18 @@ const levelClock = 3
 // SetFeatureLevel tells the server the feature level that all nodes have. Until it is 3, the server
 // proposes only entries that every version applies.
 func (r *Replica) SetFeatureLevel(level uint32) { r.level.Store(level) }
+
+// SetCluster tells the server where messages go. The partition manager calls it before the server
+// starts.
+func (r *Replica) SetCluster(c *effects.Cluster) { r.cluster.Store(c) }
+
+// effects returns those of the state that was applied here.
+func (r *Replica) effects() *effects.State {
+	if s := r.state.Load(); s != nil {
+		return s.effectState()
+	}
+	return noEffects
+}
 
 // Release tells the server that its parent stops, and must not wait for a handler that blocks.
 func (r *Replica) Release() { r.released.Store(true) }
@@ -68,12 +82,18 @@ var (
 )
 
 func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {
-	entry, ok := e.Command.(*Entry)
-	if !ok {
+	entry, isEntry := e.Command.(*Entry)
+	hold, isHold := e.Command.(*Hold)
+	if !isEntry && !isHold {
 		return nil, invalid("%T is not a command of a partition", e.Command)
 	}
-	if consensus.HasUnknownFields(entry) { // replicas of that version apply them
+	if consensus.HasUnknownFields(e.Command) { // replicas of that version apply them
 		return nil, fmt.Errorf("%w: an entry has fields of a newer version: upgrade this node", consensus.ErrHalt)
+	}
+	if isHold {
+		next, held := m.state.applyHold(hold)
+		m.store(next) // the partition's clock has not moved
+		return held, nil
 	}
 	next, err := m.state.Apply(e.Term, entry)
 	if err != nil {
@@ -87,6 +107,10 @@ func (m *machine) publish(s State) {
 	if env := m.replica.env.Load(); env != nil {
 		m.replica.appliedAt.Store(int64((*env).Boot()))
 	}
+	m.store(s)
+}
+
+func (m *machine) store(s State) {
 	m.state = s
 	m.replica.state.Store(&s)
 }
@@ -100,7 +124,10 @@ func (m *machine) Query(request proto.Message) (proto.Message, error) {
 	if _, ok := request.(*GetInfo); !ok {
 		return nil, invalid("%T is not a query of a partition", request)
 	}
-	return &Info{Last: m.state.last, Keys: uint64(m.state.keys.Len()), Reminders: uint64(m.state.reminders.Len()), Digest: m.state.Digest()}, nil
+	return &Info{
+		Last: m.state.last, Keys: uint64(m.state.keys.Len()), Reminders: uint64(m.state.reminders.Len()), Digest: m.state.Digest(),
+		Messages: m.state.effectState().HasMessages(),
+	}, nil
 }
 
 func (m *machine) Snapshot() (io.WriterTo, error) { return m.state, nil }

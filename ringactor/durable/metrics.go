@@ -1,6 +1,12 @@
 package durable
 
-import "github.com/hupe1980/rivven-cluster/actors"
+import (
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+)
+
+var allPlaces = [...]effects.Place{effects.Outbox, effects.Inbox, effects.Activities, effects.DeadLetters}
 
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
@@ -8,11 +14,32 @@ type instruments struct {
 
 	expired actors.Counter
 	blocked actors.Counter
+
+	sent       actors.Counter
+	messages   outcomes
+	activities outcomes
+	events     actors.Counter
+	items      [len(allPlaces)]actors.Gauge
 }
 
 func newInstruments(m actors.Metrics, kind string) instruments {
 	counter := func(name, help string) actors.Counter { return m.Counter("rivven_durable_"+name, help, "kind", kind) }
+	byOutcome := func(name, help string) outcomes {
+		with := func(outcome string) actors.Counter {
+			return m.Counter("rivven_durable_"+name, help, "kind", kind, "outcome", outcome)
+		}
+		return outcomes{ok: with("ok"), refused: with("refused"), failed: with("failed")}
+	}
+	items := func(place string) actors.Gauge {
+		return m.Gauge("rivven_durable_open_items", "Messages, activities and dead letters in the partitions that this node leads.", "kind", kind, "place", place)
+	}
 	return instruments{
+		sent:       counter("messages_sent_total", "Messages of keys that their receiver has confirmed."),
+		messages:   byOutcome("messages_total", "Turns for messages of keys and results of activities."),
+		activities: byOutcome("activities_total", "Attempts of activities that have ended."),
+		events:     counter("events_total", "Events that were published."),
+		items:      [...]actors.Gauge{items("outbox"), items("inbox"), items("activities"), items("dead_letters")},
+
 		requests:        counter("requests_total", "Requests that the leader answered."),
 		entries:         counter("entries_total", "Entries that replicate the results of requests."),
 		restarts:        counter("restarts_total", "Times that requests were evaluated again because an entry had no effect, or an unknown one."),
@@ -24,4 +51,28 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		reminders:       counter("reminders_total", "Reminders that were delivered."),
 		remindersFailed: counter("reminders_failed_total", "Reminders on which the handler failed."),
 	}
+}
+
+// outcomes counts turns or attempts. One that has failed is tried again.
+type outcomes struct{ ok, refused, failed actors.Counter }
+
+func (o *outcomes) count(failed *partition.Failed, final bool) {
+	switch {
+	case failed == nil:
+		o.ok.Add(1)
+	case final:
+		o.refused.Add(1)
+	default:
+		o.failed.Add(1)
+	}
+}
+
+func outcomeName(failed *partition.Failed, final bool) string {
+	switch {
+	case failed == nil:
+		return "ok"
+	case final:
+		return "refused"
+	}
+	return "failed"
 }

@@ -26,11 +26,15 @@ var timeRanOut = &partition.Failed{Code: partition.CodeUnavailable, Message: "th
 func (s *server) advance(ctx actor.Context) {
 	s.setAlarm(ctx)
 	s.expireIDs()
+	s.tend(ctx)
 	s.flush(ctx)
 }
 
 // flush evaluates waiting requests while entries may be put in flight.
 func (s *server) flush(ctx actor.Context) {
+	if s.followHolds(ctx) {
+		return
+	}
 	for s.serving && !s.yielded && (s.entryNeeded || s.waiting.count+len(s.closed) > 0) && s.mayBegin(ctx) && s.checkClock(ctx) {
 		b := s.beginBatch()
 		s.fill(ctx, b)
@@ -57,6 +61,8 @@ func (s *server) beginBatch() *batch {
 	b.allowance = s.cfg.Replica.allowance(s.head)
 	b.retention = s.cfg.IDRetention
 	b.entry.Closed, s.closed = s.closed, nil
+	b.around = &s.around
+	s.tidy(b)
 	return b
 }
 
@@ -64,6 +70,7 @@ func (s *server) beginBatch() *batch {
 func (s *server) fill(ctx actor.Context, b *batch) {
 	began := s.env.Boot()
 	now := began
+	s.fillBegan = began
 	for s.waiting.count > 0 && !b.full() && now-began < timeSlice {
 		key := s.waiting.first
 		if len(b.requests) > 0 && (key.first.alone || b.requests[0].alone) {
@@ -160,7 +167,7 @@ func (s *server) committed(ctx actor.Context, b *batch) {
 func (s *server) onTooLarge(ctx actor.Context, b *batch, err error) {
 	delay := time.Duration(0)
 	switch n := len(b.requests); {
-	case n > 1:
+	case n > 1, n == 1 && !b.requests[0].alone && (b.tidied || len(b.handled) > 1):
 		b.requests[n-1].alone = true
 	case n == 1 && b.requests[0].refusal == nil:
 		b.requests[0].refusal = failedf(partition.CodeTooLarge, "%v", err)

@@ -60,6 +60,9 @@ func (s *server) confirmReads(ctx actor.Context) {
 		s.answerReads(ctx)
 		s.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
 		s.confirmReads(ctx)
+		if s.head.effects != nil { // so are jobs whose item has ended
+			s.advance(ctx)
+		}
 	})
 }
 

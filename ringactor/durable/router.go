@@ -23,6 +23,7 @@ type router struct {
 	open              map[uint64]*request // received and not answered, by number
 	ended             bool                // a later process has replaced it
 	passives          passives
+	watching          bool // it is told of the next event
 }
 
 func (r *router) openRequests() map[uint64]*request {
@@ -109,8 +110,12 @@ func (s *server) accept(r *router, q *Request, now time.Duration) *Reply {
 	if _, open := r.open[number]; open || number <= r.answered {
 		return nil
 	}
+	ofRuntime, maxBytes := isOfRuntime(q.GetKey(), q.GetMessage()), MaxMessage
+	if ofRuntime {
+		maxBytes = maxRuntimeMessage
+	}
 	switch {
-	case q.GetMessage() == nil || len(q.GetKey()) > MaxKey || len(q.GetMessage().GetValue()) > MaxMessage || len(q.GetId()) > MaxRequestID:
+	case q.GetMessage() == nil || len(q.GetKey()) > MaxKey || len(q.GetMessage().GetValue()) > maxBytes || len(q.GetId()) > MaxRequestID:
 		return &Reply{Number: number, Failed: tooLong(q)}
 	case !utf8.ValidString(q.GetKey()):
 		return &Reply{Number: number, Failed: failedf(partition.CodeInvalid, "the key %q is not valid UTF-8", q.GetKey())}
@@ -122,7 +127,7 @@ func (s *server) accept(r *router, q *Request, now time.Duration) *Reply {
 	}
 	s.order++
 	request := &request{router: r, number: number, key: q.GetKey(), message: q.GetMessage(), id: q.GetId(), order: s.order, size: len(q.GetMessage().GetValue()) + len(q.GetKey())}
-	request.arrived = now
+	request.arrived, request.ofRuntime = now, ofRuntime
 	request.timeout = time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond
 	r.open[number] = request
 	s.waiting.push(request)

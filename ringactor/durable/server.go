@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
 const (
@@ -38,6 +39,8 @@ type Config struct {
 	MaxOpenBytes int
 	// IDRetention is for how long the answer to a request with an id is kept. Default [IDRetention].
 	IDRetention time.Duration
+	// Settings are those of messages, activities and events. Package ringactor sets them.
+	Settings effects.Settings
 }
 
 // Props returns the props of the server, whose id is [actors.DurablePrefix] and the name of the group. It runs on the same node as the replica of the group.
@@ -93,6 +96,15 @@ type server struct {
 	closed    []uint64 // sessions to close with the next entry
 	clock     leaderClock
 
+	around    surroundings
+	courier   *courier // nil until the head has effects
+	attempts  attempts
+	retried   map[uint64]bool // messages of the inbox whose job waits or is in flight
+	holds     map[uint64]seenHold
+	tendAlarm actors.Alarm
+	fillBegan time.Duration       // of the batch that is being evaluated
+	counted   [len(allPlaces)]int // this partition's share of the gauges of items
+
 	faults      faults
 	watchdog    *watchdog // nil until the first turn
 	watchdogPID *actor.PID
@@ -115,6 +127,10 @@ func (s *server) Receive(ctx actor.Context) {
 		s.random = s.env.Rand("durable/" + s.name)
 		s.group = sys.NewLocalPID(actors.RaftName(s.name))
 		s.routers, s.searches = map[uint64]*router{}, map[uint64]*actor.PID{}
+		s.around = surroundings{settings: s.cfg.Settings.WithDefaults(), cluster: cmp.Or(s.cfg.Replica.cluster.Load(), &effects.Cluster{}), runner: s}
+		s.around.origin = effects.Origin(s.around.cluster.ID, s.name)
+		s.attempts = attempts{open: map[uint64]*attempt{}, running: map[string]int{}}
+		s.retried = map[uint64]bool{}
 		s.cfg.Replica.attach(s.env)
 		s.subscribe(ctx)
 	case *actor.Stopping, *actor.Restarting:
@@ -125,6 +141,8 @@ func (s *server) Receive(ctx actor.Context) {
 			s.closeSessions()
 			s.recheckClock(ctx)
 			s.reportReminders(ctx)
+			s.checkAttempts(ctx)
+			s.countItems()
 			s.advance(ctx)
 		}
 	case *actor.DeadLetterResponse: // the group is not running yet, or no longer
@@ -143,6 +161,13 @@ func (s *server) Receive(ctx actor.Context) {
 	case *alarm:
 		s.queueReminders(ctx)
 		s.advance(ctx)
+	case *tendAlarm:
+		s.tendAlarm.Stop()
+		s.advance(ctx)
+	case *route:
+		s.onPauseEnded(ctx, m)
+	case *attemptEnded:
+		s.onAttemptEnded(ctx, m)
 	case *resume:
 		s.yielded = false
 		s.flush(ctx)
@@ -198,6 +223,10 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.reminders.queued = 0
 	s.entryNeeded = false
 	s.clock = leaderClock{latest: s.clock.latest}
+	s.attempts.abandon()
+	clear(s.retried)
+	s.holds = nil
+	s.countItems()
 	s.reportReminders(ctx)
 	for _, r := range s.sortedRouters() {
 		if len(r.open) > 0 {
@@ -211,6 +240,8 @@ func (s *server) forgetInFlight() {
 	s.resets++
 	s.serving, s.inFlight, s.reads, s.gathering = false, nil, reads{}, gathering{}
 	s.reminders.alarm.Stop()
+	s.tendAlarm.Stop()
+	s.courier = nil
 	s.clock.polling = false
 }
 

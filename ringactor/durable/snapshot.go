@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
 
@@ -14,13 +15,19 @@ const (
 	// A state without a Clock has format 1, which nodes below feature level 3 read.
 	snapshotVersion      = 1
 	snapshotVersionClock = 2
-	maxRecord            = max(MaxState, MaxMessage) + 8<<10
+	// Format 3 has effects, or reminders with names.
+	snapshotVersionEffects = 3
+	// maxRecord allows for a message within a Failure, with its text.
+	maxRecord = max(MaxState, MaxMessage) + 64<<10
 )
 
 // WriteTo writes the state as a snapshot. Equal states have equal snapshots.
 func (s State) WriteTo(w io.Writer) (int64, error) {
 	version := uint32(snapshotVersion)
-	if s.clock != nil {
+	switch {
+	case s.effectState().Counters() != nil || s.named.Len() > 0:
+		version = snapshotVersionEffects
+	case s.clock != nil:
 		version = snapshotVersionClock
 	}
 	out := records.NewWriter(w, snapshotMagic, version)
@@ -39,6 +46,7 @@ func (s State) WriteTo(w io.Writer) (int64, error) {
 	for _, r := range s.ids.All() {
 		out.Write(kindID, r)
 	}
+	s.effectState().Write(out)
 	return out.Close(s.end())
 }
 
@@ -46,17 +54,17 @@ func (s State) end() *SnapshotEnd {
 	return &SnapshotEnd{
 		Last: s.last, TimeMs: s.timeMs, NextReminder: s.nextReminder, Keys: uint64(s.keys.Len()), Sessions: uint64(s.sessions.Len()),
 		Answers: uint64(s.answers.Len()), Reminders: uint64(s.reminders.Len()), Ids: uint64(s.ids.Len()), Digest: s.digest,
-		Clock: s.clock,
+		Clock: s.clock, Effects: s.effectState().Counters(),
 	}
 }
 
 // ReadState reads a snapshot. It checks the checksum, the counts and the digest. Errors wrap records.ErrInvalid, or are the reader's own.
 func ReadState(r io.Reader) (State, error) {
-	in, err := records.NewReader(r, snapshotMagic, snapshotVersionClock, maxRecord)
+	in, err := records.NewReader(r, snapshotMagic, snapshotVersionEffects, maxRecord)
 	if err != nil {
 		return State{}, err
 	}
-	var s State
+	s := State{effects: &effects.State{}}
 	for {
 		kind, payload, err := in.Next()
 		if err != nil {
@@ -64,32 +72,24 @@ func ReadState(r io.Reader) (State, error) {
 		}
 		switch kind {
 		case kindKey:
-			err = load(payload, &Key{}, s.putKey)
+			err = records.Load(payload, &Key{}, s.putKey)
 		case kindSession:
-			err = load(payload, &Session{}, s.putSession)
+			err = records.Load(payload, &Session{}, s.putSession)
 		case kindAnswer:
-			err = load(payload, &Answer{}, s.putAnswer)
+			err = records.Load(payload, &Answer{}, s.putAnswer)
 		case kindReminder:
-			err = load(payload, &Reminder{}, s.putReminder)
+			err = records.Load(payload, &Reminder{}, s.putReminder)
 		case kindID:
-			err = load(payload, &RequestID{}, s.putID)
+			err = records.Load(payload, &RequestID{}, s.putID)
 		case kindEnd:
 			return s.finish(payload)
 		default:
-			err = fmt.Errorf("%w: a record has the unknown kind %d", records.ErrInvalid, kind)
+			err = s.effects.Load(kind, payload)
 		}
 		if err != nil {
 			return State{}, err
 		}
 	}
-}
-
-func load[T proto.Message](payload []byte, m T, put func(T)) error {
-	if err := proto.Unmarshal(payload, m); err != nil {
-		return fmt.Errorf("%w: a record can't be decoded: %w", records.ErrInvalid, err)
-	}
-	put(m)
-	return nil
 }
 
 // finish compares what was read with the last record.
@@ -100,6 +100,9 @@ func (s State) finish(payload []byte) (State, error) {
 	}
 	s.last, s.timeMs, s.nextReminder = end.GetLast(), end.GetTimeMs(), end.GetNextReminder()
 	s.clock = end.GetClock()
+	if s.effects.Finish(end.GetEffects()); s.effects.Counters() == nil {
+		s.effects = nil
+	}
 	if got := s.end(); !proto.Equal(got, end) {
 		return State{}, fmt.Errorf("%w: it has %v, its last record says %v", records.ErrInvalid, got, end)
 	}

@@ -2,17 +2,12 @@ package durable
 
 import (
 	"cmp"
-	"encoding/binary"
-	"fmt"
 	"iter"
 	"math"
-	"slices"
 	"strings"
-	"sync"
 
-	"github.com/cespare/xxhash/v2"
-	"google.golang.org/protobuf/proto"
-
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/tree"
 )
 
@@ -35,7 +30,17 @@ type State struct {
 	remindersOf tree.Tree[keyDue, struct{}]
 	ids         tree.Tree[keyID, *RequestID]
 	idTimes     tree.Tree[timeID, struct{}]
+	named       tree.Tree[keyID, *Reminder] // the reminders that have a name, by key and name
+
+	effects *effects.State // nil until there are any; never changed in place
 }
+
+var noEffects = &effects.State{}
+
+func (s *State) effectState() *effects.State { return cmp.Or(s.effects, noEffects) }
+
+// bytes estimates the memory of all records.
+func (s *State) bytes() int64 { return s.memory + s.effectState().Memory() }
 
 type name string
 
@@ -109,9 +114,9 @@ func (s State) Last() uint64 { return s.last }
 // Digest is the sum of the hashes of all records. Replicas that applied the same entries have the same digest.
 func (s State) Digest() uint64 {
 	const multiplier = 0x9e3779b97f4a7c15 // any large odd number
-	digest := s.digest + s.last*multiplier
+	digest := s.digest + s.last*multiplier + s.effectState().Digest()
 	if s.clock != nil {
-		digest += recordHash(kindClock, s.clock)
+		digest += records.Hash(kindClock, s.clock)
 	}
 	return digest
 }
@@ -206,44 +211,20 @@ const (
 	kindClock    = 6 // only in digests
 )
 
-// record is a message that the state contains. Records have no maps, so that equal records have equal encodings.
-type record interface {
-	proto.Message
-	SizeVT() int
-	MarshalToSizedBufferVT(b []byte) (int, error)
-}
-
-var hashBuffers = sync.Pool{New: func() any { return new([]byte) }}
-
-func recordHash(kind byte, r record) uint64 {
-	pooled, size := hashBuffers.Get().(*[]byte), 1+r.SizeVT()
-	defer hashBuffers.Put(pooled)
-	*pooled = slices.Grow(*pooled, size)
-	buf := (*pooled)[:size]
-	buf[0] = kind
-	if n, err := r.MarshalToSizedBufferVT(buf[1:]); err != nil || n != len(buf)-1 {
-		panic(fmt.Sprintf("durable: a record of %d bytes can't be marshalled: %d bytes, %v", len(buf)-1, n, err))
-	}
-	h := xxhash.Sum64(buf)
-	var mixed [8]byte // the sum of hashes must not be linear in them
-	binary.LittleEndian.PutUint64(mixed[:], h)
-	return xxhash.Sum64(mixed[:])
-}
-
 // put adds or replaces a record and updates the digest.
-func put[K tree.Key[K], V record](s *State, t *tree.Tree[K, V], kind byte, k K, v V) {
+func put[K tree.Key[K], V records.Record](s *State, t *tree.Tree[K, V], kind byte, k K, v V) {
 	if old, ok := t.Get(k); ok {
-		s.digest -= recordHash(kind, old)
+		s.digest -= records.Hash(kind, old)
 		s.memory -= memoryOf(kind, old)
 	}
-	s.digest += recordHash(kind, v)
+	s.digest += records.Hash(kind, v)
 	s.memory += memoryOf(kind, v)
 	*t = t.With(k, v)
 }
 
-func remove[K tree.Key[K], V record](s *State, t *tree.Tree[K, V], kind byte, k K) {
+func remove[K tree.Key[K], V records.Record](s *State, t *tree.Tree[K, V], kind byte, k K) {
 	if old, ok := t.Get(k); ok {
-		s.digest -= recordHash(kind, old)
+		s.digest -= records.Hash(kind, old)
 		s.memory -= memoryOf(kind, old)
 		*t = t.Without(k)
 	}
@@ -271,7 +252,7 @@ func (s *State) removeAnswers(node, upTo uint64) {
 			s.answers = s.answers.Replace(first, k, nil, nil)
 			return
 		}
-		s.digest -= recordHash(kindAnswer, a)
+		s.digest -= records.Hash(kindAnswer, a)
 		s.memory -= memoryOf(kindAnswer, a)
 	}
 	s.answers = s.answers.Below(first)
@@ -291,6 +272,9 @@ func (s *State) putReminder(r *Reminder) {
 	put(s, &s.reminders, kindReminder, at, r)
 	s.remindersOf = s.remindersOf.With(keyDue{r.GetKey(), at}, struct{}{})
 	s.nextReminder = max(s.nextReminder, at.number)
+	if r.GetName() != "" {
+		s.named = s.named.With(keyID{r.GetKey(), r.GetName()}, r)
+	}
 }
 
 func (s *State) removeReminder(id *ReminderID) {
@@ -300,6 +284,9 @@ func (s *State) removeReminder(id *ReminderID) {
 		remove(s, &s.reminders, kindReminder, at)
 		if r.GetFailures() > 0 {
 			s.failing--
+		}
+		if r.GetName() != "" {
+			s.named = s.named.Without(keyID{r.GetKey(), r.GetName()})
 		}
 	}
 }

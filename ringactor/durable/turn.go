@@ -18,12 +18,25 @@ type Turn struct {
 	cancelled bool
 	reminders []TurnReminder
 	relative  []bool // for each reminder, whether After has set it
+
+	names      []string        // of the reminders that it cancels or replaces
+	replaced   map[string]bool // the same names
+	sent       []TurnMessage
+	started    []proto.Message
+	published  []proto.Message
+	senderKind string
+	senderKey  string
+	fault      string // why the turn fails, whatever the handler returns
 }
 
 // TurnReminder is a reminder that a handler has set.
 type TurnReminder struct {
 	At      time.Time
 	Message proto.Message
+	// Name is empty for a reminder of After and At. Every or Cron is set if it repeats.
+	Name  string
+	Every time.Duration
+	Cron  string
 }
 
 // NewTurn returns a turn, for tests that call a handler.
@@ -42,6 +55,7 @@ func (t *Turn) Key() string { return t.key }
 func (t *Turn) Time() time.Time { return t.now }
 
 // Delete removes the key's state and its reminders. A later request finds the key as if it had never been used.
+// Its messages and activities go on, and its events stay for their time.
 func (t *Turn) Delete() {
 	t.deleted = true
 	t.CancelReminders()

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -51,6 +51,9 @@ func (k *kindRoute) accept(ctx actor.Context, q *request) {
 		if k.r.graceEnded && !k.announced() {
 			k.r.finish(ctx, q, k.unknown())
 		}
+		return
+	}
+	if q.ofRuntime != nil && k.acceptOfRuntime(ctx, q) {
 		return
 	}
 	to, failure := k.destination(q)
@@ -248,5 +251,5 @@ func (r *router) failUnknownKinds(ctx actor.Context) {
 
 // PartitionOf returns the partition of a key in a kind with so many partitions.
 func PartitionOf(key string, partitions uint32) uint32 {
-	return uint32(xxhash.Sum64String(key) % uint64(max(partitions, 1)))
+	return effects.PartitionOf(key, partitions)
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
 
 const (
@@ -160,6 +162,10 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 }
 
 func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Replies) {
+	if m.GetPublished() && p.r.hub != nil {
+		ctx.Send(p.r.hub, &watch.Published{Kind: p.kind.name, Partition: p.index})
+		return
+	}
 	if !p.isCurrent(node, m.GetStream()) || m.GetIncarnation() != 0 && m.GetIncarnation() != p.r.cfg.Incarnation { // older versions don't say it
 		return
 	}
@@ -171,12 +177,17 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 			continue
 		}
 		answer := answerOf(reply)
-		if f := reply.GetFailed(); f.GetCode() == partition.CodeBusy && f.GetReason() != consensus.ReasonOverBudget && p.open[i].firstStream != p.stream {
+		if f := reply.GetFailed(); f.GetCode() == partition.CodeBusy && !isRefusedTurn(f) && p.open[i].firstStream != p.stream {
 			// The server says so before it looks for the answer to an earlier attempt.
 			answer = failed(partition.CodeUnknownOutcome, "an attempt may have taken effect, check before retrying: %s", reply.GetFailed().GetMessage())
 		}
 		p.r.finishAt(ctx, p.open[i], answer, p.heard)
 	}
+}
+
+// isRefusedTurn reports whether a failure is that of a turn, which had no effect.
+func isRefusedTurn(f *partition.Failed) bool {
+	return f.GetReason() == consensus.ReasonOverBudget || f.GetReason() == effects.ReasonOutboxFull
 }
 
 // isCurrent reports whether a message is about the present stream, and from the node that it goes to.

@@ -42,7 +42,7 @@ func (p *process) SendUserMessage(pid *actor.PID, message any) {
 		}
 		return
 	}
-	request, failure := newCall(p.kind, pid.Id, content)
+	request, failure := forRouter(p.kind, pid.Id, content)
 	if failure != nil {
 		if sender != nil {
 			p.system.Root.Send(sender, failure)

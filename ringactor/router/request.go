@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
 const (
@@ -40,8 +41,9 @@ type request struct {
 	kind, key string
 	index     uint32 // the partition, for a state machine where key is empty
 	content   *anypb.Any
-	id        []byte        // see [WithRequestID]
-	timeout   time.Duration // 0: [DefaultTimeout]
+	id        []byte               // see [WithRequestID]
+	timeout   time.Duration        // 0: [DefaultTimeout]
+	ofRuntime *effects.ToPartition // nil for the requests of apps
 
 	// The rest belongs to the router.
 	sender    *actor.PID // nil if no answer is expected
@@ -80,17 +82,24 @@ type destination interface {
 
 // newMessage encodes a message to a key. It returns the failure to answer with if that isn't possible.
 func newMessage(kind, key string, content any) (*request, *partition.Failed) {
-	if len(key) > maxKeyBytes || key == "" {
-		return nil, failed(partition.CodeInvalid, "a key of kind %q has %d bytes: want 1 to %d", kind, len(key), maxKeyBytes)
-	}
-	if !utf8.ValidString(key) {
-		return nil, failed(partition.CodeInvalid, "the key %q of kind %q is not UTF-8: encode binary keys, for example in hex", key, kind)
+	if failure := checkKey(kind, key); failure != nil {
+		return nil, failure
 	}
 	packed, failure := encode(kind, content)
 	if failure != nil {
 		return nil, failure
 	}
 	return &request{kind: kind, key: key, content: packed}, nil
+}
+
+func checkKey(kind, key string) *partition.Failed {
+	if len(key) > maxKeyBytes || key == "" {
+		return failed(partition.CodeInvalid, "a key of kind %q has %d bytes: want 1 to %d", kind, len(key), maxKeyBytes)
+	}
+	if !utf8.ValidString(key) {
+		return failed(partition.CodeInvalid, "the key %q of kind %q is not UTF-8: encode binary keys, for example in hex", key, kind)
+	}
+	return nil
 }
 
 func encode(kind string, content any) (*anypb.Any, *partition.Failed) {

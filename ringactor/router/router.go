@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
 
@@ -35,6 +36,7 @@ type router struct {
 	drainer   *actor.PID // waits for the answer to [Drain]
 
 	returnPaths []returnPath // oldest first
+	hub         *actor.PID   // nil until there is a watcher
 
 	// changed are the partitions with requests that can be sent. They wait for the flush message, which arrives behind the requests that are in the mailbox now, so that these
 	// go in one message.
@@ -74,6 +76,8 @@ func (r *router) Receive(ctx actor.Context) {
 	case *request:
 		m.sender, m.trace = ctx.Sender(), actors.TraceOf(ctx)
 		r.accept(ctx, m)
+	case *watch.Pull:
+		ctx.Forward(r.watchHub(ctx))
 	case *cancelled:
 		r.onCancelled(ctx, m.request)
 	case *Drain:
@@ -188,7 +192,9 @@ func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, n
 	r.deadlines.remove(q)
 	r.usage.remove(q)
 	q.route.usage.remove(q)
-	q.route.metrics.observe(now-q.arrived, answer)
+	if q.ofRuntime == nil {
+		q.route.metrics.observe(now-q.arrived, answer)
+	}
 	if q.trace != "" {
 		end := r.env.Now()
 		r.tracer.Record(q.trace, "ring request", end.Add(q.arrived-now), end, "rivven.kind", q.kind)

@@ -24,6 +24,7 @@ const (
 // Config of a partition manager. ringactor.Config describes the fields.
 type Config struct {
 	NodeID            uint64
+	ClusterID         string
 	Meta              *actor.PID
 	Membership        *actor.PID
 	Members           *actors.Members
@@ -89,6 +90,7 @@ func Props(cfg Config) (*actor.Props, error) {
 		return nil, err
 	}
 	opened := newOpenedReplicas(cfg.Kinds)
+	opened.cluster.ID = cfg.ClusterID
 	return actor.PropsFromProducer(func() actor.Actor {
 		m := newManager(cfg, opened)
 		m.keepConfig = func(changed Config) { cfg = changed } // for the manager after a restart

@@ -56,6 +56,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 		return
 	}
 	g.opened.setFeatureLevel(cache.state.MinFeatureLevel())
+	g.opened.cluster.SetDirectory(&directory{cache.state, cache.index})
 	if g.sentIndex = cache.index; !changed && !again {
 		return
 	}

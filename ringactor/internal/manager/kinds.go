@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -25,6 +26,7 @@ type Kind struct {
 	ReplicationFactor uint32
 	Open              func(partition.Group) Replica
 	IDRetention       time.Duration // see ringactor.RequestIDRetention
+	Settings          effects.Settings
 }
 
 // Replica is what a node runs for one partition of a kind. See ringactor.Replica.
@@ -95,6 +97,12 @@ func validateKinds(kinds []Kind) []error {
 		}
 		if d := k.IDRetention; d != 0 && (d < time.Second || k.Type != metadata.KindDurable) {
 			faults = append(faults, fmt.Errorf("ring: kind %q keeps request ids for %v: want a durable kind and at least 1s", k.Name, d))
+		}
+		if err := k.Settings.Validate(); err != nil {
+			faults = append(faults, fmt.Errorf("ring: kind %q: %w", k.Name, err))
+		}
+		if s := k.Settings; k.Type != metadata.KindDurable && len(s.Activities)+len(s.Renames)+s.OutboxLimit+s.EventBytes+int(s.EventTime) != 0 {
+			faults = append(faults, fmt.Errorf("ring: kind %q has options for messages, activities or events: want a durable kind", k.Name))
 		}
 		if seen[k.Name] {
 			faults = append(faults, fmt.Errorf("ring: kind %q is registered twice", k.Name))

@@ -9,13 +9,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // openedReplicas keeps what [Kind.Open] returned for each partition with a replica on this node. A replica's state machine and its server share data, and the state machine
 // continues when the partition manager restarts, so this table outlives the manager. It is safe for concurrent use.
 type openedReplicas struct {
-	kinds map[string]*Kind
+	kinds   map[string]*Kind
+	cluster effects.Cluster
 
 	mu      sync.Mutex
 	byGroup map[string]Replica
@@ -54,6 +56,7 @@ func (o *openedReplicas) open(g partition.Group) (r Replica, err error) {
 	}
 	if r.Durable != nil {
 		r.Durable.SetFeatureLevel(o.level)
+		r.Durable.SetCluster(&o.cluster)
 	}
 	o.byGroup[name] = r
 	return r, nil

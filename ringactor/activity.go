@@ -1,0 +1,85 @@
+package ringactor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+)
+
+// Failure is the message that a handler receives in place of the answer to Turn.Call or the result
+// of Turn.Run. Its fields are those of [durable.Failure]:
+//
+//	Message proto.Message   what was given to Call or Run
+//	Reason  string          that of [Refuse]; or outbox_full, no_such_kind, attempts, dropped
+//	Text    string          for people
+type Failure = durable.Failure
+
+// Activity gives a durable kind a function for work that blocks, such as a call of another service.
+// A handler starts it with Turn.Run and a message of type In. The result comes back to the key as a
+// message, exactly once.
+//
+//	func (p *payments) charge(ctx context.Context, id string, m *pb.Charge) (*pb.Charged, error)
+//
+//	kind := orders.With(ringactor.Activity(p.charge))
+//
+// The function runs at least once, on the node that leads the key's partition. Two attempts may
+// overlap when the leader changes. The id is random, and the same in all attempts: give it to the
+// other service as the idempotency key. ctx ends after a minute, and when the node stops leading.
+//
+// After an error or a panic it runs again within a second, then within two, and so on up to a
+// minute. An error of [Refuse] ends the attempts, and the key receives a *[Failure].
+//
+// A later Activity for the same type In replaces an earlier one, so a test can give a kind a fake.
+func Activity[In, Out proto.Message](run func(ctx context.Context, id string, message In) (Out, error), options ...ActivityOption) KindOption {
+	var none In
+	a := effects.Activity{Message: proto.MessageName(none)}
+	if run != nil {
+		a.Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error) {
+			in, ok := message.(In)
+			if !ok {
+				return nil, fmt.Errorf("the activity takes %T, not %T", none, message)
+			}
+			out, err := run(ctx, id, in)
+			if err != nil || proto.Message(out) == nil || !out.ProtoReflect().IsValid() {
+				return nil, err
+			}
+			return out, nil
+		}
+	}
+	for _, option := range options {
+		option.apply(&a)
+	}
+	return func(k *Kind) { k.settings.Activities = append(slices.Clip(k.settings.Activities), a) }
+}
+
+// ActivityOption configures an [Activity].
+type ActivityOption struct{ apply func(*effects.Activity) }
+
+// AttemptTimeout sets after how long the context of one attempt ends. The default is a minute.
+func AttemptTimeout(d time.Duration) ActivityOption {
+	return ActivityOption{func(a *effects.Activity) { a.Timeout = d }}
+}
+
+// MaxAttempts ends an activity after so many failed attempts, with a [Failure] whose reason is
+// "attempts". They may have had effects. Those that a change of leader ends don't count. The default
+// is no limit.
+func MaxAttempts(n int) ActivityOption {
+	return ActivityOption{func(a *effects.Activity) { a.Attempts = n }}
+}
+
+// Concurrency sets how many calls of an activity run at the same time for each partition: up to
+// 4,096, by default 16.
+func Concurrency(n int) ActivityOption {
+	return ActivityOption{func(a *effects.Activity) { a.Concurrency = n }}
+}
+
+// OutboxLimit sets how many messages a partition of a durable kind may have on their way, and how
+// many open activities: up to 1,000,000 each, by default 20,000. At the limit, a request that would
+// add one fails with [ErrBusy]. The turns of messages and reminders may go up to twice the limit.
+func OutboxLimit(n int) KindOption { return func(k *Kind) { k.settings.OutboxLimit = n } }

@@ -1,0 +1,99 @@
+package ringactor
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+)
+
+// Event is what a turn has given to Turn.Publish.
+//
+//	Key      string
+//	Sequence uint64          rises with each event of the key, with gaps, and never repeats
+//	Time     time.Time       of the turn
+//	Message  proto.Message   an *anypb.Any if this program doesn't know its type
+//	Cursor() Cursor          the position behind it, for [Since]
+type Event = watch.Event
+
+// Cursor is a position among events, as a string of letters, digits, dashes and underscores. It can
+// be stored, and used on any node. That of a whole kind also serves for each of its keys.
+type Cursor = watch.Cursor
+
+// EventRetention sets for how long a durable kind keeps events, and up to how many bytes of memory
+// in each partition. The older ones go first. 0 means the default: a day, and 8 MiB. An event takes
+// about 450 bytes beside its message.
+func EventRetention(d time.Duration, bytes int) KindOption {
+	return func(k *Kind) { k.settings.EventTime, k.settings.EventBytes = d, bytes }
+}
+
+// WatchOption configures [Watch] and [WatchKind].
+type WatchOption struct{ after Cursor }
+
+// Since begins behind a cursor. An empty one is the same as none.
+func Since(c Cursor) WatchOption { return WatchOption{c} }
+
+// Watch iterates over the events of a key, from the oldest that is kept, and then waits for new
+// ones. It gives each event once and in order, also across failovers, during which it just waits.
+//
+//	for e, err := range ringactor.Watch(ctx, n, orders, "o-1") {
+//
+// An error ends it: that of ctx, [ErrCursorLost] if events would be missing, or [ErrUnavailable] if
+// the node stops. An actor sends [NextEvents] instead.
+func Watch(ctx context.Context, n Node, k Kind, key string, options ...WatchOption) iter.Seq2[Event, error] {
+	return follow(ctx, n, k, key, false, options)
+}
+
+// WatchKind is [Watch] for all keys of a kind. The events of each key keep their order.
+func WatchKind(ctx context.Context, n Node, k Kind, options ...WatchOption) iter.Seq2[Event, error] {
+	return follow(ctx, n, k, "", true, options)
+}
+
+func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, options []WatchOption) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		next := NextEvents{AllKeys: allKeys}
+		for _, option := range options {
+			next.After = option.after
+		}
+		for {
+			page, err := reach.NextEvents(ctx, n.System(), k.Name, key, next)
+			if err != nil {
+				yield(Event{}, err)
+				return
+			}
+			for _, e := range page.Events {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			next.After = page.Cursor
+		}
+	}
+}
+
+// CurrentCursor returns the position behind all events that a kind has published. To follow states
+// without missing a change, get the cursor, then read the states, and then watch since the cursor.
+func CurrentCursor(ctx context.Context, n Node, k Kind) (Cursor, error) {
+	kind, err := reach.Open(ctx, n.System(), k.Name)
+	if err != nil {
+		return "", err
+	}
+	return kind.CurrentCursor(ctx)
+}
+
+// NextEvents is how an actor watches. It sends this to [Kind.PID], and receives *[Events] once
+// there are any, or a *[Failed]. Then it asks again with the cursor of these.
+//
+//	ctx.Request(orders.PID("o-1"), &ringactor.NextEvents{After: cursor})
+//
+//	After   Cursor   empty to begin with the oldest event
+//	AllKeys bool     watches the whole kind, whatever the key of the PID
+type NextEvents = watch.Next
+
+// Events answers [NextEvents]. After 30 seconds it comes without events.
+//
+//	Events []Event
+//	Cursor Cursor    where to continue
+type Events = watch.Page

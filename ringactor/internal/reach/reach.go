@@ -1,0 +1,180 @@
+// Package reach sends the runtime's requests to the partitions of durable kinds, for callers outside
+// of actors. Its functions block, and their errors are those of package partition.
+package reach
+
+import (
+	"cmp"
+	"container/heap"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+)
+
+const (
+	// timeout limits each request.
+	timeout = 10 * time.Second
+	// scanBytes is about what a scan has in memory, unless single states are larger.
+	scanBytes = 4 << 20
+)
+
+// Kind is a durable kind as one node reaches it.
+type Kind struct {
+	effects.Kind
+	Name   string
+	system *actor.ActorSystem
+}
+
+// Open looks a kind up.
+func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
+	k := Kind{Name: name, system: as}
+	info, err := ask[*effects.Kind](ctx, k, "", &effects.ToPartition{Timeout: timeout})
+	if err != nil {
+		return k, withoutEffect(err)
+	}
+	k.Kind = *info
+	return k, nil
+}
+
+// Change sends a request that may have an effect to a partition. It takes effect at most once.
+func Change[T proto.Message](ctx context.Context, k Kind, index uint32, request proto.Message) (T, error) {
+	limit := min(live.Remaining(ctx, timeout), timeout)
+	return ask[T](ctx, k, "", &effects.ToPartition{Kind: k.Kind, Partition: index, Request: request, Timeout: max(limit, time.Millisecond)})
+}
+
+// Read is Change for a request without an effect, whose outcome is never unknown.
+func Read[T proto.Message](ctx context.Context, k Kind, index uint32, request proto.Message) (T, error) {
+	answer, err := Change[T](ctx, k, index, request)
+	return answer, withoutEffect(err)
+}
+
+func withoutEffect(err error) error {
+	if !errors.Is(err, partition.ErrUnknownOutcome) {
+		return err
+	}
+	for _, cause := range []error{context.DeadlineExceeded, context.Canceled} {
+		if errors.Is(err, cause) {
+			return fmt.Errorf("%w: a partition has not answered: %w", partition.ErrUnavailable, cause)
+		}
+	}
+	return fmt.Errorf("%w: a partition has not answered", partition.ErrUnavailable)
+}
+
+// ask sends a local message to a kind, and waits for an answer of type T.
+func ask[T, M any](ctx context.Context, k Kind, key string, message *M) (none T, _ error) {
+	if k.Name == "" {
+		return none, fmt.Errorf("%w: the kind has no name", partition.ErrInvalid)
+	}
+	if err := ctx.Err(); err != nil {
+		return none, fmt.Errorf("%w: the request to %s was not sent: %w", partition.ErrUnavailable, k.Name, err)
+	}
+	res, err := live.Ask(ctx, k.system, actor.NewPID(actors.KindAddressPrefix+k.Name, key), message)
+	if errors.Is(err, actors.ErrLost) {
+		return none, fmt.Errorf("%w: this node runs no router, or is stopping", partition.ErrUnavailable)
+	}
+	if err != nil {
+		return none, fmt.Errorf("%w: the request to %s was not answered: %w", partition.ErrUnknownOutcome, k.Name, err)
+	}
+	if failed, ok := res.(*partition.Failed); ok {
+		return none, failed.AsError()
+	}
+	answer, ok := res.(T)
+	if !ok {
+		return none, fmt.Errorf("%w: %s answered with %T", partition.ErrUnknownOutcome, k.Name, res)
+	}
+	return answer, nil
+}
+
+// NextEvents waits for the next page of events of a key, or of all keys.
+func NextEvents(ctx context.Context, as *actor.ActorSystem, kind, key string, next watch.Next) (*watch.Page, error) {
+	page, err := ask[*watch.Page](ctx, Kind{Name: kind, system: as}, key, &next)
+	if err != nil && ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return page, withoutEffect(err)
+}
+
+// CurrentCursor returns the position behind all events of the kind.
+func (k Kind) CurrentCursor(ctx context.Context) (watch.Cursor, error) {
+	var ends []*effects.Position
+	for index := range k.Partitions {
+		page, err := Read[*effects.EventPage](ctx, k, index, &effects.ReadEvents{Latest: true})
+		if err != nil {
+			return "", err
+		}
+		ends = append(ends, page.GetEnd())
+	}
+	return watch.CursorAt(k.Name, ends), nil
+}
+
+// Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
+func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*effects.KeyState, error] {
+	return Merge(k.Partitions, prefix, after, func(index uint32, m *effects.ReadKeys) (*effects.KeyPage, error) {
+		return Read[*effects.KeyPage](ctx, k, index, m)
+	})
+}
+
+// Merge is Scan over the pages that read returns.
+func Merge(partitions uint32, prefix, after string, read func(uint32, *effects.ReadKeys) (*effects.KeyPage, error)) iter.Seq2[*effects.KeyState, error] {
+	return func(yield func(*effects.KeyState, error) bool) {
+		var open pages
+		load := func(index uint32, after string) bool {
+			page, err := read(index, &effects.ReadKeys{Prefix: []byte(prefix), After: []byte(after), Bytes: scanBytes / partitions})
+			if err != nil {
+				yield(nil, err)
+				return false
+			}
+			if len(page.GetKeys()) > 0 {
+				heap.Push(&open, &openPage{index, page.GetKeys(), page.GetMore()})
+			}
+			return true
+		}
+		for index := range partitions {
+			if !load(index, after) {
+				return
+			}
+		}
+		for len(open) > 0 {
+			page := open[0]
+			next := page.keys[0]
+			if !yield(next, nil) {
+				return
+			}
+			if page.keys = page.keys[1:]; len(page.keys) > 0 {
+				heap.Fix(&open, 0)
+			} else if heap.Pop(&open); page.more && !load(page.index, next.GetKey()) {
+				return
+			}
+		}
+	}
+}
+
+type openPage struct {
+	index uint32
+	keys  []*effects.KeyState // that are left; never empty
+	more  bool
+}
+
+// pages is a heap for container/heap, with the lowest key on top.
+type pages []*openPage
+
+func (h pages) Len() int           { return len(h) }
+func (h pages) Less(i, j int) bool { return cmp.Less(h[i].keys[0].GetKey(), h[j].keys[0].GetKey()) }
+func (h pages) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *pages) Push(x any)        { *h = append(*h, x.(*openPage)) }
+
+func (h *pages) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}

@@ -1,0 +1,301 @@
+package watch
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+)
+
+const (
+	// maxWait is after how long a watcher gets a page without events. One that has gone away is
+	// forgotten then.
+	maxWait     = 30 * time.Second
+	maxWatchers = 100_000
+	readTimeout = 2 * time.Second
+)
+
+// Props returns the props of a node's hub.
+func Props() *actor.Props {
+	return actor.PropsFromProducer(func() actor.Actor {
+		return &hub{kinds: map[string]*kind{}, watchers: map[uint64]*watcher{}}
+	}, actors.Named(actors.NameRouter+"/watch"))
+}
+
+type hub struct {
+	env      actors.Env
+	rand     *rand.Rand
+	kinds    map[string]*kind
+	watchers map[uint64]*watcher // that wait for a page, by id
+	lastID   uint64
+
+	waiting actors.Gauge
+	refused actors.Counter
+}
+
+// kind has the feeds of a kind.
+type kind struct {
+	name    string
+	pid     *actor.PID
+	info    effects.Kind // zero while the router is being asked
+	pending []*watcher   // wait for info
+	feeds   map[uint32]*feed
+}
+
+// watcher is a request for a page. Its timer delivers the watcher itself.
+type watcher struct {
+	id      uint64
+	kind    *kind
+	key     string // empty for the whole kind
+	sender  *actor.PID
+	timer   actors.Timer
+	at      position
+	reading bool    // from a partition
+	seats   []*feed // where it waits for new events
+	parked  []*feed // that it needs to hear from before it reads again
+	done    bool
+}
+
+func (h *hub) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case *actor.Started:
+		sys := actors.Of(ctx)
+		h.env, h.rand = sys.Env(), sys.Env().Rand("watch")
+		h.waiting = sys.Metrics().Gauge("rivven_router_watchers", "Watchers on this node that wait for events.")
+		h.refused = sys.Metrics().Counter("rivven_router_watchers_refused_total", "Watchers that were refused because too many waited.")
+	case *actor.Stopping, *actor.Restarting:
+		h.failAll(ctx, nil, &partition.Failed{Code: partition.CodeUnavailable, Message: "the node is stopping: watch from your last cursor on another one"})
+	case *Pull:
+		h.accept(ctx, m)
+	case *Published:
+		if k := h.kinds[m.Kind]; k != nil && k.feeds[m.Partition] != nil {
+			h.poll(ctx, k.feeds[m.Partition])
+		}
+	case *watcher:
+		if !m.done {
+			m.stand()
+			h.answer(ctx, m, &Page{Cursor: m.at.cursor()})
+		}
+	case *feed:
+		h.onFeedTimer(ctx, m)
+	}
+}
+
+func invalid(err error) *partition.Failed {
+	return &partition.Failed{Code: partition.CodeInvalid, Message: err.Error()}
+}
+
+func (h *hub) accept(ctx actor.Context, m *Pull) {
+	at, err := parse(m.After, m.Kind, m.Key)
+	switch {
+	case ctx.Sender() == nil:
+		return
+	case err != nil:
+		ctx.Respond(invalid(err))
+		return
+	case len(h.watchers) >= maxWatchers:
+		h.refused.Add(1)
+		ctx.Respond(&partition.Failed{Code: partition.CodeBusy, Message: fmt.Sprintf("%d watchers wait on this node: try again later", maxWatchers)})
+		return
+	}
+	k := h.kinds[m.Kind]
+	if k == nil {
+		k = &kind{name: m.Kind, pid: actor.NewPID(actors.KindAddressPrefix+m.Kind, ""), feeds: map[uint32]*feed{}}
+		h.kinds[m.Kind] = k
+		h.describe(ctx, k)
+	}
+	h.lastID++
+	w := &watcher{id: h.lastID, kind: k, key: m.Key, sender: ctx.Sender(), at: at}
+	w.timer = h.env.After(maxWait, ctx.Self(), w)
+	h.watchers[w.id] = w
+	h.waiting.Set(float64(len(h.watchers)))
+	if k.info.ID == 0 {
+		k.pending = append(k.pending, w)
+		return
+	}
+	h.serve(ctx, w)
+}
+
+func (h *hub) describe(ctx actor.Context, k *kind) {
+	actors.Ask(ctx, k.pid, &effects.ToPartition{}, maxWait, func(res any, _ error) {
+		info, ok := res.(*effects.Kind)
+		if !ok {
+			failed, _ := res.(*partition.Failed)
+			h.dropKind(ctx, k, failed)
+			return
+		}
+		pending := k.pending
+		k.info, k.pending = *info, nil
+		for _, w := range pending {
+			h.serve(ctx, w)
+		}
+	})
+}
+
+// dropKind forgets a kind that is gone, or not there. Without a final reason its watchers ask again.
+func (h *hub) dropKind(ctx actor.Context, k *kind, why *partition.Failed) {
+	if h.kinds[k.name] != k {
+		return
+	}
+	delete(h.kinds, k.name)
+	clear(k.feeds)
+	if why.GetReason() == partition.ReasonDeadline {
+		why = nil
+	}
+	h.failAll(ctx, k, why)
+}
+
+// failAll answers the watchers of a kind, or of all if that is nil: with a failure, or else with an
+// empty page.
+func (h *hub) failAll(ctx actor.Context, k *kind, why *partition.Failed) {
+	for _, id := range slices.Sorted(maps.Keys(h.watchers)) {
+		switch w := h.watchers[id]; {
+		case k != nil && w.kind != k:
+		case why != nil:
+			h.answer(ctx, w, why)
+		default:
+			h.answer(ctx, w, &Page{Cursor: w.at.cursor()})
+		}
+	}
+}
+
+func (h *hub) answer(ctx actor.Context, w *watcher, answer any) {
+	w.done = true
+	w.timer.Stop()
+	w.leave()
+	delete(h.watchers, w.id)
+	h.waiting.Set(float64(len(h.watchers)))
+	ctx.Send(w.sender, answer)
+}
+
+// feedsOf returns the feeds of a watcher. They begin with a random one, so that none is starved.
+func (h *hub) feedsOf(ctx actor.Context, w *watcher) []*feed {
+	count := w.kind.info.Partitions
+	if w.key != "" {
+		index := effects.PartitionOf(w.key, count)
+		w.at = w.at.only(index)
+		return []*feed{h.feed(ctx, w.kind, index)}
+	}
+	feeds, first := make([]*feed, 0, count), h.rand.Uint32N(count)
+	for i := range count {
+		feeds = append(feeds, h.feed(ctx, w.kind, (first+i)%count))
+	}
+	return feeds
+}
+
+// serve gives a watcher events that a feed has, reads those that none has any more, or lets it wait.
+func (h *hub) serve(ctx actor.Context, w *watcher) {
+	if w.done || w.reading {
+		return
+	}
+	w.stand()
+	var caughtUp []*feed
+	for _, f := range h.feedsOf(ctx, w) {
+		switch after := w.at.in(f.index); {
+		case f.covers(after):
+			if events := f.eventsAfter(after, w.key); len(events) > 0 {
+				h.answer(ctx, w, newPage(w.at, f.index, events, f.end))
+				return
+			}
+			w.at = w.at.with(placeOf(f.index, f.end))
+			caughtUp = append(caughtUp, f)
+		case slices.Contains(w.parked, f):
+		case f.failing:
+			w.park(f)
+		default:
+			h.read(ctx, w, f, after)
+			return
+		}
+	}
+	for _, f := range caughtUp {
+		f.seated[w.key] = append(f.seated[w.key], w)
+	}
+	w.seats = caughtUp
+}
+
+// read asks a partition for the events of a watcher that is not where the feed is.
+func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *effects.Position) {
+	w.reading = true
+	h.ask(ctx, f, &effects.ReadEvents{Key: w.key, After: after}, func(page *effects.EventPage, failed *partition.Failed) {
+		switch w.reading = false; {
+		case w.done:
+			return
+		case len(page.GetEvents()) > 0:
+			h.answer(ctx, w, newPage(w.at, f.index, page.GetEvents(), page.GetEnd()))
+			return
+		case failed.GetReason() == effects.ReasonCursorLost:
+			h.answer(ctx, w, failed)
+			return
+		case page != nil:
+			w.at = w.at.with(placeOf(f.index, page.GetEnd()))
+		}
+		if f = h.feed(ctx, w.kind, f.index); !f.covers(w.at.in(f.index)) {
+			w.park(f)
+			if page != nil {
+				h.poll(ctx, f)
+			}
+		}
+		h.serve(ctx, w)
+	})
+}
+
+// ask reads from the partition of a feed. It doesn't call then if the kind is gone.
+func (h *hub) ask(ctx actor.Context, f *feed, read *effects.ReadEvents, then func(*effects.EventPage, *partition.Failed)) {
+	request := &effects.ToPartition{Kind: f.kind.info, Partition: f.index, Request: read, Timeout: readTimeout}
+	actors.Ask(ctx, f.kind.pid, request, 2*readTimeout, func(res any, _ error) {
+		page, _ := res.(*effects.EventPage)
+		failed, _ := res.(*partition.Failed)
+		if failed.GetCode() == partition.CodeNotFound {
+			h.dropKind(ctx, f.kind, failed)
+		}
+		if h.kinds[f.kind.name] == f.kind {
+			then(page, failed)
+		}
+	})
+}
+
+// stand takes a watcher from its seats. While it had them, it has missed no event of these feeds.
+func (w *watcher) stand() {
+	for _, f := range w.seats {
+		w.at = w.at.with(placeOf(f.index, f.end))
+		if f.seated[w.key] = without(f.seated[w.key], w); len(f.seated[w.key]) == 0 {
+			delete(f.seated, w.key)
+		}
+	}
+	w.seats = nil
+}
+
+func (w *watcher) park(f *feed) {
+	w.parked, f.parked = append(w.parked, f), append(f.parked, w)
+}
+
+func (w *watcher) leave() {
+	w.stand()
+	for _, f := range w.parked {
+		f.parked = without(f.parked, w)
+	}
+	w.parked = nil
+}
+
+// without removes an element, which is usually the first.
+func without[T comparable](list []T, x T) []T {
+	switch i := slices.Index(list, x); {
+	case i < 0:
+		return list
+	case i == 0:
+		clear(list[:1])
+		return list[1:]
+	default:
+		return slices.Delete(list, i, i+1)
+	}
+}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*watcher) IgnoreDeadLetterLogging() {}

@@ -1,0 +1,60 @@
+package router
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// forRouter turns what was sent to the PID of a key into the message that the router gets.
+func forRouter(kind, key string, content any) (any, *partition.Failed) {
+	switch m := content.(type) {
+	case *effects.ToPartition:
+		q := &request{kind: kind, index: m.Partition, timeout: m.Timeout, ofRuntime: m}
+		if m.Request == nil {
+			return q, nil
+		}
+		var failure *partition.Failed
+		q.content, failure = encode(kind, m.Request)
+		return q, failure
+	case *watch.Next:
+		if m.AllKeys {
+			return &watch.Pull{Kind: kind, After: m.After}, nil
+		}
+		return &watch.Pull{Kind: kind, Key: key, After: m.After}, checkKey(kind, key)
+	}
+	return newCall(kind, key, content)
+}
+
+// acceptOfRuntime answers a request of the runtime that needs no partition, or can't have the one
+// it means. It reports whether it has.
+func (k *kindRoute) acceptOfRuntime(ctx actor.Context, q *request) bool {
+	known := effects.Kind{ID: k.kind.GetId(), Partitions: k.kind.GetPartitions()}
+	switch {
+	case k.kind.GetType() != metadata.KindDurable:
+		k.r.finish(ctx, q, failed(partition.CodeInvalid, "kind %q is a replicated state machine, which has no keys or events", k.name))
+	case q.ofRuntime.Request == nil:
+		if q.sender != nil {
+			ctx.Send(q.sender, &known)
+		}
+		q.sender = nil
+		k.r.finish(ctx, q, &emptypb.Empty{})
+	case q.ofRuntime.Kind != known:
+		k.r.finish(ctx, q, failed(partition.CodeNotFound, "kind %q was deleted and created again", k.name))
+	default:
+		return false
+	}
+	return true
+}
+
+// watchHub returns the actor that serves watchers. It starts with the first one.
+func (r *router) watchHub(ctx actor.Context) *actor.PID {
+	if r.hub == nil {
+		r.hub = ctx.Spawn(watch.Props())
+	}
+	return r.hub
+}
