@@ -13,7 +13,7 @@
 //
 // [Props] does the same for apps with a supervisor of their own. [StartRaft] and [StartSwim] run a single Raft group or the membership alone.
 //
-// The actors of a node:
+// The actors of a node, whose ids begin with "cluster$":
 //
 //	node                           the root actor: starts and supervises the others
 //	├── store, snapshots, ticks    log, snapshot files and timer of all Raft groups

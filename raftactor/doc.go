@@ -1,6 +1,7 @@
 // Package raftactor runs Raft groups as actors, over etcd's Raft library.
 //
-// [Props] makes the actor of one replica from a [Config]. It is known as raft/<group>, finds its peers under the same name on their nodes, and answers the
+// [Props] makes the actor of one replica from a [Config]. Its id is cluster$raft/<group>, which the
+// picture shortens. It finds its peers under the same id on their nodes, and answers the
 // messages of [github.com/hupe1980/rivven-cluster/actors/consensus] on every node. It needs the log store and the snapshot actor of its node ([NodeStorage]),
 // and the timer of [github.com/hupe1980/rivven-cluster/raftactor/ticker].
 //
