@@ -10,10 +10,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Five nodes are restored, and one of them is reset late. Then they are recovered.
 func TestNewClusterKeepsFiveVotersAndNamesAnOldNode(t *testing.T) {
+	await.Long(t)
 	f := newFleet(t, 5)
 	for i := range 5 {
 		f.start(i)

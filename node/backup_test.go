@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // blobs has one replica of each partition, so that no node has all. A message is appended to a key.
@@ -57,6 +58,7 @@ func blobFleet(t *testing.T) *fleet {
 }
 
 func TestBackupHasThePartitionsOfOtherNodes(t *testing.T) {
+	await.Long(t)
 	f := blobFleet(t)
 	c, err := client.New(client.Config{Addresses: []string{f.nodes[2].AdminAddress()}})
 	if err != nil {
@@ -80,6 +82,7 @@ func TestBackupHasThePartitionsOfOtherNodes(t *testing.T) {
 }
 
 func TestRecoveryHasThePartitionsOfOtherNodes(t *testing.T) {
+	await.Long(t)
 	f := blobFleet(t)
 	var exports []string
 	for i := range 2 {

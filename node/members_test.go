@@ -15,10 +15,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A node with leaderships and replicas of a topic and a kind is drained, stopped and removed. Requests succeed all the time.
 func TestDrainAndRemoveAMember(t *testing.T) {
+	await.Long(t)
 	counters := ringactor.Durable("counter", func(_ *ringactor.Turn, n *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		n.Value++
 		return n, nil

@@ -13,11 +13,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // If two of three nodes are down, the log and the readiness of the third one, and the error of a write, report the lost quorum and the
 // missing nodes.
 func TestLostQuorumIsReported(t *testing.T) {
+	await.Long(t)
 	f := newFleet(t, 3)
 	core, logged := observer.New(zap.InfoLevel)
 	f.start(0, node.WithLogger(zap.New(core)))

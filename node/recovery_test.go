@@ -72,6 +72,7 @@ func voters(n *node.Node, want int) func() error {
 }
 
 func TestBackupOfAClusterBecomesAnother(t *testing.T) {
+	await.Long(t)
 	f := newFleet(t, 3)
 	for i := range 3 {
 		f.start(i)
@@ -114,6 +115,7 @@ func TestBackupOfAClusterBecomesAnother(t *testing.T) {
 }
 
 func TestSurvivorOfALostMajorityFormsANewCluster(t *testing.T) {
+	await.Long(t)
 	f := newFleet(t, 3)
 	for i := range 3 {
 		f.start(i)

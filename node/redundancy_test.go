@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // requireCommand runs a command against a node, and requires its exit code and a part of its output.
@@ -32,6 +33,7 @@ func requireCommand(t *testing.T, n *node.Node, line string, exit int, part stri
 }
 
 func TestWaitMakesARollingResetSafe(t *testing.T) {
+	await.Long(t)
 	kind := sums
 	kind.Partitions, kind.ReplicationFactor = 16, 3
 	f := newFleet(t, 3)

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // surveyedNode starts a node with ten kinds, and returns a function that requires a view in which
@@ -36,6 +37,7 @@ func surveyedNode(t testing.TB, partitions uint32) (look func() error) {
 }
 
 func TestViewHasAllPagesOfAReport(t *testing.T) {
+	await.Long(t)
 	until(t, "all groups are healthy", 2*time.Minute, surveyedNode(t, 1030))
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestMain(m *testing.M) {
@@ -347,6 +348,7 @@ func digest(s Store) (string, error) {
 // TestBoltFindsFlippedBits flips single bits anywhere in the file, at rest and while the store is open: what was written
 // comes back the same, or as damage; never different, and never as a crash.
 func TestBoltFindsFlippedBits(t *testing.T) {
+	await.Long(t)
 	opts := testOptions()
 	opts.SegmentBytes, opts.PreallocateBytes = 4000, 4096
 	r := openRig(t, opts)
