@@ -19,8 +19,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
-const dragonboatSettings = "three hosts, TCP without TLS as in its published benchmark, no-op sessions, a state machine in memory that applies in batches; tick 15 ms, " +
-	"heartbeat 15 ms and election 150 ms (drawn from 150–300), PreVote, CheckQuorum; else defaults: its log store on Pebble with a sync of each write, no snapshots"
+const dragonboatSettings = "three hosts, TCP without TLS as in its published benchmark, no-op sessions, a state machine in memory that applies in batches; " +
+	timersSettings + "; one log shard and one worker of each sort, so that all groups share a sync; " +
+	"PreVote, CheckQuorum; else defaults: its log store on Pebble with a sync of each write, no snapshots"
 
 // dragonboatTimeout is how long dragonboat itself keeps a proposal. Contexts end the wait for it earlier.
 const dragonboatTimeout = 5 * time.Second
@@ -28,6 +29,7 @@ const dragonboatTimeout = 5 * time.Second
 type dragonboatCluster struct {
 	dir       string
 	addresses []string
+	timers    timers
 	sessions  []*client.Session // by group
 	hosts     []*dragonboat.NodeHost
 	machines  []*dragonboatMachine // of group 0, by host
@@ -35,17 +37,20 @@ type dragonboatCluster struct {
 
 var silenceDragonboat = sync.OnceFunc(func() { logger.SetLoggerFactory(func(string) logger.ILogger { return silent{} }) })
 
-func newDragonboat(dir string, addresses []string, groups int) *dragonboatCluster {
+func newDragonboat(dir string, addresses []string, s setup) *dragonboatCluster {
 	silenceDragonboat()
-	return &dragonboatCluster{dir: dir, addresses: addresses, sessions: make([]*client.Session, groups), hosts: make([]*dragonboat.NodeHost, 3), machines: make([]*dragonboatMachine, 3)}
+	return &dragonboatCluster{
+		dir: dir, addresses: addresses, timers: s.timers, sessions: make([]*client.Session, s.groups),
+		hosts: make([]*dragonboat.NodeHost, 3), machines: make([]*dragonboatMachine, 3),
+	}
 }
 
-func openDragonboat(_ context.Context, dir string, groups int) (cluster, error) {
+func openDragonboat(_ context.Context, dir string, s setup) (cluster, error) {
 	addresses, err := runner.FreeAddresses("tcp", 3)
 	if err != nil {
 		return nil, err
 	}
-	c := newDragonboat(dir, addresses, groups)
+	c := newDragonboat(dir, addresses, s)
 	for at := range 3 {
 		if err := c.startHost(at, c.members()); err != nil {
 			return nil, err
@@ -68,8 +73,12 @@ func shard(group int) uint64 { return uint64(group + 1) }
 
 // startHost starts a host and its replicas. After the first start, members is nil.
 func (c *dragonboatCluster) startHost(at int, members map[uint64]dragonboat.Target) error {
+	expert := config.GetDefaultExpertConfig()
+	expert.LogDB.Shards = 1
+	expert.Engine.ExecShards, expert.Engine.CommitShards, expert.Engine.ApplyShards = 1, 1, 1
 	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: filepath.Join(c.dir, fmt.Sprintf("host%d", at)), RaftAddress: c.addresses[at], RTTMillisecond: 15,
+		NodeHostDir: filepath.Join(c.dir, fmt.Sprintf("host%d", at)), RaftAddress: c.addresses[at],
+		RTTMillisecond: uint64(c.timers.heartbeat.Milliseconds()), Expert: expert,
 	})
 	if err != nil {
 		return err
@@ -84,7 +93,8 @@ func (c *dragonboatCluster) startHost(at int, members map[uint64]dragonboat.Targ
 			c.machines[at] = machine
 		}
 		err := host.StartConcurrentReplica(members, false, func(uint64, uint64) statemachine.IConcurrentStateMachine { return machine }, config.Config{
-			ReplicaID: uint64(at + 1), ShardID: shard(group), ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true, PreVote: true,
+			ReplicaID: uint64(at + 1), ShardID: shard(group), CheckQuorum: true, PreVote: true,
+			HeartbeatRTT: 1, ElectionRTT: uint64(c.timers.election / c.timers.heartbeat),
 		})
 		if err != nil {
 			return err
@@ -124,6 +134,7 @@ func (c *dragonboatCluster) leader(group int) int {
 
 func (c *dragonboatCluster) stop(at int) error {
 	c.hosts[at].Close()
+	c.hosts[at] = nil // a second Close would panic
 	return nil
 }
 

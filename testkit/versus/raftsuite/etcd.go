@@ -16,26 +16,27 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
-const etcdSettings = "embedded, proposals through the server in the same process, no TLS; heartbeat 15 ms and election 150 ms (drawn from 150–300), else " +
-	"defaults: WAL with fdatasync, PreVote, a backend commit each 100 ms; values under 1,024 keys"
+const etcdSettings = "embedded, proposals through the server in the same process, no TLS; " + timersSettings +
+	"; else defaults: WAL with fdatasync, PreVote, a backend commit each 100 ms; values under 1,024 keys"
 
 type etcdCluster struct {
 	dir     string
 	clients []string
 	peers   []string
+	timers  timers
 	members []*embed.Etcd
 }
 
-func newEtcd(dir string, addresses []string) *etcdCluster {
-	return &etcdCluster{dir: dir, clients: addresses[:3], peers: addresses[3:], members: make([]*embed.Etcd, 3)}
+func newEtcd(dir string, addresses []string, t timers) *etcdCluster {
+	return &etcdCluster{dir: dir, clients: addresses[:3], peers: addresses[3:], timers: t, members: make([]*embed.Etcd, 3)}
 }
 
-func openEtcd(ctx context.Context, dir string, _ int) (cluster, error) {
+func openEtcd(ctx context.Context, dir string, s setup) (cluster, error) {
 	addresses, err := runner.FreeAddresses("tcp", 6)
 	if err != nil {
 		return nil, err
 	}
-	c := newEtcd(dir, addresses)
+	c := newEtcd(dir, addresses, s.timers)
 	for at := range 3 { // all must run before one is ready
 		if c.members[at], err = embed.StartEtcd(c.config(at, embed.ClusterStateFlagNew)); err != nil {
 			return nil, err
@@ -59,7 +60,7 @@ func (c *etcdCluster) config(at int, state string) *embed.Config {
 		members = append(members, fmt.Sprintf("m%d=http://%s", i, peer))
 	}
 	cfg.InitialCluster, cfg.ClusterState = strings.Join(members, ","), state
-	cfg.TickMs, cfg.ElectionMs = 15, 150
+	cfg.TickMs, cfg.ElectionMs = uint(c.timers.heartbeat.Milliseconds()), uint(c.timers.election.Milliseconds())
 	cfg.LogLevel, cfg.Logger = "panic", "zap"
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
 	cfg.QuotaBackendBytes = 8 << 30

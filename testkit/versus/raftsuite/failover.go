@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/etcd/server/v3/embed"
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -72,7 +71,7 @@ func (m *member) run(ctx context.Context, system string) error {
 func (m *member) start(ctx context.Context, system string) (cluster, error) {
 	switch system {
 	case hashicorp:
-		c := newHashicorp(m.Dir, m.Addresses)
+		c := newHashicorp(m.Dir, m.Addresses, shortTimers)
 		err := c.start(ctx, m.At)
 		if err == nil && !m.Again {
 			if err = c.bootstrap(m.At); errors.Is(err, raft.ErrCantBootstrap) { // another replica was faster
@@ -81,19 +80,23 @@ func (m *member) start(ctx context.Context, system string) (cluster, error) {
 		}
 		return c, err
 	case etcd:
-		c := newEtcd(m.Dir, m.Addresses)
+		c := newEtcd(m.Dir, m.Addresses, shortTimers)
 		if m.Again {
 			return c, c.start(ctx, m.At)
 		}
 		return c, c.startAs(ctx, m.At, embed.ClusterStateFlagNew)
 	case dragon:
-		c := newDragonboat(m.Dir, m.Addresses, 1)
+		c := newDragonboat(m.Dir, m.Addresses, setup{groups: 1, timers: shortTimers})
 		if m.Again {
 			return c, c.start(ctx, m.At)
 		}
 		return c, c.startHost(m.At, c.members())
 	}
-	n, err := node.StartRaft(ctx, node.RaftConfig{Node: m.Nodes[m.At], Group: "own", Machine: func() consensus.Machine { return newBytesMachine() }}, node.WithLogger(zap.NewNop()))
+	cfg := m.Nodes[m.At]
+	if system == fastProfile {
+		cfg.Raft.Profile = "fast"
+	}
+	n, err := startNode(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +139,8 @@ func failovers(systems ...string) map[string]runner.Measure {
 	return out
 }
 
-// failover kills the leader's process and waits for the next committed write, several times over. Clients write at the other two replicas from then on.
+// failover kills or freezes the leader's process and waits for the next committed write, several
+// times over. Clients write at the other two replicas from then on.
 func failover(ctx context.Context, r runner.Round) (sample runner.Sample, err error) {
 	dir, err := os.MkdirTemp("", "versus-raft-*")
 	if err != nil {
@@ -150,7 +154,7 @@ func failover(ctx context.Context, r runner.Round) (sample runner.Sample, err er
 	if r.System != etcd {
 		f.plan.Addresses = f.plan.Addresses[:3]
 	}
-	if f.plan.Dir = dir; r.System == own {
+	if f.plan.Dir = dir; r.System == own || r.System == fastProfile {
 		if f.plan.Nodes, err = localnodes.Configs(dir, 3); err != nil {
 			return sample, err
 		}
@@ -159,9 +163,17 @@ func failover(ctx context.Context, r runner.Round) (sample runner.Sample, err er
 	if err := f.open(ctx); err != nil {
 		return sample, fmt.Errorf("starting three replicas: %w", err)
 	}
+	lose := (*runner.Process).Kill
+	if r.Case == failoverAfterCut {
+		lose = (*runner.Process).Freeze
+	}
+	atLeast := 3
+	if r.Quick {
+		atLeast = 1
+	}
 	var times []time.Duration
-	for end := time.Now().Add(2 * r.For); len(times) < 3 || time.Now().Before(end); {
-		took, err := f.killLeader(ctx)
+	for end := time.Now().Add(2 * r.For); len(times) < atLeast || time.Now().Before(end); {
+		took, err := f.loseLeader(ctx, lose)
 		if err != nil {
 			return sample, err
 		}
@@ -259,8 +271,8 @@ func (f *trio) leader(ctx context.Context) (leader int, err error) {
 	return leader, err
 }
 
-// killLeader returns the time from the end of the leader to the next committed write, and starts the replica again.
-func (f *trio) killLeader(ctx context.Context) (time.Duration, error) {
+// loseLeader returns the time from the loss of the leader to the next committed write, and starts the replica again.
+func (f *trio) loseLeader(ctx context.Context, lose func(*runner.Process) error) (time.Duration, error) {
 	old, err := f.leader(ctx)
 	if err != nil {
 		return 0, err
@@ -269,13 +281,14 @@ func (f *trio) killLeader(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	began := time.Now()
-	if err := f.processes[old].Kill(); err != nil {
+	if err := lose(f.processes[old]); err != nil {
 		return 0, err
 	}
 	committed, err := first(ctx, survivors(old), f.write)
 	if err != nil {
 		return 0, err
 	}
+	_ = f.processes[old].Kill() // a frozen one still has its ports and files
 	_ = f.processes[old].Close()
 	took := committed.Sub(began)
 	if err := f.start(ctx, old, true); err != nil {

@@ -18,11 +18,12 @@ import (
 )
 
 const hashicorpSettings = "TCP transport with a pool of 3, raft-boltdb/v2 without freelist sync, log cache of 512 as Consul sets it; BatchApplyCh, " +
-	"MaxAppendEntries 1024; heartbeat and election timeout 150 ms (drawn from 150–300), lease 100 ms, commit timeout 5 ms"
+	"MaxAppendEntries 1024; " + timersSettings + "; lease 2/3 of the election timeout, commit timeout 1/3 of the heartbeat"
 
 type hashicorpCluster struct {
 	dir       string
 	addresses []string
+	timers    timers
 	replicas  []*hashicorpReplica
 }
 
@@ -33,16 +34,16 @@ type hashicorpReplica struct {
 	machine   *hashicorpMachine
 }
 
-func newHashicorp(dir string, addresses []string) *hashicorpCluster {
-	return &hashicorpCluster{dir: dir, addresses: addresses, replicas: make([]*hashicorpReplica, 3)}
+func newHashicorp(dir string, addresses []string, t timers) *hashicorpCluster {
+	return &hashicorpCluster{dir: dir, addresses: addresses, timers: t, replicas: make([]*hashicorpReplica, 3)}
 }
 
-func openHashicorp(ctx context.Context, dir string, _ int) (cluster, error) {
+func openHashicorp(ctx context.Context, dir string, s setup) (cluster, error) {
 	addresses, err := runner.FreeAddresses("tcp", 3)
 	if err != nil {
 		return nil, err
 	}
-	c := newHashicorp(dir, addresses)
+	c := newHashicorp(dir, addresses, s.timers)
 	for at := range 3 {
 		if err := c.start(ctx, at); err != nil {
 			return nil, err
@@ -63,8 +64,10 @@ func (c *hashicorpCluster) bootstrap(at int) error {
 func (c *hashicorpCluster) config(at int) *raft.Config {
 	cfg := raft.DefaultConfig()
 	cfg.LocalID = raft.ServerID(c.addresses[at])
-	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = 150*time.Millisecond, 150*time.Millisecond, 100*time.Millisecond
-	cfg.CommitTimeout = 5 * time.Millisecond
+	cfg.HeartbeatTimeout = c.timers.election // it sends ten heartbeats in this time
+	cfg.ElectionTimeout = c.timers.election
+	cfg.LeaderLeaseTimeout = c.timers.election * 2 / 3
+	cfg.CommitTimeout = c.timers.heartbeat / 3
 	cfg.BatchApplyCh, cfg.MaxAppendEntries = true, 1024
 	cfg.Logger = hclog.NewNullLogger()
 	return cfg

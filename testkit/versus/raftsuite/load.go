@@ -19,7 +19,8 @@ type cluster interface {
 	propose(ctx context.Context, at, group int, value []byte) error
 	// leader is the replica that leads a group, -1 where none is known to.
 	leader(group int) int
-	// stop ends a replica at once: nothing is handed over, the others are told nothing. start runs it again from its disk.
+	// stop ends a replica with its store and its connections, and hands no group over. start opens
+	// all of them again.
 	stop(at int) error
 	start(ctx context.Context, at int) error
 	// transfer asks the leader to hand over to another replica, and returns when it says that it did.

@@ -152,7 +152,7 @@ func fill(ctx context.Context, c cluster, leader int) error {
 	for range 64 {
 		wait.Go(func() {
 			for left.Add(-1) >= 0 && failed.Load() == nil {
-				if err := c.propose(ctx, leader, 0, value(size)); err != nil {
+				if err := proposeAtLeader(ctx, c, leader, value(size)); err != nil {
 					failed.Store(&err)
 				}
 			}
@@ -163,4 +163,16 @@ func fill(ctx context.Context, c cluster, leader int) error {
 		return *err
 	}
 	return nil
+}
+
+// proposeAtLeader follows a few changes of the leader, which short election timeouts cause under load.
+func proposeAtLeader(ctx context.Context, c cluster, leader int, v []byte) error {
+	err := c.propose(ctx, leader, 0, v)
+	for tries := 0; err != nil && tries < 5; tries++ {
+		if leader, err = newLeader(ctx, c, 0); err != nil {
+			return err
+		}
+		err = c.propose(ctx, leader, 0, v)
+	}
+	return err
 }

@@ -21,28 +21,34 @@ import (
 )
 
 const rivvenSettings = "node.StartRaft ×3 and groups of an app's own beside its own group, QUIC with mutual TLS, a journal with one sync for each commit in front of bbolt; " +
-	"defaults: elections 1000–2000 ms, heartbeat 100 ms, snapshot each 10,000 entries; failover with its own group only"
+	"defaults: elections 1000–2000 ms, heartbeat 100 ms, snapshot each 10,000 entries; failover with its own group only; " +
+	"catching up restarts the whole node, and takes no snapshot, so that all 100 MB are sent"
 
 // rivven is three nodes; each of the measured groups is an actor that the suite spawns, as an app would.
 type rivven struct {
-	nodes  []*node.Node
-	groups []string
-	pids   [][]*actor.PID // by node and group
-	mu     sync.Mutex
-	seen   []*bytesMachine // of group 0, by node
+	configs  []node.Config
+	logBytes uint64 // between two snapshots; 0 is the default
+	nodes    []*node.Node
+	groups   []string
+	pids     [][]*actor.PID // by node and group
+	mu       sync.Mutex
+	seen     []*bytesMachine // of group 0, by node
 }
 
-func openRivven(ctx context.Context, dir string, groups int) (cluster, error) {
-	c := &rivven{pids: make([][]*actor.PID, 3), seen: make([]*bytesMachine, 3)}
-	for i := range groups {
-		c.groups = append(c.groups, fmt.Sprintf("g%02d", i))
-	}
+func openRivven(ctx context.Context, dir string, s setup) (cluster, error) {
 	configs, err := localnodes.Configs(dir, 3)
 	if err != nil {
 		return nil, err
 	}
+	c := &rivven{configs: configs, pids: make([][]*actor.PID, 3), seen: make([]*bytesMachine, 3)}
+	if s.wholeLog {
+		c.logBytes = 1 << 30
+	}
+	for i := range s.groups {
+		c.groups = append(c.groups, fmt.Sprintf("g%02d", i))
+	}
 	for _, cfg := range configs {
-		n, err := node.StartRaft(ctx, node.RaftConfig{Node: cfg, Group: "own", Machine: func() consensus.Machine { return newBytesMachine() }}, node.WithLogger(zap.NewNop()))
+		n, err := startNode(ctx, cfg)
 		if err != nil {
 			return nil, err
 		}
@@ -54,11 +60,16 @@ func openRivven(ctx context.Context, dir string, groups int) (cluster, error) {
 		}
 	}
 	for at := range c.nodes {
-		if err := c.start(ctx, at); err != nil {
+		if err := c.spawnGroups(at); err != nil {
 			return nil, err
 		}
 	}
 	return c, nil
+}
+
+func startNode(ctx context.Context, cfg node.Config) (*node.Node, error) {
+	machine := func() consensus.Machine { return newBytesMachine() }
+	return node.StartRaft(ctx, node.RaftConfig{Node: cfg, Group: "own", Machine: machine}, node.WithLogger(zap.NewNop()))
 }
 
 func (c *rivven) propose(ctx context.Context, at, group int, value []byte) error {
@@ -91,20 +102,35 @@ func (c *rivven) leader(group int) int {
 
 func (c *rivven) applied(at int) uint64 { return c.status(at, 0).GetApplied() }
 
+// stop ends the whole node, with its log store and its connections.
 func (c *rivven) stop(at int) error {
 	for _, pid := range c.pids[at] {
 		if err := c.nodes[at].System().Root.StopFuture(pid).Wait(); err != nil {
 			return err
 		}
 	}
-	return nil
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	return c.nodes[at].Shutdown(ctx)
 }
 
-func (c *rivven) start(_ context.Context, at int) error {
+func (c *rivven) start(ctx context.Context, at int) error {
+	n, err := startNode(ctx, c.configs[at])
+	if err != nil {
+		return err
+	}
+	c.nodes[at] = n
+	if err := n.WaitReady(ctx); err != nil {
+		return err
+	}
+	return c.spawnGroups(at)
+}
+
+func (c *rivven) spawnGroups(at int) error {
 	n := c.nodes[at]
 	pids := make([]*actor.PID, len(c.groups))
 	for i, group := range c.groups {
-		cfg := raftactor.Config{Group: group, Store: n.Store(), Peers: n.Peers(), Machine: func() consensus.Machine {
+		cfg := raftactor.Config{Group: group, Store: n.Store(), Peers: n.Peers(), SnapshotLogBytes: c.logBytes, Machine: func() consensus.Machine {
 			m := newBytesMachine()
 			if i == 0 {
 				c.mu.Lock()
@@ -144,13 +170,8 @@ func (c *rivven) kept(at int, ids []uint64) int {
 }
 
 func (c *rivven) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	for at, n := range c.nodes {
-		if c.pids[at] != nil {
-			_ = c.stop(at)
-		}
-		_ = n.Shutdown(ctx)
+	for at := range c.nodes {
+		_ = c.stop(at)
 	}
 }
 

@@ -20,9 +20,21 @@ func Suite() runner.Suite {
 
 const own, hashicorp, etcd, dragon, floor, oneGroup = "rivven", "hashicorp", "etcd", "dragonboat", "floor", "rivven-one-group"
 
+// fastProfile is this project with the election timeouts that the peers have for failover.
+const fastProfile = "rivven-fast"
+
+// The cases that are told apart by their whole name.
+const (
+	failoverAfterKill = "failover"
+	failoverAfterCut  = "failover/cut"
+	catchingUp        = "catchup/100MB"
+)
+
 func systems() []runner.System {
 	return []runner.System{
 		{Name: own, Settings: rivvenSettings, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"}},
+		{Name: fastProfile, Modules: []string{"github.com/hupe1980/rivven-cluster"},
+			Settings: "this project with raft.profile fast: elections 150–300 ms, as the peers have for failover"},
 		{Name: hashicorp, Settings: hashicorpSettings, Modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2"}},
 		{Name: etcd, Settings: etcdSettings, Modules: []string{"go.etcd.io/etcd/server/v3"}},
 		{Name: dragon, Settings: dragonboatSettings, Modules: []string{"github.com/lni/dragonboat/v4"}},
@@ -41,9 +53,10 @@ func cases() []runner.Case {
 		{Name: "propose/1024/16groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8), Slow: true},
 		{Name: "propose/1024/64groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8)},
 		{Name: "propose/1024/256groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.5), Slow: true},
-		{Name: "failover", Unit: "ms", Measure: failovers(peers...), Limits: append(atMost(1), runner.Limit{AtMost: 100})},
+		{Name: failoverAfterKill, Unit: "ms", Measure: failovers(peers...), Limits: append(atMost(1), runner.Limit{AtMost: 100})},
+		{Name: failoverAfterCut, Unit: "ms", Measure: failovers(append(peers, fastProfile)...)},
 		{Name: "transfer", Unit: "ms", Measure: measures(peers...), Limits: []runner.Limit{{AtMost: 50}}},
-		{Name: "catchup/100MB", Unit: "s", Measure: measures(peers...)},
+		{Name: catchingUp, Unit: "s", Measure: measures(peers...)},
 		{Name: "fdatasync", Unit: "1/s", Measure: measures(floor)},
 	}
 }
@@ -127,10 +140,14 @@ func (t task) run(ctx context.Context, dir string) (runner.Sample, error) {
 	if err != nil {
 		return runner.Sample{}, err
 	}
-	open := map[string]func(context.Context, string, int) (cluster, error){
+	open := map[string]func(context.Context, string, setup) (cluster, error){
 		own: openRivven, oneGroup: openRivven, hashicorp: openHashicorp, etcd: openEtcd, dragon: openDragonboat,
 	}
-	c, err := open[t.System](ctx, dir, groups)
+	s := setup{groups: groups, timers: shortTimers, wholeLog: t.Case == catchingUp}
+	if proposers > 0 {
+		s.timers = longTimers
+	}
+	c, err := open[t.System](ctx, dir, s)
 	if err != nil {
 		return runner.Sample{}, fmt.Errorf("starting three replicas: %w", err)
 	}
@@ -138,7 +155,7 @@ func (t task) run(ctx context.Context, dir string) (runner.Sample, error) {
 	switch t.Case {
 	case "transfer":
 		return transfer(ctx, c, t.For)
-	case "catchup/100MB":
+	case catchingUp:
 		return catchup(ctx, c)
 	}
 	return propose(ctx, c, proposers, groups, t.For)

@@ -30,7 +30,7 @@ func TestDragonboat(t *testing.T) {
 		t.Skip("three replicas on disk: skipped with -short")
 	}
 	const groups = 2
-	c, err := openDragonboat(t.Context(), t.TempDir(), groups)
+	c, err := openDragonboat(t.Context(), t.TempDir(), setup{groups: groups, timers: shortTimers})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,6 +53,37 @@ func TestDragonboat(t *testing.T) {
 	}
 	if c.applied(0) == 0 {
 		t.Error("nothing was applied")
+	}
+}
+
+// As in the peers, a stop closes the store, and the replica catches up from what it opens again.
+func TestRivvenRestartsTheWholeNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("three replicas on disk: skipped with -short")
+	}
+	c, err := openRivven(t.Context(), t.TempDir(), setup{groups: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	leaders, err := ready(t.Context(), c, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	away := (leaders[0] + 1) % 3
+	if err := c.stop(away); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-c.(*rivven).nodes[away].Done():
+	default:
+		t.Error("the node of the stopped replica still runs")
+	}
+	if err := c.start(t.Context(), away); err != nil {
+		t.Fatal(err)
+	}
+	if err := level(t.Context(), c); err != nil {
+		t.Fatal(err)
 	}
 }
 

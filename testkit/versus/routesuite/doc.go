@@ -4,7 +4,8 @@
 // Each measurement starts three servers and a client, each a process of its own, on loopback. The state of a key is a
 // number. The client, which serves no keys, sends requests that add 1 and receive the new number; each caller has its own
 // key. In unavailable-after-kill it kills the server that a key is on, sends a request every ten milliseconds, and stops
-// the time at the first answer.
+// the time at the first answer. In unavailable-after-cut it freezes that server instead, as if
+// its machine had fallen silent.
 //
 // Redis and PostgreSQL run as one server each, so they survive the end of a process but not the loss of a disk. The
 // durable actors have three copies, on this machine on the same disk.

@@ -78,8 +78,10 @@ func process(ctx context.Context, args []string) error {
 		sample.Value = float64(sample.P50.Nanoseconds()) / 1000
 	case durable64:
 		sample, err = load(ctx, request, 64, j.For)
-	case unavailable:
-		sample, err = outage(ctx, request)
+	case afterKill:
+		sample, err = outage(ctx, request, (*os.Process).Kill)
+	case afterCut:
+		sample, err = outage(ctx, request, runner.Freeze)
 	default:
 		err = fmt.Errorf("no case %s", j.Case)
 	}
@@ -153,9 +155,9 @@ func firstAnswer(ctx context.Context, request ask, key string, message proto.Mes
 	}
 }
 
-// outage kills the server of a key and measures until the key answers again. Requests are sent all the time, so the result
+// outage ends the server of a key and measures until the key answers again. Requests are sent all the time, so the result
 // doesn't depend on the timeout of one that is lost.
-func outage(ctx context.Context, request ask) (runner.Sample, error) {
+func outage(ctx context.Context, request ask, end func(*os.Process) error) (runner.Sample, error) {
 	if _, err := load(ctx, request, 1, time.Second); err != nil { // so that the client knows the way
 		return runner.Sample{}, err
 	}
@@ -167,17 +169,17 @@ func outage(ctx context.Context, request ask) (runner.Sample, error) {
 	if err != nil {
 		return runner.Sample{}, err
 	}
-	if err := victim.Kill(); err != nil {
-		return runner.Sample{}, fmt.Errorf("killing process %d: %w", server, err)
+	if err := end(victim); err != nil {
+		return runner.Sample{}, fmt.Errorf("ending process %d: %w", server, err)
 	}
-	killed := time.Now()
+	ended := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	again := make(chan time.Duration, 1)
 	probe := func() {
 		if at, err := request(ctx, key(0), locate); err == nil && at != server {
 			select {
-			case again <- time.Since(killed):
+			case again <- time.Since(ended):
 			default: // another was faster
 			}
 		}
@@ -189,7 +191,7 @@ func outage(ctx context.Context, request ask) (runner.Sample, error) {
 		case took := <-again:
 			return runner.Sample{Value: float64(took.Microseconds()) / 1000}, nil
 		case <-ctx.Done():
-			return runner.Sample{}, fmt.Errorf("the key didn't answer for %v after the kill", patience)
+			return runner.Sample{}, fmt.Errorf("the key didn't answer for %v after the loss of its server", patience)
 		case <-ticks.C:
 			go probe()
 		}

@@ -22,9 +22,10 @@ const (
 )
 
 const (
-	durable1    = "durable/1"
-	durable64   = "durable/64"
-	unavailable = "unavailable-after-kill"
+	durable1  = "durable/1"
+	durable64 = "durable/64"
+	afterKill = "unavailable-after-kill"
+	afterCut  = "unavailable-after-cut"
 )
 
 // ready is the line that a server prints once it serves keys.
@@ -65,12 +66,13 @@ func Suite() runner.Suite {
 	}
 	throughput := maps.Clone(measures)
 	throughput[onePartition] = measure
+	outages := map[string]runner.Measure{rivven: measure, protoCluster: measure}
 	three := []runner.Limit{{Against: grainRedis, AtLeast: 3}, {Against: grainPostgres, AtLeast: 3}}
 	return runner.Suite{Name: "route", Process: process, Systems: systems, Cases: []runner.Case{
 		{Name: durable1, Unit: "µs", Measure: measures},
 		{Name: durable64, Unit: "per second", Measure: throughput, Limits: three},
-		{Name: unavailable, Unit: "ms", Measure: map[string]runner.Measure{rivven: measure, protoCluster: measure},
-			Limits: []runner.Limit{{Against: protoCluster, AtMost: 0.1}}},
+		{Name: afterKill, Unit: "ms", Measure: outages, Limits: []runner.Limit{{Against: protoCluster, AtMost: 0.1}}},
+		{Name: afterCut, Unit: "ms", Measure: outages},
 	}}
 }
 
@@ -115,6 +117,9 @@ func measure(ctx context.Context, r runner.Round) (sample runner.Sample, err err
 			return sample, err
 		}
 		defer p.Close() //nolint:errcheck // the client may have killed it
+		if r.Case == afterCut {
+			defer p.Kill() //nolint:errcheck // Close would wait for ever for the one that is frozen
+		}
 		processes = append(processes, p)
 	}
 	for i, p := range processes {

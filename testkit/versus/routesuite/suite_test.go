@@ -19,13 +19,17 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestKeysAnswerAgainAfterTheirServerIsKilled(t *testing.T) {
+func TestKeysAnswerAgainAfterTheirServerIsLost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real processes: skipped with -short")
 	}
-	sample, err := measure(t.Context(), runner.Round{Suite: "route", Case: unavailable, System: rivven})
-	if err != nil || sample.Value <= 0 {
-		t.Errorf("%v ms, %v", sample.Value, err)
+	for _, name := range []string{afterKill, afterCut} {
+		t.Run(name, func(t *testing.T) {
+			sample, err := measure(t.Context(), runner.Round{Suite: "route", Case: name, System: rivven})
+			if err != nil || sample.Value <= 0 {
+				t.Errorf("%v ms, %v", sample.Value, err)
+			}
+		})
 	}
 }
 

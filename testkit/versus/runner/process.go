@@ -94,6 +94,9 @@ func (p *Process) ID() int { return p.cmd.Process.Pid }
 // Kill ends the process at once, as kill -9 does. Close must follow, whose error reports the signal.
 func (p *Process) Kill() error { return p.cmd.Process.Kill() }
 
+// Freeze stops the process as [Freeze] does. Kill must follow.
+func (p *Process) Freeze() error { return Freeze(p.cmd.Process) }
+
 // Close lets the process end and waits for it.
 func (p *Process) Close() error {
 	_ = p.in.Close()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
@@ -38,9 +39,20 @@ func selfOf(p *port) swim.Record {
 	}
 }
 
-func startCore(l *lab, p *port) (member, error) {
+// memberlistTimers returns the LAN defaults with memberlist's times of a suspicion. The times of
+// probes and gossip are the same in both anyway.
+func memberlistTimers() swim.Config {
+	peer, cfg := memberlist.DefaultLANConfig(), swim.DefaultLAN()
+	// SuspectTimeout is the shortest suspicion among 100 members, whose logarithm is 2.
+	cfg.SuspectTimeout = 2 * time.Duration(peer.SuspicionMult) * peer.ProbeInterval
+	cfg.SuspicionMaxMult = peer.SuspicionMaxTimeoutMult
+	cfg.SuspicionConfirmations = peer.SuspicionMult - 2 // as memberlist derives it
+	return cfg
+}
+
+func startCore(l *lab, p *port, cfg swim.Config) (member, error) {
 	r := rand.New(rand.NewPCG(l.seed, uint64(p.index)+2))
-	c, err := swim.New(swim.DefaultLAN(), selfOf(p), r)
+	c, err := swim.New(cfg, selfOf(p), r)
 	if err != nil {
 		return nil, fmt.Errorf("rivven node %d: %w", p.index, err)
 	}

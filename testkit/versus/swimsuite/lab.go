@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 )
 
 // latency is one way, between any two nodes.
@@ -54,7 +56,11 @@ type lab struct {
 }
 
 // systems starts a node of each.
-var systems = map[string]func(*lab, *port) (member, error){own: startCore, peerName: startListed}
+var systems = map[string]func(*lab, *port) (member, error){
+	own:         func(l *lab, p *port) (member, error) { return startCore(l, p, swim.DefaultLAN()) },
+	equalTimers: func(l *lab, p *port) (member, error) { return startCore(l, p, memberlistTimers()) },
+	peerName:    startListed,
+}
 
 // newLab begins a cluster whose nodes start within half a second and know the first as their seed.
 func newLab(system string, nodes int, seed uint64, streamPings bool) (*lab, error) {

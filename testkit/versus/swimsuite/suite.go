@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
-const own, peerName = "rivven", "memberlist"
+const own, equalTimers, peerName = "rivven", "rivven-equal-timers", "memberlist"
 
 // Suite is the swim suite.
 func Suite() runner.Suite {
@@ -18,6 +18,8 @@ func Suite() runner.Suite {
 		Name: "swim",
 		Systems: []runner.System{
 			{Name: own, Modules: []string{"github.com/hupe1980/rivven-cluster"}, Settings: "swim.DefaultLAN(); " + conditions},
+			{Name: equalTimers, Modules: []string{"github.com/hupe1980/rivven-cluster"},
+				Settings: "as rivven, with memberlist's suspicion: at least 4 s · log10(N), reached with two confirmations"},
 			{Name: peerName, Modules: []string{"github.com/hashicorp/memberlist"}, Settings: "memberlist.DefaultLANConfig()"},
 		},
 		Cases:   m.cases(),
@@ -32,11 +34,11 @@ const conditions = `both in virtual time on one simulated network: 0.5 ms one wa
     fall back on streams; stall=C: C of 128 are blocked for 16.4 s with gaps of 64 ms, 120 s, as in the Lifeguard paper, in two models.
     …/process: a goroutine that sends is blocked until the gap, and what arrives waits for it; other goroutines and timers go on. It comes nearest to
     the paper's, which blocks memberlist's goroutines before they send and after they receive; our core is one goroutine, so all of it
-    stands still. …/ports: the network port alone is blocked, and everything that the node runs goes on. That model was chosen after both
-    had been seen, because the other then told the two systems apart less. heal: halves of 32 apart for 25, 60 or 120 s;
+    stands still. …/ports: the network port alone is blocked, and everything that the node runs goes on.
+    heal: halves of 32 apart for 25, 60 or 120 s;
     300 means not within 300 s. packets and bytes: datagrams, without headers, over 60 s at rest. …/sockets and cpu: whole nodes on
-    loopback, alone in a network namespace, once every member has probed every other: after N s (20 s until 2026-11-26, when at N=100 half of
-    our pairs had still to meet). Each round of losses and stalls is another seed. With -quick everything but N=32 and N=100 is done once
+    loopback, alone in a network namespace, once every member has probed every other: after N s.
+    Each round of losses and stalls is another seed. With -quick everything but N=32 and N=100 is done once
     instead of in each round, and what takes minutes is left out`
 
 // Sizes in virtual time; the large ones are ours alone.
@@ -51,6 +53,9 @@ func (m *measurer) cases() []runner.Case {
 		c := runner.Case{Name: name, Unit: unit, Measure: map[string]runner.Measure{own: m.measure(name, j)}, Limits: limits, Slow: slow(j)}
 		if j.Nodes <= sizes[len(sizes)-1] {
 			c.Measure[peerName] = m.measure(name, j)
+			if strings.HasPrefix(name, "detect-") {
+				c.Measure[equalTimers] = m.measure(name, j)
+			}
 		}
 		cases = append(cases, c)
 	}

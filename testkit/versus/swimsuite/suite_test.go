@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // advance lets d of the bubble's virtual time pass; it is for tests inside synctest.Test.
@@ -28,6 +30,16 @@ func TestLife(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// The comparison at equal timers sets only those of suspicions, so the others must be equal already.
+func TestOtherTimersEqualMemberlists(t *testing.T) {
+	ours, peer := memberlistTimers(), memberlist.DefaultLANConfig()
+	got := [...]time.Duration{ours.ProtocolPeriod, ours.ProbeTimeout, ours.GossipInterval, ours.SyncInterval}
+	want := [...]time.Duration{peer.ProbeInterval, peer.ProbeTimeout, peer.GossipInterval, peer.PushPullInterval}
+	if got != want {
+		t.Errorf("the timers are %v, and memberlist's %v", got, want)
 	}
 }
 
