@@ -17,6 +17,6 @@ type BackupPart = backup.Part
 
 func (r *root) spawnBackup(ctx actor.Context) error {
 	opts := r.node.opts
-	cfg := backup.Config{NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring}
+	cfg := backup.Config{NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring, ClusterID: r.node.ClusterID}
 	return r.spawn(ctx, backup.Props(cfg), nil, backup.Name)
 }

@@ -127,8 +127,10 @@ type ReadChunk struct {
 	Transfer uint64 `protobuf:"varint,1,opt,name=transfer,proto3" json:"transfer,omitempty"`
 	Group    string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
 	// As in the first Chunk. Empty: the newest snapshot of the group.
-	Snapshot      []byte `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
-	Offset        uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	Snapshot []byte `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Offset   uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	// If set, the node only opens the snapshot, and keeps it open for this cut. The chunk has no data.
+	Cut           uint64 `protobuf:"varint,5,opt,name=cut,proto3" json:"cut,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -191,6 +193,66 @@ func (x *ReadChunk) GetOffset() uint64 {
 	return 0
 }
 
+func (x *ReadChunk) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
+	}
+	return 0
+}
+
+// KeepCut keeps the snapshots of a cut open for another minute, or closes them. It has no answer.
+type KeepCut struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cut           uint64                 `protobuf:"varint,1,opt,name=cut,proto3" json:"cut,omitempty"`
+	End           bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepCut) Reset() {
+	*x = KeepCut{}
+	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepCut) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepCut) ProtoMessage() {}
+
+func (x *KeepCut) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepCut.ProtoReflect.Descriptor instead.
+func (*KeepCut) Descriptor() ([]byte, []int) {
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *KeepCut) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
+	}
+	return 0
+}
+
+func (x *KeepCut) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
 type Chunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A raftpb.Snapshot with a SnapshotHandle as its data.
@@ -204,7 +266,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	mi := &file_node_internal_backup_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -216,7 +278,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	mi := &file_node_internal_backup_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -229,7 +291,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{3}
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Chunk) GetSnapshot() []byte {
@@ -263,12 +325,16 @@ const file_node_internal_backup_backup_proto_rawDesc = "" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"7\n" +
 	"\tGroupList\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"q\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\x83\x01\n" +
 	"\tReadChunk\x12\x1a\n" +
 	"\btransfer\x18\x01 \x01(\x04R\btransfer\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x1a\n" +
 	"\bsnapshot\x18\x03 \x01(\fR\bsnapshot\x12\x16\n" +
-	"\x06offset\x18\x04 \x01(\x04R\x06offset\"M\n" +
+	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x10\n" +
+	"\x03cut\x18\x05 \x01(\x04R\x03cut\"-\n" +
+	"\aKeepCut\x12\x10\n" +
+	"\x03cut\x18\x01 \x01(\x04R\x03cut\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"M\n" +
 	"\x05Chunk\x12\x1a\n" +
 	"\bsnapshot\x18\x01 \x01(\fR\bsnapshot\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +
@@ -286,12 +352,13 @@ func file_node_internal_backup_backup_proto_rawDescGZIP() []byte {
 	return file_node_internal_backup_backup_proto_rawDescData
 }
 
-var file_node_internal_backup_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_node_internal_backup_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_node_internal_backup_backup_proto_goTypes = []any{
 	(*ListGroups)(nil), // 0: rivven.backup.v1.ListGroups
 	(*GroupList)(nil),  // 1: rivven.backup.v1.GroupList
 	(*ReadChunk)(nil),  // 2: rivven.backup.v1.ReadChunk
-	(*Chunk)(nil),      // 3: rivven.backup.v1.Chunk
+	(*KeepCut)(nil),    // 3: rivven.backup.v1.KeepCut
+	(*Chunk)(nil),      // 4: rivven.backup.v1.Chunk
 }
 var file_node_internal_backup_backup_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -312,7 +379,7 @@ func file_node_internal_backup_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_backup_backup_proto_rawDesc), len(file_node_internal_backup_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -39,6 +39,7 @@ type collector struct {
 	groups     []*group // in the order of the backup
 	sent       int      // groups[:sent] are in the backup, or are omitted
 	progressAt time.Duration
+	cut        *cut // nil unless keys exchange messages
 
 	// The metadata in the backup. They are final once the caller has been sent anything.
 	metadata     metadata.State
@@ -57,6 +58,12 @@ type group struct {
 	unread  []error                 // why snapshots that were taken could not be read
 	skip    int                     // the number of nodes to pass over, so that a retry asks another
 	omitted bool
+
+	durable  bool      // it is a partition of a durable kind
+	answered bool      // a probe has succeeded before
+	probe    *probe    // nil until it has answered one
+	heldVia  *node     // nil unless it may have a hold
+	pinned   *download // its snapshot in the cut, or nil
 }
 
 // step is a timer's message, which continues the work.
@@ -81,6 +88,7 @@ func (c *collector) Receive(ctx actor.Context) {
 		}
 	case *actor.Stopping, *actor.Restarting:
 		c.ended = true
+		c.endCut(ctx)
 		c.answer(ctx, &Part{Err: fmt.Errorf("node %d stopped collecting the backup", c.cfg.NodeID)})
 	}
 }
@@ -141,6 +149,7 @@ func (c *collector) answer(ctx actor.Context, p *Part) {
 }
 
 func (c *collector) fail(ctx actor.Context, err error) {
+	c.endCut(ctx)
 	c.emit(ctx, &Part{Err: err}, func() { c.end(ctx, "failed") })
 }
 

@@ -9,6 +9,9 @@
 //  2. It passes the snapshots to the caller, one chunk for each request. If a snapshot can't be
 //     opened, it goes back to the first phase for that group, but keeps the metadata.
 //
+// If durable actors exchange messages, the first phase makes their snapshots a consistent cut
+// (cut.go). These can't be replaced in the second phase.
+//
 // A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
 // change its source after its first chunk: if that node stays away, the backup fails.
 package backup

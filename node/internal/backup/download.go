@@ -23,6 +23,9 @@ type download struct {
 }
 
 func (c *collector) newDownload(g *group) *download {
+	if g.pinned != nil {
+		return g.pinned
+	}
 	return &download{group: g, transfer: c.rand.Uint64()}
 }
 
@@ -53,16 +56,24 @@ func (d *download) accept(chunk *Chunk) error {
 func (c *collector) fetch(ctx actor.Context, d *download, then func([]byte, error)) {
 	g := d.group
 	request := &ReadChunk{Transfer: d.transfer, Group: g.name, Snapshot: d.snapshot, Offset: d.offset}
-	timeout := c.timeout + time.Duration(g.size/verifyRate)*time.Second
-	ask(ctx, c, g.source, Name, request, timeout, func(chunk *Chunk, err error) {
+	first := d.ref == nil
+	ask(ctx, c, g.source, Name, request, c.readTimeout(g), func(chunk *Chunk, err error) {
 		if err == nil {
 			err = d.accept(chunk)
 		}
 		if err != nil {
 			err = fmt.Errorf("node %d: %w", g.source.id, err)
 		}
+		if first && err == nil {
+			c.checkOutsideOfCut(ctx, d, func(err error) { then(chunk.GetData(), err) })
+			return
+		}
 		then(chunk.GetData(), err)
 	})
+}
+
+func (c *collector) readTimeout(g *group) time.Duration {
+	return c.timeout + time.Duration(g.size/verifyRate)*time.Second
 }
 
 // sendGroups is the second phase. It passes the groups that are left to the caller.
@@ -103,8 +114,10 @@ func (c *collector) sendChunks(ctx actor.Context, d *download, retry bool) {
 				c.sent++
 				c.sendGroups(ctx)
 			})
-		case first:
-			g.source, g.unread = nil, append(g.unread, err)
+		case errors.Is(err, errOutsideOfCut):
+			c.fail(ctx, fmt.Errorf("group %s: %w", g.name, err))
+		case first && (g.pinned == nil || c.stalled()):
+			g.source, g.pinned, g.unread = nil, nil, append(g.unread, err)
 			g.skip++
 			c.after(ctx, retryInterval, func() { c.prepare(ctx) })
 		case c.stalled():

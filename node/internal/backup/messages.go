@@ -50,7 +50,7 @@ func (*Part) IgnoreDeadLetterLogging() {}
 func (*Chunk) IgnoreDeadLetterLogging() {}
 
 // WireTypes returns the messages that the actor accepts from other nodes.
-func WireTypes() []proto.Message { return []proto.Message{&ListGroups{}, &ReadChunk{}} }
+func WireTypes() []proto.Message { return []proto.Message{&ListGroups{}, &ReadChunk{}, &KeepCut{}} }
 
 // Of the groups that are missing, an error gives the reasons of reasonsMax and names namesMax.
 const (

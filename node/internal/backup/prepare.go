@@ -23,7 +23,7 @@ const (
 // prepare is one round of the first phase.
 func (c *collector) prepare(ctx actor.Context) {
 	if c.sent > 0 {
-		c.survey(ctx, func() { c.prepareGroups(ctx) })
+		c.survey(ctx, func() { c.prepareGroups(ctx, nil) })
 		return
 	}
 	c.readMetadata(ctx, func(err error) {
@@ -31,7 +31,7 @@ func (c *collector) prepare(ctx actor.Context) {
 		case err == nil:
 			c.survey(ctx, func() {
 				c.listGroups()
-				c.prepareGroups(ctx)
+				c.makeCut(ctx)
 			})
 		case c.stalled() || errors.Is(err, consensus.ErrHalted):
 			c.fail(ctx, fmt.Errorf("group %s, which every backup needs, can't be read: %w", c.own.name, err))
@@ -106,16 +106,18 @@ func (c *collector) listGroups() {
 		before[g.name] = g
 	}
 	c.groups = []*group{c.own}
-	add := func(name string, wanted []*metadata.KindReplica) {
+	add := func(name string, wanted []*metadata.KindReplica) *group {
 		g := before[name]
 		if g == nil {
 			g = &group{name: name}
 		}
 		g.wanted = wanted
 		c.groups = append(c.groups, g)
+		return g
 	}
 	for p := range c.metadata.KindPartitions() {
-		add(c.metadata.Kind(p.GetKind()).Group(p).Name(), p.GetReplicas())
+		kind := c.metadata.Kind(p.GetKind())
+		add(kind.Group(p).Name(), p.GetReplicas()).durable = kind.GetType() == metadata.KindDurable
 	}
 	var ofApps []string
 	for _, n := range c.sortedNodes() {
@@ -131,12 +133,14 @@ func (c *collector) listGroups() {
 	}
 }
 
-// prepareGroups finds sources for the groups that have none, or whose source has lost them.
-func (c *collector) prepareGroups(ctx actor.Context) {
+// prepareGroups finds sources for the groups that have none, or whose source has lost them. If
+// some durable partitions have failed in this round, the others wait for the next one.
+func (c *collector) prepareGroups(ctx actor.Context, failed []*group) {
 	var open []*group
 	for _, g := range c.groups[c.sent:] {
 		inMemory := g == c.own && c.metadataRef != nil
-		if !g.omitted && !inMemory && (g.source == nil || g.source.err != nil || !g.source.stores(g.name)) {
+		ofCut := g.pinned != nil || g.durable && len(failed) > 0
+		if !g.omitted && !inMemory && !ofCut && (g.source == nil || g.source.err != nil || !g.source.stores(g.name)) {
 			open = append(open, g)
 		}
 	}
@@ -150,7 +154,7 @@ func (c *collector) prepareGroups(ctx actor.Context) {
 			done()
 		})
 	}, func() {
-		c.endRound(ctx, slices.DeleteFunc(open, func(g *group) bool { return g.source != nil }))
+		c.endRound(ctx, append(slices.DeleteFunc(open, func(g *group) bool { return g.source != nil }), failed...))
 	})
 }
 
@@ -175,6 +179,11 @@ func (c *collector) endRound(ctx actor.Context, missing []*group) {
 	default:
 		for _, g := range missing {
 			g.omitted = true
+		}
+		if slices.ContainsFunc(c.durableGroups(), func(g *group) bool { return g.source == nil }) { // they have waited for those
+			c.progressAt = c.env.Boot()
+			c.prepare(ctx)
+			return
 		}
 		c.emit(ctx, c.progress(), func() { c.sendGroups(ctx) })
 	}

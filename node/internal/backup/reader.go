@@ -43,7 +43,7 @@ func (r *reader) Receive(ctx actor.Context) {
 			ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Error: strings.ToValidUTF8(err.Error(), "?")}, true})
 			return
 		}
-		ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Snapshot: r.snapshot, Data: data}, r.offset == r.ref.Size})
+		ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Snapshot: r.snapshot, Data: data}, r.offset == r.ref.Size && m.GetCut() == 0})
 	case *actor.Stopping, *actor.Restarting:
 		r.close()
 	}
@@ -59,7 +59,7 @@ func (r *reader) read(m *ReadChunk) ([]byte, error) {
 	if m.GetOffset() > r.ref.Size {
 		return nil, fmt.Errorf("offset %d in a snapshot of %d bytes", m.GetOffset(), r.ref.Size)
 	}
-	if r.file == nil {
+	if r.file == nil || m.GetCut() != 0 {
 		return nil, nil
 	}
 	var err error

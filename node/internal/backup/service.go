@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,8 +20,9 @@ import (
 const Name = actors.ReservedPrefix + "backup"
 
 const (
-	backupsMax   = 4  // that one node collects at the same time
-	transfersMax = 32 // snapshots that one node has open for backups
+	backupsMax   = 4      // that one node collects at the same time
+	transfersMax = 32     // snapshots that one node has open for backups
+	pinnedMax    = 16_384 // the same for cuts, whose snapshots wait for their turn
 	listMax      = 1000
 	chunkBytes   = 256 << 10
 	// idleTimeout ends a backup or a transfer that nobody reads.
@@ -34,6 +36,8 @@ type Config struct {
 	// Group is the node's own group. HoldsMetadata is false if it has the state machine of an app.
 	Group         string
 	HoldsMetadata bool
+	// ClusterID returns the id of the cluster once the node belongs to one.
+	ClusterID func() string
 }
 
 // Props returns the props of the actor [Name].
@@ -48,6 +52,7 @@ type service struct {
 	cfg       Config
 	backups   map[uint64]*actor.PID
 	transfers map[transferKey]*transfer
+	pinned    int // transfers that belong to a cut
 	newID     func() uint64
 	refused   actors.Counter
 	sent      actors.Counter
@@ -59,6 +64,7 @@ type transferKey struct{ node, transfer uint64 }
 type transfer struct {
 	key    transferKey
 	reader *actor.PID
+	cut    uint64       // 0 unless it belongs to one
 	asker  *actor.PID   // waits for the chunk that is being read; nil between requests
 	idle   actors.Timer // delivers the transfer itself
 }
@@ -113,6 +119,10 @@ func (s *service) next(ctx actor.Context, m *Next) {
 var errEnded = errors.New("the backup has ended, or was not read for a minute")
 
 func (s *service) serve(ctx actor.Context, node uint64, request any) {
+	if m, ok := request.(*KeepCut); ok {
+		s.keepCut(ctx, node, m)
+		return
+	}
 	if ctx.Sender() == nil {
 		return
 	}
@@ -130,12 +140,14 @@ func (s *service) serve(ctx actor.Context, node uint64, request any) {
 func (s *service) read(ctx actor.Context, key transferKey, m *ReadChunk) {
 	t := s.transfers[key]
 	switch {
-	case t == nil && len(s.transfers) >= transfersMax:
+	case t == nil && m.GetCut() == 0 && len(s.transfers)-s.pinned >= transfersMax, t == nil && m.GetCut() != 0 && s.pinned >= pinnedMax:
 		s.refused.Add(1)
-		ctx.Respond(&Chunk{Error: fmt.Sprintf("%d snapshots are open for other backups", transfersMax)})
+		ctx.Respond(&Chunk{Error: fmt.Sprintf("%d snapshots are open for backups", len(s.transfers))})
 		return
 	case t == nil:
-		t = &transfer{key: key}
+		if t = (&transfer{key: key, cut: m.GetCut()}); t.cut != 0 {
+			s.pinned++
+		}
 		t.reader = ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &reader{store: s.cfg.Store, key: key} }))
 		s.transfers[key] = t
 	case t.asker != nil:
@@ -163,7 +175,28 @@ func (s *service) answer(ctx actor.Context, m *chunkRead) {
 	t.idle = actors.EnvOf(ctx).After(idleTimeout, ctx.Self(), t)
 }
 
+func (s *service) keepCut(ctx actor.Context, node uint64, m *KeepCut) {
+	keys := slices.SortedFunc(maps.Keys(s.transfers), func(a, b transferKey) int {
+		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.transfer, b.transfer))
+	})
+	for _, key := range keys {
+		t := s.transfers[key]
+		if key.node != node || t.cut == 0 || t.cut != m.GetCut() || t.asker != nil {
+			continue
+		}
+		t.idle.Stop()
+		if m.GetEnd() {
+			s.end(ctx, t)
+		} else {
+			t.idle = actors.EnvOf(ctx).After(idleTimeout, ctx.Self(), t)
+		}
+	}
+}
+
 func (s *service) end(ctx actor.Context, t *transfer) {
+	if t.cut != 0 {
+		s.pinned--
+	}
 	delete(s.transfers, t.key)
 	ctx.Stop(t.reader)
 }

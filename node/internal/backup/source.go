@@ -23,6 +23,11 @@ const (
 // findSource asks one node after the other for a fresh snapshot of a group, this node first. It
 // sets g.source or g.err.
 func (c *collector) findSource(ctx actor.Context, g *group, nodes []*node, done func()) {
+	c.tryNodes(g, nodes, func(s *freshSnapshot) { s.begin(ctx) }, done)
+}
+
+// tryNodes is findSource with another attempt for each node.
+func (c *collector) tryNodes(g *group, nodes []*node, attempt func(*freshSnapshot), done func()) {
 	g.source, g.err = nil, nil
 	switch {
 	case len(g.unread) >= unreadMax:
@@ -33,11 +38,11 @@ func (c *collector) findSource(ctx actor.Context, g *group, nodes []*node, done 
 		done()
 	default:
 		first := (max(slices.Index(nodes, c.nodes[c.cfg.NodeID]), 0) + g.skip) % len(nodes)
-		c.trySources(ctx, g, slices.Concat(nodes[first:], nodes[:first]), done)
+		c.trySources(g, slices.Concat(nodes[first:], nodes[:first]), attempt, done)
 	}
 }
 
-func (c *collector) trySources(ctx actor.Context, g *group, nodes []*node, done func()) {
+func (c *collector) trySources(g *group, nodes []*node, attempt func(*freshSnapshot), done func()) {
 	if len(nodes) == 0 {
 		done()
 		return
@@ -54,9 +59,9 @@ func (c *collector) trySources(ctx actor.Context, g *group, nodes []*node, done 
 		default:
 			g.err = fmt.Errorf("%w; node %d: %w", g.err, n.id, err)
 		}
-		c.trySources(ctx, g, nodes[1:], done)
+		c.trySources(g, nodes[1:], attempt, done)
 	}}
-	s.begin(ctx)
+	attempt(s)
 }
 
 // freshSnapshot makes one replica take a snapshot with all writes that were acknowledged before.
@@ -70,12 +75,19 @@ type freshSnapshot struct {
 	since time.Duration // when that was known
 }
 
-func (s *freshSnapshot) begin(ctx actor.Context) {
+// withLeader continues if the replica knows a leader.
+func (s *freshSnapshot) withLeader(ctx actor.Context, then func()) {
 	s.status(ctx, func(st *consensus.Status) {
 		if st.GetLeader() == nil { // a read would wait for its timeout, and there may be thousands
 			s.then(errors.New("its replica knows no leader"))
 			return
 		}
+		then()
+	})
+}
+
+func (s *freshSnapshot) begin(ctx actor.Context) {
+	s.withLeader(ctx, func() {
 		ask(ctx, s.c, s.node, s.replica(), &consensus.ReadIndex{}, s.c.timeout, func(read *consensus.ReadIndexed, err error) {
 			if err != nil {
 				s.then(err)

@@ -1,0 +1,270 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+)
+
+// Partitions are saved at different moments, so a message between two of them could be in neither
+// copy, or take effect twice. A cut prevents both:
+//
+//  1. Every durable partition commits a durable.Hold.
+//  2. When all have, each takes its snapshot. Its source opens the file, and keeps it open.
+//  3. The partition ends its hold. The copy counts if the hold has lasted until then.
+//
+// What a copy has received was sent before the last hold began, and is in the sender's copy. What a
+// copy has forgotten was received before its own hold began, and is in the receiver's copy.
+//
+// A cluster without messages needs no cut. So a copy outside of one counts if its partition has
+// never had a message.
+
+const (
+	holdsMax      = 64 // that are requested at the same time
+	renewInterval = 4 * time.Second
+)
+
+var errHoldEnded = errors.New("its hold on messages has ended before its snapshot was taken")
+
+// cut is one attempt to save all durable partitions consistently.
+type cut struct {
+	id     uint64
+	groups []*group
+}
+
+// probe is what a replica of a durable partition has said.
+type probe struct {
+	via      *node
+	messages bool
+}
+
+func (c *collector) durableGroups() []*group {
+	return slices.DeleteFunc(slices.Clone(c.groups), func(g *group) bool { return !g.durable || g.omitted })
+}
+
+// makeCut gives all durable partitions their source if they exchange messages, and then prepares
+// the other groups.
+func (c *collector) makeCut(ctx actor.Context) {
+	groups := c.durableGroups()
+	if c.metadata.MinFeatureLevel() < servingLevel || !slices.ContainsFunc(groups, func(g *group) bool { return g.pinned == nil }) {
+		c.prepareGroups(ctx, nil)
+		return
+	}
+	c.endCut(ctx)
+	nodes := c.sortedNodes()
+	forEach(groups, holdsMax, func(g *group, done func()) { c.probe(ctx, g, nodes, done) }, func() {
+		silent := slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return g.probe != nil })
+		if len(silent) > 0 || !slices.ContainsFunc(groups, func(g *group) bool { return g.probe.messages }) {
+			c.prepareGroups(ctx, silent) // messages don't wait for a partition that is down
+			return
+		}
+		c.cut = &cut{id: c.rand.Uint64() | 1, groups: groups}
+		c.beginHolds(ctx)
+	})
+}
+
+// probe finds a replica through which a partition answers, unless one is known.
+func (c *collector) probe(ctx actor.Context, g *group, nodes []*node, done func()) {
+	if g.probe != nil {
+		done()
+		return
+	}
+	c.tryNodes(g, holders(g, nodes), func(s *freshSnapshot) {
+		s.withLeader(ctx, func() {
+			ask(ctx, c, s.node, s.replica(), consensus.NewQuery(&durable.GetInfo{}), c.timeout, func(answer *consensus.Answer, err error) {
+				messages, err := hasMessages(answer, err)
+				if err == nil {
+					g.probe = &probe{s.node, messages}
+				}
+				s.then(err)
+			})
+		})
+	}, func() {
+		if g.source = nil; g.probe != nil && !g.answered {
+			g.answered, c.progressAt = true, c.env.Boot()
+		}
+		done()
+	})
+}
+
+// hasMessages reads the answer to durable.GetInfo.
+func hasMessages(answer *consensus.Answer, err error) (bool, error) {
+	if errors.Is(err, consensus.ErrRefused) { // the kind has a state machine of its own
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	info, _ := consensus.Reply[*durable.Info](answer, nil)
+	return info.GetMessages(), nil
+}
+
+func (c *collector) beginHolds(ctx actor.Context) {
+	cut := c.cut
+	var failed []*group
+	c.after(ctx, renewInterval, func() { c.renewCut(ctx, cut) })
+	forEach(cut.groups, holdsMax, func(g *group, done func()) {
+		g.source, g.heldVia = nil, g.probe.via
+		c.hold(ctx, g, durable.Hold_STEP_BEGIN, func(err error) {
+			if g.err = err; err != nil {
+				failed = append(failed, g)
+			}
+			done()
+		})
+	}, func() {
+		if len(failed) > 0 {
+			c.endCut(ctx)
+			c.prepareGroups(ctx, failed)
+			return
+		}
+		// A kind that was created in the meantime may have had messages from those that are held.
+		c.readMetadata(ctx, func(err error) {
+			if c.listGroups(); err == nil && slices.Equal(c.durableGroups(), cut.groups) {
+				c.takeCopies(ctx)
+				return
+			}
+			c.endCut(ctx)
+			if c.stalled() {
+				c.fail(ctx, errors.Join(errors.New("the kinds changed, or could not be read, while messages were held: take the backup again"), err))
+				return
+			}
+			c.after(ctx, retryInterval, func() { c.prepare(ctx) })
+		})
+	})
+}
+
+func (c *collector) takeCopies(ctx actor.Context) {
+	nodes := c.sortedNodes()
+	var failed []*group
+	forEach(c.cut.groups, snapshotsMax, func(g *group, done func()) {
+		first := g.index == 0
+		c.tryNodes(g, holders(g, nodes), func(s *freshSnapshot) {
+			then := s.then
+			s.then = func(err error) {
+				if err != nil {
+					then(err)
+					return
+				}
+				c.pin(ctx, g, s.node, then)
+			}
+			s.begin(ctx)
+		}, func() {
+			c.endHold(ctx, g, func() {
+				if g.pinned == nil {
+					failed = append(failed, g)
+				} else if first {
+					c.progressAt = c.env.Boot()
+				}
+				done()
+			})
+		})
+	}, func() { c.prepareGroups(ctx, failed) })
+}
+
+// pin has a node open its newest snapshot of a group, and keep it for the second phase.
+func (c *collector) pin(ctx actor.Context, g *group, n *node, then func(error)) {
+	d := &download{group: g, transfer: c.rand.Uint64()}
+	ask(ctx, c, n, Name, &ReadChunk{Transfer: d.transfer, Group: g.name, Cut: c.cut.id}, c.readTimeout(g), func(chunk *Chunk, err error) {
+		if err == nil && chunk.GetError() != "" {
+			err = errors.New(chunk.GetError())
+		}
+		if err == nil {
+			d.snapshot, g.pinned = chunk.GetSnapshot(), d
+		}
+		then(err)
+	})
+}
+
+// endHold lets the messages of a partition go on. Its copy stays only if the hold has lasted.
+func (c *collector) endHold(ctx actor.Context, g *group, done func()) {
+	if g.source != nil {
+		g.heldVia = g.source
+	}
+	c.hold(ctx, g, durable.Hold_STEP_END, func(err error) {
+		if err != nil && g.source != nil {
+			g.source, g.pinned, g.err = nil, nil, err
+		}
+		g.heldVia = nil // a hold that is left expires
+		done()
+	})
+}
+
+func (c *collector) holdCommand(g *group, step durable.Hold_Step) *consensus.Propose {
+	return consensus.NewPropose(&durable.Hold{Id: c.cut.id, ClusterId: c.cfg.ClusterID(), Group: g.name, Step: step})
+}
+
+func (c *collector) hold(ctx actor.Context, g *group, step durable.Hold_Step, then func(error)) {
+	n := g.heldVia
+	ask(ctx, c, n, actors.RaftName(g.name), c.holdCommand(g, step), min(c.timeout, answerTimeout), func(proposed *consensus.Proposed, err error) {
+		if err != nil {
+			then(fmt.Errorf("node %d: its hold on messages: %w", n.id, err))
+		} else if held, _ := consensus.Reply[*durable.Held](proposed, nil); !held.GetLasted() {
+			then(errHoldEnded)
+		} else {
+			then(nil)
+		}
+	})
+}
+
+// renewCut keeps the holds and the open files of a cut until it ends.
+func (c *collector) renewCut(ctx actor.Context, renewed *cut) {
+	if c.cut != renewed {
+		return
+	}
+	c.tellCut(ctx, durable.Hold_STEP_RENEW)
+	c.after(ctx, renewInterval, func() { c.renewCut(ctx, renewed) })
+}
+
+// endCut gives up what a cut still has. Holds and files that it can't reach expire.
+func (c *collector) endCut(ctx actor.Context) {
+	if c.cut == nil {
+		return
+	}
+	c.tellCut(ctx, durable.Hold_STEP_END)
+	for _, g := range c.cut.groups {
+		g.source, g.probe, g.heldVia, g.pinned = nil, nil, nil, nil
+	}
+	c.cut = nil
+}
+
+func (c *collector) tellCut(ctx actor.Context, step durable.Hold_Step) {
+	for _, g := range c.cut.groups {
+		if g.heldVia != nil {
+			ctx.Send(actor.NewPID(g.heldVia.address, actors.RaftName(g.name)), c.holdCommand(g, step))
+		}
+	}
+	for _, n := range c.sortedNodes() {
+		if n.listed {
+			ctx.Send(actor.NewPID(n.address, Name), &KeepCut{Cut: c.cut.id, End: step == durable.Hold_STEP_END})
+		}
+	}
+}
+
+var errOutsideOfCut = errors.New("its copy doesn't fit those of the other partitions, because its node failed during the backup, " +
+	"or keys sent their first messages: take the backup again")
+
+// checkOutsideOfCut is called once the source of a group has opened a snapshot.
+func (c *collector) checkOutsideOfCut(ctx actor.Context, d *download, then func(error)) {
+	g := d.group
+	if !g.durable || g.pinned != nil {
+		then(nil)
+		return
+	}
+	ask(ctx, c, g.source, actors.RaftName(g.name), consensus.NewStaleQuery(&durable.GetInfo{}), c.timeout, func(answer *consensus.Answer, err error) {
+		messages, err := hasMessages(answer, err)
+		switch {
+		case messages:
+			err = errOutsideOfCut
+		case answer != nil && answer.GetIndex() < d.ref.Index:
+			err = fmt.Errorf("the replica on node %d is behind its snapshot", g.source.id)
+		}
+		then(err)
+	})
+}
