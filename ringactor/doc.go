@@ -19,8 +19,15 @@
 //
 //	func handle(t *ringactor.Turn, cart *pb.Cart, message proto.Message) (proto.Message, error)
 //
-// Its [Turn] has the key and the time, sets reminders and deletes the key. A unit test calls the
-// handler with [NewTurn].
+// Its [Turn] has the key and the time. What it asks of the turn is committed with the state, and
+// happens after the commit:
+//
+//	t.Call("stock", sku, &pb.Reserve{})   // another key; its answer comes back as a message
+//	t.Run(&pb.Charge{Cents: 100})         // an [Activity], which may block; so does its result
+//	t.Remind("late", time.Hour, &pb.Late{})
+//	t.Publish(&pb.Paid{})
+//
+// A test runs kinds in a [Harness], or calls a handler with [NewTurn].
 //
 // # Requests
 //
@@ -29,7 +36,8 @@
 //	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
 //	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})
 //
-// [Apply] and [Read] send commands and queries to a [Machine].
+// [Watch] follows events, [Scan] lists keys, and [Handler] serves both messages and events over
+// HTTP. [Apply] and [Read] send commands and queries to a [Machine].
 //
 // # Errors
 //

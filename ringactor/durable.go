@@ -189,7 +189,8 @@ type RequestOption = router.Option
 // receives the first answer. A request that was refused had no effect, so it is handled again.
 //
 // [RequestIDRetention] sets another time. The same id with another type of message fails with
-// [ErrInvalid]. A read with an id is stored like a change.
+// [ErrInvalid]. A read with an id is stored like a change. An id has at most 64 bytes, and an empty
+// one is the same as none.
 func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 
 // Request sends a message to a key of a durable kind and returns the answer. It takes effect at most once. It waits until ctx ends, or for 10 seconds if ctx has no deadline.
@@ -203,6 +204,9 @@ func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 // error after a timeout also matches context.DeadlineExceeded, and that after a cancellation
 // context.Canceled. Nothing is sent once ctx has ended. No request waits for more than 30 minutes.
 func Request[T proto.Message](ctx context.Context, n Node, k Kind, key string, message proto.Message, options ...RequestOption) (T, error) {
+	if h, ok := n.(*Harness); ok {
+		return typed[T](h.request(ctx, k.Name, key, message, options))
+	}
 	return typed[T](router.Request(ctx, n.System(), k.Name, key, message, options...))
 }
 

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
@@ -58,9 +59,12 @@ func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, optio
 			next.After = option.after
 		}
 		for {
-			page, err := reach.NextEvents(ctx, n.System(), k.Name, key, next)
+			page, err := nextEvents(ctx, n, k, key, next)
 			if err != nil {
 				yield(Event{}, err)
+				return
+			}
+			if _, ends := n.(*Harness); ends && len(page.Events) == 0 {
 				return
 			}
 			for _, e := range page.Events {
@@ -73,9 +77,23 @@ func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, optio
 	}
 }
 
+func nextEvents(ctx context.Context, n Node, k Kind, key string, next NextEvents) (*Events, error) {
+	if h, ok := n.(*Harness); ok {
+		return h.nextEvents(k.Name, key, next)
+	}
+	return reach.NextEvents(ctx, n.System(), k.Name, key, next)
+}
+
 // CurrentCursor returns the position behind all events that a kind has published. To follow states
 // without missing a change, get the cursor, then read the states, and then watch since the cursor.
 func CurrentCursor(ctx context.Context, n Node, k Kind) (Cursor, error) {
+	if h, ok := n.(*Harness); ok {
+		page, err := readOf[*effects.EventPage](h, k.Name, &effects.ReadEvents{Latest: true})
+		if err != nil {
+			return "", err
+		}
+		return watch.CursorAt(k.Name, []*effects.Position{page.GetEnd()}), nil
+	}
 	kind, err := reach.Open(ctx, n.System(), k.Name)
 	if err != nil {
 		return "", err

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/types/known/anypb"
 	"pgregory.net/rapid"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
 // A snapshot omits indexes and counters, and a mistake in them may show only at a later entry.
@@ -45,7 +48,14 @@ func writeState(t *rapid.T, s State) []byte {
 
 // derivedFrom describes what a snapshot omits.
 func derivedFrom(s State) string {
-	return fmt.Sprint(s.memory, s.failing, s.nextReminder, s.elapsedMs(), maps.Collect(s.idTimes.All()), maps.Collect(s.remindersOf.All()))
+	x := s.effectState()
+	derived := fmt.Sprint(s.bytes(), s.failing, s.nextReminder, s.elapsedMs(), maps.Collect(s.idTimes.All()), maps.Collect(s.remindersOf.All()),
+		x.Last(), x.EventBytes(), x.HasUnbound("k1"), slices.Collect(x.Scheduled(effects.InboxLane)), slices.Collect(x.ActivityLanes()),
+		slices.Collect(x.ItemsOf("k1")), slices.Collect(x.Events("k1", 0)), maps.Collect(s.named.All()))
+	for _, place := range allPlaces {
+		derived += fmt.Sprint(x.Usage(place))
+	}
+	return derived
 }
 
 func drawEntry(t *rapid.T, s State) *Entry {
@@ -60,7 +70,7 @@ func drawEntry(t *rapid.T, s State) *Entry {
 	for i := range small("changes") {
 		key := fmt.Sprint("k", small("key"))
 		reply := &Reply{Number: small("number")}
-		switch rapid.IntRange(0, 6).Draw(t, "change") {
+		switch rapid.IntRange(0, 12).Draw(t, "change") {
 		case 0:
 			id := &ReminderID{DueMs: step() - step(), Number: s.nextReminder + i + 1, Relative: e.Clock != nil && small("relative") > 2}
 			e.Added = append(e.Added, &Reminder{Id: id, Key: key, Failures: rapid.Uint32Range(0, 1).Draw(t, "failures")})
@@ -76,6 +86,20 @@ func drawEntry(t *rapid.T, s State) *Entry {
 			e.Cancelled = append(e.Cancelled, key)
 		case 6:
 			e.Closed = append(e.Closed, small("node"))
+		case 7, 8:
+			e.Effects = append(e.Effects, effects.Put(&effects.Item{
+				Number: small("item"), Place: allPlaces[small("place")-1], Key: key, OtherKind: key, Message: &anypb.Any{TypeUrl: key},
+				KindId: small("kind") / 3, Waits: small("waits") > 2, DueMs: step(), Failures: rapid.Uint32Range(0, 1).Draw(t, "failures"),
+			}))
+		case 9:
+			e.Effects = append(e.Effects, effects.Remove(small("item")), effects.DropEvents(small("event")))
+		case 10:
+			e.Effects = append(e.Effects, effects.Publish(&effects.Event{Number: s.effectState().Last() + small("event"), Key: key}))
+		case 11:
+			e.Effects = append(e.Effects, effects.Advance(&effects.Stream{Kind: key, Epoch: small("epoch"), KindId: small("kind") / 3, Number: small("number")}),
+				effects.Begin(&effects.Epoch{Id: small("epoch"), Floor: small("floor")}))
+		case 12:
+			e.Added = append(e.Added, &Reminder{Id: &ReminderID{Number: s.nextReminder + i + 1}, Key: key, Name: fmt.Sprint(s.last, i)})
 		}
 	}
 	return e

@@ -31,17 +31,25 @@ func WithRequestID(id string) Option {
 //
 // Errors are those of package partition, for errors.Is. Only after [partition.ErrUnknownOutcome] the request may have taken effect.
 func Request(ctx context.Context, as *actor.ActorSystem, kind, key string, msg proto.Message, opts ...Option) (proto.Message, error) {
-	q, failure := newMessage(kind, key, msg)
+	q, failure := newRequest(kind, key, msg, opts)
 	if failure != nil {
 		return nil, failure.AsError()
+	}
+	return ask(ctx, as, q)
+}
+
+func newRequest(kind, key string, msg proto.Message, opts []Option) (*request, *partition.Failed) {
+	q, failure := newMessage(kind, key, msg)
+	if failure != nil {
+		return nil, failure
 	}
 	for _, opt := range opts {
 		opt(q)
 	}
 	if len(q.id) > maxIDBytes {
-		return nil, failed(partition.CodeInvalid, "the id of a request to %s/%s has %d bytes: want at most %d", kind, key, len(q.id), maxIDBytes).AsError()
+		return nil, failed(partition.CodeInvalid, "the id of a request to %s/%s has %d bytes: want at most %d", kind, key, len(q.id), maxIDBytes)
 	}
-	return ask(ctx, as, q)
+	return q, nil
 }
 
 // Target names a partition of a replicated state machine.

@@ -1,0 +1,130 @@
+package ringactor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
+)
+
+// Harness runs durable kinds in a test, without a cluster and with a clock that stands still until
+// [Harness.Advance]. It is a [Node] for [Request], [Scan], [Watch] and [Handler]:
+//
+//	h := ringactor.NewHarness(t, orders.With(ringactor.Activity(fakeCharge)), stock)
+//	_, err := ringactor.Request[*pb.Placed](ctx, h, orders, "o-1", &pb.Place{})
+//	h.Advance(time.Hour)
+//
+// A request returns when all messages and activities that follow from it are done, except for those
+// that fail: they are tried again as the clock advances. Activities run one after the other on the
+// caller's goroutine, without a timeout, and must not call the harness. A watch ends after the last
+// event so far. It has no faults, actors or machine kinds; package testkit has. Safe for concurrent
+// use.
+type Harness struct {
+	t      TestingT
+	mu     sync.Mutex
+	local  *durable.Local
+	system func() *actor.ActorSystem
+}
+
+// TestingT is what a [Harness] needs of a *testing.T.
+type TestingT interface {
+	Helper()
+	Errorf(format string, args ...any)
+	Context() context.Context
+}
+
+// NewHarness returns a harness whose kinds have no keys yet. Its clock is at the start of the year
+// 2000, in UTC. It fails the test if a kind is invalid, or if keys never come to rest.
+func NewHarness(t TestingT, kinds ...Kind) *Harness {
+	t.Helper()
+	cfg := Config{NodeID: 1, Kinds: kinds}
+	cfg.EnsureDefaults()
+	faults := []error{cfg.Validate()}
+	var configs []durable.Config
+	for _, k := range kinds {
+		if k.handler == nil {
+			faults = append(faults, fmt.Errorf("kind %q was not made by Durable", k.Name))
+			continue
+		}
+		configs = append(configs, durable.Config{Group: partition.Group{Kind: k.Name}, Handler: k.handler, IDRetention: k.idRetention, Settings: k.settings})
+	}
+	if err := errors.Join(faults...); err != nil {
+		t.Errorf("NewHarness: %v", err)
+	}
+	start := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
+	system := sync.OnceValue(func() *actor.ActorSystem { return actor.NewActorSystem() })
+	return &Harness{t: t, local: durable.NewLocal(start, configs), system: system}
+}
+
+// Now returns the time of the clock.
+func (h *Harness) Now() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.local.Now()
+}
+
+// Advance moves the clock forward. Reminders and further attempts happen on the way, each at its
+// time.
+func (h *Harness) Advance(d time.Duration) {
+	h.t.Helper()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.advance(d)
+}
+
+func (h *Harness) advance(d time.Duration) {
+	h.t.Helper()
+	if err := h.local.Advance(h.t.Context(), d); err != nil {
+		h.t.Errorf("the harness gave up: %v", err)
+	}
+}
+
+// Stuck describes what an operator would have to look at, one line each: dead letters, and the
+// messages, activities and reminders whose last attempt has failed.
+func (h *Harness) Stuck() []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.local.Stuck()
+}
+
+// System makes the harness a [Node]. The system has no actors, and doesn't reach the kinds.
+func (h *Harness) System() *actor.ActorSystem { return h.system() }
+
+func (h *Harness) request(ctx context.Context, kind, key string, message proto.Message, options []RequestOption) (proto.Message, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", ErrUnavailable, kind, key, err)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	defer h.advance(0)
+	return router.RequestLocal(h.local, kind, key, message, options...)
+}
+
+// readOf sends a request of the runtime to a kind of a harness.
+func readOf[T proto.Message](h *Harness, kind string, request proto.Message) (T, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return typed[T](h.local.Serve(kind, request))
+}
+
+func (h *Harness) nextEvents(kind, key string, next NextEvents) (*Events, error) {
+	if key == "" && !next.AllKeys {
+		return nil, fmt.Errorf("%w: a key of kind %q is empty", ErrInvalid, kind)
+	}
+	if next.AllKeys {
+		key = ""
+	}
+	return watch.Read(&watch.Pull{Kind: kind, Key: key, After: next.After}, func(m *effects.ReadEvents) (*effects.EventPage, error) {
+		return readOf[*effects.EventPage](h, kind, m)
+	})
+}
