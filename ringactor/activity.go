@@ -38,7 +38,10 @@ type Failure = durable.Failure
 // A later Activity for the same type In replaces an earlier one, so a test can give a kind a fake.
 func Activity[In, Out proto.Message](run func(ctx context.Context, id string, message In) (Out, error), options ...ActivityOption) KindOption {
 	var none In
-	a := effects.Activity{Message: proto.MessageName(none)}
+	var a effects.Activity
+	if proto.Message(none) != nil { // or In is an interface
+		a.Message = typeOf[In]{}
+	}
 	if run != nil {
 		a.Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error) {
 			in, ok := message.(In)

@@ -112,16 +112,27 @@ func Renamed(from, to string) KindOption {
 // The state, the answer and all that one turn asks for have at most 3 MiB together. A handler that
 // blocks stops all keys of its partition; the log and the status then name its key and its stack.
 func Durable[S proto.Message](name string, handler func(turn *Turn, state S, message proto.Message) (proto.Message, error), options ...KindOption) Kind {
-	var none S
 	k := Kind{Name: name, Type: metadata.KindDurable, Partitions: 16, ReplicationFactor: 3, handler: wrapHandler(handler)}
-	k.settings.State = none.ProtoReflect().Type()
+	k.settings.State = typeOf[S]{}
 	return k.With(options...)
 }
+
+// typeOf is the type of the messages M, which it inspects only when it is used. Kinds are package
+// variables, and the generated code of the same package panics before its init functions have run.
+type typeOf[M proto.Message] struct{}
+
+func (typeOf[M]) Zero() protoreflect.Message {
+	var none M
+	return none.ProtoReflect()
+}
+
+func (t typeOf[M]) New() protoreflect.Message                  { return t.Zero().New() }
+func (t typeOf[M]) Descriptor() protoreflect.MessageDescriptor { return t.Zero().Descriptor() }
 
 // wrapHandler returns a handler of encoded states that decodes the state, calls handler, and encodes the result.
 func wrapHandler[S proto.Message](handler func(*Turn, S, proto.Message) (proto.Message, error)) durable.Handler {
 	var none S
-	stateType := none.ProtoReflect().Type()
+	stateType := typeOf[S]{}
 	return func(turn *Turn, before []byte, message proto.Message) ([]byte, proto.Message, error) {
 		state, ok := stateType.New().Interface().(S)
 		if !ok {

@@ -41,7 +41,7 @@ type Settings struct {
 
 // Activity runs the messages of one type that turns start.
 type Activity struct {
-	Message     protoreflect.FullName
+	Message     protoreflect.MessageType
 	Run         func(ctx context.Context, id string, message proto.Message) (proto.Message, error)
 	Timeout     time.Duration
 	Concurrency int
@@ -60,7 +60,7 @@ func (s Settings) WithDefaults() Settings {
 func (s *Settings) Activity(message *anypb.Any) Activity {
 	found, name := Activity{}, s.Renames.Current(message).MessageName()
 	for _, a := range s.Activities {
-		if a.Message == name {
+		if a.Message != nil && a.Message.Descriptor().FullName() == name {
 			found = a
 		}
 	}
@@ -80,11 +80,11 @@ func (s *Settings) Validate() error {
 	}
 	for _, a := range s.Activities {
 		switch {
-		case a.Run == nil || a.Message == "":
+		case a.Run == nil || a.Message == nil:
 			faults = append(faults, errors.New("an activity needs a function that takes one generated type of message"))
 		case a.Timeout < 0 || a.Attempts < 0 || a.Concurrency < 0 || a.Concurrency > MaxActivityConcurrency:
 			faults = append(faults, fmt.Errorf("the activity for %s has a timeout of %v, %d attempts and a concurrency of %d: want no negative value, and a concurrency up to %d",
-				a.Message, a.Timeout, a.Attempts, a.Concurrency, MaxActivityConcurrency))
+				a.Message.Descriptor().FullName(), a.Timeout, a.Attempts, a.Concurrency, MaxActivityConcurrency))
 		}
 	}
 	for _, r := range s.Renames {
