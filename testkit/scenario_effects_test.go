@@ -62,6 +62,7 @@ func TestScenarioActivitiesEndWithTheirTimeAndTheirLeader(t *testing.T) {
 		hang, most, causes = true, 0, map[error]int{}
 		formed(w)
 		w.Await("the kind is placed", 30*time.Second, placed(kind, w.Nodes()...))
+		w.RunFor(time.Minute) // the leaders are balanced
 		leader := leaderOf(w, kind.Name, 0)
 		from := w.NodesWithout(leader)[0]
 		for range 5 {
