@@ -76,8 +76,12 @@ func process(ctx context.Context, args []string) error {
 	case durable1:
 		sample, err = load(ctx, request, 1, j.For)
 		sample.Value = float64(sample.P50.Nanoseconds()) / 1000
-	case durable64:
-		sample, err = load(ctx, request, 64, j.For)
+	case durable64, transfer64:
+		if j.Case == transfer64 && j.System == rivven {
+			sample, err = transfers(ctx, request, j.For)
+		} else {
+			sample, err = load(ctx, request, 64, j.For)
+		}
 	case afterKill:
 		sample, err = outage(ctx, request, (*os.Process).Kill)
 	case afterCut:

@@ -2,6 +2,7 @@ package routesuite
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"go.uber.org/zap"
@@ -16,7 +17,13 @@ import (
 )
 
 func numbers(options ...ringactor.KindOption) ringactor.Kind {
-	return ringactor.Durable("number", func(_ *ringactor.Turn, number *wrapperspb.Int64Value, request proto.Message) (proto.Message, error) {
+	return ringactor.Durable("number", func(t *ringactor.Turn, number *wrapperspb.Int64Value, request proto.Message) (proto.Message, error) {
+		if m, ok := request.(*wrapperspb.BoolValue); ok {
+			if !m.GetValue() {
+				return number, nil
+			}
+			t.Send("number", receiver(rand.IntN(transferKeys)), add) //nolint:gosec // only spreads the load
+		}
 		return handle(number, request), nil
 	}, options...)
 }

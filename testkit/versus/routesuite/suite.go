@@ -16,16 +16,18 @@ import (
 const (
 	rivven        = "rivven"
 	onePartition  = "rivven-one-partition"
+	noTransfer    = "rivven-without-transfer"
 	protoCluster  = "protoactor-cluster"
 	grainRedis    = "grain+redis"
 	grainPostgres = "grain+postgres"
 )
 
 const (
-	durable1  = "durable/1"
-	durable64 = "durable/64"
-	afterKill = "unavailable-after-kill"
-	afterCut  = "unavailable-after-cut"
+	durable1   = "durable/1"
+	durable64  = "durable/64"
+	transfer64 = "transfer/64"
+	afterKill  = "unavailable-after-kill"
+	afterCut   = "unavailable-after-cut"
 )
 
 // ready is the line that a server prints once it serves keys.
@@ -50,7 +52,9 @@ func Suite() runner.Suite {
 			Settings: "as protoactor-cluster; INSERT … ON CONFLICT DO UPDATE before the answer, up to 64 connections a node; one server with fsync and synchronous_commit on"},
 	}
 	systems = append(systems, runner.System{Name: onePartition, Modules: []string{"github.com/hupe1980/rivven-cluster"},
-		Settings: "as rivven, with ringactor.Partitions(1), so that all requests share the same entries and syncs"})
+		Settings: "as rivven, with ringactor.Partitions(1), so that all requests share the same entries and syncs"},
+		runner.System{Name: noTransfer, Modules: []string{"github.com/hupe1980/rivven-cluster"},
+			Settings: "as rivven in durable/64, beside the same requests when each also sends a message to another key"})
 	measures := map[string]runner.Measure{rivven: measure, protoCluster: measure}
 	for i, s := range systems {
 		d, ok := databases[s.Name]
@@ -71,6 +75,8 @@ func Suite() runner.Suite {
 	return runner.Suite{Name: "route", Process: process, Systems: systems, Cases: []runner.Case{
 		{Name: durable1, Unit: "µs", Measure: measures},
 		{Name: durable64, Unit: "per second", Measure: throughput, Limits: three},
+		{Name: transfer64, Unit: "per second", Measure: map[string]runner.Measure{rivven: measure, noTransfer: measure},
+			Limits: []runner.Limit{{Against: noTransfer, AtLeast: 0.4}}},
 		{Name: afterKill, Unit: "ms", Measure: outages, Limits: []runner.Limit{{Against: protoCluster, AtMost: 0.1}}},
 		{Name: afterCut, Unit: "ms", Measure: outages},
 	}}
@@ -86,7 +92,9 @@ type job struct {
 	Database     string      // address
 }
 
-func (j job) isRivven() bool { return j.System == rivven || j.System == onePartition }
+func (j job) isRivven() bool {
+	return j.System == rivven || j.System == onePartition || j.System == noTransfer
+}
 func (j job) isClient() bool { return j.Number == servers }
 
 // measure starts the servers and the client, whose last line is the sample.

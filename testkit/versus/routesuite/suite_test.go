@@ -33,6 +33,16 @@ func TestKeysAnswerAgainAfterTheirServerIsLost(t *testing.T) {
 	}
 }
 
+func TestAllTransfersArrive(t *testing.T) {
+	if testing.Short() {
+		t.Skip("real processes: skipped with -short")
+	}
+	sample, err := measure(t.Context(), runner.Round{Suite: "route", Case: transfer64, System: rivven, For: 2 * time.Second})
+	if err != nil || sample.Value <= 0 {
+		t.Errorf("%v a second, %v", sample.Value, err)
+	}
+}
+
 func TestDatabasesKeepStates(t *testing.T) {
 	for name, d := range databases {
 		t.Run(name, func(t *testing.T) {
