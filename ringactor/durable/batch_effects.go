@@ -251,9 +251,13 @@ func (b *batch) dropOldEvents() {
 	if !hasOldEvents(&b.effects, settings, b.nowMs()) {
 		return
 	}
+	keep := int64(settings.EventBytes)
 	bytes, count, upTo := b.effects.EventBytes(), 0, uint64(0)
+	if bytes > keep {
+		keep -= keep / 8 // or each event would be followed by an entry that drops one
+	}
 	for e := range b.effects.Events("", 0) {
-		if count == eventsDroppedPerEntry || bytes <= int64(settings.EventBytes) && b.nowMs()-e.GetElapsedMs() <= settings.EventTime.Milliseconds() {
+		if count == eventsDroppedPerEntry || bytes <= keep && b.nowMs()-e.GetElapsedMs() <= settings.EventTime.Milliseconds() {
 			break
 		}
 		bytes -= e.Memory()

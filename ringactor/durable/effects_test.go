@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	_ "time/tzdata"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -271,6 +272,42 @@ func TestGoldenSnapshotWithEffects(t *testing.T) {
 	}
 	if reread(t, state).Digest() != state.Digest() {
 		t.Errorf("%s has another digest than its state", file)
+	}
+}
+
+func TestEventsAtTheirSizeCostFewEntries(t *testing.T) {
+	const limit, events = 64 << 10, 1000
+	s := newSolo(t, Config{Settings: effects.Settings{EventBytes: limit}, Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+		turn.Publish(m)
+		return nil, nil, nil
+	}})
+	drops, before := 0, int64(0)
+	for range events {
+		s.run(s.request("k", "", one))
+		bytes := s.replica.effects().EventBytes()
+		if bytes > limit {
+			t.Fatalf("the events have %d bytes", bytes)
+		}
+		if bytes <= before {
+			drops++
+		}
+		before = bytes
+	}
+	if drops == 0 || drops > events/10 {
+		t.Errorf("%d of %d events were followed by a drop", drops, events)
+	}
+}
+
+func TestCronWhenClocksChange(t *testing.T) {
+	for after, want := range map[string]string{
+		"2026-03-28T12:00:00Z": "2026-03-30T00:30:00Z", // the night in between has no 2:30
+		"2026-10-24T12:00:00Z": "2026-10-25T00:30:00Z",
+		"2026-10-25T00:30:00Z": "2026-10-25T01:30:00Z",
+	} {
+		at, _ := time.Parse(time.RFC3339, after)
+		if next, err := nextCron("CRON_TZ=Europe/Berlin 30 2 * * *", at); err != nil || next.UTC().Format(time.RFC3339) != want {
+			t.Errorf("after %s comes %v, want %s: %v", after, next.UTC(), want, err)
+		}
 	}
 }
 
