@@ -10,7 +10,7 @@ lint:
 	cd testkit/versus && go tool -modfile=../../.ci/tools/go.mod golangci-lint run ./...
 fuzz: ; bash .ci/fuzz $(FUZZTIME)
 bench: ; go test -run '^$$' -bench . -benchmem ./...
-sim: ; go test -count=1 -v -timeout 60m ./testkit -run '^Test(Cluster|Durable)$$' -testkit.seeds=150 -testkit.twice
+sim: ; go test -count=1 -v -timeout 60m ./testkit -run '^Test(Cluster|Durable|Bank)$$' -testkit.seeds=150 -testkit.twice
 e2e: ; RIVVEN_LONG_TESTS=1 go test -count=1 -v ./node/e2e -timeout 60m -e2e.kills=$(KILLS)
 proto: ; bash .ci/proto
 release: ; go run -C node/deploy/release . -root $(CURDIR) -out $(CURDIR)/dist

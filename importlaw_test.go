@@ -112,7 +112,7 @@ var laws = []law{
 	{"node/events", allow(actors, []string{"node/internal/plural", "node/bootstrap", "node/client", "remote", "ringactor/metadata"}, protoactor, protobuf), nil, "the recorder knows the subsystems by their messages"},
 	{"node/bootstrap", allow([]string{"actors", "actors/consensus", "actors/live", "raftactor/logstore", "ringactor/metadata"}, protoactor, zap, protobuf), nil, "bootstrap reaches the group and the remote through messages"},
 	{"testkit", anything, []string{"node/cli/...", "testkit/versus/..."}, "the kit simulates nodes, not the command line"},
-	{"testkit/internal/load", allow(actors, []string{"ringactor", "ringactor/durable", "ringactor/metadata", "ringactor/router", "testkit/check", "testkit/world"}, protoactor, protobuf), nil, "clients use a cluster through its messages"},
+	{"testkit/internal/load", allow(actors, []string{"actors/live", "ringactor", "ringactor/durable", "ringactor/metadata", "ringactor/router", "testkit/check", "testkit/world"}, protoactor, protobuf), nil, "clients use a cluster through its messages"},
 	{"testkit/internal/certificates", allow([]string{"testkit/world"}), nil, "certificates depend on the time of the world alone"},
 	{"testkit/world", allow([]string{"actors", "github.com/orcaman/concurrent-map"}, protoactor, xxhash), nil, "the world knows actors alone, so that tests of every package can use it"},
 	{"testkit/await", nil, nil, "tests of every package wait with it"},

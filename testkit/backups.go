@@ -39,6 +39,7 @@ type backup struct {
 	table metadata.State
 	sums  load.SavedSums
 	calls *load.SavedCalls // nil without Workload.Callers
+	bank  *load.SavedBank  // nil without Workload.Accounts
 }
 
 // startBackups takes backups at a mean interval while there are faults, and one after them.
@@ -93,6 +94,9 @@ func (b *backups) take() {
 	}
 	if w.calls != nil {
 		one.calls = w.calls.BeginBackup()
+	}
+	if w.bank != nil {
+		one.bank = w.bank.BeginBackup()
 	}
 	b.running++
 	n.readBackup(0, nil, func(parts []*node.BackupPart, err error) {
@@ -158,6 +162,9 @@ func (b *backup) check(groups []*node.BackupPart) error {
 	if len(summary.Missing) > 0 || summary.Unchecked != "" {
 		return fmt.Errorf("it lacks %+v", summary.Gaps)
 	}
+	if b.bank != nil {
+		b.bank.Check()
+	}
 	return b.sums.Contain(b.answered)
 }
 
@@ -178,7 +185,8 @@ func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
 		return fmt.Errorf("its metadata don't name group %s", ref.Group)
 	}
 	ofCalls := b.calls != nil && group.Kind == load.CallsKind
-	if group.Kind != "sum" && !ofCalls {
+	ofBank := b.bank != nil && b.bank.Has(group.Kind)
+	if group.Kind != "sum" && !ofCalls && !ofBank {
 		return nil
 	}
 	if group.KindID != kind.GetId() { // a repair may lose what was answered
@@ -190,6 +198,10 @@ func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
 	}
 	if ofCalls {
 		return b.calls.Add(replica.State())
+	}
+	if ofBank {
+		b.bank.Add(group, replica.State())
+		return nil
 	}
 	b.sums = append(b.sums, replica.State())
 	return nil

@@ -42,6 +42,7 @@ func TestHunt(t *testing.T) {
 	t.Run("elections", func(t *testing.T) { testkit.Run(t, electionsHunt()) })
 	t.Run("durable", func(t *testing.T) { testkit.Run(t, durableHunt()) })
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
+	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 }
 
 var lossy = testkit.NetModel{

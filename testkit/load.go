@@ -54,5 +54,26 @@ func (w *World) kindsOf(n *Node) []ringactor.Kind {
 	if w.calls != nil {
 		kinds = append(kinds, w.calls.Kind())
 	}
+	if w.bank != nil {
+		kinds = append(kinds, w.bank.Kinds()...)
+	}
 	return kinds
+}
+
+// startBank starts the bank. If that gets another kind, one node after the other restarts with it.
+func (w *World) startBank(perSecond float64) {
+	w.bank.Start(perSecond)
+	w.After(w.scenario.For/2, func() {
+		if !w.bank.Upgrade() {
+			return
+		}
+		for i, n := range w.nodes {
+			life := n.host.Life()
+			w.After(w.scenario.For/2*time.Duration(i)/time.Duration(len(w.nodes)), func() {
+				if n.Up() && n.host.Life() == life {
+					n.Restart()
+				}
+			})
+		}
+	})
 }

@@ -41,7 +41,7 @@ func (l *productLog) add(n *Node, e zapcore.Entry, fields []zapcore.Field) {
 		n.halted(fmt.Sprint(encoder.Fields["reason"]))
 	case notSent, notTaken:
 		unencodable := e.Message == notSent || strings.Contains(text.String(), "invalid UTF-8")
-		if load := l.world.scenario.Workload; unencodable && load.Callers+load.Groups > 0 {
+		if load := l.world.scenario.Workload; unencodable && load.Callers+load.Accounts+load.Groups > 0 {
 			l.world.Fail("everything can be encoded", "%s", text.String())
 		}
 	case stateDiffers:

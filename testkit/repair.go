@@ -56,7 +56,11 @@ func (c *chaos) haveSurvivors(lost []*Node) bool {
 	w := c.world
 	table := w.observed.table().State()
 	for p := range table.KindPartitions() {
-		group := w.observed.group(table.Kind(p.GetKind()).Group(p).Name())
+		name := table.Kind(p.GetKind()).Group(p).Name()
+		group := w.observed.group(name)
+		if w.bank != nil && w.bank.Applied(name) > group.Last() {
+			return false // the event of an applied entry is on its way
+		}
 		if !slices.ContainsFunc(p.GetReplicas(), func(r *metadata.KindReplica) bool {
 			holder := w.NodeOf(r.GetReplica())
 			if holder == nil || slices.Contains(lost, holder) {

@@ -30,7 +30,14 @@ func (b *backups) restore() {
 	if from.calls != nil {
 		from.calls.Restore()
 	}
+	if from.bank != nil {
+		from.bank.Restore()
+	}
 	served := func(name string) {
+		if w.bank != nil {
+			check := w.bank.Settled()
+			w.Await(name, 3*time.Minute, func(View) error { return check() })
+		}
 		if w.calls != nil {
 			check := w.calls.Settled()
 			w.Await(name, 2*time.Minute, func(View) error { return check() })

@@ -290,6 +290,11 @@ func (w *World) result() result {
 			r.ended[i] += v
 		}
 	}
+	if w.bank != nil {
+		for i, v := range w.bank.Ended {
+			r.ended[i] += v
+		}
+	}
 	if r.failure != nil {
 		r.report, r.log = w.report(60), w.report(1<<20)
 	}

@@ -32,6 +32,9 @@ type Workload struct {
 	// Callers is how many clients use all that durable actors offer: overwrites, refusals, deletes,
 	// reminders, ids, timeouts, odd keys and sizes at the limits. A sequential model checks each key.
 	Callers int
+	// Accounts is how many keys each of two durable kinds has that move money with messages and
+	// activities, set named reminders, and publish events to watchers. A model checks all of it.
+	Accounts int
 	// Backups is the mean time between two backups. Each must fail, or have all that was acknowledged.
 	Backups time.Duration
 	// Restore destroys the cluster after all other checks, and restores one of the Backups.
@@ -71,7 +74,10 @@ func (l Workload) start(w *World) {
 	if l.Callers > 0 {
 		w.calls.Start(l.Callers, l.Rate)
 	}
-	if l.Sums+l.Callers > 0 {
+	if l.Accounts > 0 {
+		w.startBank(l.Rate)
+	}
+	if l.Sums+l.Callers+l.Accounts > 0 {
 		w.Eventually("kinds: the replicas are the wanted ones", 2*time.Minute, Placed)
 	}
 	if l.Backups > 0 {

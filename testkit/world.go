@@ -115,6 +115,7 @@ type World struct {
 	traffic   *load.Traffic // nil where none was asked for
 	sums      *load.Sums
 	calls     *load.Calls
+	bank      *load.Bank
 	backups   *backups
 	reader    reader
 }
@@ -130,6 +131,9 @@ func newWorld(t testing.TB, s Scenario, c world.Config) *World {
 	w.load = w.newLoad()
 	if s.Workload.Callers > 0 {
 		w.calls = load.NewCalls(&w.load, max(s.Workload.Keys, 1))
+	}
+	if s.Workload.Accounts > 0 {
+		w.bank = load.NewBank(&w.load, s.Workload.Accounts)
 	}
 	w.log = newProductLog(w)
 	w.chaos.drainRand = w.SeededRand("drain")

@@ -152,6 +152,9 @@ func (s State) Keys(first string) iter.Seq2[string, []byte] {
 // Reminders returns the number of reminders that wait.
 func (s State) Reminders() int { return s.reminders.Len() }
 
+// Effects returns the messages, activities and events, for the runtime's own checks.
+func (s State) Effects() *effects.State { return s.effectState() }
+
 // nextDue returns the first of the relative reminders or of the others, nil if there is none.
 func (s State) nextDue(relative bool) *Reminder {
 	for r := range s.remindersByTime(relative) {
