@@ -35,6 +35,7 @@ const (
 type courier struct {
 	scanned uint64 // the last number that it has seen in the outbox
 	kinds   map[string]*destination
+	checked effects.Directory // with which the kinds were compared last
 	// unknown has the kinds to which messages can't be sent yet, with the time since when they have
 	// been absent from the metadata, or 0.
 	unknown map[string]time.Duration
@@ -94,11 +95,11 @@ func (s *server) sendMessages(ctx actor.Context, applied *effects.State) {
 
 // isOutdated reports whether a kind that messages go to was created or deleted.
 func (c *courier) isOutdated(directory effects.Directory) bool {
-	outdated := false
-	for name, to := range c.kinds {
-		outdated = outdated || directory.Kind(name) != to.kind
+	if directory == c.checked {
+		return false
 	}
-	return outdated
+	c.checked = directory
+	return slices.ContainsFunc(slices.Sorted(maps.Keys(c.kinds)), func(name string) bool { return directory.Kind(name) != c.kinds[name].kind })
 }
 
 // routeOf returns the route of a message, nil if it can't be sent.

@@ -28,7 +28,7 @@ func PartitionOf(key string, partitions uint32) uint32 {
 // Origin returns Epoch.Origin for a group of a cluster.
 func Origin(cluster, group string) uint64 { return xxhash.Sum64String(cluster + "/" + group) }
 
-// Directory is one state of the metadata. It is immutable.
+// Directory is one state of the metadata. It is immutable and comparable.
 type Directory interface {
 	Kind(name string) Kind
 	// Absent reports whether there is no durable kind of that name and none is about to be
