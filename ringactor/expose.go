@@ -3,8 +3,10 @@ package ringactor
 import (
 	"context"
 	"fmt"
+	"iter"
 	"net/http"
 	"reflect"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -22,15 +24,30 @@ import (
 // the same name, that without the package means the first. Expose panics if M or A is an interface.
 func Expose[M, A proto.Message]() KindOption {
 	message, answer := exposedType[M](), exposedType[A]()
-	return func(k *Kind) { k.exposed = k.exposed.WithMessage(message, answer) }
+	return expose(func(e gateway.Exposed) gateway.Exposed { return e.WithMessage(message(), answer()) })
 }
 
-func exposedType[M proto.Message]() protoreflect.MessageType {
+// ExposeEvent lets HTTP clients follow the events of type E that a durable kind publishes. They
+// don't see its other events. ExposeEvent panics if E is an interface.
+func ExposeEvent[E proto.Message]() KindOption {
+	event := exposedType[E]()
+	return expose(func(e gateway.Exposed) gateway.Exposed { return e.WithEvent(event()) })
+}
+
+// exposure adds a message or an event. It runs only in [Handler]: kinds are package variables, and
+// the generated messages of the same package can't be inspected before its init functions have run.
+type exposure func(gateway.Exposed) gateway.Exposed
+
+func expose(add exposure) KindOption {
+	return func(k *Kind) { k.exposed = append(slices.Clip(k.exposed), add) }
+}
+
+func exposedType[M proto.Message]() func() protoreflect.MessageType {
 	if t := reflect.TypeFor[M](); t.Kind() == reflect.Interface {
 		panic(fmt.Sprintf("ringactor: can't expose the interface %v: name the type of a message", t))
 	}
 	var none M
-	return none.ProtoReflect().Type()
+	return func() protoreflect.MessageType { return none.ProtoReflect().Type() }
 }
 
 // Handler serves what the kinds expose, as protobuf JSON and server-sent events:
@@ -60,11 +77,36 @@ func Handler(n Node, kinds ...Kind) http.Handler {
 }
 
 func (k Kind) forGateway(n Node) gateway.Kind {
+	var exposed gateway.Exposed
+	for _, add := range k.exposed {
+		exposed = add(exposed)
+	}
 	return gateway.Kind{
 		Name:    k.Name,
-		Exposed: k.exposed,
+		Exposed: exposed,
 		Request: func(ctx context.Context, key, id string, message proto.Message) (proto.Message, error) {
 			return Request[proto.Message](ctx, n, k, key, message, WithRequestID(id))
 		},
+		Watch: func(ctx context.Context, key, cursor string) iter.Seq2[gateway.Event, error] {
+			if key == "" {
+				return eventsForGateway(WatchKind(ctx, n, k, Since(Cursor(cursor))))
+			}
+			return eventsForGateway(Watch(ctx, n, k, key, Since(Cursor(cursor))))
+		},
+		CurrentCursor: func(ctx context.Context) (string, error) {
+			cursor, err := CurrentCursor(ctx, n, k)
+			return string(cursor), err
+		},
+	}
+}
+
+func eventsForGateway(events iter.Seq2[Event, error]) iter.Seq2[gateway.Event, error] {
+	return func(yield func(gateway.Event, error) bool) {
+		for e, err := range events {
+			cursor := func() string { return string(e.Cursor()) }
+			if !yield(gateway.Event{Key: e.Key, Sequence: e.Sequence, Time: e.Time, Message: e.Message, Cursor: cursor}, err) {
+				return
+			}
+		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -25,8 +24,8 @@ type Kind struct {
 	// Open returns what this node runs for its replica of a partition. It is called once for each partition and start of the node, from several goroutines, and must not block.
 	Open func(partition.Group) Replica
 
-	idRetention time.Duration   // see RequestIDRetention
-	exposed     gateway.Exposed // see Expose
+	idRetention time.Duration // see RequestIDRetention
+	exposed     []exposure    // see Expose
 	settings    effects.Settings
 	handler     durable.Handler // nil unless Durable has made the kind
 }

@@ -122,6 +122,13 @@ func TestTokensReachOnlyTheirKinds(t *testing.T) {
 			}
 		}
 	}
+	unescaped := request{method: "POST", path: "/v1/kinds/cart/keys/a/b/StringValue", body: `"x"`}
+	for _, token := range []string{"A", "S"} {
+		unescaped.header = bearer(token)
+		if _, body := unescaped.do(t, w.url); !strings.Contains(body, "%2F") {
+			t.Errorf("a slash in a key, with token %s: %s", token, body)
+		}
+	}
 	if calls.Load() != 6 {
 		t.Errorf("%d calls reached the router, want the 6 that are allowed and well-formed", calls.Load())
 	}

@@ -169,6 +169,9 @@ func (s *Server) identify(r *http.Request, needed need) (access.Principal, *clie
 	case !known || !strings.EqualFold(scheme, "bearer"):
 		return access.Principal{}, &client.Error{Code: client.CodeUnauthorized, Message: "the bearer token is missing or wrong"}
 	case lacking != "":
+		if needed.role != noRole && strings.HasPrefix(r.URL.Path, kindsPath) && strings.Contains(r.URL.Path, "/keys/") {
+			lacking += ", because it is no route of a key: write a slash in a key as %2F"
+		}
 		return principal, &client.Error{Code: client.CodeForbidden, Message: fmt.Sprintf("%s has the role %s, and %s %.100s needs %s", principal.Name, principal.Role, r.Method, r.URL.Path, lacking)}
 	}
 	return principal, nil

@@ -74,8 +74,8 @@ func TestStreamHasExposedEventsAndKeepAlives(t *testing.T) {
 		kind.publish(3, &testpb.Add{})
 		c.expect(t, keepAliveInterval, "id: c3\n\n"+keepAlive)
 		kind.publish(4, nil)
-		kind.events <- watched{err: ErrCursorLost}
-		c.expect(t, 0, "id: c4\n\n"+endFrame+`"cursor_lost","message":"the cursor is lost"}`+"\n\n")
+		kind.events <- watched{err: partition.ErrCursorLost}
+		c.expect(t, 0, "id: c4\n\n"+endFrame+`"cursor_lost","message":"the cursor can't be continued"}`+"\n\n")
 		if c.Code != 200 || c.Header().Get("Content-Type") != "text/event-stream" || kind.watches[0] != "a/b " {
 			t.Errorf("status %d, header %v, watched %q", c.Code, c.Header(), kind.watches)
 		}
@@ -102,7 +102,7 @@ func TestStreamsResume(t *testing.T) {
 func TestBadCursorsGetAStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kind := newCart()
-		for err, want := range map[error]code{ErrCursorLost: codeCursorLost, partition.ErrInvalid: codeInvalid} {
+		for err, want := range map[error]code{partition.ErrCursorLost: codeCursorLost, partition.ErrInvalid: codeInvalid} {
 			time.AfterFunc(resumeDelay-time.Millisecond, func() { kind.events <- watched{err: err} })
 			expectFailure(t, kind.do(newRequest("GET", "/v1/kinds/cart/events?after=c1", "")), statuses[want], want, err.Error())
 		}

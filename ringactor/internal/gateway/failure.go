@@ -9,9 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
 
-// ErrCursorLost is the error of Kind.Watch if events after the cursor are no longer kept.
-var ErrCursorLost = errors.New("the cursor is lost")
-
 // code says why a request failed. The codes are those of the admin API, in package client.
 type code string
 
@@ -68,7 +65,7 @@ var knownErrors = []struct {
 	code code
 }{
 	{partition.ErrUnknownOutcome, codeUnknownOutcome},
-	{ErrCursorLost, codeCursorLost},
+	{partition.ErrCursorLost, codeCursorLost}, // a case of ErrInvalid
 	{partition.ErrRefused, codeRefused},
 	{partition.ErrInvalid, codeInvalid},
 	{partition.ErrNotFound, codeNotFound},

@@ -20,7 +20,7 @@ import (
 )
 
 // Kind is a kind as the gateway uses it. The errors of its functions are those of package
-// partition, and [ErrCursorLost].
+// partition.
 type Kind struct {
 	Name    string
 	Exposed Exposed
