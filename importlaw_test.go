@@ -87,6 +87,7 @@ var laws = []law{
 	{"ringactor/internal/effects", allow([]string{"ringactor/internal/records", "ringactor/internal/tree"}, protobuf, xxhash), nil, "the state of messages, activities and events is pure"},
 	{"ringactor/internal/watch", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/effects"}, protoactor, protobuf, xxhash), nil, "the hub reaches partitions through messages"},
 	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/effects", "ringactor/internal/watch"}, protoactor, protobuf), nil, "its calls for callers outside actors wait"},
+	{"ringactor/internal/inspect", allow([]string{"actors/partition", "ringactor/durable", "ringactor/internal/effects", "ringactor/internal/reach"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
 	{"ringactor/router", allow([]string{"actors", "actors/consensus", "actors/partition", "actors/live", "ringactor/durable", "ringactor/internal/effects", "ringactor/internal/watch", "ringactor/metadata"}, protoactor, protobuf, zap, xxhash), nil, "the router reaches servers through messages; its calls for callers outside actors wait"},
 	{"ringactor/observer", allow([]string{"actors", "actors/consensus", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "an observer reaches replicas through messages"},
 	{"ringactor/internal/tree", nil, nil, "a persistent map is a pure data structure"},

@@ -48,5 +48,5 @@
 // # What apps don't need
 //
 // Package node starts the partition manager, which places the partitions, with [Props], [Config],
-// [Reconfigure], [KindTags], [WireTypes] and the tags.
+// [Reconfigure], [KindTags], [WireTypes] and the tags. The admin API looks into kinds with [Inspect].
 package ringactor

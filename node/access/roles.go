@@ -26,7 +26,8 @@ type Permission int
 // The permissions, and who has them beside the role Admin. A role that names kinds has them for
 // these kinds only.
 const (
-	// Describe shows what a kind exposes, but none of its data. Every role has it.
+	// Describe shows what a kind exposes and its figures, but none of its data. Every role
+	// has it.
 	Describe Permission = iota + 1
 	// Watch follows exposed events. Roles have it that name the kind or may read states.
 	Watch

@@ -51,6 +51,13 @@ var inputs = map[string]input{
 	"GET " + kindEventsPath:                      {query: []string{"after"}},
 	"GET " + keyEventsPath:                       {query: []string{"after"}},
 	"POST /v1/kinds/{name}/keys/{key}/{message}": {body: true},
+
+	"GET /v1/kinds/{name}/keys":         {query: []string{"prefix", "after", "limit"}},
+	"GET /v1/kinds/{name}/items":        {query: []string{"key", "place", "type", "stuck", "after", "limit"}},
+	"POST /v1/kinds/{name}/items/retry": {query: []string{"id", "key", "place", "type", "all", "after"}},
+	"POST /v1/kinds/{name}/items/drop":  {query: []string{"id", "key", "place", "type", "all", "after"}},
+	"GET /v1/kinds/{name}/export":       {query: []string{"prefix", "after"}},
+	"POST /v1/kinds/{name}/import":      {query: []string{"existing", "check", "first_line"}, body: true},
 }
 
 var (

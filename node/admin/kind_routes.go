@@ -40,6 +40,7 @@ func (s *Server) kindRouteTable() []kindRoute {
 		{route{http.MethodGet, keyEventsPath, exposed.getEvents}, access.Watch},
 		{route{http.MethodPost, kindsPath + "{name}/keys/{key}/{message}", exposed.postMessage}, access.Call},
 	}
+	table = append(table, inspectHandlers{s}.routes()...)
 	for i, r := range table {
 		table[i].serve = s.trackRequest(inputs[r.method+" "+r.path].only(r.serve))
 	}

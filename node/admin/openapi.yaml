@@ -486,6 +486,204 @@ paths:
         "410": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
 
+  /v1/kinds/{name}/stats:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: The size, rates and latencies of a durable kind.
+      description: The rates and latencies are of the last 30 to 65 seconds.
+      responses:
+        "200":
+          description: The figures of the partitions that answer within three seconds.
+          content: {application/json: {schema: {$ref: "#/components/schemas/KindStats"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/hot-keys:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: The keys of a durable kind with the most turns.
+      description: Needs the permission to read states, and is audited.
+      responses:
+        "200":
+          description: Up to ten keys, the hottest first.
+          content: {application/json: {schema: {$ref: "#/components/schemas/HotKeys"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/keys:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: List the keys that have a state or reminders.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - $ref: "#/components/parameters/keyPrefix"
+        - {name: after, in: query, description: Only keys after this one., schema: {type: string, maxLength: 1024}}
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 keys.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Keys"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/keys/{key}:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/kindKey"
+    get:
+      summary: The state of a key, with its reminders, messages and activities.
+      description: Needs the permission to read states, and is audited.
+      responses:
+        "200":
+          description: The key, with the first page of its items.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Key"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete the state and the reminders of a key.
+      description: The handler is not called. Messages and activities of the key go on.
+      responses:
+        "204": {description: They are deleted.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/items:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: List reminders, open messages, activities and dead letters.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - $ref: "#/components/parameters/itemKey"
+        - $ref: "#/components/parameters/itemPlace"
+        - $ref: "#/components/parameters/itemType"
+        - {name: stuck, in: query, description: Only the items that are stuck., schema: {type: boolean}}
+        - $ref: "#/components/parameters/next"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 items. It may be empty although others follow.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Items"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/items/retry:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Try an item again now, or the selected ones that are stuck.
+      description: Select by id, by key, place and type, or with all. Repeat the request while the answer has next.
+      parameters:
+        - $ref: "#/components/parameters/itemID"
+        - $ref: "#/components/parameters/itemKey"
+        - $ref: "#/components/parameters/itemPlace"
+        - $ref: "#/components/parameters/itemType"
+        - $ref: "#/components/parameters/allItems"
+        - $ref: "#/components/parameters/next"
+      responses:
+        "200":
+          description: How many were retried.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Resolved"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/items/drop:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Give up an item, or the selected ones that are stuck.
+      description: Select as for a retry. A key that waits for a dropped call or activity receives a Failure.
+      parameters:
+        - $ref: "#/components/parameters/itemID"
+        - $ref: "#/components/parameters/itemKey"
+        - $ref: "#/components/parameters/itemPlace"
+        - $ref: "#/components/parameters/itemType"
+        - $ref: "#/components/parameters/allItems"
+        - $ref: "#/components/parameters/next"
+      responses:
+        "200":
+          description: How many were dropped.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Resolved"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/export:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: Read the states and reminders of a durable kind.
+      description: Needs the permission to read states, and is audited. It is no backup.
+      parameters:
+        - $ref: "#/components/parameters/keyPrefix"
+        - $ref: "#/components/parameters/next"
+      responses:
+        "200":
+          description: A page. It may be empty although others follow.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Exported"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/import:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Store lines of an export.
+      description: All lines are checked before one is stored. An error names its line, and says if others were stored.
+      parameters:
+        - {name: existing, in: query, description: What becomes of a line whose key has a state or reminders., schema: {type: string, enum: [refuse, skip, overwrite], default: refuse}}
+        - {name: check, in: query, description: Store nothing., schema: {type: boolean}}
+        - {name: first_line, in: query, description: The number of the first line., schema: {type: integer, minimum: 1, default: 1}}
+      requestBody:
+        description: Up to 4 MiB of JSON Lines, each an ExportLine, for up to 1,000 different keys.
+        required: true
+        content: {application/jsonl: {schema: {type: string}}}
+      responses:
+        "200":
+          description: All lines are stored or skipped.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Imported"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "422": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
   /v1/repair/plan:
     post:
       summary: What a repair would do now. Nothing changes.
@@ -831,6 +1029,13 @@ components:
     kind: {name: name, in: path, required: true, description: The name of a kind., schema: {type: string}}
     kindKey: {name: key, in: path, required: true, description: "At most 1,024 bytes of UTF-8, percent-encoded: a slash is %2F.", schema: {type: string, minLength: 1, maxLength: 1024}}
     cursor: {name: after, in: query, description: "The id of the last frame that the client has, or now. Default: from the oldest event that is kept.", schema: {type: string}}
+    keyPrefix: {name: prefix, in: query, description: Only keys with this prefix., schema: {type: string, maxLength: 1024}}
+    next: {name: after, in: query, description: The field next of the previous answer., schema: {type: string}}
+    itemID: {name: id, in: query, description: The id of an item., schema: {type: string}}
+    itemKey: {name: key, in: query, description: Only the items of this key., schema: {type: string, maxLength: 1024}}
+    itemPlace: {name: place, in: query, description: Only the items in this place., schema: {$ref: "#/components/schemas/Place"}}
+    itemType: {name: type, in: query, description: Only messages with this full name., schema: {type: string}}
+    allItems: {name: all, in: query, description: All items that are stuck., schema: {type: boolean}}
     ifMatch: {name: If-Match, in: header, description: A revision in double quotes., schema: {type: string}}
     ifNoneMatch: {name: If-None-Match, in: header, description: "The key must not exist: *", schema: {type: string, enum: ["*"]}}
 
@@ -1049,6 +1254,10 @@ components:
                   - log_budget
                   - handler_blocked
                   - reminders_failing
+                  - messages_failing
+                  - outbox_stuck
+                  - activities_failing
+                  - dead_letters
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}
@@ -1373,6 +1582,132 @@ components:
         moving: {type: integer, minimum: 0}
         groups: {$ref: "#/components/schemas/GroupCounts"}
         partition_list: {type: array, items: {$ref: "#/components/schemas/KindPartition"}}
+    Place: {type: string, enum: [outbox, inbox, activities, dead_letters, reminders]}
+    Next: {type: string, description: The parameter after for the next page. Absent on the last one.}
+    Unanswered: {type: array, items: {type: integer}, description: The partitions that did not answer.}
+    Payload:
+      type: object
+      description: A state or a message. In an export it has either value or base64.
+      properties:
+        type: {type: string, description: The full protobuf name.}
+        value: {description: "Protobuf JSON, if the leader's program can write it."}
+        base64: {type: string, description: "The encoding, if value is absent or lacks a part of it."}
+    KindStats:
+      type: object
+      required: [keys, bytes, items, per_second, latency, unanswered]
+      properties:
+        keys: {type: integer, description: That have a state.}
+        bytes: {type: integer, description: As one replica of each partition counts in budgets.}
+        items: {type: object, description: The number in each Place., additionalProperties: {type: integer}}
+        per_second:
+          type: object
+          required: [requests, failed_requests, messages, reminders, activities]
+          additionalProperties: {type: number}
+        latency:
+          type: object
+          description: Percentiles of the time from a request's arrival at the leader to its answer.
+          required: [p50_us, p90_us, p99_us]
+          additionalProperties: {type: integer}
+        unanswered: {$ref: "#/components/schemas/Unanswered"}
+    HotKeys:
+      type: object
+      required: [keys, unanswered]
+      properties:
+        keys:
+          type: array
+          items:
+            type: object
+            required: [key, partition, per_second]
+            properties: {key: {type: string}, partition: {type: integer}, per_second: {type: number}}
+        unanswered: {$ref: "#/components/schemas/Unanswered"}
+    Keys:
+      type: object
+      required: [keys, more]
+      properties:
+        keys:
+          type: array
+          items:
+            type: object
+            required: [key, bytes]
+            properties: {key: {type: string}, bytes: {type: integer, description: Of the encoded state.}}
+        more: {type: boolean}
+    Key:
+      type: object
+      required: [key, partition, items]
+      properties:
+        key: {type: string}
+        partition: {type: integer}
+        state: {$ref: "#/components/schemas/Payload"}
+        items: {type: array, items: {$ref: "#/components/schemas/Item"}}
+        next: {$ref: "#/components/schemas/Next"}
+    KeyAddress:
+      type: object
+      required: [kind, key]
+      properties: {kind: {type: string}, key: {type: string}}
+    Item:
+      type: object
+      required: [id, place, key, message, stuck, failures]
+      properties:
+        id: {type: string, description: That of a reminder changes with each attempt.}
+        place: {$ref: "#/components/schemas/Place"}
+        key: {type: string, description: Empty for the dead letter that reports a gap after a repair.}
+        message: {$ref: "#/components/schemas/Payload"}
+        from: {$ref: "#/components/schemas/KeyAddress"}
+        to: {$ref: "#/components/schemas/KeyAddress"}
+        call: {type: boolean, description: The sender waits for an answer.}
+        activity_id: {type: string}
+        name: {type: string, description: Of a reminder.}
+        every_ms: {type: integer}
+        cron: {type: string}
+        since: {type: string, format: date-time}
+        due: {type: string, format: date-time, description: The next attempt.}
+        waits_for: {type: string, description: The id of an earlier message between the same keys.}
+        stuck: {type: boolean, description: "It is a dead letter, has failed, waits for a message that has, or has been in the outbox for a minute."}
+        failures: {type: integer}
+        error: {type: string, description: The last one.}
+    Items:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: "#/components/schemas/Item"}}
+        next: {$ref: "#/components/schemas/Next"}
+    Resolved:
+      type: object
+      required: [count]
+      properties:
+        count: {type: integer}
+        next: {$ref: "#/components/schemas/Next"}
+    ExportLine:
+      type: object
+      required: [key]
+      properties:
+        key: {type: string}
+        continues: {type: boolean, description: It only has further reminders of the line before. Import it in a later request.}
+        state: {$ref: "#/components/schemas/Payload"}
+        reminders:
+          type: array
+          items:
+            type: object
+            required: [due, message]
+            properties:
+              name: {type: string}
+              due: {type: string, format: date-time}
+              relative: {type: boolean, description: "It waits for elapsed time, and not for the wall clock."}
+              every_ms: {type: integer}
+              cron: {type: string}
+              message: {$ref: "#/components/schemas/Payload"}
+    Exported:
+      type: object
+      required: [lines]
+      properties:
+        lines: {type: array, items: {$ref: "#/components/schemas/ExportLine"}}
+        next: {$ref: "#/components/schemas/Next"}
+    Imported:
+      type: object
+      required: [imported, skipped_lines]
+      properties:
+        imported: {type: integer}
+        skipped_lines: {type: array, items: {type: integer}}
     KindPartition:
       type: object
       additionalProperties: false

@@ -116,7 +116,7 @@ func (s spec) check(schema object, value any, at string) error {
 			return fmt.Errorf("%s is %v, want an integer", at, value)
 		}
 	default:
-		want := map[any]string{"string": "string", "boolean": "bool"}[kind]
+		want := map[any]string{"string": "string", "boolean": "bool", "number": "json.Number"}[kind]
 		if got := fmt.Sprintf("%T", value); got != want {
 			return fmt.Errorf("%s is %s, want %v", at, got, kind)
 		}
@@ -533,6 +533,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	judge("PUT /v1/log/level", embedded.url, request{method: "PUT", path: "/v1/log/level"}, 404, client.CodeNotFound)
 
 	exchangeWithKinds(t, judge)
+	exchangeWithShop(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })
 	release := full.occupy(t)

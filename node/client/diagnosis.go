@@ -52,6 +52,10 @@ const (
 	CauseLogBudget          Cause = "log_budget"          // 30: the logs of a node stay above their budget
 	CauseHandlerBlocked     Cause = "handler_blocked"     // 31: the handler of a durable kind doesn't return
 	CauseRemindersFailing   Cause = "reminders_failing"   // 32: the handler of a durable kind fails on reminders
+	CauseMessagesFailing    Cause = "messages_failing"    // 33: the handler of a durable kind keeps failing on messages
+	CauseOutboxStuck        Cause = "outbox_stuck"        // 34: messages of a durable kind are not confirmed
+	CauseActivitiesFailing  Cause = "activities_failing"  // 35: activities of a durable kind keep failing
+	CauseDeadLetters        Cause = "dead_letters"        // 36: a durable kind has dead letters
 )
 
 const firstCauseExitCode = 10
@@ -63,6 +67,7 @@ var Causes = []Cause{
 	CauseUnderReplicated, CauseUnknown, CauseMoveStuck, CauseSnapshotFailing, CauseReplicaProblem, CauseKindUnserved,
 	CauseStateBudget, CauseLogBudget,
 	CauseHandlerBlocked, CauseRemindersFailing,
+	CauseMessagesFailing, CauseOutboxStuck, CauseActivitiesFailing, CauseDeadLetters,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

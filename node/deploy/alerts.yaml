@@ -180,6 +180,42 @@ groups:
           description: They are kept and tried again, but their work is not done.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenremindersfailing
 
+      - alert: RivvenMessagesFailing
+        expr: max by (job) (rivven_health_findings{cause="messages_failing"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A handler keeps failing on messages
+          description: They are tried again, and hold up later messages between the same keys.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenmessagesfailing
+
+      - alert: RivvenOutboxStuck
+        expr: max by (job) (rivven_health_findings{cause="outbox_stuck"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Messages of a durable kind are not delivered
+          description: A full outbox refuses requests.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenoutboxstuck
+
+      - alert: RivvenActivitiesFailing
+        expr: max by (job) (rivven_health_findings{cause="activities_failing"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Activities keep failing
+          description: They are tried again, and their keys wait for the results.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenactivitiesfailing
+
+      - alert: RivvenDeadLetters
+        expr: max by (job) (rivven_health_findings{cause="dead_letters"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A durable kind has dead letters
+          description: Messages were refused, had no receiver, or were lost in a repair.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvendeadletters
+
       - alert: RivvenPartitionsStuck
         expr: max by (job) (rivven_ring_partitions_stuck) > 0
         for: 10m

@@ -321,6 +321,62 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenRemindersFailing",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenMessagesFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="messages_failing"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenMessagesFailing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenOutboxStuck
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="outbox_stuck"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenOutboxStuck",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenActivitiesFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="activities_failing"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenActivitiesFailing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenDeadLetters
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="dead_letters"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenDeadLetters",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenPartitionsStuck
     interval: 1m
     input_series:

@@ -41,6 +41,7 @@ func (s *server) answer(ctx actor.Context, b *batch) {
 		}
 		if !r.ofRuntime {
 			answered++
+			s.countRequest(r, reply)
 		}
 		if byRouter[r.router] == nil {
 			order = append(order, r.router)

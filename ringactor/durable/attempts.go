@@ -120,6 +120,7 @@ func (s *server) noteAttempt(ctx actor.Context, a *attempt, o outcome) {
 		actors.Of(ctx).Tracer().Record(trace, "activity "+name, a.began, s.env.Now(), "rivven.kind", s.cfg.Group.Kind, "rivven.outcome", outcomeName(o.failed, o.final))
 	}
 	s.metrics.activities.count(o.failed, o.final)
+	s.review.load.current.activities++
 	if o.failed == nil || o.final {
 		return
 	}

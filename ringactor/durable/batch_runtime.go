@@ -51,7 +51,7 @@ func (b *batch) serve(r *request) *Reply {
 	case *effects.ReadKeys:
 		answer = b.base.readKeys(m)
 	default:
-		return nil
+		return b.inspect(reply, request)
 	}
 	if reply.Failed == nil {
 		reply.Message = consensus.Pack(answer)
@@ -109,7 +109,7 @@ func (b *batch) operate(r *request) (*anypb.Any, *partition.Failed) {
 	case *effects.Resolve:
 		err = b.resolve(m)
 	default:
-		err = invalidTurn("%T is no request", request)
+		return b.intervene(r, request)
 	}
 	if err != nil {
 		return nil, failure(r.key, err)

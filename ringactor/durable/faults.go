@@ -74,7 +74,7 @@ func (s *server) reportReminders(ctx actor.Context) {
 	failing := s.head.failing > 0
 	if failing {
 		problem.Message = fmt.Sprintf("the handler has failed on %d reminders%s", s.head.failing, s.faults.lastReminder)
-		problem.NextStep = "deploy a handler that accepts them, or let their keys cancel them; each is tried again within five minutes"
+		problem.NextStep = fmt.Sprintf(`deploy a handler that accepts them, which is tried within five minutes, or give them up with "rivven-node kinds drop %s --place reminders"`, s.cfg.Group.Kind)
 	}
 	if failing || s.faults.reported {
 		actors.ReportProblem(ctx.ActorSystem(), problem)

@@ -69,6 +69,7 @@ func (s *server) queueReminders(ctx actor.Context) {
 func (s *server) reminded(r *request, reply *Reply) {
 	s.reminders.queued--
 	s.metrics.reminders.Add(1)
+	s.review.noteReminder(r, reply)
 	if failed := reply.GetFailed(); failed != nil {
 		s.noteFailedReminder(r, failed)
 	}

@@ -106,6 +106,7 @@ type server struct {
 	counted   [len(allPlaces)]int // this partition's share of the gauges of items
 
 	faults      faults
+	review      review
 	watchdog    *watchdog // nil until the first turn
 	watchdogPID *actor.PID
 }
@@ -141,6 +142,7 @@ func (s *server) Receive(ctx actor.Context) {
 			s.closeSessions()
 			s.recheckClock(ctx)
 			s.reportReminders(ctx)
+			s.reviewState(ctx)
 			s.checkAttempts(ctx)
 			s.countItems()
 			s.advance(ctx)
@@ -228,6 +230,7 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.holds = nil
 	s.countItems()
 	s.reportReminders(ctx)
+	s.resetReview(ctx)
 	for _, r := range s.sortedRouters() {
 		if len(r.open) > 0 {
 			s.redirect(ctx, r.pid, r.stream)

@@ -113,6 +113,7 @@ func (s *server) reportEffects(ctx actor.Context, b *batch) {
 
 func (s *server) noteMessage(ctx actor.Context, h handled) {
 	s.metrics.messages.count(h.failed, h.final)
+	s.review.load.countMessage(h.key)
 	if h.trace != "" {
 		actors.Of(ctx).Tracer().Record(h.trace, "message "+string(h.message.MessageName()), time.UnixMilli(h.item.GetSinceMs()), s.env.Now(),
 			"rivven.kind", s.cfg.Group.Kind, "rivven.outcome", outcomeName(h.failed, h.final))

@@ -189,7 +189,7 @@ func TestHandler(t *testing.T) {
 			}
 		}
 	}
-	if len(seen) != 10 { // index, style, six scripts, icon, font
+	if len(seen) != 11 { // index, style, seven scripts, icon, font
 		t.Errorf("the page has %d files: %v", len(seen), seen)
 	}
 	for _, other := range [][2]string{{http.MethodPost, "/"}, {http.MethodGet, "/console/"}, {http.MethodGet, "/console/none.js"}, {http.MethodGet, "/v1/status"}} {

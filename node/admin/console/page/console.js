@@ -2,6 +2,7 @@
 
 import { ApiError, follow, get, token } from "./api.js";
 import { patch } from "./dom.js";
+import { insideActions, insideSection, readStats } from "./inside.js";
 import { addEvent, assignColors, collectionsOf, verdictOf } from "./model.js";
 import { page } from "./views.js";
 
@@ -26,6 +27,7 @@ const state = {
   partition: null, // that the user points to
   node: null, // that the user points to
   filter: "all",
+  inside: null, // what was read of the selected durable kind
 };
 
 let drawn = false;
@@ -36,7 +38,7 @@ function render() {
   drawn = true;
   queueMicrotask(() => {
     drawn = false;
-    patch(document.getElementById("app"), page(state));
+    patch(document.getElementById("app"), page(state, insideSection(state)));
     if (state.needsToken && document.activeElement === document.body) document.getElementById("token").focus();
     document.title = state.status && !state.error ? `${verdictOf(state.status).headline} – rivven` : "rivven";
   });
@@ -49,6 +51,8 @@ async function readState() {
   render(); // the leaders of a kind's partitions take longer if nodes don't answer
   const collections = collectionsOf(status);
   const selected = collections.find(({ id }) => id === state.selected) ?? collections[0];
+  const durable = selected?.type === "kind" && status.kinds.some(({ name, type }) => name === selected.name && type === "durable");
+  readStats(state, durable ? selected.name : undefined).then(render);
   if (selected?.type === "kind") {
     const kind = await get(`v1/kinds/${encodeURIComponent(selected.name)}?stale=true`).catch(() => null);
     if (kind) state.kinds.set(selected.name, kind);
@@ -97,7 +101,7 @@ function refreshSoon() {
 function onUnauthorized() {
   state.refused = token.get() !== "";
   token.clear();
-  Object.assign(state, { needsToken: true, hasToken: false, error: null, status: null });
+  Object.assign(state, { needsToken: true, hasToken: false, error: null, status: null, inside: null });
   stopFollowing();
 }
 
@@ -132,6 +136,7 @@ function stopFollowing() {
 }
 
 const actions = {
+  ...insideActions(state),
   select(element) {
     state.selected = element.value;
     state.partition = null;
@@ -157,7 +162,7 @@ for (const [type, selector] of [["click", "button[data-action]"], ["change", "se
     const element = event.target.closest(selector);
     if (!element) return;
     if (type === "submit") event.preventDefault();
-    actions[element.dataset.action](element);
+    actions[element.dataset.action](element)?.then(render);
     render();
   });
 }

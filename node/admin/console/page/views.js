@@ -17,7 +17,7 @@ const time = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-di
 
 // withCommands marks the commands in a text. Their words are not broken, because a flag that is cut in two is easily misread.
 const withCommands = (text) => text.split(/"(rivven-node [^"]*)"/).map((part, i) => (i % 2 ? command(part) : part));
-const command = (text) => h("code", {}, text.split(" ").map((word, i) => [i > 0 && " ", h("span", { class: "word" }, word)]));
+export const command = (text) => h("code", {}, text.split(" ").map((word, i) => [i > 0 && " ", h("span", { class: "word" }, word)]));
 
 const chip = (state, id) => h("span", { class: `chip owner-${state.colors.get(id)}`, "aria-hidden": "true" }, id < 100 ? String(id) : "");
 
@@ -45,9 +45,9 @@ function banner(state) {
   );
 }
 
-const fact = (name, value, detail) => h("div", {}, h("dt", {}, name), h("dd", {}, value, detail && h("span", { class: "quiet" }, ` ${detail}`)));
+export const fact = (name, value, detail) => h("div", {}, h("dt", {}, name), h("dd", {}, value, detail && h("span", { class: "quiet" }, ` ${detail}`)));
 
-const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
+export const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
 const maxFindings = 8;
 
 function findingList(findings) {
@@ -224,9 +224,9 @@ function failure(state) {
   );
 }
 
-// page returns the whole page.
-export function page(state) {
+// page returns the whole page, which ends with a further section or null.
+export function page(state, last) {
   if (state.needsToken) return h("div", { id: "app" }, header(state), h("main", {}, tokenForm(state)));
   if (!state.status) return h("div", { id: "app" }, header(state), h("main", {}, state.error ? failure(state) : h("p", { class: "gate quiet" }, "Asking the node.")));
-  return h("div", { id: "app", class: state.error ? "outdated" : "" }, header(state), state.error && banner(state), h("main", {}, verdict(state), nodes(state), partitions(state), events(state)));
+  return h("div", { id: "app", class: state.error ? "outdated" : "" }, header(state), state.error && banner(state), h("main", {}, verdict(state), nodes(state), partitions(state), events(state), last));
 }

@@ -86,6 +86,9 @@ var ringCodes = map[partition.Code]client.Code{
 	partition.CodeUnknownOutcome: client.CodeUnknownOutcome,
 	partition.CodeBusy:           client.CodeBusy,
 	partition.CodeUnavailable:    client.CodeUnavailable,
+	partition.CodeRefused:        client.CodeRefused,
+	partition.CodeTooLarge:       client.CodeTooLarge,
+	partition.CodePanicked:       client.CodePanicked,
 }
 
 // GroupError adds the group's name to an error. A group that did not answer is reported as unavailable, because nothing was changed.

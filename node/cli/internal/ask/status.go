@@ -68,6 +68,10 @@ var causeTexts = map[client.Cause]string{
 	client.CauseKindUnserved:       "no leader handles the requests of a kind",
 	client.CauseHandlerBlocked:     "the handler of a durable kind doesn't return",
 	client.CauseRemindersFailing:   "the handler of a durable kind fails on reminders",
+	client.CauseMessagesFailing:    "a handler keeps failing on messages",
+	client.CauseOutboxStuck:        "messages of a durable kind are not confirmed",
+	client.CauseActivitiesFailing:  "activities of a durable kind keep failing",
+	client.CauseDeadLetters:        "a durable kind has dead letters",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }

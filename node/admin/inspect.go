@@ -1,0 +1,201 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// maxImportBody fits the longest line of an export.
+const maxImportBody = 4 << 20
+
+// inspectHandlers let operators look into durable kinds.
+type inspectHandlers struct{ *Server }
+
+func (s inspectHandlers) routes() []kindRoute {
+	const kind = kindsPath + "{name}"
+	return []kindRoute{
+		{route{http.MethodGet, kind + "/stats", s.serving(s.getStats)}, access.Describe},
+		{route{http.MethodGet, kind + "/hot-keys", s.serving(s.getHotKeys)}, access.ReadStates},
+		{route{http.MethodGet, kind + "/keys", s.serving(s.listKeys)}, access.ReadStates},
+		{route{http.MethodGet, kind + "/keys/{key}", s.serving(s.getKey)}, access.ReadStates},
+		{route{http.MethodDelete, kind + "/keys/{key}", s.serving(s.deleteKey)}, adminOnly},
+		{route{http.MethodGet, kind + "/items", s.serving(s.listItems)}, access.ReadStates},
+		{route{http.MethodPost, kind + "/items/retry", s.serving(s.resolveItems(false))}, adminOnly},
+		{route{http.MethodPost, kind + "/items/drop", s.serving(s.resolveItems(true))}, adminOnly},
+		{route{http.MethodGet, kind + "/export", s.serving(s.export)}, access.ReadStates},
+		{route{http.MethodPost, kind + "/import", s.serving(s.importLines)}, adminOnly},
+	}
+}
+
+// inspection returns the body of an answer, or nil if that has none.
+type inspection func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error)
+
+// serving writes the answer without the escapes for HTML, which would change states in an export.
+func (s inspectHandlers) serving(inspect inspection) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		name := r.PathValue("name")
+		if err := metadata.ValidKindName(name); err != nil {
+			return err
+		}
+		body, err := inspect(r.Context(), systemNode{s.cfg.System}, name, r)
+		if err != nil {
+			return err
+		}
+		if body == nil {
+			w.WriteHeader(http.StatusNoContent)
+			return nil
+		}
+		var b bytes.Buffer
+		e := json.NewEncoder(&b)
+		e.SetEscapeHTML(false)
+		if err := e.Encode(body); err != nil {
+			return fmt.Errorf("encoding the answer: %w", err)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Cache-Control", "no-store")
+		w.WriteHeader(http.StatusOK)
+		_, _ = w.Write(b.Bytes()) // the client may have closed the connection
+		return nil
+	}
+}
+
+func (inspectHandlers) getStats(ctx context.Context, n ringactor.Node, name string, _ *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.Stats(ctx)
+}
+
+func (inspectHandlers) getHotKeys(ctx context.Context, n ringactor.Node, name string, _ *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.HotKeys(ctx)
+}
+
+func (inspectHandlers) listKeys(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	limit, badLimit := number(r, "limit")
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err = cmp.Or(badLimit, err); err != nil {
+		return nil, err
+	}
+	return kind.Keys(ctx, r.URL.Query().Get("prefix"), r.URL.Query().Get("after"), limit)
+}
+
+func (inspectHandlers) getKey(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.Key(ctx, r.PathValue("key"))
+}
+
+func (inspectHandlers) deleteKey(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return nil, kind.Delete(ctx, r.PathValue("key"))
+}
+
+func (inspectHandlers) listItems(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	limit, badLimit := number(r, "limit")
+	stuck, badFlag := flag(r, "stuck")
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err = cmp.Or(badLimit, badFlag, err); err != nil {
+		return nil, err
+	}
+	q := r.URL.Query()
+	return kind.Select(q.Get("key"), q.Get("place"), q.Get("type")).Items(ctx, stuck, q.Get("after"), limit)
+}
+
+func (inspectHandlers) resolveItems(drop bool) inspection {
+	return func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+		if err := checkSelection(r); err != nil {
+			return nil, err
+		}
+		kind, err := ringactor.Inspect(ctx, n, name)
+		if err != nil {
+			return nil, err
+		}
+		q := r.URL.Query()
+		if q.Has("id") {
+			return kind.ResolveOne(ctx, drop, q.Get("id"))
+		}
+		return kind.Select(q.Get("key"), q.Get("place"), q.Get("type")).Resolve(ctx, drop, q.Get("after"))
+	}
+}
+
+// checkSelection refuses a request that might select more items than its sender means.
+func checkSelection(r *http.Request) error {
+	q := r.URL.Query()
+	for _, name := range [...]string{"id", "key", "place", "type"} {
+		if q.Has(name) && q.Get(name) == "" {
+			return invalid("parameter %s is empty: give a value, or leave it out", name)
+		}
+	}
+	all, err := flag(r, "all")
+	if err != nil {
+		return err
+	}
+	ways := 0
+	for _, used := range [...]bool{q.Has("id"), q.Has("key") || q.Has("place") || q.Has("type"), all} {
+		if used {
+			ways++
+		}
+	}
+	if ways != 1 {
+		return invalid("select the items in one way: by id, by key, place and type, or with all")
+	}
+	return nil
+}
+
+func (inspectHandlers) export(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.Export(ctx, r.URL.Query().Get("prefix"), r.URL.Query().Get("after"))
+}
+
+func (inspectHandlers) importLines(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	lines, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxImportBody))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, &client.Error{Code: client.CodeTooLarge, Message: fmt.Sprintf("body has more than %d bytes: send fewer lines at once", maxImportBody)}
+	}
+	if err != nil {
+		return nil, invalid("reading the body: %v", err)
+	}
+	first, badNumber := number(r, "first_line")
+	check, badFlag := flag(r, "check")
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err = cmp.Or(badNumber, badFlag, err); err != nil {
+		return nil, err
+	}
+	return kind.Import(ctx, lines, int(max(first, 1)), r.URL.Query().Get("existing"), check)
+}
+
+// number returns the value of a parameter, 0 if it is absent.
+func number(r *http.Request, name string) (uint32, error) {
+	text := r.URL.Query().Get(name)
+	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 31)
+	if err != nil {
+		return 0, invalid("parameter %s is %.50q, want a number", name, text)
+	}
+	return uint32(n), nil
+}

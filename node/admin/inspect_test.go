@@ -1,0 +1,237 @@
+package admin_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node/admin"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// inspections has a request for each route that looks into a kind.
+var inspections = []struct{ operation, path, body string }{
+	{"GET stats", "stats", ""},
+	{"GET hot-keys", "hot-keys", ""},
+	{"GET keys", "keys", ""},
+	{"GET keys/{key}", "keys/o%2F1", ""},
+	{"GET items", "items?limit=2", ""},
+	{"GET export", "export", ""},
+	{"POST items/retry", "items/retry?all", ""},
+	{"POST items/drop", "items/drop?place=dead_letters", ""},
+	{"DELETE keys/{key}", "keys/o%2F1", ""},
+	{"POST import", "import", `{"key":"new","state":{"value":{"a":1}}}`},
+}
+
+// exchangeWithShop provokes the documented answers of these routes. It also runs the other tests
+// that need a real node, which takes seconds to start.
+func exchangeWithShop(t *testing.T, judge func(operation, base string, r request, want int, code client.Code)) {
+	shop := shoptest.Start(t)
+	t.Run("permissions", func(t *testing.T) { testInspectionNeedsPermissions(t, shop) })
+	t.Run("pages", func(t *testing.T) { testKeysAndItemsInPages(t, shop) })
+	t.Run("export", func(t *testing.T) { testExportRoundTrips(t, shop) })
+	t.Run("import", func(t *testing.T) { testImportSaysHowFarItGot(t, shop) })
+
+	shop.Do("o/1", "note x", "charge", "hourly x", "send refuse", "send fail", "send note y")
+	shop.Stuck(4)
+	ask := func(base, operation, kind, path, body string, want int, code client.Code) {
+		t.Helper()
+		method, pattern, _ := strings.Cut(operation, " ")
+		r := request{method: method, path: "/v1/kinds/" + kind + "/" + path, body: body, header: bearer(shoptest.AdminToken)}
+		judge(method+" /v1/kinds/{name}/"+pattern, base, r, want, code)
+	}
+	base, silent := "http://"+shop.AdminAddress(), newFailingKind(t, shop, &partition.Failed{Code: partition.CodeUnknownOutcome})
+	for _, c := range inspections {
+		want := 200
+		if strings.HasPrefix(c.operation, "DELETE") {
+			want = 204
+		}
+		ask(base, c.operation, "order", c.path, c.body, want, "")
+		ask(base, c.operation, "nil", c.path, c.body, 404, client.CodeNotFound)
+		if !strings.HasPrefix(c.operation, "GET") {
+			ask(silent, c.operation, "order", c.path, strings.Replace(c.body, "new", "lost", 1), 504, client.CodeUnknownOutcome)
+		}
+	}
+	for _, query := range []string{"", "?key=", "?all&key=a", "?id=1-1&place=inbox", "?id=x", "?id=9-1", "?place=nowhere", "?all&after=%21"} {
+		ask(base, "POST items/drop", "order", "items/drop"+query, "", 400, client.CodeInvalid)
+	}
+	line := inspections[len(inspections)-1].body
+	ask(base, "POST import", "order", "import", line, 409, client.CodeAlreadyExists)
+	ask(base, "POST import", "order", "import", `{"key":"big","state":{"value":{"a":"`+strings.Repeat("x", 1<<20)+`"}}}`, 413, client.CodeTooLarge)
+	full := newFailingKind(t, shop, &partition.Failed{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget})
+	ask(full, "POST import", "order", "import?existing=overwrite", line, 422, client.CodeLimitExceeded)
+}
+
+// newFailingKind returns the URL of a server that reads from the shop, and whose changes fail.
+func newFailingKind(t *testing.T, shop *shoptest.Shop, failure *partition.Failed) string {
+	system := live.NewSystem().ActorSystem
+	t.Cleanup(system.Shutdown)
+	system.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) {
+		if !strings.HasPrefix(pid.Address, actors.KindAddressPrefix) {
+			return nil, false
+		}
+		return system.ProcessRegistry.GetLocal("proxy")
+	})
+	_, err := system.Root.SpawnNamed(actor.PropsFromFunc(func(ctx actor.Context) {
+		if ctx.Sender() == nil {
+			return
+		}
+		request := reflect.ValueOf(ctx.Message()).Elem().FieldByName("Request").Interface() // its type is internal
+		if checks, ok := request.(interface{ GetCheck() bool }); request != nil && (!ok || !checks.GetCheck()) {
+			ctx.Respond(failure)
+			return
+		}
+		answer, _ := live.Ask(t.Context(), shop.System(), ringactor.Kind{Name: "order"}.PID(""), ctx.Message())
+		ctx.Respond(answer)
+	}), "proxy")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := newWorld(t).cfg
+	cfg.System = system
+	server, err := admin.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serve(t, server.Handler())
+}
+
+func testInspectionNeedsPermissions(t *testing.T, shop *shoptest.Shop) {
+	for _, c := range inspections {
+		method, _, _ := strings.Cut(c.operation, " ")
+		for token, want := range map[string]bool{shoptest.ViewerToken: c.path == "stats", shoptest.SupportToken: method == "GET"} {
+			res, body := request{method: method, path: "/v1/kinds/order/" + c.path, body: c.body, header: bearer(token)}.do(t, "http://"+shop.AdminAddress())
+			if allowed := res.StatusCode != 403; allowed != want {
+				t.Errorf("%s with %s: status %d: %s", c.operation, token, res.StatusCode, body)
+			}
+		}
+	}
+	shop.Until("the audit stream names who has asked for which key", func() bool {
+		audit, _ := os.ReadFile(shop.AuditFile)
+		return slices.ContainsFunc(strings.Split(string(audit), "\n"), func(line string) bool {
+			return strings.Contains(line, `"support"`) && strings.Contains(line, "/v1/kinds/order/keys/o%2F1")
+		})
+	})
+}
+
+func testKeysAndItemsInPages(t *testing.T, shop *shoptest.Shop) {
+	kind, want := shop.Admin.Durable("order"), []string{"p/.", "p/..", "p//", "p/?#%", "p/\u202e"}
+	var lines strings.Builder
+	for i := range 150 {
+		want = append(want, fmt.Sprintf("p/%03d", i))
+	}
+	for _, key := range want {
+		name, _ := json.Marshal(key)
+		fmt.Fprintf(&lines, `{"key":%s,"reminders":[{"due":"2999-01-01T00:00:00Z","message":{"type":"google.protobuf.Empty","value":{}}}]}`+"\n", name)
+	}
+	if _, err := kind.Import(t.Context(), strings.NewReader(lines.String()), client.ImportOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	slices.Sort(want)
+	var keys, owners []string
+	for page := (&client.Keys{More: true}); page.More; {
+		var err error
+		if page, err = kind.Keys(t.Context(), client.ListOptions{Prefix: "p/", After: slices.Max(append(keys[:len(keys):len(keys)], "")), Limit: 40}); err != nil || len(page.Keys) > 40 {
+			t.Fatal(page, err)
+		}
+		for _, k := range page.Keys {
+			keys = append(keys, k.Key)
+		}
+	}
+	for o := (client.ItemOptions{Limit: 7}); ; {
+		page, err := kind.Items(t.Context(), o)
+		if err != nil || len(page.Items) > 7 {
+			t.Fatal(page, err)
+		}
+		for _, it := range page.Items {
+			owners = append(owners, it.Key)
+		}
+		if o.After = page.Next; o.After == "" {
+			break
+		}
+	}
+	if slices.Sort(owners); !slices.Equal(keys, want) || !slices.Equal(owners, want) {
+		t.Errorf("keys %q\nowners of the items %q", keys, owners)
+	}
+	for _, key := range want[:3] {
+		if err := kind.DeleteKey(t.Context(), key); err != nil {
+			t.Error(err)
+		}
+		if _, err := kind.Key(t.Context(), key); !errors.Is(err, client.CodeNotFound) {
+			t.Errorf("%q after its deletion: %v", key, err)
+		}
+	}
+}
+
+func testExportRoundTrips(t *testing.T, shop *shoptest.Shop) {
+	shop.Do("e/plain", "note <a>&\u2028", "later x", "later x", "hourly x")
+	large := "later " + strings.Repeat("x", 200<<10)
+	shop.Do("e/long", "note n", large, large, large, "later y")
+	const unknownField = `{"key":"e/newer","state":{"type":"google.protobuf.Struct","base64":"eAE="}}`
+	order, other := shop.Admin.Durable("order"), shop.Admin.Durable("copy")
+	if _, err := order.Import(t.Context(), strings.NewReader(unknownField), client.ImportOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	export := func(kind client.Durable) (text string, sorted []string) {
+		var b bytes.Buffer
+		if n, err := kind.Export(t.Context(), &b, "e/"); err != nil || n != 4 {
+			t.Fatalf("%d lines: %v", n, err)
+		}
+		return b.String(), slices.Sorted(strings.Lines(b.String()))
+	}
+	text, want := export(order)
+	for _, part := range []string{unknownField, `"note":"<a>&`, `"continues":true`, `"every_ms":3600000`} {
+		if !strings.Contains(text, part) {
+			t.Errorf("the export lacks %s", part)
+		}
+	}
+	for _, c := range []struct {
+		options client.ImportOptions
+		want    client.Imported
+	}{
+		{client.ImportOptions{Check: true}, client.Imported{Lines: 4, Imported: 4}},
+		{client.ImportOptions{}, client.Imported{Lines: 4, Imported: 4}},
+		{client.ImportOptions{Existing: client.ExistingSkip}, client.Imported{Lines: 4, Skipped: 4}},
+		{client.ImportOptions{Existing: client.ExistingOverwrite}, client.Imported{Lines: 4, Imported: 4}},
+	} {
+		if got, err := other.Import(t.Context(), strings.NewReader(text), c.options); err != nil || got != c.want {
+			t.Fatalf("%+v: %+v, %v", c.options, got, err)
+		}
+		if c.options.Check {
+			continue
+		}
+		if _, got := export(other); !slices.Equal(got, want) {
+			t.Errorf("after %+v the copy has\n%.300q\nwant\n%.300q", c.options, got, want)
+		}
+	}
+}
+
+func testImportSaysHowFarItGot(t *testing.T, shop *shoptest.Shop) {
+	kind := shop.Admin.Durable("copy")
+	var lines strings.Builder
+	for i := range 1010 {
+		fmt.Fprintf(&lines, `{"key":"i/%d","state":{"value":{"n":%[1]d}}}`+"\r\n", i+1)
+	}
+	done, err := kind.Import(t.Context(), strings.NewReader("\ufeff"+lines.String()+`{"key":"i/bad","state":{"value":7}}`), client.ImportOptions{})
+	if !errors.Is(err, client.CodeInvalid) || !strings.Contains(err.Error(), "line 1011: the state is no google.protobuf.Struct") || done != (client.Imported{Lines: 1000, Imported: 1000}) {
+		t.Fatalf("%+v, %v", done, err)
+	}
+	done, err = kind.Import(t.Context(), strings.NewReader(lines.String()), client.ImportOptions{Existing: client.ExistingSkip})
+	if err != nil || done != (client.Imported{Lines: 1010, Imported: 10, Skipped: 1000}) {
+		t.Errorf("%+v, %v", done, err)
+	}
+}

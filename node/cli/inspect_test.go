@@ -1,0 +1,67 @@
+package cli_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+)
+
+func TestCommandsLookIntoAKind(t *testing.T) {
+	shop := shoptest.Start(t)
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	const key = "o\x1b[2J\n1"
+	file := filepath.Join(t.TempDir(), "orders.jsonl")
+	expect := func(line string, wantExit int, parts ...string) string {
+		t.Helper()
+		args := strings.Fields("kinds " + line)
+		for i := range args {
+			args[i] = strings.NewReplacer("KEY", key, "FILE", file).Replace(args[i])
+		}
+		stdout, stderr, exit := run(t, args...)
+		out := stdout + stderr
+		if exit != wantExit || strings.ContainsAny(out, "\x1b\u202e") {
+			t.Errorf("%s: exit code %d: %q", line, exit, out)
+		}
+		for _, part := range parts {
+			if !strings.Contains(out, part) {
+				t.Errorf("%s lacks %q:\n%s", line, part, out)
+			}
+		}
+		return out
+	}
+	shop.Do(key, "note "+shoptest.Fault, "hourly x", "charge", "send refuse")
+	shop.Do("plain", "note n")
+	shop.Stuck(2)
+
+	expect("keys order --limit 1", 0, `o\u001b[2J\u000a1`, "more keys follow")
+	expect("get order KEY", 0, `"cents": 1250`, "every     1h0m0s", "activities, stuck", `the bank says <b>no</b>\u001b[2J\u202e`)
+	expect("get order nobody", 3, "has no state")
+	expect("stats order", 0, "DEAD-LETTERS", "plain")
+	letter := expect("items order --place dead_letters", 0, `key       "stock"`, "sold_out: the bank")
+	expect("drop order", 2, "select the items in one way")
+	expect("drop order --key= --place inbox", 2, "--key is empty")
+	expect("drop order "+regexp.MustCompile(`^\S+`).FindString(letter)+" 0-1", 3, "no item 1", "1 item dropped before that")
+	expect("retry order --all", 0, "1 item retried")
+	shop.Mended.Store(true)
+	shop.Stuck(0)
+
+	expect("export order FILE", 0, "2 lines", "no backup")
+	expect("export order FILE", 2, "exists already")
+	expect("import copy FILE --check", 0, "2 lines would be imported")
+	expect("import copy FILE", 0, "2 lines imported")
+	expect("import copy FILE", 4, "line 1: key", "--existing skip")
+	expect("delete-key copy KEY", 0, "is deleted")
+	expect("import copy FILE --existing skip", 0, "1 line imported, 1 skipped")
+	if saved, _ := os.ReadFile(file); !strings.Contains(string(saved), expect("export copy - --prefix pl", 0, `{"key":"plain"`)) {
+		t.Errorf("the copy differs from\n%s", saved)
+	}
+
+	t.Setenv("RIVVEN_TOKEN", shoptest.ViewerToken)
+	expect("stats order", 0, "need a token with --read-states")
+	expect("get order plain", 7, "--read-states")
+}

@@ -1,0 +1,99 @@
+package ask
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+)
+
+// dataWriter writes to the output what [command.Program.PrintData] does.
+type dataWriter struct{ program }
+
+func (w dataWriter) Write(b []byte) (int, error) { return len(b), w.PrintData(b) }
+
+func (a kindCommands) export(o *command.Connection) *cobra.Command {
+	var prefix string
+	c := &cobra.Command{
+		Use: "export NAME FILE", Short: "Write the states and reminders of a durable kind as JSON Lines", Args: cobra.ExactArgs(2),
+		Long: `Write the states and reminders of a durable kind to FILE, one key on each line.
+FILE must not exist, and appears once it is complete; "-" is the standard output.
+
+It is no backup: the keys are read at different moments, and messages,
+activities, events and request ids are not in it. See "backup save".`,
+		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			kind, lines := c.Durable(args[0]), 0
+			if args[1] == "-" {
+				_, err := kind.Export(ctx, dataWriter(a), prefix)
+				return err
+			}
+			err := command.CreateFile(args[1], func(f *os.File) (err error) {
+				lines, err = kind.Export(ctx, f, prefix)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return a.Print(map[string]int{"lines": lines}, func(b *bytes.Buffer) {
+				fmt.Fprintf(b, "%s with states and reminders written to %s; it is no backup\n", plural.Of(lines, "line"), command.Escape(args[1]))
+			})
+		}),
+	}
+	c.Flags().StringVar(&prefix, "prefix", "", "only the keys that begin with this")
+	return c
+}
+
+func (a kindCommands) importKeys(o *command.Connection) *cobra.Command {
+	var options client.ImportOptions
+	c := &cobra.Command{
+		Use: "import NAME FILE", Short: "Store the states and reminders that export has written", Args: cobra.ExactArgs(2),
+		Long: `Store the states and reminders in FILE in a durable kind; "-" is the standard
+input. The handler is not called. Reminders whose time has passed come at once.
+
+Up to 1,000 lines are checked and then stored together. An error names its line,
+and says how far the import has got. --check checks the whole file first.`,
+	}
+	c.RunE = o.Asking(func(ctx context.Context, api *client.Client, args []string) error {
+		in := c.InOrStdin()
+		if args[1] != "-" {
+			f, err := os.Open(args[1])
+			if err != nil {
+				return command.Usage("%w", err)
+			}
+			defer func() { _ = f.Close() }() // it was only read
+			in = f
+		}
+		done, err := api.Durable(args[0]).Import(ctx, in, options)
+		summary := fmt.Sprintf("%s imported, %d skipped", plural.Of(done.Imported, "line"), done.Skipped)
+		if options.Check {
+			summary = fmt.Sprintf("%s would be imported, %d skipped", plural.Of(done.Imported, "line"), done.Skipped)
+		}
+		if err != nil {
+			return importFailure(err, done, summary, options.Check)
+		}
+		return a.Print(done, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
+	})
+	c.Flags().StringVar((*string)(&options.Existing), "existing", string(client.ExistingRefuse), "what to do with a key that has a state or reminders:\nrefuse, skip or overwrite")
+	c.Flags().BoolVar(&options.Check, "check", false, "check the lines, and store nothing")
+	return c
+}
+
+func importFailure(err error, done client.Imported, summary string, check bool) error {
+	if errors.Is(err, client.CodeAlreadyExists) {
+		err = fmt.Errorf("%w\nuse --existing skip or --existing overwrite", err)
+	}
+	switch {
+	case check:
+		return err
+	case done.Lines == 0:
+		return fmt.Errorf("%w\nthe import has stopped within its first batch of lines", err)
+	}
+	return fmt.Errorf("%w\nlines 1 to %d are done (%s); to continue, run it again with --existing skip", err, done.Lines, summary)
+}

@@ -1,0 +1,192 @@
+package ask
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+const (
+	defaultRows = 100
+	pageRows    = 1000
+)
+
+// inspection returns the commands that look into a durable kind.
+func (a kindCommands) inspection(o *command.Connection) []*cobra.Command {
+	return []*cobra.Command{a.stats(o), a.keys(o), a.get(o), a.deleteKey(o), a.items(o), a.retry(o), a.drop(o), a.export(o), a.importKeys(o)}
+}
+
+// rowsLeft returns the limit of the next page. A limit of 0 is none.
+func rowsLeft(limit uint32, have int) int {
+	return min(int(cmp.Or(min(limit, math.MaxInt32), math.MaxInt32))-have, pageRows)
+}
+
+func (a kindCommands) keys(o *command.Connection) *cobra.Command {
+	var limit uint32
+	var after string
+	c := &cobra.Command{
+		Use: "keys NAME [PREFIX]", Short: "List the keys of a durable kind that have a state or reminders", Args: cobra.RangeArgs(1, 2),
+		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			all := client.Keys{Keys: []client.KeySize{}, More: true}
+			for all.More && rowsLeft(limit, len(all.Keys)) > 0 {
+				page, err := c.Durable(args[0]).Keys(ctx, client.ListOptions{Prefix: command.First(args[1:]), After: after, Limit: rowsLeft(limit, len(all.Keys))})
+				if err != nil {
+					return err
+				}
+				if all.More = page.More && len(page.Keys) > 0; all.More {
+					after = page.Keys[len(page.Keys)-1].Key
+				}
+				all.Keys = append(all.Keys, page.Keys...)
+			}
+			return a.Print(all, func(b *bytes.Buffer) {
+				t := command.Table{Header: []string{"KEY", "BYTES"}}
+				for _, k := range all.Keys {
+					t.Row(k.Key, k.Bytes)
+				}
+				if t.Write(b, a.Color); all.More {
+					b.WriteString("more keys follow: give the last one to --after, or use --limit 0\n")
+				}
+			})
+		}),
+	}
+	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most keys to list; 0: all")
+	c.Flags().StringVar(&after, "after", "", "begin behind this key")
+	return c
+}
+
+func (a kindCommands) get(o *command.Connection) *cobra.Command {
+	return &cobra.Command{
+		Use: "get NAME KEY", Short: "Show the state of a key, and its reminders, messages and activities", Args: cobra.ExactArgs(2),
+		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			key, err := c.Durable(args[0]).Key(ctx, args[1])
+			if err != nil {
+				return err
+			}
+			return a.Print(key, func(b *bytes.Buffer) {
+				fmt.Fprintf(b, "key %q in partition %d has ", key.Key, key.Partition)
+				writeState(b, key.State)
+				if len(key.Items) > 0 {
+					b.WriteByte('\n')
+					a.writeItems(b, key.Items)
+				}
+				if key.Next != "" {
+					fmt.Fprintf(b, "more items may follow: list them with \"rivven-node kinds items %s --key KEY --limit 0\"\n", args[0])
+				}
+			})
+		}),
+	}
+}
+
+func writeState(b *bytes.Buffer, state *client.Payload) {
+	if state == nil {
+		b.WriteString("no state\n")
+		return
+	}
+	fmt.Fprintf(b, "a state of type %s\n", command.Escape(cmp.Or(state.Type, "unknown")))
+	if json.Indent(b, state.Value, "", "  ") == nil {
+		b.WriteByte('\n')
+	}
+	if state.Base64 != nil {
+		fmt.Fprintf(b, "the leader can't show all of it as JSON; in base64 it is\n%s\n", base64.StdEncoding.EncodeToString(state.Base64))
+	}
+}
+
+func (a kindCommands) deleteKey(o *command.Connection) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete-key NAME KEY", Short: "Delete the state and the reminders of a key", Args: cobra.ExactArgs(2),
+		Long: `Delete the state and the reminders of a key. The handler is not called. The
+key's messages and activities go on, and their turns may give it a new state.`,
+		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			if err := c.Durable(args[0]).DeleteKey(ctx, args[1]); err != nil {
+				return err
+			}
+			return a.Print(map[string]string{"deleted": args[1]}, func(b *bytes.Buffer) { fmt.Fprintf(b, "key %q is deleted\n", args[1]) })
+		}),
+	}
+}
+
+// kindStats is the output of "kinds stats". HotKeys is nil without the permission for them.
+type kindStats struct {
+	*client.KindStats
+	HotKeys []client.HotKey `json:"hot_keys"`
+}
+
+func (a kindCommands) stats(o *command.Connection) *cobra.Command {
+	return &cobra.Command{
+		Use: "stats NAME", Short: "Show the size, rates, latencies and hottest keys of a durable kind", Args: cobra.ExactArgs(1),
+		Long: `Show what a durable kind holds, and what its leaders have done in the last 30 to
+65 seconds. A latency is the time from a request's arrival at the leader to its
+answer. The hottest keys need the permission to read states.`,
+		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			stats, err := c.Durable(args[0]).Stats(ctx)
+			if err != nil {
+				return err
+			}
+			out := kindStats{KindStats: stats}
+			if hot, err := c.Durable(args[0]).HotKeys(ctx); err == nil {
+				out.HotKeys = hot.Keys
+			} else if !errors.Is(err, client.CodeForbidden) {
+				return err
+			}
+			return a.Print(out, func(b *bytes.Buffer) { a.writeStats(b, out) })
+		}),
+	}
+}
+
+func (a kindCommands) writeStats(b *bytes.Buffer, s kindStats) {
+	if len(s.Unanswered) > 0 {
+		fmt.Fprintf(b, "the figures lack the partitions %v, which did not answer\n\n", s.Unanswered)
+	}
+	t := command.Table{Header: []string{"KEYS", "BYTES", "REMINDERS", "OUTBOX", "INBOX", "ACTIVITIES", "DEAD-LETTERS"}}
+	t.Row(s.Keys, s.Bytes, s.Items[client.PlaceReminders], s.Items[client.PlaceOutbox], s.Items[client.PlaceInbox],
+		s.Items[client.PlaceActivities], s.Items[client.PlaceDeadLetters])
+	t.Write(b, a.Color)
+	b.WriteByte('\n')
+	r := s.PerSecond
+	t = command.Table{Header: []string{"REQUESTS/S", "FAILED/S", "P50", "P90", "P99", "MESSAGES/S", "REMINDERS/S", "ATTEMPTS/S"}}
+	t.Row(rate(r.Requests), rate(r.FailedRequests), latency(s.Latency.P50), latency(s.Latency.P90), latency(s.Latency.P99),
+		rate(r.Messages), rate(r.Reminders), rate(r.Activities))
+	t.Write(b, a.Color)
+	if s.HotKeys == nil {
+		b.WriteString("\nthe hottest keys need a token with --read-states\n")
+	}
+	if len(s.HotKeys) == 0 {
+		return
+	}
+	b.WriteByte('\n')
+	t = command.Table{Header: []string{"TURNS/S", "PARTITION", "KEY"}}
+	for _, k := range s.HotKeys {
+		t.Row(rate(k.PerSecond), k.Partition, k.Key)
+	}
+	t.Write(b, a.Color)
+}
+
+func rate(perSecond float64) string {
+	if perSecond == 0 || perSecond >= 100 {
+		return strconv.FormatFloat(perSecond, 'f', 0, 64)
+	}
+	return strconv.FormatFloat(perSecond, 'f', 2, 64)
+}
+
+func latency(us int64) string {
+	d := time.Duration(us) * time.Microsecond
+	switch {
+	case d == 0:
+		return "-"
+	case d > time.Millisecond:
+		d = d.Round(100 * time.Microsecond)
+	}
+	return d.String()
+}

@@ -1,0 +1,155 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+)
+
+const (
+	// A request of an import has so many lines and bytes, unless one line is larger.
+	importLines = 1000
+	importBytes = 1 << 20
+	// maxImportLine is the largest body that a node takes.
+	maxImportLine = 4 << 20
+)
+
+// Export writes the states and reminders of the keys with a prefix as JSON Lines, and returns the
+// number of lines. Each write has whole lines. It is no snapshot, and no backup: messages,
+// activities, events and request ids are not in it.
+func (d Durable) Export(ctx context.Context, w io.Writer, prefix string) (lines int, _ error) {
+	for after := ""; ; {
+		page, err := get[struct {
+			Lines []json.RawMessage `json:"lines"`
+			Next  string            `json:"next"`
+		}](ctx, d.client, d.path+"/export", valuesOf(map[string]string{"prefix": prefix, "after": after}))
+		if err != nil {
+			return lines, err
+		}
+		var text []byte
+		for _, line := range page.Lines {
+			text = append(append(text, line...), '\n')
+		}
+		if _, err := w.Write(text); err != nil {
+			return lines, err
+		}
+		lines += len(page.Lines)
+		if after = page.Next; after == "" {
+			return lines, nil
+		}
+	}
+}
+
+// Existing says what an import does with a line whose key has a state or reminders.
+type Existing string
+
+// The choices. The zero value means ExistingRefuse.
+const (
+	ExistingRefuse    Existing = "refuse"    // the import ends with CodeAlreadyExists
+	ExistingSkip      Existing = "skip"      // the key stays as it is
+	ExistingOverwrite Existing = "overwrite" // the line replaces the state and all reminders
+)
+
+// ImportOptions are the options of [Durable.Import].
+type ImportOptions struct {
+	Existing Existing
+	Check    bool // the lines are checked, and nothing is stored
+}
+
+// Imported says how far an import has got.
+type Imported struct {
+	Lines    int `json:"lines"`    // all lines up to this one are done
+	Imported int `json:"imported"` // how many of them were stored, or would be
+	Skipped  int `json:"skipped"`
+}
+
+// Import stores what [Durable.Export] has written, without turns. It sends up to 1,000 lines at
+// once, which are all checked before one is stored. An error names its line, and says if lines
+// behind Imported.Lines were stored.
+func (d Durable) Import(ctx context.Context, r io.Reader, o ImportOptions) (Imported, error) {
+	im := importer{kind: d, options: o}
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, maxImportLine)
+	for lines.Scan() {
+		if err := im.add(ctx, lines.Bytes()); err != nil {
+			return im.done, err
+		}
+	}
+	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+		return im.done, &Error{Code: CodeTooLarge, Message: fmt.Sprintf("line %d: it has more than %d bytes", im.next(), maxImportLine)}
+	} else if err != nil {
+		return im.done, fmt.Errorf("reading line %d: %w", im.next(), err)
+	}
+	err := im.flush(ctx)
+	return im.done, err
+}
+
+// importer collects the lines of one request.
+type importer struct {
+	kind    Durable
+	options ImportOptions
+	done    Imported
+	text    []byte
+	count   int // of the lines in text
+
+	// The last line that begins a key.
+	key     string
+	keyLine int
+	skipped bool
+}
+
+func (im *importer) next() int { return im.done.Lines + im.count + 1 }
+
+func (im *importer) add(ctx context.Context, line []byte) error {
+	var head struct {
+		Key       string `json:"key"`
+		Continues bool   `json:"continues"`
+	}
+	_ = json.Unmarshal(bytes.TrimPrefix(line, []byte("\ufeff")), &head) // the node says what is wrong
+	if head.Continues && (head.Key != im.key || im.keyLine == 0) {
+		return &Error{Code: CodeInvalid, Message: fmt.Sprintf("line %d: it continues key %.100q, which the line before doesn't have", im.next(), head.Key)}
+	}
+	if im.count > 0 && (head.Continues || im.count == importLines || len(im.text)+len(line) >= importBytes) {
+		if err := im.flush(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case head.Continues && im.skipped:
+		im.done.Lines++
+		im.done.Skipped++
+		return nil
+	case !head.Continues && head.Key != "":
+		im.key, im.keyLine, im.skipped = head.Key, im.next(), false
+	}
+	im.text = append(append(im.text, line...), '\n')
+	im.count++
+	return nil
+}
+
+func (im *importer) flush(ctx context.Context) error {
+	var result struct {
+		Imported     int   `json:"imported"`
+		SkippedLines []int `json:"skipped_lines"`
+	}
+	query := valuesOf(map[string]string{
+		"first_line": strconv.Itoa(im.done.Lines + 1), "existing": string(im.options.Existing), "check": strconv.FormatBool(im.options.Check),
+	})
+	request := call{method: http.MethodPost, path: im.kind.path + "/import", query: query, upload: bytes.NewReader(im.text), write: !im.options.Check}
+	if err := im.kind.client.do(ctx, request, &result); err != nil {
+		return err
+	}
+	im.done.Lines += im.count
+	im.done.Imported += result.Imported
+	im.done.Skipped += len(result.SkippedLines)
+	im.skipped = im.skipped || slices.Contains(result.SkippedLines, im.keyLine)
+	im.text, im.count = nil, 0
+	return nil
+}

@@ -1,0 +1,176 @@
+// Package shoptest runs a node with a durable kind whose keys get stuck on request, for the tests of
+// the admin API, the commands and the console.
+package shoptest
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// The tokens of the node.
+const (
+	AdminToken   = "admin-s3cret"
+	ViewerToken  = "viewer-s3cret"  // read-only
+	SupportToken = "support-s3cret" // read-only, and reads states
+)
+
+// Fault is the error of all that fails. It tries to control terminals and pages.
+const Fault = "the bank says <b>no</b>\x1b[2J\u202e"
+
+const patience = time.Minute
+
+// Shop is a node with the kinds order and copy, which have the same handler.
+type Shop struct {
+	*node.Node
+	Admin *client.Client
+	// Mended makes the steps "fail" and "refuse" succeed, and the activity.
+	Mended atomic.Bool
+	// AuditFile is the path of the audit stream.
+	AuditFile string
+
+	t     *testing.T
+	order ringactor.Kind
+}
+
+// handle does the step in a StringValue: "note TEXT", "send STEP" to the key stock, "soon STEP",
+// "later STEP", "hourly STEP", "charge", "fail" or "refuse".
+func (s *Shop) handle(t *ringactor.Turn, state *structpb.Struct, message proto.Message) (proto.Message, error) {
+	text, _ := message.(*wrapperspb.StringValue)
+	verb, rest, _ := strings.Cut(text.GetValue(), " ")
+	switch {
+	case verb == "note":
+		state.Fields = map[string]*structpb.Value{"note": structpb.NewStringValue(rest), "cents": structpb.NewNumberValue(1250)}
+	case verb == "send":
+		t.Send("order", "stock", wrapperspb.String(rest))
+	case verb == "soon":
+		t.After(0, wrapperspb.String(rest))
+	case verb == "later":
+		t.At(t.Time().Add(24*time.Hour), wrapperspb.String(rest))
+	case verb == "hourly":
+		t.Every("hourly", time.Hour, wrapperspb.String(rest))
+	case verb == "charge":
+		t.Run(wrapperspb.Int64(1250))
+	case s.Mended.Load():
+	case verb == "fail":
+		return nil, errors.New(Fault)
+	case verb == "refuse":
+		return nil, ringactor.Refuse("sold_out", "%s", Fault)
+	}
+	return nil, nil
+}
+
+func (s *Shop) charge(context.Context, string, *wrapperspb.Int64Value) (*wrapperspb.StringValue, error) {
+	if !s.Mended.Load() {
+		return nil, errors.New(Fault)
+	}
+	return wrapperspb.String("note paid"), nil
+}
+
+// Kinds returns order and copy.
+func (s *Shop) Kinds(replicas uint32) []ringactor.Kind {
+	kind := func(name string, partitions uint32) ringactor.Kind {
+		return ringactor.Durable(name, s.handle, ringactor.Partitions(partitions), ringactor.Replicas(replicas), ringactor.Activity(s.charge))
+	}
+	return []ringactor.Kind{kind("order", 3), kind("copy", 2)}
+}
+
+// Start returns a shop whose kinds answer. It stops with the test.
+func Start(t *testing.T) *Shop {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir := t.TempDir()
+	write := func(name string, content []byte) string {
+		must(os.WriteFile(filepath.Join(dir, name), content, 0o600))
+		return filepath.Join(dir, name)
+	}
+	ca, err := certs.NewCA("rivven", time.Now(), 0)
+	must(err)
+	certificate, err := ca.IssueNode(1, time.Now(), 0, "127.0.0.1")
+	must(err)
+	cert, key, err := certs.EncodeNode(certificate)
+	must(err)
+	s := &Shop{t: t, AuditFile: filepath.Join(dir, "audit")}
+	tokens := "admin alice " + AdminToken + "\nread-only grafana " + ViewerToken + "\nread-only+states support " + SupportToken + "\n"
+	kinds := s.Kinds(1)
+	s.order = kinds[0]
+	s.Node, err = node.Start(t.Context(), live.NewSystem().ActorSystem, node.Config{
+		ID: 1, NodeName: "node1", Bind: "127.0.0.1:0", DataDir: filepath.Join(dir, "data"), Gossip: config.Gossip{BindPort: config.AnyPort},
+		TLS:   config.TLSFiles(write("ca.pem", ca.CertificatePEM()), write("node.pem", cert), write("node.key", key)),
+		Admin: config.Admin{Bind: "127.0.0.1:0", TokenFile: write("tokens", []byte(tokens)), AuditFile: s.AuditFile},
+	}, node.WithKinds(kinds...))
+	must(err)
+	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
+	s.Admin, err = client.New(client.Config{Addresses: []string{s.AdminAddress()}, Token: AdminToken})
+	must(err)
+	t.Cleanup(s.Admin.Close)
+	s.Until("the kinds answer", func() bool {
+		_, order := s.Admin.Durable("order").Keys(t.Context(), client.ListOptions{})
+		_, other := s.Admin.Durable("copy").Keys(t.Context(), client.ListOptions{})
+		return order == nil && other == nil
+	})
+	return s
+}
+
+// Do sends steps to a key of the kind order.
+func (s *Shop) Do(key string, steps ...string) {
+	s.t.Helper()
+	for _, step := range steps {
+		var err error
+		s.Until("the feature level is known", func() bool {
+			ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+			defer cancel()
+			_, err = ringactor.Request[proto.Message](ctx, s.Node, s.order, key, wrapperspb.String(step))
+			return !errors.Is(err, ringactor.ErrUnavailable)
+		})
+		if err != nil {
+			s.t.Fatalf("%.50s: %v", step, err)
+		}
+	}
+}
+
+// Stuck waits until so many items of the kind order are stuck, and returns them.
+func (s *Shop) Stuck(count int) (items []client.Item) {
+	s.t.Helper()
+	s.Until("the items are stuck", func() bool {
+		page, err := s.Admin.Durable("order").Items(s.t.Context(), client.ItemOptions{Stuck: true})
+		if err == nil {
+			items = page.Items
+		}
+		return err == nil && len(items) == count
+	})
+	return items
+}
+
+// Until asks again and again, for what no event announces.
+func (s *Shop) Until(what string, holds func() bool) {
+	s.t.Helper()
+	for limit := time.After(patience); !holds(); {
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-limit:
+			s.t.Fatalf("after %v it is not true that %s", patience, what)
+		}
+	}
+}

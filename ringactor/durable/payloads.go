@@ -1,0 +1,156 @@
+package durable
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+)
+
+// maxPayloadJSON is the longest JSON of a state or message. It fits a request of the runtime.
+const maxPayloadJSON = maxRuntimeMessage - 256<<10
+
+func (b *batch) showState(state []byte) *effects.Payload {
+	p, known := &effects.Payload{}, b.around.settings.State
+	if known != nil {
+		p.Type = string(known.Descriptor().FullName())
+	}
+	return show(p, known, state)
+}
+
+func (b *batch) showMessage(message *anypb.Any) *effects.Payload {
+	name := b.around.settings.Renames.Current(message).MessageName()
+	return show(&effects.Payload{Type: string(name)}, knownType(name), message.GetValue())
+}
+
+// knownType returns nil for a type that this program doesn't have.
+func knownType(name protoreflect.FullName) protoreflect.MessageType {
+	t, _ := protoregistry.GlobalTypes.FindMessageByName(name)
+	return t
+}
+
+// show gives a payload the JSON of a value if there is one, and its encoding unless the JSON leads
+// back to exactly that.
+func show(p *effects.Payload, t protoreflect.MessageType, encoded []byte) *effects.Payload {
+	if text, err := toJSON(t, encoded); err == nil && len(text) <= maxPayloadJSON {
+		p.Json = text
+		if again, err := fromJSON(t, text); err == nil && bytes.Equal(again, encoded) {
+			return p
+		}
+	}
+	p.Binary = append([]byte{}, encoded...) // not nil, even if it is empty
+	return p
+}
+
+// exactly leaves a payload only the form that has all of it.
+func exactly(p *effects.Payload) *effects.Payload {
+	if p.Binary != nil {
+		p.Json = nil
+	}
+	return p
+}
+
+// withMessage calls use with a new message of a type, whose methods may be the application's.
+func withMessage(t protoreflect.MessageType, use func(proto.Message) ([]byte, error)) (out []byte, err error) {
+	if t == nil {
+		return nil, invalidTurn("the leader's program doesn't have this type")
+	}
+	defer func() {
+		if fault := recover(); fault != nil {
+			out, err = nil, invalidTurn("its type panicked: %v", fault)
+		}
+	}()
+	if out, err = use(t.New().Interface()); err != nil {
+		// The library varies its errors by binary.
+		text := strings.TrimPrefix(strings.ReplaceAll(err.Error(), "\u00a0", " "), "proto: ")
+		return nil, invalidTurn("%.300s", strings.Replace(text, "(line 1:", "(at byte ", 1))
+	}
+	return out, nil
+}
+
+func toJSON(t protoreflect.MessageType, encoded []byte) ([]byte, error) {
+	return withMessage(t, func(m proto.Message) ([]byte, error) {
+		if err := proto.Unmarshal(encoded, m); err != nil {
+			return nil, err
+		}
+		text, err := protojson.Marshal(m)
+		if err != nil {
+			return nil, err
+		}
+		var compact bytes.Buffer // the library varies its spaces by binary
+		err = json.Compact(&compact, text)
+		return compact.Bytes(), err
+	})
+}
+
+func fromJSON(t protoreflect.MessageType, text []byte) ([]byte, error) {
+	return withMessage(t, func(m proto.Message) ([]byte, error) {
+		if err := protojson.Unmarshal(text, m); err != nil {
+			return nil, err
+		}
+		return proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	})
+}
+
+// encodingOf is the inverse of show. Without a type, it takes an encoding as it is.
+func encodingOf(p *effects.Payload, t protoreflect.MessageType) ([]byte, error) {
+	switch {
+	case p.Binary == nil:
+		return fromJSON(t, p.GetJson())
+	case t == nil:
+		return p.GetBinary(), nil
+	}
+	return withMessage(t, func(m proto.Message) ([]byte, error) { return p.GetBinary(), proto.Unmarshal(p.GetBinary(), m) })
+}
+
+func (b *batch) parseState(p *effects.Payload) ([]byte, error) {
+	if p == nil {
+		return nil, nil
+	}
+	known, what := b.around.settings.State, "the state"
+	if known != nil {
+		want := known.Descriptor().FullName()
+		if p.GetType() != "" && b.currentName(p.GetType()) != want {
+			return nil, invalidTurn("the state is of type %.200q, and those of the kind are %s", p.GetType(), want)
+		}
+		what = fmt.Sprintf("the state is no %s", want)
+	}
+	state, err := encodingOf(p, known)
+	return state, prefixed(what, err)
+}
+
+func (b *batch) parseMessage(p *effects.Payload) (*anypb.Any, error) {
+	if !protoreflect.FullName(p.GetType()).IsValid() {
+		return nil, invalidTurn("the type of the message is %.200q, want a full name such as shop.Expire", p.GetType())
+	}
+	name := b.currentName(p.GetType())
+	value, err := encodingOf(p, knownType(name))
+	if len(value) > MaxMessage {
+		return nil, tooLarge("the message has %d bytes, allowed are %d", len(value), MaxMessage)
+	}
+	return &anypb.Any{TypeUrl: typeURLPrefix + string(name), Value: value}, prefixed(fmt.Sprintf("the message can't be read as %.200s", name), err)
+}
+
+const typeURLPrefix = "type.googleapis.com/"
+
+func (b *batch) currentName(name string) protoreflect.FullName {
+	return b.around.settings.Renames.Current(&anypb.Any{TypeUrl: typeURLPrefix + name}).MessageName()
+}
+
+// prefixed says what an error is about, and keeps its code.
+func prefixed(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	failed := failure("", err)
+	failed.Message = what + ": " + failed.GetMessage()
+	return failed.AsError()
+}

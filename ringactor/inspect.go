@@ -1,0 +1,13 @@
+package ringactor
+
+import (
+	"context"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/inspect"
+)
+
+// Inspect opens a durable kind for the admin API. Apps don't need it, and its result may change in
+// any release: they have [Scan], and the methods of package node/client.
+func Inspect(ctx context.Context, n Node, kind string) (inspect.Kind, error) {
+	return inspect.Open(ctx, n.System(), kind)
+}

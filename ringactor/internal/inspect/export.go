@@ -1,0 +1,197 @@
+package inspect
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+const (
+	maxImportKeys = 1000
+	// maxRecordBytes leaves a record room within a request of the runtime.
+	maxRecordBytes = 2*durable.MaxMessage - 1<<10
+	// importBytes is the size of a request to a partition, unless one record is larger.
+	importBytes = 128 << 10
+)
+
+// Exported is a page of an export. It may be empty although Next is not.
+type Exported struct {
+	Lines []Line `json:"lines"`
+	Next  string `json:"next,omitempty"`
+}
+
+// Export returns the next states and reminders, partition by partition.
+func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, error) {
+	at, err := k.bookmarkOf(cursor)
+	if err = cmp.Or(err, checkText("prefix", prefix)); err != nil {
+		return nil, err
+	}
+	out, size := &Exported{Lines: []Line{}}, 0
+	for n := 0; n < pageRequests && at.Partition < k.reach.Partitions && size < pageBytes; n++ {
+		index := at.Partition
+		page, err := reach.Read[*effects.ExportPage](ctx, k.reach, index, &effects.ExportKeys{Prefix: prefix, From: at})
+		if err != nil {
+			return nil, err
+		}
+		for _, record := range page.GetRecords() {
+			out.Lines = append(out.Lines, lineOf(record))
+		}
+		size += page.SizeVT()
+		if at = (&effects.Bookmark{Partition: index + 1}); page.GetNext() != nil {
+			at = page.GetNext()
+			at.Partition = index
+		}
+	}
+	out.Next = cursorOf(at, k.reach.Partitions)
+	return out, nil
+}
+
+// Imported is the result of an import.
+type Imported struct {
+	Imported     int   `json:"imported"`
+	SkippedLines []int `json:"skipped_lines"`
+}
+
+// share is the part of an import for one partition.
+type share struct {
+	records []*effects.KeyRecord
+	lines   []int // their numbers
+
+	done    int // records that were stored or skipped
+	skipped []int
+	failure *partition.Error // of the record behind them
+}
+
+// Import stores JSON Lines, the first of which has the number first. existing is refuse, skip or
+// overwrite. It checks all lines before it stores one, and with check it stores none. An error names
+// its line, and says if others were stored.
+func (k Kind) Import(ctx context.Context, text []byte, first int, existing string, check bool) (*Imported, error) {
+	rule := effects.ImportKeys_Existing(slices.Index([]string{"refuse", "skip", "overwrite"}, cmp.Or(existing, "refuse")))
+	if rule < 0 {
+		return nil, invalid("existing is %.50q, want refuse, skip or overwrite", existing)
+	}
+	shares, err := k.split(text, first)
+	if err != nil {
+		return nil, err
+	}
+	out, failure := k.importAll(ctx, shares, rule, true)
+	if failure != nil {
+		return nil, failure
+	}
+	if check {
+		return out, nil
+	}
+	if out, failure = k.importAll(ctx, shares, rule, false); failure == nil {
+		return out, nil
+	}
+	if out.Imported > 0 {
+		failure.Message += fmt.Sprintf("; %d other lines from line %d on are imported", out.Imported, first)
+		if slices.Contains([]partition.Code{partition.CodeNoLeader, partition.CodeUnavailable, partition.CodeBusy}, failure.Code) && !errors.Is(failure, partition.ErrOverBudget) {
+			failure.Code = partition.CodeUnknownOutcome // these codes would promise that nothing has changed
+		}
+	}
+	return nil, failure
+}
+
+// split parses the lines, and sorts them by partition.
+func (k Kind) split(text []byte, number int) ([]share, error) {
+	shares, seen := make([]share, k.reach.Partitions), map[string]int{}
+	number--
+	for line := range bytes.Lines(text) {
+		number++
+		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); len(line) == 0 {
+			continue
+		}
+		record, err := parseLine(line)
+		if err != nil {
+			return nil, invalid("line %d: %v", number, err)
+		}
+		switch earlier, twice := seen[record.Key]; {
+		case twice && record.Continues:
+			return nil, invalid("line %d: it continues line %d, and so must be in a later request", number, earlier)
+		case twice:
+			return nil, invalid("line %d: key %.100q is in line %d too", number, record.Key, earlier)
+		case len(seen) == maxImportKeys:
+			return nil, failf(partition.CodeTooLarge, "line %d: a request may have %d keys", number, maxImportKeys)
+		case record.SizeVT() > maxRecordBytes:
+			return nil, failf(partition.CodeTooLarge, "line %d: it has %d bytes of data, allowed are %d: write a large state as base64", number, record.SizeVT(), maxRecordBytes)
+		}
+		seen[record.Key] = number
+		s := &shares[k.partitionOf(record.Key)]
+		s.records, s.lines = append(s.records, record), append(s.lines, number)
+	}
+	return shares, nil
+}
+
+// importAll returns what was done, and the failure of the first line that has one.
+func (k Kind) importAll(ctx context.Context, shares []share, rule effects.ImportKeys_Existing, check bool) (*Imported, *partition.Error) {
+	shares = slices.Clone(shares)
+	k.each(func(index uint32) error {
+		k.importShare(ctx, index, &shares[index], rule, check)
+		return nil
+	})
+	out, unknown := &Imported{SkippedLines: []int{}}, false
+	var failed *share
+	for i, s := range shares {
+		out.Imported += s.done - len(s.skipped)
+		out.SkippedLines = append(out.SkippedLines, s.skipped...)
+		if s.failure != nil && (failed == nil || s.lines[s.done] < failed.lines[failed.done]) {
+			failed = &shares[i]
+		}
+		unknown = unknown || s.failure != nil && s.failure.Code == partition.CodeUnknownOutcome
+	}
+	slices.Sort(out.SkippedLines)
+	if failed == nil {
+		return out, nil
+	}
+	failure := *failed.failure
+	failure.Message = fmt.Sprintf("line %d: %s", failed.lines[failed.done], failure.Message)
+	if unknown {
+		failure.Code = partition.CodeUnknownOutcome
+		failure.Message += "; further lines may have been imported"
+	}
+	return out, &failure
+}
+
+func (k Kind) importShare(ctx context.Context, index uint32, s *share, rule effects.ImportKeys_Existing, check bool) {
+	send := reach.Change[*effects.ImportedKeys]
+	if check {
+		send = reach.Read[*effects.ImportedKeys]
+	}
+	for s.done < len(s.records) && s.failure == nil {
+		rest, n := s.records[s.done:], 1
+		for size := rest[0].SizeVT(); n < len(rest) && size+rest[n].SizeVT() <= importBytes; n++ {
+			size += rest[n].SizeVT()
+		}
+		answer, err := send(ctx, k.reach, index, &effects.ImportKeys{Records: rest[:n], Existing: rule, Check: check})
+		if err != nil {
+			s.failure = errorOf(err)
+			return
+		}
+		for _, i := range answer.GetSkipped() {
+			s.skipped = append(s.skipped, s.lines[s.done+min(int(i), n-1)])
+		}
+		if s.done += min(int(answer.GetDone()), n); int(answer.GetDone()) < n {
+			s.failure = &partition.Error{Code: partition.Code(answer.GetCode()), Reason: answer.GetReason(), Message: answer.GetText()}
+		}
+	}
+}
+
+// errorOf gives an error of package reach its code.
+func errorOf(err error) *partition.Error {
+	if known, ok := errors.AsType[*partition.Error](err); ok {
+		return known
+	}
+	if errors.Is(err, partition.ErrUnavailable) {
+		return &partition.Error{Code: partition.CodeUnavailable, Message: err.Error()}
+	}
+	return &partition.Error{Code: partition.CodeUnknownOutcome, Message: err.Error()}
+}

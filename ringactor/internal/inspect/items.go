@@ -1,0 +1,214 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+// Items is a page of items. It may be empty although Next is not.
+type Items struct {
+	Items []Item `json:"items"`
+	Next  string `json:"next,omitempty"`
+}
+
+// Item is a message, an activity, a dead letter or a reminder. Package node/client describes it.
+type Item struct {
+	ID         string     `json:"id"`
+	Place      string     `json:"place"`
+	Key        string     `json:"key"`
+	Message    *Payload   `json:"message"`
+	From       *Address   `json:"from,omitempty"`
+	To         *Address   `json:"to,omitempty"`
+	Call       bool       `json:"call,omitempty"`
+	ActivityID string     `json:"activity_id,omitempty"`
+	Name       string     `json:"name,omitempty"`
+	EveryMs    int64      `json:"every_ms,omitempty"`
+	Cron       string     `json:"cron,omitempty"`
+	Since      *time.Time `json:"since,omitempty"`
+	Due        *time.Time `json:"due,omitempty"`
+	WaitsFor   string     `json:"waits_for,omitempty"`
+	Stuck      bool       `json:"stuck"`
+	Failures   uint32     `json:"failures"`
+	Error      string     `json:"error,omitempty"`
+}
+
+// Address is a key of a kind.
+type Address struct {
+	Kind string `json:"kind"`
+	Key  string `json:"key"`
+}
+
+func itemOf(index uint32, v *effects.ItemView) Item {
+	it := Item{
+		ID: idOf(index, v.GetRef()), Place: v.GetPlace(), Key: v.GetKey(), Message: payloadOf(v.GetMessage()), Call: v.GetCall(),
+		ActivityID: v.GetActivityId(), Name: v.GetName(), EveryMs: v.GetEveryMs(), Cron: v.GetCron(),
+		Stuck: v.GetStuck(), Failures: v.GetFailures(), Error: v.GetError(),
+	}
+	if other := (&Address{v.GetOtherKind(), v.GetOtherKey()}); v.GetOutgoing() {
+		it.To = other
+	} else if other.Kind != "" {
+		it.From = other
+	}
+	if v.GetSinceMs() != 0 {
+		it.Since = new(timeOf(v.GetSinceMs()))
+	}
+	if v.DueMs != nil {
+		it.Due = new(timeOf(v.GetDueMs()))
+	}
+	if v.GetWaitsFor() != 0 {
+		it.WaitsFor = idOf(index, &effects.Ref{Number: v.GetWaitsFor()})
+	}
+	return it
+}
+
+// An id has the partition and the number. That of a reminder also has its clock and its time.
+var idPattern = regexp.MustCompile(`^(\d+)-(\d+)(?:([ar])(-?\d+))?$`)
+
+func idOf(index uint32, ref *effects.Ref) string {
+	id := fmt.Sprintf("%d-%d", index, ref.GetNumber())
+	switch ref.GetList() {
+	case effects.Ref_LIST_ABSOLUTE_REMINDERS:
+		return fmt.Sprintf("%sa%d", id, ref.GetDueMs())
+	case effects.Ref_LIST_RELATIVE_REMINDERS:
+		return fmt.Sprintf("%sr%d", id, ref.GetDueMs())
+	}
+	return id
+}
+
+func parseID(id string) (index uint32, ref *effects.Ref, ok bool) {
+	parts := idPattern.FindStringSubmatch(id)
+	if parts == nil {
+		return 0, nil, false
+	}
+	wide, badIndex := strconv.ParseUint(parts[1], 10, 32)
+	number, badNumber := strconv.ParseUint(parts[2], 10, 64)
+	due, badDue := strconv.ParseInt(cmp.Or(parts[4], "0"), 10, 64)
+	ref = &effects.Ref{List: effects.Ref_LIST_ITEMS, Number: number, DueMs: due}
+	switch parts[3] {
+	case "a":
+		ref.List = effects.Ref_LIST_ABSOLUTE_REMINDERS
+	case "r":
+		ref.List = effects.Ref_LIST_RELATIVE_REMINDERS
+	}
+	return uint32(wide), ref, cmp.Or(badIndex, badNumber, badDue) == nil
+}
+
+// Selection is some of the items of a kind.
+type Selection struct {
+	kind                    Kind
+	key, place, messageType string
+}
+
+// Select selects the items of a key, in a place, and with a type of message. "" selects all.
+func (k Kind) Select(key, place, messageType string) Selection {
+	return Selection{k, key, place, messageType}
+}
+
+// begin returns where a page begins, and the partition behind the last one that has items.
+func (s Selection) begin(cursor string) (from *effects.Bookmark, end uint32, _ error) {
+	if s.place != "" && !slices.Contains(effects.PlaceNames[:], s.place) {
+		return nil, 0, invalid("place is %.50q, want one of %s", s.place, strings.Join(effects.PlaceNames[:], ", "))
+	}
+	from, err := s.kind.bookmarkOf(cursor)
+	if err = cmp.Or(err, checkText("key", s.key), checkText("type", s.messageType)); err != nil {
+		return nil, 0, err
+	}
+	if s.key == "" {
+		return from, s.kind.reach.Partitions, nil
+	}
+	from.Partition = s.kind.partitionOf(s.key)
+	return from, from.Partition + 1, nil
+}
+
+func (s Selection) encode(stuck bool) *effects.Selection {
+	return &effects.Selection{Key: s.key, Place: s.place, Type: s.messageType, Stuck: stuck}
+}
+
+// Items returns a page of the selected items, or of those among them that are stuck.
+func (s Selection) Items(ctx context.Context, stuck bool, cursor string, limit uint32) (*Items, error) {
+	at, end, err := s.begin(cursor)
+	if err != nil {
+		return nil, err
+	}
+	out, left, size := &Items{Items: []Item{}}, int(pageLimit(limit)), 0
+	for n := 0; n < pageRequests && at.Partition < end && left > 0 && size < pageBytes; n++ {
+		request := &effects.ListItems{Selection: s.encode(stuck), After: at.GetAfter(), Limit: uint32(left)}
+		list, err := reach.Read[*effects.ItemList](ctx, s.kind.reach, at.Partition, request)
+		if err != nil {
+			return nil, err
+		}
+		for _, view := range list.GetItems() {
+			out.Items = append(out.Items, itemOf(at.Partition, view))
+		}
+		left -= len(list.GetItems())
+		size += list.SizeVT()
+		if at.After = list.GetNext(); at.After == nil {
+			at.Partition++
+		}
+	}
+	out.Next = cursorOf(at, end)
+	return out, nil
+}
+
+// Resolved says how many items were retried or dropped, and where to continue.
+type Resolved struct {
+	Count uint32 `json:"count"`
+	Next  string `json:"next,omitempty"`
+}
+
+// Resolve retries or drops the next selected items that are stuck. It changes one partition once,
+// so an error other than an unknown outcome means that it had no effect.
+func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Resolved, error) {
+	at, end, err := s.begin(cursor)
+	if err != nil {
+		return nil, err
+	}
+	out := &Resolved{}
+	for n := 0; n < pageRequests && at.Partition < end && out.Count == 0; n++ {
+		index := at.Partition
+		done, err := reach.Change[*effects.ResolvedItems](ctx, s.kind.reach, index, &effects.ResolveItems{Selection: s.encode(true), From: at, Drop: drop})
+		if err != nil {
+			return nil, err
+		}
+		out.Count, at = done.GetCount(), &effects.Bookmark{Partition: index + 1}
+		if done.GetNext() != nil {
+			at = done.GetNext()
+			at.Partition = index
+		}
+	}
+	out.Next = cursorOf(at, end)
+	return out, nil
+}
+
+// ResolveOne retries or drops the item with an id.
+func (k Kind) ResolveOne(ctx context.Context, drop bool, id string) (*Resolved, error) {
+	index, ref, ok := parseID(id)
+	if !ok || index >= k.reach.Partitions {
+		return nil, invalid("%.70q is not the id of an item of kind %s", id, k.reach.Name)
+	}
+	var request proto.Message = &effects.ResolveReminder{Ref: ref, Drop: drop}
+	if ref.GetList() == effects.Ref_LIST_ITEMS {
+		request = &effects.Resolve{Number: ref.GetNumber(), Drop: drop}
+	}
+	if err := k.change(ctx, index, request); err != nil {
+		return nil, err
+	}
+	return &Resolved{Count: 1}, nil
+}
+
+// change sends a request that has no answer but a failure.
+func (k Kind) change(ctx context.Context, index uint32, request proto.Message) error {
+	_, err := reach.Change[proto.Message](ctx, k.reach, index, request)
+	return err
+}

@@ -1,0 +1,197 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+const (
+	defaultLimit = 100
+	maxLimit     = 1000
+	// A page that goes through the partitions ends after so many bytes, or requests.
+	pageBytes    = 1 << 20
+	pageRequests = 64
+	// atOnce is how many partitions are asked at the same time.
+	atOnce = 32
+)
+
+// Kind is a durable kind as one node reaches it.
+type Kind struct{ reach reach.Kind }
+
+// Open looks a kind up.
+func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
+	k, err := reach.Open(ctx, as, name)
+	return Kind{k}, err
+}
+
+// Payload is a state or a message. It has Base64 where JSON can't hold all of it.
+type Payload struct {
+	Type   string          `json:"type,omitempty"`
+	Value  json.RawMessage `json:"value,omitempty"`
+	Base64 *[]byte         `json:"base64,omitempty"`
+}
+
+// payloadOf returns nil for the state of a key that has none.
+func payloadOf(p *effects.Payload) *Payload {
+	if p == nil || len(p.GetJson()) == 0 && p.Binary == nil {
+		return nil
+	}
+	out := &Payload{Type: p.GetType(), Value: p.GetJson()}
+	if p.Binary != nil {
+		out.Base64 = &p.Binary
+	}
+	return out
+}
+
+// Keys is a page of keys.
+type Keys struct {
+	Keys []KeySize `json:"keys"`
+	More bool      `json:"more"`
+}
+
+// KeySize is a key with the size of its state.
+type KeySize struct {
+	Key   string `json:"key"`
+	Bytes uint32 `json:"bytes"`
+}
+
+// Keys returns in order the next keys that have a state or reminders.
+func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Keys, error) {
+	if err := cmp.Or(checkText("prefix", prefix), checkText("after", after)); err != nil {
+		return nil, err
+	}
+	limit = pageLimit(limit)
+	request := &effects.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/k.reach.Partitions+8, limit)}
+	lists := make([]*effects.KeyList, k.reach.Partitions)
+	err := cmp.Or(k.each(func(index uint32) (err error) {
+		lists[index], err = reach.Read[*effects.KeyList](ctx, k.reach, index, request)
+		return err
+	})...)
+	if err != nil {
+		return nil, err
+	}
+	out, known := &Keys{Keys: []KeySize{}}, "" // behind known, keys may be missing
+	for _, list := range lists {
+		for _, key := range list.GetKeys() {
+			out.Keys = append(out.Keys, KeySize{key.GetKey(), key.GetBytes()})
+		}
+		if n := len(list.GetKeys()); list.GetMore() && n > 0 && (!out.More || list.Keys[n-1].GetKey() < known) {
+			out.More, known = true, list.Keys[n-1].GetKey()
+		}
+	}
+	out.Keys = slices.DeleteFunc(out.Keys, func(key KeySize) bool { return out.More && key.Key > known })
+	slices.SortFunc(out.Keys, func(a, b KeySize) int { return strings.Compare(a.Key, b.Key) })
+	if len(out.Keys) > int(limit) {
+		out.Keys, out.More = out.Keys[:limit], true
+	}
+	return out, nil
+}
+
+// Key is all that belongs to a key, with the first page of its items.
+type Key struct {
+	Key       string   `json:"key"`
+	Partition uint32   `json:"partition"`
+	State     *Payload `json:"state,omitempty"`
+	Items
+}
+
+// Key describes a key. It fails with partition.ErrNotFound if that has nothing.
+func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
+	if err := checkText("key", key); err != nil {
+		return nil, err
+	}
+	index := k.partitionOf(key)
+	state, err := reach.Read[*effects.Payload](ctx, k.reach, index, &effects.ShowState{Key: key})
+	if err != nil {
+		return nil, err
+	}
+	items, err := k.Select(key, "", "").Items(ctx, false, "", 0)
+	if err != nil {
+		return nil, err
+	}
+	out := &Key{Key: key, Partition: index, State: payloadOf(state), Items: *items}
+	if out.State == nil && len(items.Items) == 0 && items.Next == "" {
+		return nil, failf(partition.CodeNotFound, "key %.100q of kind %s has no state, reminders, messages or activities", key, k.reach.Name)
+	}
+	return out, nil
+}
+
+// Delete removes the state and the reminders of a key.
+func (k Kind) Delete(ctx context.Context, key string) error {
+	if err := checkText("key", key); err != nil {
+		return err
+	}
+	return k.change(ctx, k.partitionOf(key), &effects.DeleteKey{Key: key})
+}
+
+func (k Kind) partitionOf(key string) uint32 { return effects.PartitionOf(key, k.reach.Partitions) }
+
+// each calls ask for all partitions, several at once, and returns their errors.
+func (k Kind) each(ask func(index uint32) error) []error {
+	faults := make([]error, k.reach.Partitions)
+	slots := make(chan struct{}, atOnce)
+	var all sync.WaitGroup
+	for index := range k.reach.Partitions {
+		slots <- struct{}{}
+		all.Go(func() {
+			faults[index] = ask(index)
+			<-slots
+		})
+	}
+	all.Wait()
+	return faults
+}
+
+func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }
+
+func checkText(name, text string) error {
+	if len(text) > durable.MaxKey || !utf8.ValidString(text) {
+		return invalid("%s has %d bytes or is not UTF-8, allowed are %d bytes of UTF-8", name, len(text), durable.MaxKey)
+	}
+	return nil
+}
+
+// cursorOf returns "" at the end, which is behind the last partition.
+func cursorOf(b *effects.Bookmark, end uint32) string {
+	if b.GetPartition() >= end {
+		return ""
+	}
+	encoded, _ := b.MarshalVT() // it never fails
+	return base64.RawURLEncoding.EncodeToString(encoded)
+}
+
+func (k Kind) bookmarkOf(cursor string) (*effects.Bookmark, error) {
+	b := &effects.Bookmark{}
+	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
+	if err != nil || b.UnmarshalVT(encoded) != nil || b.GetPartition() >= k.reach.Partitions || checkText("", b.GetKey()) != nil {
+		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
+	}
+	return b, nil
+}
+
+// timeOf converts Unix milliseconds. It keeps them within the years that RFC 3339 has.
+func timeOf(ms int64) time.Time {
+	const first, last = -62167219200000, 253402300799999
+	return time.UnixMilli(min(max(ms, first), last)).UTC()
+}
+
+func invalid(format string, args ...any) error { return failf(partition.CodeInvalid, format, args...) }
+
+func failf(code partition.Code, format string, args ...any) error {
+	return &partition.Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}

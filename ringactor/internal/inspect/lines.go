@@ -1,0 +1,179 @@
+package inspect
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+)
+
+// Line is a line of an export. Its JSON is a format: files are kept.
+type Line struct {
+	Key       string     `json:"key"`
+	Continues bool       `json:"continues,omitempty"`
+	State     *Payload   `json:"state,omitempty"`
+	Reminders []Reminder `json:"reminders,omitempty"`
+}
+
+// Reminder is a reminder in a Line.
+type Reminder struct {
+	Name     string    `json:"name,omitempty"`
+	Due      time.Time `json:"due"`
+	Relative bool      `json:"relative,omitempty"`
+	EveryMs  int64     `json:"every_ms,omitempty"`
+	Cron     string    `json:"cron,omitempty"`
+	Message  *Payload  `json:"message"`
+}
+
+func lineOf(record *effects.KeyRecord) Line {
+	line := Line{Key: record.GetKey(), Continues: record.GetContinues(), State: payloadOf(record.GetState())}
+	for _, r := range record.GetReminders() {
+		line.Reminders = append(line.Reminders, Reminder{r.GetName(), timeOf(r.GetDueMs()), r.GetRelative(), r.GetEveryMs(), r.GetCron(), payloadOf(r.GetMessage())})
+	}
+	return line
+}
+
+// parseLine is the inverse of lineOf. It refuses what package json would drop or replace silently.
+func parseLine(text []byte) (*effects.KeyRecord, error) {
+	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
+		return nil, errors.New("it is not UTF-8: save the file in that encoding")
+	}
+	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
+		return nil, fmt.Errorf("%w: want one whole JSON object on each line", err)
+	}
+	record := &effects.KeyRecord{}
+	err := object(text, fields{
+		"key":       str(&record.Key),
+		"continues": plain(&record.Continues, "true or false"),
+		"state":     payload(&record.State),
+		"reminders": reminders(&record.Reminders),
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case record.Key == "":
+		return nil, errors.New("it has no key")
+	case record.State == nil && len(record.Reminders) == 0:
+		return nil, errors.New("it has neither a state nor reminders")
+	case record.State != nil && record.Continues:
+		return nil, errors.New("it continues another line, and so can't have a state")
+	}
+	return record, checkText("the key", record.Key)
+}
+
+// field reads a value, which is valid JSON.
+type field func(value []byte) error
+
+type fields map[string]field
+
+// object reads the fields of an object. One that is null counts as absent, unless it is a value.
+func object(text []byte, known fields) error {
+	d := json.NewDecoder(bytes.NewReader(text))
+	if token, _ := d.Token(); token != json.Delim('{') {
+		return fmt.Errorf("it is %.30s, want an object", text)
+	}
+	seen := map[string]bool{}
+	for d.More() {
+		token, _ := d.Token()
+		name, _ := token.(string)
+		var value json.RawMessage
+		switch err := d.Decode(&value); {
+		case err != nil:
+			return err
+		case known[name] == nil:
+			return fmt.Errorf("the field %.50q is none of %s", name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		case seen[name]:
+			return fmt.Errorf("the field %q occurs twice", name)
+		case string(value) != "null" || name == "value":
+			if err := known[name](value); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		seen[name] = true
+	}
+	return nil
+}
+
+func plain[T any](to *T, want string) field {
+	return func(value []byte) error {
+		if json.Unmarshal(value, to) != nil {
+			return fmt.Errorf("it is %.50s, want %s", value, want)
+		}
+		return nil
+	}
+}
+
+// str refuses half of a surrogate pair, for which package json would make up another key.
+func str(to *string) field {
+	return func(value []byte) error {
+		var s wrapperspb.StringValue
+		if protojson.Unmarshal(value, &s) != nil {
+			return fmt.Errorf("it is %.50s, want a string of whole characters", value)
+		}
+		*to = s.GetValue()
+		return nil
+	}
+}
+
+func payload(to **effects.Payload) field {
+	return func(text []byte) error {
+		p := &effects.Payload{}
+		*to = p
+		err := object(text, fields{
+			"type":  str(&p.Type),
+			"value": func(value []byte) error { p.Json = value; return nil },
+			"base64": func(value []byte) (err error) {
+				var encoded string
+				if err = str(&encoded)(value); err == nil {
+					p.Binary, err = base64.StdEncoding.AppendDecode([]byte{}, []byte(encoded))
+				}
+				return err
+			},
+		})
+		if err == nil && (p.Json == nil) == (p.Binary == nil) {
+			return errors.New("want either value or base64")
+		}
+		return err
+	}
+}
+
+func reminders(to *[]*effects.ReminderRecord) field {
+	return func(text []byte) error {
+		var list []json.RawMessage
+		if err := plain(&list, "an array")(text); err != nil {
+			return err
+		}
+		for i, text := range list {
+			r := &effects.ReminderRecord{}
+			var due *time.Time
+			err := object(text, fields{
+				"name":     str(&r.Name),
+				"due":      plain(&due, `a time with its zone, such as "2030-01-31T09:00:00Z"`),
+				"relative": plain(&r.Relative, "true or false"),
+				"every_ms": plain(&r.EveryMs, "a whole number"),
+				"cron":     str(&r.Cron),
+				"message":  payload(&r.Message),
+			})
+			if err == nil && (due == nil || r.Message == nil) {
+				err = errors.New("it needs due and message")
+			}
+			if err != nil {
+				return fmt.Errorf("number %d: %w", i+1, err)
+			}
+			r.DueMs = due.Add(time.Millisecond - 1).UnixMilli() // no reminder is early
+			*to = append(*to, r)
+		}
+		return nil
+	}
+}

@@ -1,0 +1,142 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+const (
+	// statsTimeout is for how long the figures wait for a partition.
+	statsTimeout = 3 * time.Second
+	hottest      = 10
+)
+
+// Stats has the figures of a kind. Package node/client describes them.
+type Stats struct {
+	Keys       uint64            `json:"keys"`
+	Bytes      uint64            `json:"bytes"`
+	Items      map[string]uint64 `json:"items"`
+	PerSecond  Rates             `json:"per_second"`
+	Latency    Latency           `json:"latency"`
+	Unanswered []uint32          `json:"unanswered"`
+}
+
+// Rates are numbers per second.
+type Rates struct {
+	Requests       float64 `json:"requests"`
+	FailedRequests float64 `json:"failed_requests"`
+	Messages       float64 `json:"messages"`
+	Reminders      float64 `json:"reminders"`
+	Activities     float64 `json:"activities"`
+}
+
+// Latency has upper bounds of percentiles.
+type Latency struct {
+	P50 int64 `json:"p50_us"`
+	P90 int64 `json:"p90_us"`
+	P99 int64 `json:"p99_us"`
+}
+
+// HotKeys has the keys with the most turns, the hottest first.
+type HotKeys struct {
+	Keys       []HotKey `json:"keys"`
+	Unanswered []uint32 `json:"unanswered"`
+}
+
+// HotKey is a key with its turns per second.
+type HotKey struct {
+	Key       string  `json:"key"`
+	Partition uint32  `json:"partition"`
+	PerSecond float64 `json:"per_second"`
+}
+
+// gather asks all partitions. It fails only if none answers.
+func (k Kind) gather(ctx context.Context) (all []*effects.Stats, unanswered []uint32, _ error) {
+	all, unanswered = make([]*effects.Stats, k.reach.Partitions), []uint32{}
+	faults := k.each(func(index uint32) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, statsTimeout)
+		defer cancel()
+		all[index], err = reach.Read[*effects.Stats](ctx, k.reach, index, &effects.GetStats{})
+		return err
+	})
+	for index, err := range faults {
+		if err != nil {
+			unanswered = append(unanswered, uint32(index))
+		}
+	}
+	if len(unanswered) == len(all) {
+		return nil, nil, cmp.Or(faults...)
+	}
+	return all, unanswered, nil
+}
+
+// perSecond takes at least a second for the span, so that a new leader shows no wild rate.
+func perSecond(count uint64, of *effects.Stats) float64 {
+	return float64(count) * 1000 / float64(max(of.GetSpanMs(), 1000))
+}
+
+// Stats sums the figures of the partitions that answer.
+func (k Kind) Stats(ctx context.Context) (*Stats, error) {
+	all, unanswered, err := k.gather(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &Stats{Items: map[string]uint64{}, Unanswered: unanswered}
+	var latencies [effects.LatencyBuckets]float64
+	for _, p := range all {
+		out.Keys += p.GetKeys()
+		out.Bytes += p.GetBytes()
+		for i, count := range p.GetItems()[:min(len(p.GetItems()), len(effects.PlaceNames))] {
+			out.Items[effects.PlaceNames[i]] += count
+		}
+		for i, count := range p.GetLatencies()[:min(len(p.GetLatencies()), len(latencies))] {
+			latencies[i] += perSecond(count, p)
+		}
+		out.PerSecond.Requests += perSecond(p.GetRequests(), p)
+		out.PerSecond.FailedRequests += perSecond(p.GetFailedRequests(), p)
+		out.PerSecond.Messages += perSecond(p.GetMessages(), p)
+		out.PerSecond.Reminders += perSecond(p.GetReminders(), p)
+		out.PerSecond.Activities += perSecond(p.GetActivities(), p)
+	}
+	out.Latency = Latency{percentile(latencies[:], 0.5), percentile(latencies[:], 0.9), percentile(latencies[:], 0.99)}
+	return out, nil
+}
+
+// percentile returns microseconds, and 0 for an empty histogram.
+func percentile(histogram []float64, share float64) int64 {
+	var total, sum float64
+	for _, weight := range histogram {
+		total += weight
+	}
+	for bucket, weight := range histogram {
+		if sum += weight; weight > 0 && sum >= share*total {
+			return effects.LatencyBound(bucket).Microseconds()
+		}
+	}
+	return 0
+}
+
+// HotKeys returns the hottest keys of the partitions that answer.
+func (k Kind) HotKeys(ctx context.Context) (*HotKeys, error) {
+	all, unanswered, err := k.gather(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &HotKeys{Keys: []HotKey{}, Unanswered: unanswered}
+	for index, p := range all {
+		for _, key := range p.GetHotKeys() {
+			out.Keys = append(out.Keys, HotKey{key.GetKey(), uint32(index), perSecond(key.GetTurns(), p)})
+		}
+	}
+	slices.SortFunc(out.Keys, func(a, b HotKey) int {
+		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), strings.Compare(a.Key, b.Key))
+	})
+	out.Keys = out.Keys[:min(len(out.Keys), hottest)]
+	return out, nil
+}
