@@ -24,19 +24,19 @@ type instruments struct {
 
 func newInstruments(m actors.Metrics, kind string) instruments {
 	counter := func(name, help string) actors.Counter { return m.Counter("rivven_durable_"+name, help, "kind", kind) }
-	byOutcome := func(name, help string) outcomes {
-		with := func(outcome string) actors.Counter {
-			return m.Counter("rivven_durable_"+name, help, "kind", kind, "outcome", outcome)
-		}
-		return outcomes{ok: with("ok"), refused: with("refused"), failed: with("failed")}
+	messages := func(outcome string) actors.Counter {
+		return m.Counter("rivven_durable_messages_total", "Turns for messages of keys and results of activities.", "kind", kind, "outcome", outcome)
+	}
+	activities := func(outcome string) actors.Counter {
+		return m.Counter("rivven_durable_activities_total", "Attempts of activities that have ended.", "kind", kind, "outcome", outcome)
 	}
 	items := func(place string) actors.Gauge {
 		return m.Gauge("rivven_durable_open_items", "Messages, activities and dead letters in the partitions that this node leads.", "kind", kind, "place", place)
 	}
 	return instruments{
 		sent:       counter("messages_sent_total", "Messages of keys that their receiver has confirmed."),
-		messages:   byOutcome("messages_total", "Turns for messages of keys and results of activities."),
-		activities: byOutcome("activities_total", "Attempts of activities that have ended."),
+		messages:   newOutcomes(messages),
+		activities: newOutcomes(activities),
 		events:     counter("events_total", "Events that were published."),
 		items:      [...]actors.Gauge{items("outbox"), items("inbox"), items("activities"), items("dead_letters")},
 
@@ -55,6 +55,10 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 
 // outcomes counts turns or attempts. One that has failed is tried again.
 type outcomes struct{ ok, refused, failed actors.Counter }
+
+func newOutcomes(counter func(outcome string) actors.Counter) outcomes {
+	return outcomes{ok: counter("ok"), refused: counter("refused"), failed: counter("failed")}
+}
 
 func (o *outcomes) count(failed *partition.Failed, final bool) {
 	switch {
