@@ -54,7 +54,7 @@ func TestCommandsLookIntoAKind(t *testing.T) {
 	expect("export order FILE", 2, "exists already")
 	expect("import copy FILE --check", 0, "2 lines would be imported")
 	expect("import copy FILE", 0, "2 lines imported")
-	expect("import copy FILE", 4, "line 1: key", "--existing skip")
+	expect("import copy FILE", 4, "line 1: key", "no line from line 1 on is imported", "--existing skip")
 	expect("delete-key copy KEY", 0, "is deleted")
 	expect("import copy FILE --existing skip", 0, "1 line imported, 1 skipped")
 	if saved, _ := os.ReadFile(file); !strings.Contains(string(saved), expect("export copy - --prefix pl", 0, `{"key":"plain"`)) {

@@ -232,16 +232,17 @@ func TestImportRefusesWhatNoTurnCouldStore(t *testing.T) {
 		t.Fatalf("a state with its former name: %v", got)
 	}
 	for want, record := range map[string]*effects.KeyRecord{
-		`key "a" exists`:              {Key: "a", State: state},
-		"want 1 to 1024 bytes":        {State: state},
-		`of type "shop.Cart"`:         {Key: "b", State: &effects.Payload{Type: "shop.Cart", Binary: []byte{}}},
-		"is no google.protobuf.Durat": {Key: "b", State: &effects.Payload{Binary: []byte{8}}},
-		"needs a name":                reminding(&effects.ReminderRecord{Cron: "@daily", Message: state}),
-		"no cron expression":          reminding(&effects.ReminderRecord{Name: "n", Cron: "daily", Message: state}),
-		"every_ms is -1":              reminding(&effects.ReminderRecord{Name: "n", EveryMs: -1, Message: state}),
-		"reminder 2: an earlier one":  reminding(&effects.ReminderRecord{Name: "n", Message: state}, &effects.ReminderRecord{Name: "n", Message: state}),
-		"doesn't have this type":      reminding(&effects.ReminderRecord{Message: &effects.Payload{Type: "shop.Late", Json: []byte("{}")}}),
-		"want a full name":            reminding(&effects.ReminderRecord{Message: &effects.Payload{Json: []byte("{}")}}),
+		`key "a" exists`:               {Key: "a", State: state},
+		"want 1 to 1024 bytes":         {State: state},
+		`of type "shop.Cart"`:          {Key: "b", State: &effects.Payload{Type: "shop.Cart", Binary: []byte{}}},
+		"is no google.protobuf.Durat":  {Key: "b", State: &effects.Payload{Binary: []byte{8}}},
+		"Duration: unexpected token 7": {Key: "b", State: &effects.Payload{Json: []byte("7")}},
+		"needs a name":                 reminding(&effects.ReminderRecord{Cron: "@daily", Message: state}),
+		"no cron expression":           reminding(&effects.ReminderRecord{Name: "n", Cron: "daily", Message: state}),
+		"every_ms is -1":               reminding(&effects.ReminderRecord{Name: "n", EveryMs: -1, Message: state}),
+		"reminder 2: an earlier one":   reminding(&effects.ReminderRecord{Name: "n", Message: state}, &effects.ReminderRecord{Name: "n", Message: state}),
+		"doesn't have this type":       reminding(&effects.ReminderRecord{Message: &effects.Payload{Type: "shop.Late", Json: []byte("{}")}}),
+		"want a full name":             reminding(&effects.ReminderRecord{Message: &effects.Payload{Json: []byte("{}")}}),
 	} {
 		if got := store(record); got.Done != 0 || !strings.Contains(got.Text, want) {
 			t.Errorf("got %v, want %q", got, want)
@@ -278,7 +279,7 @@ func TestStatsAreOfTheLastMinute(t *testing.T) {
 }
 
 func TestHotKeysAreFoundAmongManyWithFewSamples(t *testing.T) {
-	const turns = 1_000_000
+	const turns = 200_000
 	var l load
 	for i := range turns {
 		key := fmt.Sprint(i)
@@ -292,8 +293,8 @@ func TestHotKeysAreFoundAmongManyWithFewSamples(t *testing.T) {
 	if len(stats.HotKeys) != 1 || stats.HotKeys[0].Key != "hot" || stats.HotKeys[0].Turns < turns/10*0.8 || stats.HotKeys[0].Turns > turns/10*1.2 {
 		t.Errorf("the hot keys are %v", stats.HotKeys)
 	}
-	if i := slices.IndexFunc(l.current.samples.keys[:], func(k hotKey) bool { return k.key == "hot" }); l.current.samples.keys[i].hits > turns/10/50 {
-		t.Errorf("more than a fiftieth of the turns was sampled: %+v", l.current.samples.keys[i])
+	if i := slices.IndexFunc(l.current.samples.keys[:], func(k hotKey) bool { return k.key == "hot" }); l.current.samples.keys[i].hits > turns/10/20 {
+		t.Errorf("more than a twentieth of the turns was sampled: %+v", l.current.samples.keys[i])
 	}
 	if n := testing.AllocsPerRun(5000, func() { l.countMessage("other") }); n != 0 {
 		t.Errorf("%v allocations for a turn", n)

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"strings"
+	"regexp"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -17,6 +17,10 @@ import (
 
 // maxPayloadJSON is the longest JSON of a state or message. It fits a request of the runtime.
 const maxPayloadJSON = maxRuntimeMessage - 256<<10
+
+// errorHeading begins the errors of the protobuf library. Its space varies by binary, and its line
+// is not that of the operator's file.
+var errorHeading = regexp.MustCompile(`^proto:[ \x{a0}]((syntax error )?\(line \d+:\d+\): )?`)
 
 func (b *batch) showState(state []byte) *effects.Payload {
 	p, known := &effects.Payload{}, b.around.settings.State
@@ -69,9 +73,7 @@ func withMessage(t protoreflect.MessageType, use func(proto.Message) ([]byte, er
 		}
 	}()
 	if out, err = use(t.New().Interface()); err != nil {
-		// The library varies its errors by binary.
-		text := strings.TrimPrefix(strings.ReplaceAll(err.Error(), "\u00a0", " "), "proto: ")
-		return nil, invalidTurn("%.300s", strings.Replace(text, "(line 1:", "(at byte ", 1))
+		return nil, invalidTurn("%.300s", errorHeading.ReplaceAllString(err.Error(), ""))
 	}
 	return out, nil
 }

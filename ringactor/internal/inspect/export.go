@@ -80,25 +80,35 @@ func (k Kind) Import(ctx context.Context, text []byte, first int, existing strin
 	}
 	shares, err := k.split(text, first)
 	if err != nil {
-		return nil, err
+		return nil, withProgress(errorOf(err), 0, first)
 	}
 	out, failure := k.importAll(ctx, shares, rule, true)
 	if failure != nil {
-		return nil, failure
+		return nil, withProgress(failure, 0, first)
 	}
 	if check {
 		return out, nil
 	}
-	if out, failure = k.importAll(ctx, shares, rule, false); failure == nil {
-		return out, nil
+	if out, failure = k.importAll(ctx, shares, rule, false); failure != nil {
+		return nil, withProgress(failure, out.Imported, first)
 	}
-	if out.Imported > 0 {
-		failure.Message += fmt.Sprintf("; %d other lines from line %d on are imported", out.Imported, first)
+	return out, nil
+}
+
+// withProgress adds to a failure how many lines of its request were stored.
+func withProgress(failure *partition.Error, stored, first int) error {
+	switch {
+	case failure.Code == partition.CodeUnknownOutcome:
+		failure.Message += fmt.Sprintf("; it is unknown which lines from line %d on are imported", first)
+	case stored == 0:
+		failure.Message += fmt.Sprintf("; no line from line %d on is imported", first)
+	default:
+		failure.Message += fmt.Sprintf("; %d other lines from line %d on are imported", stored, first)
 		if slices.Contains([]partition.Code{partition.CodeNoLeader, partition.CodeUnavailable, partition.CodeBusy}, failure.Code) && !errors.Is(failure, partition.ErrOverBudget) {
-			failure.Code = partition.CodeUnknownOutcome // these codes would promise that nothing has changed
+			failure.Code = partition.CodeUnknownOutcome // with these codes a client asks the next node
 		}
 	}
-	return nil, failure
+	return failure
 }
 
 // split parses the lines, and sorts them by partition.
@@ -156,7 +166,6 @@ func (k Kind) importAll(ctx context.Context, shares []share, rule effects.Import
 	failure.Message = fmt.Sprintf("line %d: %s", failed.lines[failed.done], failure.Message)
 	if unknown {
 		failure.Code = partition.CodeUnknownOutcome
-		failure.Message += "; further lines may have been imported"
 	}
 	return out, &failure
 }

@@ -126,6 +126,16 @@ func str(to *string) field {
 	}
 }
 
+// moment also takes a space between date and time, as RFC 3339 allows.
+func moment(to **time.Time) field {
+	return func(value []byte) error {
+		if json.Unmarshal(bytes.Replace(value, []byte(" "), []byte("T"), 1), to) != nil {
+			return fmt.Errorf(`it is %.50s, want a time with its zone, such as "2030-01-31T09:00:00Z"`, value)
+		}
+		return nil
+	}
+}
+
 func payload(to **effects.Payload) field {
 	return func(text []byte) error {
 		p := &effects.Payload{}
@@ -159,7 +169,7 @@ func reminders(to *[]*effects.ReminderRecord) field {
 			var due *time.Time
 			err := object(text, fields{
 				"name":     str(&r.Name),
-				"due":      plain(&due, `a time with its zone, such as "2030-01-31T09:00:00Z"`),
+				"due":      moment(&due),
 				"relative": plain(&r.Relative, "true or false"),
 				"every_ms": plain(&r.EveryMs, "a whole number"),
 				"cron":     str(&r.Cron),

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
-// everyField is a line as version 1 of the format has it. It must always be read.
+// everyField is a line as exports have it. It must always be read.
 const everyField = `{"key":"o-1","state":{"type":"shop.Order","value":{"sku":"<a>"}},"reminders":[` +
 	`{"name":"n","due":"2030-01-31T09:00:00.001Z","relative":true,"every_ms":1000,"message":{"type":"shop.Tick","base64":""}},` +
 	`{"name":"c","due":"1960-01-31T09:00:00Z","cron":"@daily","message":{"type":"google.protobuf.Value","value":null}}]}`
@@ -25,12 +25,14 @@ func format(t *testing.T, record *effects.KeyRecord) string {
 }
 
 func TestALineIsWrittenAsItWasRead(t *testing.T) {
-	record, err := parseLine([]byte(everyField))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := format(t, record); got != everyField {
-		t.Errorf("got %s", got)
+	for _, line := range []string{everyField, strings.Replace(everyField, "T09:00:00.001Z", " 10:00:00.0001+01:00", 1)} {
+		record, err := parseLine([]byte(line))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := format(t, record); got != everyField {
+			t.Errorf("got %s", got)
+		}
 	}
 }
 

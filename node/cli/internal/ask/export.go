@@ -76,7 +76,7 @@ and says how far the import has got. --check checks the whole file first.`,
 			summary = fmt.Sprintf("%s would be imported, %d skipped", plural.Of(done.Imported, "line"), done.Skipped)
 		}
 		if err != nil {
-			return importFailure(err, done, summary, options.Check)
+			return importFailure(err, done, summary, options)
 		}
 		return a.Print(done, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
 	})
@@ -85,15 +85,15 @@ and says how far the import has got. --check checks the whole file first.`,
 	return c
 }
 
-func importFailure(err error, done client.Imported, summary string, check bool) error {
-	if errors.Is(err, client.CodeAlreadyExists) {
-		err = fmt.Errorf("%w\nuse --existing skip or --existing overwrite", err)
+func importFailure(err error, done client.Imported, summary string, o client.ImportOptions) error {
+	if done.Lines > 0 && !o.Check {
+		err = fmt.Errorf("%w\nlines 1 to %d are done: %s", err, done.Lines, summary)
 	}
 	switch {
-	case check:
-		return err
-	case done.Lines == 0:
-		return fmt.Errorf("%w\nthe import has stopped within its first batch of lines", err)
+	case errors.Is(err, client.CodeAlreadyExists):
+		return fmt.Errorf("%w\nuse --existing skip or --existing overwrite", err)
+	case done.Lines > 0 && !o.Check && o.Existing == client.ExistingRefuse:
+		return fmt.Errorf("%w\nto continue, run it again with --existing skip", err)
 	}
-	return fmt.Errorf("%w\nlines 1 to %d are done (%s); to continue, run it again with --existing skip", err, done.Lines, summary)
+	return err
 }
