@@ -41,6 +41,7 @@ func TestCommandsLookIntoAKind(t *testing.T) {
 	expect("keys order --limit 1", 0, `o\u001b[2J\u000a1`, "more keys follow")
 	expect("get order KEY", 0, `"cents": 1250`, "every     1h0m0s", "activities, stuck", `the bank says <b>no</b>\u001b[2J\u202e`)
 	expect("get order nobody", 3, "has no state")
+	shop.Do("plain", "note hot")
 	expect("stats order", 0, "DEAD-LETTERS", "plain")
 	letter := expect("items order --place dead_letters", 0, `key       "stock"`, "sold_out: the bank")
 	expect("drop order", 2, "select the items in one way")

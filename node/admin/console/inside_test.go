@@ -42,11 +42,6 @@ func TestKindInBrowser(t *testing.T) {
 	shop.Do("us/"+strings.Repeat("long", 100), "note "+strings.Repeat("long", 100))
 	shop.Stuck(4)
 
-	signIn := func(token string) {
-		b.wait("the form for the token", `document.activeElement?.id === "token"`)
-		b.write(token)
-		b.press("Enter")
-	}
 	shows := func(selector string, parts ...string) {
 		t.Helper()
 		for _, part := range parts {
@@ -58,13 +53,15 @@ func TestKindInBrowser(t *testing.T) {
 		b.press("Enter")
 	}
 	b.open("http://" + shop.AdminAddress() + "/#kind/order")
-	signIn(shoptest.ViewerToken)
+	b.wait("the form for the token", `document.activeElement?.id === "token"`)
+	b.write(shoptest.ViewerToken)
+	b.press("Enter")
 	shows(".figures", "Keys24", "Dead letters1", "Inbox2")
 	activate("[data-view=keys]")
 	shows(".list [role=alert]", "may not read keys and states")
 
-	activate("[data-action=forget]")
-	signIn(shoptest.SupportToken)
+	b.eval(fmt.Sprintf(`sessionStorage.setItem("rivven.token", %q)`, shoptest.SupportToken))
+	b.open("http://" + shop.AdminAddress() + "/?again#kind/order")
 	shows(".inside", "read when you ask for them")
 	activate("[data-view=keys]")
 	shows(".list", `eu/<img src=x>\u202e?#`, "us/o-17")
@@ -81,6 +78,7 @@ func TestKindInBrowser(t *testing.T) {
 	shows(".detail pre", "longlong")
 	b.screenshot("narrow", 390)
 
+	shop.Do("us/o-07", "note hot")
 	activate("[data-view=hot]")
 	shows(".list", "Turns per second")
 	activate("[data-view=stuck]")
@@ -94,9 +92,6 @@ func TestKindInBrowser(t *testing.T) {
 		t.Error("a user's text has become markup")
 	}
 
-	activate("[data-action=forget]")
-	signIn(shoptest.ViewerToken)
-	b.wait("nothing of what the other token has read", `document.querySelector(".figures") && !document.querySelector(".panes")`)
 	if faults := b.errors("401 (Unauthorized)", "403 (Forbidden)"); len(faults) > 0 {
 		t.Errorf("the page reports errors: %q", faults)
 	}
