@@ -133,6 +133,7 @@ func (p Plan) draw(w *World) []Fault {
 
 // chaos injects the faults of one run.
 type chaos struct {
+	changes    []askedChange
 	world      *World
 	injected   []Fault // in the order in which they were made
 	byStep     []Fault // that a protocol event triggered in an earlier run, and that are still to be made
@@ -318,19 +319,6 @@ func (c *chaos) wipe(n *Node, down time.Duration) {
 			w.After(100*time.Millisecond, func() { c.wipe(n, down) })
 		}
 	})
-}
-
-// metadataCanSpare reports whether, by the status of the metadata's leader, a majority of its
-// voters has all that is committed without the disks of some nodes.
-func (c *chaos) metadataCanSpare(status *consensus.Status, nodes ...*Node) bool {
-	complete := 0
-	for _, p := range status.GetProgress() {
-		has := p.GetMatch() >= status.GetCommit() || p.GetPeer().GetReplica() == status.GetSelf().GetReplica()
-		if holder := c.world.NodeOf(p.GetPeer().GetReplica()); has && !p.GetLearner() && holder != nil && !slices.Contains(nodes, holder) {
-			complete++
-		}
-	}
-	return len(status.GetOutgoingVoters()) == 0 && complete > len(status.GetVoters())/2
 }
 
 // kindsCanSpare reports whether the partitions of all kinds keep their state without a node's disk.

@@ -108,3 +108,44 @@ func (c *chaos) demoteVoter(voter, through *Node) {
 		}
 	})
 }
+
+// noteChange is called when a replica of the metadata is asked to change the members. A leader may
+// keep the request until its timeout, and nothing in its status shows that.
+func (c *chaos) noteChange(request *consensus.ChangeMembership) {
+	const longestTimeout = 10 * time.Second
+	c.changes = append(c.changes, askedChange{request.GetChanges(), c.world.Now() + longestTimeout})
+}
+
+// askedChange is a change of the metadata's members that may take effect until some time.
+type askedChange struct {
+	changes []*consensus.Change
+	until   time.Duration
+}
+
+// metadataCanSpare reports whether, by the status of the metadata's leader, a majority of its
+// voters has all that is committed without the disks of some nodes. That must also hold after each
+// change that may be under way.
+func (c *chaos) metadataCanSpare(status *consensus.Status, nodes ...*Node) bool {
+	losesMajority := func(asked askedChange) bool {
+		voters, complete := 0, 0
+		for _, p := range status.GetProgress() {
+			replica, votes := p.GetPeer().GetReplica(), !p.GetLearner()
+			for _, change := range asked.changes {
+				if change.GetPeer().GetReplica() == replica && change.GetKind() != consensus.ChangeAddLearner {
+					votes = change.GetKind() == consensus.ChangePromote
+				}
+			}
+			if !votes {
+				continue
+			}
+			voters++
+			has := p.GetMatch() >= status.GetCommit() || replica == status.GetSelf().GetReplica()
+			if holder := c.world.NodeOf(replica); has && holder != nil && !slices.Contains(nodes, holder) {
+				complete++
+			}
+		}
+		return complete <= voters/2
+	}
+	c.changes = slices.DeleteFunc(c.changes, func(asked askedChange) bool { return asked.until < c.world.Now() })
+	return len(status.GetOutgoingVoters()) == 0 && !losesMajority(askedChange{}) && !slices.ContainsFunc(c.changes, losesMajority)
+}

@@ -260,6 +260,10 @@ func (o *observer) onTurn(h *world.Host, name string, message any) {
 			}
 			o.subscribeTo(o.world.nodes[h.ID()-1], name)
 		}
+	case *consensus.ChangeMembership:
+		if name == meta {
+			o.world.chaos.noteChange(m)
+		}
 	case *snapshots.Send:
 		o.groupOf(o.world.nodes[h.ID()-1], m.Ref.Group).Sending(h.ID(), m.To.GetAddress(), m.Token)
 	case *snapshots.Sent:
