@@ -39,7 +39,7 @@ func (n *Node) problemsOf(answer any, err error) error {
 	manual := n.running != nil && n.running.Config().Raft.TargetVoters == config.AutopilotOff
 	findings := slices.DeleteFunc(slices.Clone(d.Findings), func(f client.Finding) bool {
 		return f.Cause == client.CauseClockSkew || f.Cause == client.CauseMoveBlocked ||
-			f.Cause == "dead_letters" && n.world.bank != nil && n.world.bank.HasDeadLetters() ||
+			f.Cause == client.CauseDeadLetters && n.world.bank != nil && n.world.bank.HasDeadLetters() ||
 			manual && f.Cause == client.CauseUnderReplicated && strings.Contains(f.Message, "1 group, such as the metadata")
 	})
 	if len(findings) > 0 {

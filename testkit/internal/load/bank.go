@@ -76,6 +76,7 @@ type habits struct {
 	eventTime   time.Duration // likewise
 	eventBytes  int
 	concurrency int
+	replicas    uint32 // with 2, the loss of one disk needs a repair
 
 	// Shares of the messages and activities.
 	calls    float64
@@ -107,6 +108,7 @@ func NewBank(w *Cluster, accounts int) *Bank {
 		eventTime:   oneOf(r, 0, 0, 0, 0, 0, time.Second),
 		eventBytes:  oneOf(r, 0, 0, 0, 2<<10),
 		concurrency: oneOf(r, 0, 1, 2),
+		replicas:    oneOf[uint32](r, 2, 3, 3),
 		calls:       oneOf(r, 0, 0.3, 0.6),
 		refusals:    oneOf(r, 0, 0.1, 0.2),
 		failures:    oneOf(r, 0, 0.05, 0.15),
@@ -158,15 +160,18 @@ func (b *Bank) Start(perSecond float64) {
 
 func (b *Bank) orderLater(perSecond float64) {
 	b.world.After(time.Duration(b.rand.ExpFloat64()/perSecond*float64(time.Second)), func() {
-		if b.over {
-			return
+		if !b.over {
+			b.orderBurst()
+			b.orderLater(perSecond)
 		}
-		n, to := b.world.anyNode(b.rand), b.accounts[b.rand.IntN(b.customers)]
-		for range oneOf(b.rand, 1, 1, 1, 3) {
-			b.order(n, to)
-		}
-		b.orderLater(perSecond)
 	})
+}
+
+func (b *Bank) orderBurst() {
+	n, to := b.world.anyNode(b.rand), b.accounts[b.rand.IntN(b.customers)]
+	for range oneOf(b.rand, 1, 1, 1, 3) {
+		b.order(n, to)
+	}
 }
 
 // order asks an account to begin some transfers.
@@ -313,7 +318,7 @@ func (b *Bank) account(kind, key string) *account {
 
 func (b *Bank) chance(share float64) bool { return b.rand.Float64() < share }
 
-// reached counts something that the seeds must lead to now and then.
+// reached counts what has happened, for the summary of a run.
 func (b *Bank) reached(what string) { b.world.Count("bank: " + what) }
 
 func (b *Bank) fail(invariant string, a *account, format string, args ...any) {

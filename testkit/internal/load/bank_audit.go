@@ -165,8 +165,12 @@ type SavedBank struct {
 	ledger  *ledger
 }
 
-// BeginBackup notes what a backup must contain that begins now.
+// BeginBackup notes what a backup must contain that begins now. Orders follow, because few
+// transfers would be on their way in the moments in which the partitions are saved.
 func (b *Bank) BeginBackup() *SavedBank {
+	for range b.rand.IntN(3) {
+		b.world.After(time.Duration(b.rand.ExpFloat64()*float64(10*time.Millisecond)), b.orderBurst)
+	}
 	w := b.watchers[b.rand.IntN(len(b.watchers))]
 	return &SavedBank{bank: b, before: len(b.ledger.turns), watcher: w.clone(), states: partitionStates{}}
 }

@@ -148,7 +148,8 @@ func (b *Bank) addKind(name string, partitions uint32) {
 	}
 	timeout, concurrency := ringactor.AttemptTimeout(attemptTimeout), ringactor.Concurrency(b.concurrency)
 	b.kinds[name] = b.observed(ringactor.Durable(name, handler,
-		ringactor.Partitions(partitions), ringactor.OutboxLimit(b.outboxLimit), ringactor.EventRetention(b.eventTime, b.eventBytes),
+		ringactor.Partitions(partitions), ringactor.Replicas(b.replicas),
+		ringactor.OutboxLimit(b.outboxLimit), ringactor.EventRetention(b.eventTime, b.eventBytes),
 		ringactor.Activity(bankActivity[*wrapperspb.UInt32Value](b), timeout, concurrency),
 		ringactor.Activity(bankActivity[*wrapperspb.Int32Value](b), timeout, concurrency, ringactor.MaxAttempts(maxAttempts)),
 	))

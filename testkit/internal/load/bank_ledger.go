@@ -144,7 +144,7 @@ func (m observedMachine) Apply(e consensus.Entry) (proto.Message, error) {
 		state, _ := m.Snapshot() // it can't fail
 		m.bank.entries[entry.GetId()], m.bank.indexes[e.Group] = true, e.Index
 		m.bank.states[m.partition] = state.(durable.State)
-		m.bank.observe(m.partition.kind, entry)
+		m.bank.observe(m.partition, entry)
 	}
 	return result, err
 }
@@ -153,8 +153,12 @@ func (m observedMachine) Apply(e consensus.Entry) (proto.Message, error) {
 func (b *Bank) Applied(group string) uint64 { return b.indexes[group] }
 
 // observe adds the refusals and the turns of an entry to the ledger.
-func (b *Bank) observe(kind string, e *durable.Entry) {
+func (b *Bank) observe(p partitionID, e *durable.Entry) {
 	for _, change := range e.GetEffects() {
+		// The copies of a backup are mostly too close in time for its audit to show this.
+		if stream := change.GetStream(); stream != nil && b.states[p].Effects().HoldCount() > 0 {
+			b.world.Fail(bankCut, "partition %v moves a stream under a hold: %v", p, stream)
+		}
 		put := change.GetPut()
 		if put.GetWaits() {
 			b.reached("waits in the inbox")
@@ -171,7 +175,7 @@ func (b *Bank) observe(kind string, e *durable.Entry) {
 	}
 	var turns []*bankTurn
 	for _, k := range e.GetKeys() {
-		a := b.account(kind, k.GetKey())
+		a := b.account(p.kind, k.GetKey())
 		t := b.decodeState(a, k.GetState())
 		for ; t != nil && !b.ledger.has(t); t = t.before {
 			turns = append(turns, t)
