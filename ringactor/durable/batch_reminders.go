@@ -83,12 +83,9 @@ func (b *batch) remove(id *ReminderID) {
 func (b *batch) encodeReminders(turn *Turn, delivered *Reminder) ([]*Reminder, error) {
 	out := make([]*Reminder, 0, len(turn.reminders))
 	for i, r := range turn.reminders {
-		message, err := anypb.New(r.Message)
+		message, err := encodeMessage("a reminder", r.Message)
 		if err != nil {
-			return nil, fmt.Errorf("a reminder can't be encoded: %w", err)
-		}
-		if len(message.GetValue()) > MaxMessage {
-			return nil, tooLarge("a reminder has %d bytes, allowed are %d", len(message.GetValue()), MaxMessage)
+			return nil, err
 		}
 		added := b.newReminder(turn.key, message, ceilMilli(r.At), turn.relative[i])
 		added.Name, added.EveryMs, added.Cron = r.Name, r.Every.Milliseconds(), r.Cron
