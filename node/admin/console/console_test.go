@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin/console"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/browser"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -56,22 +57,22 @@ func startNode(t *testing.T) *node.Node {
 
 // TestPageInBrowser uses the page of a real node as an operator would: with a token, the keyboard, and while things happen.
 func TestPageInBrowser(t *testing.T) {
-	b := newBrowser(t)
+	b := browser.New(t)
 	n := startNode(t)
-	b.open("http://" + n.AdminAddress() + "/")
+	b.Open("http://" + n.AdminAddress() + "/")
 
-	b.wait("the form for the token", `document.activeElement?.id === "token"`)
-	b.write("wrong")
-	b.press("Enter")
-	b.wait("that the token is wrong", `document.querySelector("[role=alert]")?.innerText.includes("does not accept")`)
-	b.eval(`document.getElementById("token").select()`)
-	b.write(token)
-	b.press("Enter")
-	b.wait("the verdict", `document.querySelector("h1[role=status]")?.innerText.trim() === "Healthy"`)
-	b.wait("the node with its state and role", `/node1[^]*alive[^]*leader[^]*this node/.test(document.querySelector("table").innerText)`)
-	b.wait("that there are no partitions", `document.querySelector(".partitions").innerText.includes("rivven-node topics create")`)
-	b.wait("the connection", `document.querySelector(".connection").innerText.startsWith("Live")`)
-	if faults := b.errors("401 (Unauthorized)"); len(faults) > 0 {
+	b.Wait("the form for the token", `document.activeElement?.id === "token"`)
+	b.Write("wrong")
+	b.Press("Enter")
+	b.Wait("that the token is wrong", `document.querySelector("[role=alert]")?.innerText.includes("does not accept")`)
+	b.Eval(`document.getElementById("token").select()`)
+	b.Write(token)
+	b.Press("Enter")
+	b.Wait("the verdict", `document.querySelector("h1[role=status]")?.innerText.trim() === "Healthy"`)
+	b.Wait("the node with its state and role", `/node1[^]*alive[^]*leader[^]*this node/.test(document.querySelector("table").innerText)`)
+	b.Wait("that there are no partitions", `document.querySelector(".partitions").innerText.includes("rivven-node topics create")`)
+	b.Wait("the connection", `document.querySelector(".connection").innerText.startsWith("Live")`)
+	if faults := b.Errors("401 (Unauthorized)"); len(faults) > 0 {
 		t.Errorf("the page reports errors: %q", faults)
 	}
 
@@ -83,33 +84,33 @@ func TestPageInBrowser(t *testing.T) {
 	if _, err := c.CreateTopic(t.Context(), client.CreateTopic{Name: "orders", Partitions: 5, ReplicationFactor: 1}); err != nil {
 		t.Fatal(err)
 	}
-	b.wait("the event", `document.querySelector(".events").innerText.includes("topic orders is created with 5 partitions")`)
+	b.Wait("the event", `document.querySelector(".events").innerText.includes("topic orders is created with 5 partitions")`)
 	if _, err := c.PutConfig(t.Context(), "a\u202eb", nil); err != nil {
 		t.Fatal(err)
 	}
-	b.wait("a key that doesn't reverse its sentence", `document.querySelector(".events").innerText.includes("a\\u202eb")`)
-	b.wait("a ring of five partitions in the color of the node", `document.querySelectorAll(".ring .segment .leader.owner-0").length === 5`)
+	b.Wait("a key that doesn't reverse its sentence", `document.querySelector(".events").innerText.includes("a\\u202eb")`)
+	b.Wait("a ring of five partitions in the color of the node", `document.querySelectorAll(".ring .segment .leader.owner-0").length === 5`)
 
-	b.eval(`document.querySelector(".ring").focus()`)
-	b.press("ArrowRight")
-	b.press("ArrowRight")
-	b.wait("the selected partition", `document.getElementById(document.querySelector(".ring").getAttribute("aria-activedescendant"))?.getAttribute("aria-label") === "Partition 1: led by node1"`)
-	b.press("Escape")
-	b.wait("no selected partition", `!document.querySelector(".ring [aria-selected=true]")`)
-	b.wait("that all groups are healthy", `/Groups([1-9]\d*) of \1 healthy$/.test(document.querySelector(".facts").textContent)`)
+	b.Eval(`document.querySelector(".ring").focus()`)
+	b.Press("ArrowRight")
+	b.Press("ArrowRight")
+	b.Wait("the selected partition", `document.getElementById(document.querySelector(".ring").getAttribute("aria-activedescendant"))?.getAttribute("aria-label") === "Partition 1: led by node1"`)
+	b.Press("Escape")
+	b.Wait("no selected partition", `!document.querySelector(".ring [aria-selected=true]")`)
+	b.Wait("that all groups are healthy", `/Groups([1-9]\d*) of \1 healthy$/.test(document.querySelector(".facts").textContent)`)
 	checkNames(t, b)
 
 	if err := n.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	b.wait("that the node is gone, with its last state", `document.querySelector(".banner[role=alert]") && document.querySelector("table")`)
-	if faults := b.errors("ERR_", "503 (Service Unavailable)"); len(faults) > 0 {
+	b.Wait("that the node is gone, with its last state", `document.querySelector(".banner[role=alert]") && document.querySelector("table")`)
+	if faults := b.Errors("ERR_", "503 (Service Unavailable)"); len(faults) > 0 {
 		t.Errorf("the page reports errors: %q", faults)
 	}
 }
 
 // checkNames fails if a screen reader can't name an element that the keyboard reaches.
-func checkNames(t *testing.T, b *browser) {
+func checkNames(t *testing.T, b *browser.Browser) {
 	t.Helper()
 	var tree struct {
 		Nodes []struct {
@@ -121,7 +122,7 @@ func checkNames(t *testing.T, b *browser) {
 			}
 		}
 	}
-	b.call("Accessibility.getFullAXTree", nil, &tree)
+	b.Call("Accessibility.getFullAXTree", nil, &tree)
 	named := 0
 	for _, n := range tree.Nodes {
 		for _, p := range n.Properties {

@@ -1,4 +1,5 @@
-package console_test
+// Package browser lets tests use pages in Chromium.
+package browser
 
 import (
 	"bufio"
@@ -8,15 +9,16 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
-// browser is a headless Chromium with one tab. It is controlled through two pipes
+// Browser is a headless Chromium with one tab. It is controlled through two pipes
 // (https://chromedevtools.github.io/devtools-protocol/): requests and answers are JSON, each followed by a zero byte.
-type browser struct {
+type Browser struct {
 	t       *testing.T
 	in      *os.File
 	session string
@@ -24,7 +26,7 @@ type browser struct {
 	mu       sync.Mutex
 	next     int
 	waiting  map[int]chan answer
-	messages []string // errors and warnings that the page caused
+	messages []string // Errors and warnings that the page caused
 }
 
 type answer struct {
@@ -34,8 +36,8 @@ type answer struct {
 
 const browserTimeout = time.Minute // for one call; a busy machine is slow
 
-// newBrowser starts Chromium, or skips the test if it is not installed.
-func newBrowser(t *testing.T) *browser {
+// New starts Chromium, or skips the test if it is not installed.
+func New(t *testing.T) *Browser {
 	t.Helper()
 	name := os.Getenv("CHROMIUM")
 	for _, candidate := range []string{"chromium", "chromium-browser", "google-chrome"} {
@@ -72,7 +74,7 @@ func newBrowser(t *testing.T) *browser {
 		t.Fatal(err)
 	}
 	_, _ = requests.Close(), answers.Close() // the browser has them
-	b := &browser{t: t, in: in, waiting: map[int]chan answer{}}
+	b := &Browser{t: t, in: in, waiting: map[int]chan answer{}}
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -86,17 +88,17 @@ func newBrowser(t *testing.T) *browser {
 		}
 	})
 	var target struct{ TargetID string }
-	b.call("Target.createTarget", map[string]any{"url": "about:blank"}, &target)
+	b.Call("Target.createTarget", map[string]any{"url": "about:blank"}, &target)
 	var attached struct{ SessionID string }
-	b.call("Target.attachToTarget", map[string]any{"targetId": target.TargetID, "flatten": true}, &attached)
+	b.Call("Target.attachToTarget", map[string]any{"targetId": target.TargetID, "flatten": true}, &attached)
 	b.session = attached.SessionID
-	b.call("Runtime.enable", nil, nil)
-	b.call("Log.enable", nil, nil)
+	b.Call("Runtime.enable", nil, nil)
+	b.Call("Log.enable", nil, nil)
 	return b
 }
 
 // read receives answers and events until the browser ends.
-func (b *browser) read(out *os.File) {
+func (b *Browser) read(out *os.File) {
 	defer out.Close()
 	for lines := bufio.NewReaderSize(out, 1<<16); ; {
 		text, err := lines.ReadBytes(0)
@@ -135,8 +137,8 @@ func (b *browser) read(out *os.File) {
 	}
 }
 
-// errors returns what the page reported since the last call, without messages that contain one of the expected texts.
-func (b *browser) errors(expected ...string) []string {
+// Errors returns what the page reported since the last call, without messages that contain one of the expected texts.
+func (b *Browser) Errors(expected ...string) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var out []string
@@ -153,7 +155,8 @@ next:
 	return out
 }
 
-func (b *browser) call(method string, params map[string]any, result any) {
+// Call calls a method of the protocol, and decodes its answer into result unless that is nil.
+func (b *Browser) Call(method string, params map[string]any, result any) {
 	b.t.Helper()
 	b.mu.Lock()
 	if b.waiting == nil {
@@ -190,14 +193,14 @@ func (b *browser) call(method string, params map[string]any, result any) {
 	}
 }
 
-// open loads a page. Use wait to find out when it has content.
-func (b *browser) open(url string) {
+// Open loads a page. Use Wait to find out when it has content.
+func (b *Browser) Open(url string) {
 	b.t.Helper()
-	b.call("Page.navigate", map[string]any{"url": url}, nil)
+	b.Call("Page.navigate", map[string]any{"url": url}, nil)
 }
 
-// eval returns the value of a JavaScript expression. It waits for promises.
-func (b *browser) eval(expression string) any {
+// Eval returns the value of a JavaScript expression. It waits for promises.
+func (b *Browser) Eval(expression string) any {
 	b.t.Helper()
 	var out struct {
 		Result struct {
@@ -206,18 +209,18 @@ func (b *browser) eval(expression string) any {
 		}
 		ExceptionDetails json.RawMessage
 	}
-	b.call("Runtime.evaluate", map[string]any{"expression": expression, "awaitPromise": true, "returnByValue": true}, &out)
+	b.Call("Runtime.evaluate", map[string]any{"expression": expression, "awaitPromise": true, "returnByValue": true}, &out)
 	if out.ExceptionDetails != nil {
 		b.t.Fatalf("%s: %s", expression, out.Result.Description)
 	}
 	return out.Result.Value
 }
 
-// wait returns when a JavaScript expression is true. It is evaluated after each change of the document or
+// Wait returns when a JavaScript expression is true. It is evaluated after each change of the document or
 // of the focus.
-func (b *browser) wait(what, expression string) {
+func (b *Browser) Wait(what, expression string) {
 	b.t.Helper()
-	found := b.eval(fmt.Sprintf(`new Promise((resolve) => {
+	found := b.Eval(fmt.Sprintf(`new Promise((resolve) => {
 		const check = () => { if (%s) { observer.disconnect(); resolve(true) } };
 		const observer = new MutationObserver(check);
 		observer.observe(document, { subtree: true, childList: true, attributes: true, characterData: true });
@@ -226,26 +229,41 @@ func (b *browser) wait(what, expression string) {
 		check();
 	})`, expression))
 	if found != true {
-		b.t.Fatalf("%s: not shown after 40 s. The page shows:\n%v", what, b.eval("document.body.innerText"))
+		b.t.Fatalf("%s: not shown after 40 s. The page shows:\n%v", what, b.Eval("document.body.innerText"))
 	}
 }
 
-// press sends a key to the element that has the focus.
-func (b *browser) press(key string) {
+// Press sends a key to the element that has the focus.
+func (b *Browser) Press(key string) {
 	b.t.Helper()
 	codes := map[string]int{"Tab": 9, "Enter": 13, "Escape": 27, "ArrowRight": 39}
 	event := map[string]any{"type": "keyDown", "key": key, "code": key, "windowsVirtualKeyCode": codes[key]}
 	if key == "Enter" {
 		event["text"] = "\r"
 	}
-	b.call("Input.dispatchKeyEvent", event, nil)
+	b.Call("Input.dispatchKeyEvent", event, nil)
 	event["type"] = "keyUp"
 	delete(event, "text")
-	b.call("Input.dispatchKeyEvent", event, nil)
+	b.Call("Input.dispatchKeyEvent", event, nil)
 }
 
-// write types a text into the element that has the focus.
-func (b *browser) write(text string) {
+// Write types a text into the element that has the focus.
+func (b *Browser) Write(text string) {
 	b.t.Helper()
-	b.call("Input.insertText", map[string]any{"text": text}, nil)
+	b.Call("Input.insertText", map[string]any{"text": text}, nil)
+}
+
+// Screenshot saves a picture of the page in the directory that RIVVEN_SCREENSHOTS names, if any.
+// options are those of Page.captureScreenshot, and may be nil.
+func (b *Browser) Screenshot(name string, options map[string]any) {
+	b.t.Helper()
+	dir := os.Getenv("RIVVEN_SCREENSHOTS")
+	if dir == "" {
+		return
+	}
+	var picture struct{ Data []byte }
+	b.Call("Page.captureScreenshot", options, &picture)
+	if err := os.WriteFile(filepath.Join(dir, name+".png"), picture.Data, 0o600); err != nil {
+		b.t.Fatal(err)
+	}
 }
