@@ -25,6 +25,7 @@ func TestDocs(t *testing.T) {
 	t.Run("links", checkLinks)
 	t.Run("names", checkNamesInDocs)
 	t.Run("tutorial", runTutorial)
+	t.Run("examples", runExamples)
 }
 
 // tutorialCommands returns the blocks of a page that pass a filter as a script, and what it must
@@ -54,14 +55,7 @@ func tutorialCommands(t *testing.T, page string, use func(readmeBlock) bool) (st
 
 // runTutorial builds and tests the app of the manual, and operates its cluster as other pages say.
 func runTutorial(t *testing.T) {
-	for _, name := range []string{"curl", "protoc"} {
-		if _, err := exec.LookPath(name); err != nil {
-			if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
-				t.Fatal(err)
-			}
-			t.Skip(err)
-		}
-	}
+	needPrograms(t, "curl", "protoc")
 	script := "rivven-node() { ./shop \"$@\"; }\n"
 	var want []string
 	add := func(page string, use func(readmeBlock) bool) {
@@ -94,6 +88,30 @@ func runTutorial(t *testing.T) {
 	for _, m := range metrics {
 		if !strings.Contains(reference, "`"+m[1]+"` | "+m[2]) {
 			t.Errorf("the node serves the %s %s, which the reference lacks", m[2], m[1])
+		}
+	}
+}
+
+// runExamples uses the apps in node/examples as their page says.
+func runExamples(t *testing.T) {
+	needPrograms(t, "curl")
+	script, want := tutorialCommands(t, "examples.md", func(readmeBlock) bool { return true })
+	out := runCommands(t, script)
+	for _, text := range want {
+		if !strings.Contains(out, strings.TrimSpace(text)) {
+			t.Errorf("the commands didn't print:\n%s", text)
+		}
+	}
+}
+
+func needPrograms(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if _, err := exec.LookPath(name); err != nil {
+			if os.Getenv("RIVVEN_REQUIRE_PROGRAMS") != "" {
+				t.Fatal(err)
+			}
+			t.Skip(err)
 		}
 	}
 }
