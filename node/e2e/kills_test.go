@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	killCount = flag.Int("e2e.kills", 10, "how many times TestKills kills a process")
+	killCount = flag.Int("e2e.kills", 10, "how many times a test of kills ends a process; the examples take 3 without it")
 	killSeed  = flag.Uint64("e2e.seed", 0, "what TestKills draws its choices from; 0: a new one")
 )
 
