@@ -99,7 +99,7 @@ func New(t *testing.T) *Browser {
 
 // read receives answers and events until the browser ends.
 func (b *Browser) read(out *os.File) {
-	defer out.Close()
+	defer func() { _ = out.Close() }()
 	for lines := bufio.NewReaderSize(out, 1<<16); ; {
 		text, err := lines.ReadBytes(0)
 		b.mu.Lock()
