@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
 const (
@@ -309,7 +310,12 @@ func (b *Bank) remind(t *bankTurn, api *ringactor.Turn) {
 	case 0:
 		api.Remind(m.name, m.delay, m.payload())
 	case 1:
-		api.RemindAt(m.name, t.time.Add(m.delay), m.payload())
+		from := t.time
+		// After a clock has jumped, turns may have a time that no wall clock reaches in this world.
+		if wall := world.Epoch.Add(t.now); from.Sub(wall) > 2*time.Minute {
+			from = wall
+		}
+		api.RemindAt(m.name, from.Add(m.delay), m.payload())
 	default:
 		m.repeats, m.hops = true, 0
 		api.Every(m.name, m.delay, m.payload())
