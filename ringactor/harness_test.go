@@ -215,6 +215,14 @@ func TestFullOutboxRefusesRequestsFirst(t *testing.T) {
 	r := newRig(t, scripts{
 		"run": run(1), "five": run(5),
 		"call": do(func(t *ringactor.Turn) { t.Call("diary", "b", say("run")) }),
+		"fan": do(func(t *ringactor.Turn) {
+			t.Call("diary", "e", say("spread"))
+			t.Send("diary", "e", say("x"))
+		}),
+		"spread": do(func(t *ringactor.Turn) {
+			t.Send("diary", "f", say("x"))
+			t.Send("diary", "f", say("x"))
+		}),
 	}, ringactor.OutboxLimit(2))
 	if err := r.try("a", "five"); !errors.Is(err, ringactor.ErrTooLarge) {
 		t.Errorf("a turn above the hard limit: %v", err)
@@ -229,9 +237,11 @@ func TestFullOutboxRefusesRequestsFirst(t *testing.T) {
 	}
 	r.expect("a", "run run")
 	r.expect("b", "run<c run<c")
-	r.expect("c", "call empty<b call empty<b call failure(run,outbox_full)<b")
+	r.expect("c", "call empty<b call empty<b call") // the third waits for room
+	r.tell("d", "fan")
+	r.expect("d", "fan failure(spread,outbox_full)<e")
 	const missing = "no activity for google.protobuf.BoolValue"
-	r.expectStuck(missing, missing, missing, missing)
+	r.expectStuck(missing, missing, missing, missing, "4 open activities")
 }
 
 func TestNamedRemindersAreReplacedAndCancelledAlone(t *testing.T) {

@@ -209,8 +209,9 @@ func (b *batch) checkRoom(r *request, e effect) error {
 			return tooLarge("the turn has %d %s, allowed are %d", added.Count, what, hardFactor*limit)
 		case r.router != nil && (open.Count >= limit || open.Bytes >= outboxBytes),
 			open.Count+added.Count > hardFactor*limit, open.Bytes+added.Bytes > hardFactor*outboxBytes:
-			// The message of another partition must not wait for room: that one may wait for this one.
-			r.final = r.item.GetOtherKind() != ""
+			// A message must not wait for room in the outbox, which may wait for its sender's.
+			// Activities end by themselves.
+			r.final = place == effects.Outbox && isFromKey(r.item)
 			return &partition.Error{Code: partition.CodeBusy, Reason: effects.ReasonOutboxFull,
 				Message: fmt.Sprintf("the partition has %d open %s with %d bytes, the turn had no effect: try again later", open.Count, what, open.Bytes)}
 		}

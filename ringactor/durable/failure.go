@@ -17,7 +17,7 @@ type Failure struct {
 	Message proto.Message
 	// Reason is the one that was given to Refuse, or one of the runtime:
 	//
-	//	outbox_full    the receiver's partition had too many open messages or activities
+	//	outbox_full    the receiver's partition had too many messages on their way
 	//	no_such_kind   the kind doesn't exist; if it was deleted, it may have received the message
 	//	attempts       the activity has used up its attempts, which may have had effects
 	//	dropped        an operator has dropped it; an activity may have had effects
