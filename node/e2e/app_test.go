@@ -124,8 +124,12 @@ func (c *appCluster) wait(m *member, nodes int) {
 // call sends a request to a route of the app. Like a load balancer it takes the nodes in turn, and
 // tries the next one if a node gives no answer.
 func (c *appCluster) call(ctx context.Context, route, key string, id, amount int64) (int64, error) {
+	return c.callFrom(ctx, int(c.calls.Add(1)), route, key, id, amount)
+}
+
+// callFrom is call, beginning with the member of an index.
+func (c *appCluster) callFrom(ctx context.Context, first int, route, key string, id, amount int64) (int64, error) {
 	body := fmt.Sprintf(`{"Key": %q, "ID": %d, "Amount": %d}`, key, id, amount)
-	first := int(c.calls.Add(1))
 	var failures error
 	for i := range c.ports {
 		port := c.ports[(first+i)%len(c.ports)]

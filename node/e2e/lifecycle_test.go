@@ -44,8 +44,9 @@ func TestLifecycle(t *testing.T) {
 		step.run()
 		took := time.Since(began)
 		l.load.served()
+		l.load.follow(false)
 		l.has(l.batches...)
-		l.operate("status")
+		l.healthy(l.members[0])
 		more := batch{step.name, metadata.FeatureLevel}
 		l.store(more)
 		l.batches = append(l.batches, more)
@@ -166,6 +167,13 @@ func (l *lifecycle) loseTwoDisks() {
 		l.start(m)
 	}
 	l.wait(l.members[0], l.nodes)
+	l.load.follow(true)
+	// Dead letters report where messages were lost or repeated.
+	gaps, err := l.api.Durable("counter").DropStuck(l.t.Context(), client.ItemFilter{Type: "rivven.effects.v1.Gap"})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.t.Logf("the repair has left %d gaps", gaps)
 }
 
 // destroyAndRestore may lose the writes since the backup began. The restored node serves all keys

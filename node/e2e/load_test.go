@@ -23,6 +23,7 @@ type load struct {
 }
 
 type caller struct {
+	sort    stateSort
 	key     string
 	answers int64
 	sum     int64 // the last answer
@@ -40,7 +41,7 @@ func (c *appCluster) startLoad(level uint64) *load {
 	c.t.Cleanup(l.end)
 	for _, s := range stateSorts {
 		for i := 0; i < callersPerSort && s.increment != nil && s.level <= level; i++ {
-			one := &caller{key: fmt.Sprintf("%s.load.%d", s.name, i)}
+			one := &caller{sort: s, key: fmt.Sprintf("%s.load.%d", s.name, i)}
 			l.callers = append(l.callers, one)
 			running.Go(func() { l.run(ctx, s, one) })
 		}
@@ -122,6 +123,21 @@ func (l *load) served() {
 	l.outage = false
 	for _, one := range l.callers {
 		one.floor = 0
+	}
+}
+
+// follow checks what the requests so far have caused. See stateSort.follow.
+func (l *load) follow(repaired bool) {
+	l.c.t.Helper()
+	ctx, cancel := context.WithTimeout(l.c.t.Context(), patience)
+	defer cancel()
+	for _, one := range l.progress() {
+		if one.sort.follow == nil {
+			continue
+		}
+		if err := one.sort.follow(ctx, l.c, one.key, repaired); err != nil {
+			l.c.t.Fatalf("%s: %v", one.key, err)
+		}
 	}
 }
 

@@ -25,6 +25,9 @@ type stateSort struct {
 	// increment, which is optional, is the load. It adds 1 to the counter item.key and returns the
 	// sum. item.value is a growing id: a repeated call has no further effect.
 	increment func(context.Context, *appCluster, item) (int64, error)
+	// follow, which is optional, checks what the increments of a key have caused, while they go on.
+	// repaired says that single partitions have just gone back in time.
+	follow func(ctx context.Context, c *appCluster, key string, repaired bool) error
 }
 
 type item struct {
@@ -39,6 +42,13 @@ var stateSorts = []stateSort{
 	{name: "machine", level: 2, items: 8, write: addTo("tally"), check: readFrom("tally"), increment: incrementAt("tally")},
 	{name: "request-id", level: 2, items: 16, write: addTo("counter"), check: checkRequestID},
 	{name: "reminder", level: 2, items: 4, write: startTicks, check: checkTicks},
+	{name: "message", level: 3, items: 6, write: writeTransfers, check: checkTransfers, increment: incrementAt("transfer"), follow: followTransfers},
+	{name: "inbox", level: 3, items: 3, write: writeParcel("failing", client.PlaceInbox), check: checkParcel(client.PlaceInbox)},
+	{name: "dead-letter", level: 3, items: 3, write: writeParcel("refused", client.PlaceDeadLetters), check: checkParcel(client.PlaceDeadLetters)},
+	{name: "activity", level: 3, items: 4, write: startActivity, check: checkActivity},
+	{name: "named-reminder", level: 3, items: 2, write: writeSchedule, check: checkSchedule},
+	{name: "event", level: 3, items: 4, write: writeEvents, check: readFrom("resume")},
+	{name: "scan", level: 3, items: 1, write: writeScanned, check: checkScanned},
 }
 
 // batch is a set of items of all sorts that a feature level has.

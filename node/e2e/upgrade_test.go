@@ -58,7 +58,7 @@ func TestUpgrade(t *testing.T) {
 	if got := c.featureLevel(c.members[0]); got != metadata.FeatureLevel {
 		t.Errorf("feature level %d after the upgrade, want %d", got, metadata.FeatureLevel)
 	}
-	c.command(c.members[0], "status")
+	c.healthy(c.members[0])
 	load.end()
 	t.Logf("%d increments", load.answers())
 	c.noPanics()
