@@ -327,7 +327,9 @@ func (c *chaos) kindsCanSpare(n *Node) bool {
 	table := w.observed.table().State()
 	for p := range table.KindPartitions() {
 		group := table.Kind(p.GetKind()).Group(p).Name()
-		if !slices.Contains(n.disk.Groups(), group) {
+		// The first replicas can't be replaced before they have created their group.
+		creates := p.GetSettledVersion() == 0 && slices.ContainsFunc(p.GetReplicas(), func(r *metadata.KindReplica) bool { return w.NodeOf(r.GetReplica()) == n })
+		if !creates && !slices.Contains(n.disk.Groups(), group) {
 			continue
 		}
 		complete := 0
