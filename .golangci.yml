@@ -427,9 +427,11 @@ linters:
             - go.yaml.in/yaml/v4$
         node-client:
           list-mode: strict
-          files: ["**/node/client/**", "!$test"]
+          files: ["**/node/client/**", "**/node/coord/**", "**/node/internal/coordapi/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/node/coord$
+            - github.com/hupe1980/rivven-cluster/node/internal/coordapi$
         node-events:
           list-mode: strict
           files: ["**/node/events/**", "!$test"]

@@ -16,7 +16,7 @@ const module = "github.com/hupe1980/rivven-cluster"
 var deterministic = []string{
 	"node/internal/backup/**", "node/internal/survey/**",
 	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "node/bootstrap/**", "testkit/**",
-	"node/internal/repair/**",
+	"node/internal/repair/**", "node/internal/coordinator/**", "node/coord/**",
 }
 
 // exempt lists files that the simulator replaces, or that it does not run.

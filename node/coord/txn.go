@@ -1,0 +1,77 @@
+package coord
+
+import (
+	"context"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+)
+
+type (
+	// Txn is a transaction. If all conditions in its field If are true, it applies the operations in
+	// Then in order, at one revision. Otherwise it changes nothing.
+	Txn = coordapi.Txn
+	// Condition is made by [HasRevision], [HasValue], [Exists], [Missing], [Held] or [Lock.Held].
+	Condition = coordapi.Condition
+	// Op is made by [Put], [PutWithLease], [Delete] or [DeletePrefix].
+	Op = coordapi.Op
+	// TxnResult has the Revision of a transaction, and the number of keys that it has Deleted.
+	TxnResult = coordapi.TxnResult
+	// ConditionError has the Index of the first condition that was false.
+	ConditionError = coordapi.ConditionError
+)
+
+// HasRevision is true if the last write of a key has the revision. 0 means that it doesn't exist.
+func HasRevision(key string, revision uint64) Condition {
+	return Condition{Type: coordapi.IfRevision, Key: key, Revision: revision}
+}
+
+// HasValue is true if a key exists and has the value.
+func HasValue(key string, value []byte) Condition {
+	return Condition{Type: coordapi.IfValue, Key: key, Value: value}
+}
+
+// Exists is true if a key exists.
+func Exists(key string) Condition { return Condition{Type: coordapi.IfExists, Key: key} }
+
+// Missing is true unless a key exists.
+func Missing(key string) Condition { return HasRevision(key, 0) }
+
+// Held is true while the grant with the token holds a lock, a semaphore or an election.
+func Held(name string, token uint64) Condition {
+	return Condition{Type: coordapi.IfHeld, Key: name, Token: token}
+}
+
+// Put sets a key. If the key had a lease, it no longer ends with it.
+func Put(key string, value []byte) Op { return PutWithLease(key, value, 0) }
+
+// PutWithLease sets a key that is deleted when a lease ends. If that has ended already, the
+// transaction fails with [ErrLeaseEnded].
+func PutWithLease(key string, value []byte, lease uint64) Op {
+	return Op{Type: coordapi.OpPut, Key: key, Value: value, Lease: lease}
+}
+
+// Delete deletes a key if it exists.
+func Delete(key string) Op { return Op{Type: coordapi.OpDelete, Key: key} }
+
+// DeletePrefix deletes all keys that begin with a prefix, which must not be empty. The cluster's
+// own keys, which begin with "cluster$", stay.
+func DeletePrefix(prefix string) Op { return Op{Type: coordapi.OpDeletePrefix, Key: prefix} }
+
+// Txn applies a transaction at most once. If a condition is false, the error is a *[ConditionError].
+func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) { return c.backend.Txn(ctx, t) }
+
+// Put sets a key, and returns the revision of the write.
+func (c *Client) Put(ctx context.Context, key string, value []byte) (uint64, error) {
+	return c.write(ctx, Put(key, value))
+}
+
+// Delete deletes a key if it exists.
+func (c *Client) Delete(ctx context.Context, key string) error {
+	_, err := c.write(ctx, Delete(key))
+	return err
+}
+
+func (c *Client) write(ctx context.Context, op Op) (uint64, error) {
+	result, err := c.Txn(ctx, Txn{Then: []Op{op}})
+	return result.Revision, err
+}
