@@ -36,18 +36,23 @@ func (r *recorder) onApplied(m *consensus.Applied) {
 	var changes []client.ConfigEvent
 	size := 0
 	counts := map[client.EventType]int{}
+	record := func(e client.Event, ok bool) {
+		if ok && index > r.cfg.Replayed {
+			if counts[e.Type]++; counts[e.Type] <= maxPerCommand {
+				r.history.Record(e)
+			}
+		}
+	}
+	if state, ok := m.State.(metadata.State); ok && m.Err == nil {
+		for _, c := range state.Changes().Keys {
+			change := configChange(c)
+			changes = append(changes, change)
+			size += configOverhead + len(change.Key) + len(change.Value)
+			record(configEvent(change), true)
+		}
+	}
 	if m.Err == nil {
-		eachCommand(m.Entry.Command, m.Result, func(command, result proto.Message) {
-			if change, ok := configChange(command, result); ok {
-				changes = append(changes, change)
-				size += configOverhead + len(change.Key) + len(change.Value)
-			}
-			if e, ok := eventOf(index, command, result); ok && index > r.cfg.Replayed {
-				if counts[e.Type]++; counts[e.Type] <= maxPerCommand {
-					r.history.Record(e)
-				}
-			}
-		})
+		eachCommand(m.Entry.Command, m.Result, func(command, result proto.Message) { record(eventOf(index, command, result)) })
 	}
 	for _, left := range leftOut {
 		if more := counts[left.of] - maxPerCommand; more > 0 {
@@ -80,24 +85,17 @@ func eachCommand(command, result proto.Message, visit func(command, result proto
 	}
 }
 
-func configChange(command, result proto.Message) (client.ConfigEvent, bool) {
-	c, ok := command.(*metadata.SetConfig)
-	if !ok {
-		return client.ConfigEvent{}, false
+func configChange(c metadata.KeyChange) client.ConfigEvent {
+	change := client.ConfigEvent{Type: client.ConfigPut, Key: c.Entry.GetKey(), Value: c.Entry.GetValue(), Revision: c.Entry.GetRevision()}
+	if c.Deleted {
+		change.Type = client.ConfigDelete
 	}
-	revision := result.(*metadata.ConfigChanged).GetRevision()
-	change := client.ConfigEvent{Type: client.ConfigPut, Key: c.GetKey(), Value: c.GetValue(), Revision: revision}
-	if c.GetDelete() {
-		change.Type, change.Value = client.ConfigDelete, nil
-	}
-	return change, revision != 0 // 0: there was nothing to delete
+	return change
 }
 
 // eventOf returns the event of an applied command, and false for commands that operators need not see.
 func eventOf(index uint64, command, result proto.Message) (client.Event, bool) {
 	switch c := command.(type) {
-	case *metadata.SetConfig:
-		return configEvent(c, result.(*metadata.ConfigChanged).GetRevision())
 	case *metadata.UpdateNode:
 		if c.Drain == nil {
 			return client.Event{}, false
@@ -123,22 +121,23 @@ func eventOf(index uint64, command, result proto.Message) (client.Event, bool) {
 	return partitionEvent(command, result)
 }
 
-func configEvent(c *metadata.SetConfig, revision uint64) (client.Event, bool) {
-	if node, ok := bootstrap.BlockedNode(c.GetKey()); ok {
-		if c.GetDelete() {
-			return client.Event{Type: client.EventNodeUnblocked, Node: node, Message: fmt.Sprintf("node %d may join again", node)}, revision != 0
+func configEvent(c client.ConfigEvent) client.Event {
+	deleted := c.Type == client.ConfigDelete
+	if node, ok := bootstrap.BlockedNode(c.Key); ok {
+		if deleted {
+			return client.Event{Type: client.EventNodeUnblocked, Node: node, Message: fmt.Sprintf("node %d may join again", node)}
 		}
-		e := client.Event{Type: client.EventNodeBlocked, Node: node, Reason: string(c.GetValue()), Message: fmt.Sprintf("node %d is blocked", node)}
+		e := client.Event{Type: client.EventNodeBlocked, Node: node, Reason: string(c.Value), Message: fmt.Sprintf("node %d is blocked", node)}
 		if e.Reason != "" {
 			e.Message += ": " + e.Reason
 		}
-		return e, true
+		return e
 	}
-	e := client.Event{Type: client.EventConfigChanged, Key: c.GetKey(), Revision: revision, Message: fmt.Sprintf("key %s is set", c.GetKey())}
-	if c.GetDelete() {
-		e.Type, e.Message = client.EventConfigDeleted, fmt.Sprintf("key %s is deleted", c.GetKey())
+	e := client.Event{Type: client.EventConfigChanged, Key: c.Key, Revision: c.Revision, Message: "key " + c.Key + " is set"}
+	if deleted {
+		e.Type, e.Message = client.EventConfigDeleted, "key "+c.Key+" is deleted"
 	}
-	return e, revision != 0
+	return e
 }
 
 func partitionEvent(command, result proto.Message) (client.Event, bool) {

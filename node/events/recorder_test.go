@@ -62,7 +62,7 @@ func (l *lab) apply(command proto.Message) *consensus.Applied {
 	l.index++
 	entry := consensus.Entry{Index: l.index, Command: command}
 	result, err := l.machine.Apply(entry)
-	applied := &consensus.Applied{Entry: entry, Result: result, Err: err}
+	applied := &consensus.Applied{Entry: entry, Result: result, Err: err, State: l.machine.(consensus.Viewer).View()}
 	l.send(applied)
 	return applied
 }

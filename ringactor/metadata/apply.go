@@ -17,11 +17,19 @@ const LevelKinds = 2
 // factor of a kind can be changed.
 const LevelRepair = 3
 
+// LevelCoordination is the feature level of transactions, leases, locks and tokens.
+const LevelCoordination = 3
+
+// validator is a command with rules that don't depend on the state.
+type validator interface{ validate() error }
+
 // CommandLevel returns the feature level of a command, and false for any other message. A batch also needs the levels of its commands.
 func CommandLevel(command proto.Message) (uint32, bool) {
 	switch c := command.(type) {
 	case *UpdateKind, *RepairKindPartition:
 		return LevelRepair, true
+	case *Txn, *BeginEpoch, *RaiseTokens, *GrantLease, *RevokeLease, *StartKeeper, *KeepLeases, *AcquireLock, *ReleaseLock:
+		return LevelCoordination, true
 	case *CreateKind, *DeleteKind, *MoveKindPartition, *SettleKindPartition:
 		return LevelKinds, true
 	case *RegisterNode:
@@ -47,6 +55,7 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 // is the old one. Errors: *consensus.Refusal, and consensus.ErrHalt for a command of a newer version.
 func (s State) Apply(index uint64, command proto.Message) (State, proto.Message, error) {
 	next := transition{draft: draft{s}, index: index}
+	next.changes = nil
 	result, err := next.apply(command, false)
 	if err != nil {
 		return s, nil, err
@@ -67,6 +76,14 @@ func (s *transition) apply(command proto.Message, inBatch bool) (proto.Message, 
 	}
 	if consensus.HasUnknownFields(command) {
 		return nil, halt("command %T has fields of a newer version: upgrade this node", command)
+	}
+	if txn, ok := command.(*Txn); ok && txn.isNewer() {
+		return nil, halt("a transaction has a condition or operation of a newer version: upgrade this node")
+	}
+	if c, ok := command.(validator); ok {
+		if err := c.validate(); err != nil {
+			return nil, err
+		}
 	}
 	switch c := command.(type) {
 	case *RegisterNode:
@@ -109,6 +126,31 @@ func (s *transition) apply(command proto.Message, inBatch bool) (proto.Message, 
 		}
 		return s.batch(c)
 	}
+	return s.coordinate(command)
+}
+
+// coordinate applies the commands of transactions, leases and locks.
+func (s *transition) coordinate(command proto.Message) (proto.Message, error) {
+	switch c := command.(type) {
+	case *Txn:
+		return s.txn(c)
+	case *BeginEpoch:
+		return &Noop{}, s.beginEpoch(c)
+	case *RaiseTokens:
+		return s.raiseTokens(c)
+	case *GrantLease:
+		return s.grantLease(c)
+	case *RevokeLease:
+		return s.revokeLease(c)
+	case *StartKeeper:
+		return s.startKeeper(c)
+	case *KeepLeases:
+		return s.keepLeases(c)
+	case *AcquireLock:
+		return s.acquireLock(c)
+	case *ReleaseLock:
+		return s.releaseLock(c)
+	}
 	return &Noop{}, nil
 }
 
@@ -142,6 +184,9 @@ func Check(command proto.Message) error {
 	}
 	if consensus.HasUnknownFields(command) {
 		return refuse(ReasonInvalid, "command %T has fields that this version doesn't know", command)
+	}
+	if c, ok := command.(validator); ok {
+		return c.validate()
 	}
 	batch, ok := command.(*Batch)
 	if !ok {

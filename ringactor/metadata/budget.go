@@ -14,6 +14,9 @@ import (
 // recordOverhead is the memory of a record beside its data: its message and its node in a tree.
 const recordOverhead = 224
 
+// indexOverhead is the memory of an entry in an index: its node in a tree.
+const indexOverhead = 80
+
 // clusterKeys is the prefix of the configuration keys that the cluster itself writes.
 const clusterKeys = "cluster$"
 
@@ -27,8 +30,9 @@ func memoryOf(r record) int64 { return recordOverhead + records.HeapBytes(r.Size
 // StateBytes estimates the memory of the state.
 func (m *Machine) StateBytes() uint64 { return uint64(m.state.memory) }
 
-// Grows reports whether a command adds data of users: a topic, a key or a longer value. Commands
-// that operate the cluster or complete a topic never count, so that they work at a node's budget.
+// Grows reports whether a command adds data of users: a topic, a key, a longer value, a lease or
+// a claim. Commands that operate the cluster, complete a topic or keep and end leases never count,
+// so that they work at a node's budget.
 func (s State) Grows(command proto.Message) bool {
 	switch c := command.(type) {
 	case *CreateTopic:
@@ -37,8 +41,15 @@ func (s State) Grows(command proto.Message) bool {
 		if c.GetDelete() || strings.HasPrefix(c.GetKey(), clusterKeys) {
 			return false
 		}
-		old := s.Config(c.GetKey())
-		return old == nil || len(c.GetValue()) > len(old.GetValue())
+		return s.growsBy(c.GetKey(), c.GetValue())
+	case *Txn:
+		return slices.ContainsFunc(c.GetOperations(), func(op *Operation) bool {
+			return op.GetType() == Operation_PUT && s.growsBy(op.GetKey(), op.GetValue())
+		})
+	case *GrantLease:
+		return true
+	case *AcquireLock:
+		return s.claimOf(ownedKey{c.GetLease(), c.GetLock(), c.GetNumber()}) == nil
 	case *Batch:
 		return slices.ContainsFunc(c.GetCommands(), func(packed *anypb.Any) bool {
 			inner, err := consensus.Unpack(packed)
@@ -47,4 +58,9 @@ func (s State) Grows(command proto.Message) bool {
 		})
 	}
 	return false
+}
+
+func (s State) growsBy(key string, value []byte) bool {
+	old := s.Config(key)
+	return old == nil || len(value) > len(old.GetValue())
 }

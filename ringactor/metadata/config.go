@@ -24,12 +24,19 @@ func (s *transition) setConfig(c *SetConfig) (proto.Message, error) {
 		if old == nil {
 			return &ConfigChanged{Key: c.Key}, nil
 		}
-		s.removeConfig(c.Key)
+		s.deleteKey(c.Key)
 		return &ConfigChanged{Key: c.Key, Revision: s.index}, nil
 	}
-	if old == nil && s.config.Len() >= MaxConfigKeys {
-		return nil, refuse(ReasonLimit, "there are %d config keys, which is the limit: delete one first", s.config.Len())
+	if err := s.checkRoomFor(c.Key); err != nil {
+		return nil, err
 	}
-	s.putConfig(&ConfigEntry{Key: c.Key, Value: bytes.Clone(c.Value), Revision: s.index})
+	s.writeKey(&ConfigEntry{Key: c.Key, Value: bytes.Clone(c.Value), Revision: s.index})
 	return &ConfigChanged{Key: c.Key, Revision: s.index}, nil
+}
+
+func (s State) checkRoomFor(key string) error {
+	if s.config.Len() >= MaxConfigKeys && s.Config(key) == nil {
+		return refuse(ReasonLimit, "there are %d config keys, which is the limit: delete one first", s.config.Len())
+	}
+	return nil
 }

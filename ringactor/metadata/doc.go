@@ -1,5 +1,5 @@
 // Package metadata is the replicated state machine of the group [github.com/hupe1980/rivven-cluster/actors.GroupMeta]: the nodes of the cluster, its topics and kinds with their
-// partitions, and configuration keys.
+// partitions, configuration keys, leases and locks.
 //
 // Apps don't need this package: it is part of the implementation of ringactor.
 //
@@ -9,7 +9,10 @@
 //	CreateTopic, DeleteTopic, UpdateTopicConfig, AddPartitions          topics
 //	UpdatePartitionLeader, UpdatePartitionISR, ReassignPartition        partitions
 //	CreateKind, DeleteKind, MoveKindPartition, SettleKindPartition      kinds, whose partitions are Raft groups of their own
-//	SetConfig                                                           configuration keys
+//	SetConfig, Txn                                                      configuration keys
+//	BeginEpoch, RaiseTokens                                             the counter of tokens
+//	GrantLease, RevokeLease, StartKeeper, KeepLeases                    leases
+//	AcquireLock, ReleaseLock                                            locks, semaphores and elections
 //	Batch (all or nothing), Noop
 //
 // A [State] is an immutable value. [State.Apply] returns a new one, which shares most of its memory with the old one. So a snapshot takes no time, and others can apply the
@@ -22,6 +25,7 @@
 //   - An election chooses a leader from the ISR, and no change makes the ISR smaller than the topic's min ISR. The exception is an unclean election, if both the topic
 //     and the command allow it.
 //   - The first replicas of a kind's partition create its group. They can be replaced only once the group exists, so that it is created once.
+//   - The holders of a lock are the first claims of its queue, and each grant has a higher token than all before. No key or claim outlives its lease.
 //   - A refused command changes nothing. The error is a *consensus.Refusal with one of the Reason constants.
 //   - Every name, value, list and table has a limit, see the Max constants.
 //   - Equal states have equal snapshots. Reading a snapshot checks its format, checksum, order, counts and digest, and the rules for each record.

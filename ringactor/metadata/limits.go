@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/placement"
@@ -33,6 +34,19 @@ const (
 	MaxKindPartitions      = 1_024   // of one kind
 	MaxKindPartitionsTotal = 100_000 // of all kinds
 	MaxNodeKinds           = 64      // that a node runs; the membership allows as many tags
+
+	MaxTxnParts   = 128       // conditions of a transaction, and operations
+	MaxTxnBytes   = 512 << 10 // of its keys and values
+	MinLeaseTTL   = time.Second
+	MaxLeaseTTL   = 24 * time.Hour
+	MaxLeases     = 100_000
+	MaxKeptLeases = 1_000   // in one KeepLeases
+	MaxHolders    = 1_000   // of one lock
+	MaxLockClaims = 10_000  // holders and waiters of one lock
+	MaxClaims     = 100_000 // of all locks
+	MaxClaimValue = 1 << 10 // bytes
+	// MaxTokenFloor leaves 2⁴⁸ tokens that every reader of JSON can represent.
+	MaxTokenFloor = 1<<53 - 1<<48
 )
 
 // ValidTopicName returns an error unless a name is valid for a topic: 1 to 249 of a-z, A-Z, 0-9, dot, underscore and dash, but not "." or "..".

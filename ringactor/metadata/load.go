@@ -31,6 +31,12 @@ func (l *loader) decode(typ byte, payload []byte) error {
 		err = decodeInto(payload, &Kind{}, l.addKind)
 	case recordKindPartition:
 		err = decodeInto(payload, &KindPartition{}, l.addKindPartition)
+	case recordCoordination:
+		err = decodeInto(payload, &Coordination{}, l.addCoordination)
+	case recordLease:
+		err = decodeInto(payload, &Lease{}, l.addLease)
+	case recordClaim:
+		err = decodeInto(payload, &Claim{}, l.addClaim)
 	default:
 		err = fmt.Errorf("the type is unknown")
 	}
@@ -197,5 +203,5 @@ func (l *loader) verify(want *SnapshotEnd) error {
 			return fmt.Errorf("%w: kind %q has %d of its %d partitions", ErrSnapshot, k.Name, n, k.Partitions)
 		}
 	}
-	return nil
+	return l.verifyLeasedKeys()
 }

@@ -42,7 +42,7 @@ func (m *Machine) Check(command proto.Message) error { return Check(command) }
 // Digest is that of the state; see State.Digest.
 func (m *Machine) Digest() uint64 { return m.state.Digest() }
 
-// Query answers GetTopic, ListTopics, GetKind, ListKinds, ListNodes, GetConfig, ListConfig, GetDigest and GetExport.
+// Query answers the queries of [State.Query].
 func (m *Machine) Query(request proto.Message) (proto.Message, error) { return m.state.Query(request) }
 
 // Snapshot returns the current state, which is immutable.

@@ -731,7 +731,9 @@ type ConfigEntry struct {
 	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	// Log index of the last write.
-	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The lease with which the key ends. 0: none.
+	Lease         uint64 `protobuf:"varint,4,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -783,6 +785,13 @@ func (x *ConfigEntry) GetValue() []byte {
 func (x *ConfigEntry) GetRevision() uint64 {
 	if x != nil {
 		return x.Revision
+	}
+	return 0
+}
+
+func (x *ConfigEntry) GetLease() uint64 {
+	if x != nil {
+		return x.Lease
 	}
 	return 0
 }
@@ -3444,8 +3453,12 @@ type Export struct {
 	EpochFloor     uint64                 `protobuf:"varint,6,opt,name=epoch_floor,json=epochFloor,proto3" json:"epoch_floor,omitempty"`
 	Kinds          []*Kind                `protobuf:"bytes,7,rep,name=kinds,proto3" json:"kinds,omitempty"`
 	KindPartitions []*KindPartition       `protobuf:"bytes,8,rep,name=kind_partitions,json=kindPartitions,proto3" json:"kind_partitions,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// At most one.
+	Coordination  []*Coordination `protobuf:"bytes,9,rep,name=coordination,proto3" json:"coordination,omitempty"`
+	Leases        []*Lease        `protobuf:"bytes,10,rep,name=leases,proto3" json:"leases,omitempty"`
+	Claims        []*Claim        `protobuf:"bytes,11,rep,name=claims,proto3" json:"claims,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Export) Reset() {
@@ -3534,6 +3547,27 @@ func (x *Export) GetKindPartitions() []*KindPartition {
 	return nil
 }
 
+func (x *Export) GetCoordination() []*Coordination {
+	if x != nil {
+		return x.Coordination
+	}
+	return nil
+}
+
+func (x *Export) GetLeases() []*Lease {
+	if x != nil {
+		return x.Leases
+	}
+	return nil
+}
+
+func (x *Export) GetClaims() []*Claim {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
 // SnapshotEnd is the last record of a snapshot.
 type SnapshotEnd struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -3546,6 +3580,8 @@ type SnapshotEnd struct {
 	EpochFloor     uint64 `protobuf:"varint,6,opt,name=epoch_floor,json=epochFloor,proto3" json:"epoch_floor,omitempty"`
 	Kinds          uint64 `protobuf:"varint,7,opt,name=kinds,proto3" json:"kinds,omitempty"`
 	KindPartitions uint64 `protobuf:"varint,8,opt,name=kind_partitions,json=kindPartitions,proto3" json:"kind_partitions,omitempty"`
+	Leases         uint64 `protobuf:"varint,9,opt,name=leases,proto3" json:"leases,omitempty"`
+	Claims         uint64 `protobuf:"varint,10,opt,name=claims,proto3" json:"claims,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3636,11 +3672,25 @@ func (x *SnapshotEnd) GetKindPartitions() uint64 {
 	return 0
 }
 
+func (x *SnapshotEnd) GetLeases() uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *SnapshotEnd) GetClaims() uint64 {
+	if x != nil {
+		return x.Claims
+	}
+	return 0
+}
+
 var File_ringactor_metadata_metadata_proto protoreflect.FileDescriptor
 
 const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\n" +
-	"!ringactor/metadata/metadata.proto\x12\x12rivven.metadata.v1\x1a\x19google/protobuf/any.proto\"\xfc\x02\n" +
+	"!ringactor/metadata/metadata.proto\x12\x12rivven.metadata.v1\x1a\x19google/protobuf/any.proto\x1a%ringactor/metadata/coordination.proto\"\xfc\x02\n" +
 	"\x04Node\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12\x12\n" +
@@ -3699,11 +3749,12 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\bgroup_id\x18\a \x01(\x04R\agroupId\"@\n" +
 	"\vKindReplica\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
-	"\areplica\x18\x02 \x01(\x04R\areplica\"Q\n" +
+	"\areplica\x18\x02 \x01(\x04R\areplica\"g\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"<\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x14\n" +
+	"\x05lease\x18\x04 \x01(\x04R\x05lease\"<\n" +
 	"\fRegisterNode\x12,\n" +
 	"\x04node\x18\x01 \x01(\v2\x18.rivven.metadata.v1.NodeR\x04node\"\xf5\x03\n" +
 	"\n" +
@@ -3907,7 +3958,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\tGetDigest\"%\n" +
 	"\vStateDigest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\x04R\x06digest\"\v\n" +
-	"\tGetExport\"\x98\x03\n" +
+	"\tGetExport\"\xc4\x04\n" +
 	"\x06Export\x12.\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x18.rivven.metadata.v1.NodeR\x05nodes\x121\n" +
 	"\x06topics\x18\x02 \x03(\v2\x19.rivven.metadata.v1.TopicR\x06topics\x12=\n" +
@@ -3919,7 +3970,11 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\vepoch_floor\x18\x06 \x01(\x04R\n" +
 	"epochFloor\x12.\n" +
 	"\x05kinds\x18\a \x03(\v2\x18.rivven.metadata.v1.KindR\x05kinds\x12J\n" +
-	"\x0fkind_partitions\x18\b \x03(\v2!.rivven.metadata.v1.KindPartitionR\x0ekindPartitions\"\xeb\x01\n" +
+	"\x0fkind_partitions\x18\b \x03(\v2!.rivven.metadata.v1.KindPartitionR\x0ekindPartitions\x12D\n" +
+	"\fcoordination\x18\t \x03(\v2 .rivven.metadata.v1.CoordinationR\fcoordination\x121\n" +
+	"\x06leases\x18\n" +
+	" \x03(\v2\x19.rivven.metadata.v1.LeaseR\x06leases\x121\n" +
+	"\x06claims\x18\v \x03(\v2\x19.rivven.metadata.v1.ClaimR\x06claims\"\x9b\x02\n" +
 	"\vSnapshotEnd\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x16\n" +
 	"\x06topics\x18\x02 \x01(\x04R\x06topics\x12\x1e\n" +
@@ -3931,7 +3986,10 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\vepoch_floor\x18\x06 \x01(\x04R\n" +
 	"epochFloor\x12\x14\n" +
 	"\x05kinds\x18\a \x01(\x04R\x05kinds\x12'\n" +
-	"\x0fkind_partitions\x18\b \x01(\x04R\x0ekindPartitions*g\n" +
+	"\x0fkind_partitions\x18\b \x01(\x04R\x0ekindPartitions\x12\x16\n" +
+	"\x06leases\x18\t \x01(\x04R\x06leases\x12\x16\n" +
+	"\x06claims\x18\n" +
+	" \x01(\x04R\x06claims*g\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10NODE_STATE_ALIVE\x10\x01\x12\x13\n" +
@@ -4015,6 +4073,9 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*Export)(nil),                // 55: rivven.metadata.v1.Export
 	(*SnapshotEnd)(nil),           // 56: rivven.metadata.v1.SnapshotEnd
 	(*anypb.Any)(nil),             // 57: google.protobuf.Any
+	(*Coordination)(nil),          // 58: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 59: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 60: rivven.metadata.v1.Claim
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
@@ -4054,11 +4115,14 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	8,  // 34: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
 	5,  // 35: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
 	6,  // 36: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	58, // 37: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	59, // 38: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	60, // 39: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_metadata_metadata_proto_init() }
@@ -4066,6 +4130,7 @@ func file_ringactor_metadata_metadata_proto_init() {
 	if File_ringactor_metadata_metadata_proto != nil {
 		return
 	}
+	file_ringactor_metadata_coordination_proto_init()
 	file_ringactor_metadata_metadata_proto_msgTypes[8].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[12].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[14].OneofWrappers = []any{}

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Query answers GetTopic, ListTopics, GetKind, ListKinds, ListNodes, GetConfig, ListConfig, GetDigest and GetExport. Errors: *consensus.Refusal.
+// Query answers GetTopic, ListTopics, GetKind, ListKinds, ListNodes, GetConfig, ListConfig, GetDigest and GetExport, and the queries of leases and locks. Errors: *consensus.Refusal.
 func (s State) Query(request proto.Message) (proto.Message, error) {
 	switch q := request.(type) {
 	case *GetTopic:
@@ -40,6 +40,18 @@ func (s State) Query(request proto.Message) (proto.Message, error) {
 		return e, nil
 	case *ListConfig:
 		return s.listConfig(q), nil
+	case *GetCoordination:
+		return &CoordinationInfo{Record: s.Coordination(), MinFeatureLevel: s.MinFeatureLevel(), Leases: uint32(s.leases.Len())}, nil
+	case *CheckLeases:
+		return s.checkLeases(q), nil
+	case *GetLease:
+		return s.getLease(q)
+	case *ListLeases:
+		return s.listLeases(q), nil
+	case *GetLock:
+		return s.lockView(q.Name, MaxPage), nil
+	case *ListLocks:
+		return s.listLocks(q), nil
 	case *GetDigest:
 		return &StateDigest{Digest: s.Digest()}, nil
 	case *GetExport:
@@ -129,5 +141,8 @@ func (s State) export() *Export {
 	}
 	e.Kinds = slices.Collect(s.Kinds())
 	e.KindPartitions = slices.Collect(s.KindPartitions())
+	e.Coordination = slices.Collect(values(s.coordination.All()))
+	e.Leases = slices.Collect(s.Leases())
+	e.Claims = slices.Collect(values(s.claims.All()))
 	return e
 }

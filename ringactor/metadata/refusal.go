@@ -22,6 +22,9 @@ const (
 	ReasonISRTooSmall      = "isr_too_small"     // the ISR would be smaller than min ISR
 	ReasonNodeUnavailable  = "node_unavailable"  // the node is not registered, or not alive
 	ReasonNodeInUse        = "node_in_use"       // the node has replicas
+	ReasonLeaseEnded       = "lease_ended"       // the lease does not exist
+	ReasonLocked           = "locked"            // the claim would have to wait
+	ReasonReleased         = "released"          // the lease has released a claim with this number or a higher one
 )
 
 func refuse(reason, format string, args ...any) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
 
-// A snapshot has the format of package records. Its records are nodes, topics, partitions, config, kinds and partitions of kinds, each sorted by key, and a SnapshotEnd with counts and digest.
+// A snapshot has the format of package records. Its records are nodes, topics, partitions, config, kinds, partitions of kinds, the epoch, leases and claims, each sorted by key, and a SnapshotEnd with counts and digest.
 const (
 	snapshotMagic   = "RVMD"
 	snapshotVersion = 1
@@ -43,6 +43,15 @@ func (s State) WriteTo(w io.Writer) (int64, error) {
 	for p := range s.KindPartitions() {
 		out.Write(recordKindPartition, p)
 	}
+	if c := s.Coordination(); c != nil {
+		out.Write(recordCoordination, c)
+	}
+	for l := range s.Leases() {
+		out.Write(recordLease, l)
+	}
+	for _, c := range s.claims.All() {
+		out.Write(recordClaim, c)
+	}
 	return out.Close(s.snapshotEnd())
 }
 
@@ -51,6 +60,7 @@ func (s State) snapshotEnd() *SnapshotEnd {
 		Nodes: uint64(s.nodes.Len()), Topics: uint64(s.topics.Len()),
 		Partitions: uint64(s.partitions.Len()), Config: uint64(s.config.Len()), Digest: s.Digest(), EpochFloor: s.epochFloor,
 		Kinds: uint64(s.kinds.Len()), KindPartitions: uint64(s.kindPartitions.Len()),
+		Leases: uint64(s.leases.Len()), Claims: uint64(s.claims.Len()),
 	}
 }
 
@@ -88,7 +98,9 @@ func StateFrom(e *Export) (State, error) {
 	err := errors.Join(
 		addAll(&l, recordNode, e.GetNodes(), (*loader).addNode), addAll(&l, recordTopic, e.GetTopics(), (*loader).addTopic),
 		addAll(&l, recordPartition, e.GetPartitions(), (*loader).addPartition), addAll(&l, recordConfig, e.GetConfig(), (*loader).addConfig),
-		addAll(&l, recordKind, e.GetKinds(), (*loader).addKind), addAll(&l, recordKindPartition, e.GetKindPartitions(), (*loader).addKindPartition))
+		addAll(&l, recordKind, e.GetKinds(), (*loader).addKind), addAll(&l, recordKindPartition, e.GetKindPartitions(), (*loader).addKindPartition),
+		addAll(&l, recordCoordination, e.GetCoordination(), (*loader).addCoordination),
+		addAll(&l, recordLease, e.GetLeases(), (*loader).addLease), addAll(&l, recordClaim, e.GetClaims(), (*loader).addClaim))
 	if err != nil {
 		return State{}, err
 	}

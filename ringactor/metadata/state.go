@@ -24,6 +24,13 @@ type State struct {
 	// kindPartitions has the partitions of kinds. Those in partitions belong to topics.
 	kindPartitions tree.Tree[partitionKey, *KindPartition]
 
+	coordination tree.Tree[nodeKey, *Coordination] // at most one record
+	leases       tree.Tree[nodeKey, *Lease]
+	claims       tree.Tree[claimKey, *Claim]
+	leasedKeys   tree.Tree[ownedKey, struct{}] // an index of config
+	tickets      tree.Tree[ownedKey, uint64]   // an index of claims
+	changes      *Changes                      // of the last command; nil for none
+
 	digest     uint64
 	memory     int64  // of all records, in bytes
 	epochFloor uint64 // the highest leader epoch of all deleted topics
@@ -213,6 +220,9 @@ const (
 	recordConfig        = 4
 	recordKind          = 5
 	recordKindPartition = 6
+	recordCoordination  = 7
+	recordLease         = 8
+	recordClaim         = 9
 )
 
 func recordHash(typ byte, r record) uint64 {
@@ -300,6 +310,27 @@ func (s *draft) replacePartitions(topic string, first, end uint32, records []*Pa
 	s.partitions = s.partitions.Replace(partitionKey{topic, first}, partitionKey{topic, end}, keys, records)
 }
 
-func (s *draft) putConfig(e *ConfigEntry) { put(&s.State, &s.config, recordConfig, name(e.Key), e) }
+func (s *draft) putConfig(e *ConfigEntry) {
+	s.detachKey(e.Key)
+	put(&s.State, &s.config, recordConfig, name(e.Key), e)
+	if e.Lease != 0 {
+		s.leasedKeys = s.leasedKeys.With(ownedKey{lease: e.Lease, name: e.Key}, struct{}{})
+		s.memory += indexOverhead
+	}
+}
 
-func (s *draft) removeConfig(key string) { remove(&s.State, &s.config, recordConfig, name(key)) }
+func (s *draft) removeConfig(key string) {
+	s.detachKey(key)
+	remove(&s.State, &s.config, recordConfig, name(key))
+}
+
+// detachKey takes a key out of the index of its lease.
+func (s *draft) detachKey(key string) {
+	if s.leasedKeys.Len() == 0 {
+		return
+	}
+	if lease := s.Config(key).GetLease(); lease != 0 {
+		s.leasedKeys = s.leasedKeys.Without(ownedKey{lease: lease, name: key})
+		s.memory -= indexOverhead
+	}
+}

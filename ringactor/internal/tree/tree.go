@@ -42,6 +42,20 @@ func (t Tree[K, V]) Get(k K) (V, bool) {
 	return none, false
 }
 
+// Rank returns the number of entries whose keys are lower than k.
+func (t Tree[K, V]) Rank(k K) int {
+	rank := 0
+	for b := t.root; b != nil; {
+		if k.Compare(b.key) > 0 {
+			rank += b.left.count() + 1
+			b = b.right
+		} else {
+			b = b.left
+		}
+	}
+	return rank
+}
+
 // With returns a tree in which a key has a value.
 func (t Tree[K, V]) With(k K, v V) Tree[K, V] { return Tree[K, V]{t.root.insert(k, v)} }
 

@@ -1,0 +1,64 @@
+package metadata
+
+import "fmt"
+
+func (l *loader) addCoordination(c *Coordination) error {
+	if err := l.checkRecord(recordCoordination, c, "", ""); err != nil {
+		return err
+	}
+	if err := checkText("cluster id", c.Cluster, true); err != nil {
+		return err
+	}
+	l.state.putCoordination(c)
+	return nil
+}
+
+func (l *loader) addLease(x *Lease) error {
+	if err := l.checkRecord(recordLease, x, fmt.Sprintf("%020d", x.GetId()), ""); err != nil {
+		return err
+	}
+	if err := (&GrantLease{TtlMs: x.TtlMs, Name: x.Name, Owner: x.Owner}).validate(); err != nil {
+		return err
+	}
+	if x.Id == 0 || x.Id > l.state.Coordination().GetLast() || x.RemainingMs > x.TtlMs {
+		return refuse(ReasonInvalid, "lease %d was never granted, or has %d of %d ms left", x.Id, x.RemainingMs, x.TtlMs)
+	}
+	if l.state.leases.Len() >= MaxLeases {
+		return refuse(ReasonLimit, "more than %d leases", MaxLeases)
+	}
+	l.state.putLease(x)
+	return nil
+}
+
+func (l *loader) addClaim(c *Claim) error {
+	if err := l.checkRecord(recordClaim, c, c.GetLock(), fmt.Sprintf("%020d", c.GetTicket())); err != nil {
+		return err
+	}
+	if err := (&AcquireLock{Lock: c.Lock, Limit: c.Limit, Value: c.Value}).validate(); err != nil {
+		return err
+	}
+	s := &l.state
+	first, before := s.firstClaim(c.Lock), s.queueLength(c.Lock)
+	switch {
+	case s.Lease(c.Lease) == nil || s.claimOf(c.owned()) != nil:
+		return refuse(ReasonInvalid, "a claim of lock %q has no lease, or exists twice", c.Lock)
+	case c.Ticket == 0 || max(c.Ticket, c.Token) > s.Coordination().GetLast():
+		return refuse(ReasonInvalid, "lock %q has ticket %d with token %d, which were never given out", c.Lock, c.Ticket, c.Token)
+	case first != nil && first.Limit != c.Limit, (c.Token != 0) != (before < int(c.Limit)):
+		return refuse(ReasonInvalid, "the holders of lock %q are not the first %d of its queue", c.Lock, c.Limit)
+	case before >= MaxLockClaims || s.claims.Len() >= MaxClaims:
+		return refuse(ReasonLimit, "more than %d claims, or more than %d of lock %q", MaxClaims, MaxLockClaims, c.Lock)
+	}
+	s.addClaim(c)
+	return nil
+}
+
+// verifyLeasedKeys runs last, because a snapshot has the keys before the leases.
+func (l *loader) verifyLeasedKeys() error {
+	for k := range l.state.leasedKeys.All() {
+		if l.state.Lease(k.lease) == nil {
+			return fmt.Errorf("%w: key %q belongs to lease %d, which does not exist", ErrSnapshot, k.name, k.lease)
+		}
+	}
+	return nil
+}
