@@ -107,6 +107,7 @@ var laws = []law{
 	{"node/access", allow([]string{"actors"}, zap), nil, "tokens and the audit stream know neither the API nor the node"},
 	{"node/enroll", []string{"node/client", "remote/certs"}, nil, "certificates are issued without a node"},
 	{"node/coord", []string{"node/internal/coordapi"}, nil, "leases and locks are the same in a node and over HTTP"},
+	{"node/internal/coordinator", allow(actors, []string{"actors/live", "node/events", "node/internal/coordapi", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "the coordinator knows the metadata group by its messages; its service waits"},
 	{"node/internal/coordapi", nil, nil, "the client of the HTTP API implements it without linking a node"},
 	{"node/client", []string{"node/coord", "node/internal/coordapi"}, nil, "programs that only use the HTTP API don't link a node"},
 	{"node/internal/plural", nil, nil, "it formats counts"},

@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordinator"
 	"github.com/hupe1980/rivven-cluster/node/internal/repair"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/raftactor"
@@ -40,6 +41,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameMetadataFeed: observer.WireTypes(),
 		actors.NameTicks:        ticker.WireTypes(),
 		actors.NameGroups:       hosting.WireTypes(),
+		coordinator.Name:        coordinator.WireTypes(),
 		repair.Name:             repair.WireTypes(),
 		actors.NameHealth:       survey.WireTypes(),
 		actors.RaftPrefix:       raftactor.WireTypes(),

@@ -72,21 +72,23 @@ func (l *Lease) Close(ctx context.Context) error {
 	return nil
 }
 
-func (l *Lease) remaining() time.Duration {
+// Remaining returns how long [Lease.Context] lasts without another keep-alive. It says nothing once
+// that has ended.
+func (l *Lease) Remaining() time.Duration {
 	return time.Duration(l.deadline.Load()) - l.client.runtime.Now()
 }
 
 // keepAlive runs until the lease has ended. None of its waits goes beyond the deadline.
 func (l *Lease) keepAlive() {
 	runtime, interval := l.client.runtime, l.ttl/keepAlivesPerTTL
-	pause := l.remaining() - (l.ttl - interval)
+	pause := l.Remaining() - (l.ttl - interval)
 	for {
-		if err := runtime.Sleep(l.ctx, min(pause, l.remaining())); err != nil || l.ctx.Err() != nil {
+		if err := runtime.Sleep(l.ctx, min(pause, l.Remaining())); err != nil || l.ctx.Err() != nil {
 			l.end(coordapi.Errorf(ErrLeaseEnded, "lease %d is no longer kept alive: %v", l.id, err))
 			return
 		}
 		sent := runtime.Now()
-		ctx, cancel := runtime.WithTimeout(l.ctx, min(interval, l.remaining()))
+		ctx, cancel := runtime.WithTimeout(l.ctx, min(interval, l.Remaining()))
 		_, err := l.client.backend.KeepAlive(ctx, l.id)
 		cancel()
 		switch {
@@ -126,7 +128,7 @@ func (l *Lease) newContext(parent context.Context) *holderContext {
 }
 
 func (c *holderContext) Err() error {
-	if l := c.lease; c.Context.Err() == nil && l.remaining() <= 0 {
+	if l := c.lease; c.Context.Err() == nil && l.Remaining() <= 0 {
 		l.end(coordapi.Errorf(ErrLeaseEnded, "no keep-alive of lease %d was confirmed within %v", l.id, l.ttl))
 		c.cancel(context.Cause(l.ctx.Context)) // another goroutine may not have got that far
 	}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/node/coord"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordinator"
+)
+
+// Coordination returns the cluster's keys, leases, locks and elections. Its requests wait for up to
+// 10 s until the node belongs to a cluster. They block, so an actor must not call them.
+func (n *Node) Coordination() *coord.Client {
+	return coord.New(n.coordination(), coordinator.NewRuntime(n.system))
+}
+
+func (n *Node) coordination() coordapi.Service {
+	return &coordinator.Service{System: n.System(), ClusterID: n.ClusterID}
+}
+
+func (r *root) spawnCoordinator(ctx actor.Context) error {
+	props := coordinator.Props(coordinator.Config{Meta: r.node.Group(), ClusterID: r.identity.ClusterID})
+	return r.spawn(ctx, props, nil, coordinator.Name)
+}

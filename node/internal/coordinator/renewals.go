@@ -1,0 +1,97 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+)
+
+// renewalTimeout is how long a batch of keep-alives waits for the keeper before it is sent again.
+const renewalTimeout = time.Second
+
+// renewals sends this node's keep-alives to the keeper. One batch is in flight at a time, and the
+// next one has all that have come meanwhile.
+type renewals struct {
+	*coordinator
+	waiting []*call
+	sent    []*call
+	busy    bool   // a batch is in flight, or the pause after a failure lasts
+	round   uint64 // answers and timers of earlier rounds are ignored
+}
+
+func leasesOf(c *call) []uint64 { return c.request.(*KeepAlive).GetLeases() }
+
+func (r *renewals) add(ctx actor.Context, c *call) {
+	r.waiting = append(r.waiting, c)
+	r.send(ctx)
+}
+
+// sendAgain gives up on the batch in flight.
+func (r *renewals) sendAgain(ctx actor.Context) {
+	r.round++
+	r.waiting, r.sent, r.busy = append(r.sent, r.waiting...), nil, false
+	r.send(ctx)
+}
+
+func (r *renewals) send(ctx actor.Context) {
+	if r.busy {
+		return
+	}
+	now := r.env.Boot()
+	r.waiting = slices.DeleteFunc(r.waiting, func(c *call) bool {
+		if now >= c.deadline {
+			r.fail(ctx, c, coordapi.Errorf(coordapi.ErrUnavailable, "no leader confirmed the keep-alive within %v", callTimeout))
+		}
+		return c.finished
+	})
+	if len(r.waiting) == 0 {
+		return
+	}
+	r.busy = true
+	keeper, round := actor.NewPID(r.leader.GetAddress(), Name), r.round
+	if r.leads() {
+		keeper = ctx.Self()
+	}
+	if keeper.GetAddress() == "" {
+		r.pause(ctx, maxRetryDelay)
+		return
+	}
+	batch, n := &KeepAlive{}, 0
+	for ; n < len(r.waiting) && len(batch.Leases)+len(leasesOf(r.waiting[n])) <= coordapi.MaxKeepAlives; n++ {
+		batch.Leases = append(batch.Leases, leasesOf(r.waiting[n])...)
+	}
+	r.sent, r.waiting = r.waiting[:n:n], r.waiting[n:]
+	r.ask(ctx, keeper, batch, renewalTimeout, func(res any, err error) {
+		kept, err := consensus.Reply[*KeptAlive](res, err)
+		switch {
+		case round != r.round:
+		case err != nil || len(kept.GetTtlMs()) != len(batch.Leases):
+			r.pause(ctx, minRetryDelay)
+		default:
+			r.answer(ctx, kept.GetTtlMs())
+		}
+	})
+}
+
+func (r *renewals) pause(ctx actor.Context, d time.Duration) {
+	round := r.round
+	r.after(ctx, d, func() {
+		if round == r.round {
+			r.sendAgain(ctx)
+		}
+	})
+}
+
+func (r *renewals) answer(ctx actor.Context, ttlMs []uint32) {
+	for _, c := range r.sent {
+		n := len(leasesOf(c))
+		r.reply(ctx, c, ttlMs[:n])
+		ttlMs = ttlMs[n:]
+	}
+	r.sent, r.busy = nil, false
+	r.send(ctx)
+}

@@ -1,0 +1,232 @@
+package coordinator
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+const (
+	attemptTimeout = 2500 * time.Millisecond
+	minRetryDelay  = 20 * time.Millisecond
+	maxRetryDelay  = 500 * time.Millisecond
+)
+
+// write is the request to apply a command once.
+type write struct {
+	command *anypb.Any
+	// needsEpoch is true if the command uses leases or tokens, which may be from before a restore.
+	needsEpoch bool
+}
+
+// requests sends queries and commands to the metadata group until it gets a definite answer. Where
+// one of its methods takes a function, it calls that after a success, and otherwise fails the call.
+type requests struct {
+	*coordinator
+	supported bool // all nodes know the commands
+	inEpoch   bool // this cluster has begun its epoch
+
+	sessions       []*session
+	withoutSession []func(error) // the writes that wait while a session is opened
+}
+
+// session is a client session. It gives out one window of numbers, and the next one when all of
+// these are answered. So the group remembers the result of every proposal that may be repeated.
+type session struct {
+	id, last    uint64
+	given, open int // numbers of the present window; those without an answer
+}
+
+// repeat sends a message until the answer is definite, the call is over or its time is up. unsure
+// tells whether an attempt may have had an effect.
+func (r *requests) repeat(ctx actor.Context, c *call, message any, then func(res any, unsure bool, err error)) {
+	unsure, delay := false, minRetryDelay
+	var attempt func()
+	attempt = func() {
+		timeout := min(attemptTimeout, c.deadline-r.env.Boot()+minRetryDelay)
+		r.ask(ctx, r.cfg.Meta, actors.WithTrace(c.trace, message), timeout, func(res any, err error) {
+			if _, failed := res.(*consensus.Failed); failed || err != nil {
+				_, err = consensus.Reply[proto.Message](res, err)
+			}
+			unsure = unsure || errors.Is(err, consensus.ErrUnknownOutcome)
+			if !isTemporary(err) || c.finished || r.env.Boot()+delay >= c.deadline {
+				then(res, unsure, err)
+				return
+			}
+			r.after(ctx, delay, attempt)
+			delay = min(2*delay, maxRetryDelay)
+		})
+	}
+	attempt()
+}
+
+func isTemporary(err error) bool {
+	if err == nil || errors.Is(err, consensus.ErrOverBudget) {
+		return false
+	}
+	return slices.ContainsFunc([]error{
+		consensus.ErrUnknownOutcome, consensus.ErrNotLeader, consensus.ErrDropped, consensus.ErrBusy,
+		consensus.ErrReadTimeout, consensus.ErrShuttingDown,
+	}, func(temporary error) bool { return errors.Is(err, temporary) })
+}
+
+func (r *requests) query(ctx actor.Context, c *call, q *consensus.Query, then func(*consensus.Answer)) {
+	r.repeat(ctx, c, q, func(res any, _ bool, err error) {
+		if m, ok := res.(*consensus.Answer); ok {
+			then(m)
+			return
+		}
+		r.fail(ctx, c, withoutEffect(err))
+	})
+}
+
+// read is query for an answer that the actor itself needs.
+func read[T proto.Message](ctx actor.Context, r *requests, c *call, q proto.Message, then func(result T, index uint64)) {
+	r.query(ctx, c, consensus.NewQuery(q), func(m *consensus.Answer) {
+		result, err := consensus.Reply[T](m, nil)
+		if err != nil {
+			r.fail(ctx, c, withoutEffect(err))
+			return
+		}
+		then(result, m.GetIndex())
+	})
+}
+
+// whenReady checks that all nodes know the commands, and begins the cluster's epoch if it is needed.
+// A cluster that never uses it has no such entry in its log, and can go back to an older version.
+func (r *requests) whenReady(ctx actor.Context, c *call, needsEpoch bool, then func()) {
+	if r.supported && (r.inEpoch || !needsEpoch) {
+		then()
+		return
+	}
+	read(ctx, r, c, &metadata.GetCoordination{}, func(info *metadata.CoordinationInfo, _ uint64) {
+		r.supported = r.supported || info.GetMinFeatureLevel() >= metadata.LevelCoordination
+		r.inEpoch = r.inEpoch || info.GetRecord().GetCluster() == r.cfg.ClusterID
+		switch {
+		case c.finished:
+		case r.supported && (r.inEpoch || !needsEpoch):
+			then()
+		case r.supported:
+			r.beginEpoch(ctx, c, then)
+		case info.GetMinFeatureLevel() > 0:
+			r.fail(ctx, c, coordapi.Errorf(coordapi.ErrUnsupported, "a node has feature level %d, but transactions, leases and locks need %d: upgrade or remove it",
+				info.GetMinFeatureLevel(), metadata.LevelCoordination))
+		case r.env.Boot() >= c.deadline:
+			r.fail(ctx, c, withoutEffect(errors.New("no node is registered yet")))
+		default:
+			r.after(ctx, minRetryDelay, func() { r.whenReady(ctx, c, needsEpoch, then) })
+		}
+	})
+}
+
+func (r *requests) beginEpoch(ctx actor.Context, c *call, then func()) {
+	r.repeat(ctx, c, consensus.NewPropose(metadata.NewEpoch(r.cfg.ClusterID, r.env.Now())), func(_ any, _ bool, err error) {
+		if err != nil {
+			r.fail(ctx, c, withoutEffect(err))
+			return
+		}
+		r.inEpoch = true
+		then()
+	})
+}
+
+func (r *requests) write(ctx actor.Context, c *call, w write, then func(*consensus.Proposed)) {
+	r.whenReady(ctx, c, w.needsEpoch, func() { r.propose(ctx, c, w.command, then) })
+}
+
+func (r *requests) propose(ctx actor.Context, c *call, command *anypb.Any, then func(*consensus.Proposed)) {
+	if c.finished {
+		return
+	}
+	i := slices.IndexFunc(r.sessions, func(s *session) bool { return s.given < consensus.SessionWindow })
+	if i < 0 {
+		r.openSession(ctx, func(err error) {
+			if err != nil && (!isTemporary(err) || r.env.Boot()+maxRetryDelay >= c.deadline) {
+				r.fail(ctx, c, withoutEffect(err))
+				return
+			}
+			r.propose(ctx, c, command, then)
+		})
+		return
+	}
+	s := r.sessions[i]
+	s.last++
+	s.given++
+	s.open++
+	proposal := &consensus.Propose{Id: &consensus.ProposalID{Session: s.id, Sequence: s.last}, Command: command}
+	r.repeat(ctx, c, proposal, func(res any, unsure bool, err error) {
+		if s.open--; s.open == 0 {
+			s.given = 0
+		}
+		expired := errors.Is(err, consensus.ErrSessionExpired)
+		if expired {
+			r.sessions = slices.DeleteFunc(r.sessions, func(other *session) bool { return other == s })
+		}
+		m, applied := res.(*consensus.Proposed)
+		switch {
+		case applied:
+			then(m)
+		case unsure && !errors.Is(err, consensus.ErrRefused): // the session repeats a refusal
+			r.fail(ctx, c, coordapi.Errorf(coordapi.ErrUnknownOutcome, "the write may or may not take effect, read before writing again: %v", err))
+		case expired && r.env.Boot() < c.deadline:
+			r.propose(ctx, c, command, then)
+		default:
+			r.fail(ctx, c, withoutEffect(err))
+		}
+	})
+}
+
+// openSession opens one session for all writes that wait for one.
+func (r *requests) openSession(ctx actor.Context, then func(error)) {
+	if r.withoutSession = append(r.withoutSession, then); len(r.withoutSession) > 1 {
+		return
+	}
+	r.repeat(ctx, &call{deadline: r.env.Boot() + attemptTimeout}, &consensus.OpenSession{}, func(res any, _ bool, err error) {
+		if m, ok := res.(*consensus.Session); ok {
+			r.sessions = append(r.sessions, &session{id: m.GetId()})
+		}
+		waiting := r.withoutSession
+		r.withoutSession = nil
+		for _, resume := range waiting {
+			resume(err)
+		}
+	})
+}
+
+var errorsByReason = map[string]error{
+	metadata.ReasonInvalid:     coordapi.ErrInvalid,
+	metadata.ReasonLimit:       coordapi.ErrLimit,
+	metadata.ReasonNotFound:    coordapi.ErrNotFound,
+	metadata.ReasonLeaseEnded:  coordapi.ErrLeaseEnded,
+	metadata.ReasonLocked:      coordapi.ErrLocked,
+	metadata.ReasonReleased:    coordapi.ErrClaimReleased,
+	consensus.ReasonOverBudget: coordapi.ErrLimit,
+}
+
+// withoutEffect translates the error of a request that has changed nothing.
+func withoutEffect(err error) error {
+	var failure *consensus.Error
+	if errors.As(err, &failure) {
+		if sort := errorsByReason[failure.Reason]; sort != nil {
+			return coordapi.Errorf(sort, "%v", err)
+		}
+	}
+	switch {
+	case errors.Is(err, consensus.ErrTooLarge):
+		return coordapi.Errorf(coordapi.ErrInvalid, "%v", err)
+	case errors.Is(err, consensus.ErrInvalid): // the service has checked the request
+		return coordapi.Errorf(coordapi.ErrUnsupported, "the leader doesn't know this request, upgrade it: %v", err)
+	case errors.Is(err, consensus.ErrUnknownOutcome):
+		err = errors.New("no quorum of the metadata answered in time")
+	}
+	return coordapi.Errorf(coordapi.ErrUnavailable, "%v: %v", coordapi.ErrUnavailable, err)
+}
