@@ -312,6 +312,8 @@ linters:
             - github.com/hupe1980/rivven-cluster/actors/live$
             - github.com/hupe1980/rivven-cluster/ringactor/durable$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/effects$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/watch$
             - github.com/hupe1980/rivven-cluster/ringactor/metadata$
             - github.com/asynkron/protoactor-go/actor$

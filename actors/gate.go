@@ -94,6 +94,18 @@ func MailboxOf(ctx Sender) actor.Mailbox {
 	return mailboxOfProcess(process.(*actor.ActorProcess)) //nolint:forcetypeassert // actors have no other processes
 }
 
+// Deferred holds the place of a message in a gated mailbox, while the message stays with its
+// sender. So the sender knows which messages an actor had not begun to handle when it stopped.
+// Apps don't need it. Local message.
+type Deferred struct {
+	// Take returns the message or its envelope, or nil for none. It is called in the actor's turn,
+	// and never once the actor stops.
+	Take func() any
+}
+
+// IgnoreDeadLetterLogging keeps it out of protoactor's log, because no message is lost with it.
+func (*Deferred) IgnoreDeadLetterLogging() {}
+
 type invokerContext interface {
 	actor.MessageInvoker
 	Self() *actor.PID
@@ -122,6 +134,14 @@ func (c *stoppingInvoker) InvokeSystemMessage(message any) {
 }
 
 func (c *stoppingInvoker) InvokeUserMessage(message any) {
+	if deferred, ok := message.(*Deferred); ok {
+		if c.stopping {
+			return
+		}
+		if message = deferred.Take(); message == nil {
+			return
+		}
+	}
 	if in, ok := actor.UnwrapEnvelopeMessage(message).(*Inbound); ok {
 		in.handled()
 	}

@@ -15,13 +15,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/remote"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // Drain tells the root actor to stop the node in an orderly way:
 //
 //  1. /readyz reports the node as draining. The admin API refuses new requests and finishes the running ones.
-//     Then the same happens to the requests of this node to kinds, for up to five seconds.
+//     Ordinary actors and singletons have two seconds to finish, and are handed over.
+//     New requests of this node to kinds are refused, and open ones have five seconds.
 //  2. Other replicas take over the leadership of every Raft group that this node leads.
 //  3. The node leaves the membership, and other nodes take over the partitions that it leads.
 //  4. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
@@ -70,9 +72,21 @@ func (d *drainer) begin(ctx actor.Context) {
 	d.root.http.drain(func() { system.Root.Send(self, &requestsDone{}) })
 }
 
-// finishRequests waits for the answers to this node's requests to kinds, while all groups still
-// have their leaders.
+// finishRequests first stops the ordinary actors, which may still need to send requests.
 func (d *drainer) finishRequests(ctx actor.Context) {
+	isOrdinary := func(k ringactor.Kind) bool { return k.Type.IsOrdinary() }
+	if !d.root.isRunning(actors.NameRing) || !slices.ContainsFunc(d.root.node.opts.kinds, isOrdinary) {
+		d.drainRouter(ctx)
+		return
+	}
+	actors.Ask(ctx, d.root.node.PartitionManager(), &router.Drain{}, routerTimeout, func(any, error) {
+		d.drainRouter(ctx)
+	})
+}
+
+// drainRouter waits for the answers to this node's requests to kinds, while all groups still
+// have their leaders.
+func (d *drainer) drainRouter(ctx actor.Context) {
 	if !d.root.spawned || !d.root.isRunning(actors.NameRouter) {
 		d.transferLeaderships(ctx)
 		return

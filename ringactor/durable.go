@@ -177,13 +177,13 @@ func Machine(name string, machine func() consensus.Machine, options ...KindOptio
 	return k
 }
 
-// PID returns the address of a key of a durable kind, for actors. It is the same on every node, and can be sent to other nodes in a message.
+// PID returns the address of a key of a durable or ordinary actor, for actors. It is the same on every node, and can be sent to other nodes in a message.
 //
 //	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})
 //
 // The answer is the handler's message, an emptypb.Empty where it returned none, or a *[Failed]. It comes within ten seconds. The requests of one actor to a key are handled in their
 // order.
-func (k Kind) PID(key string) *actor.PID { return router.PID(k.Name, key) }
+func (k Kind) PID(key string) *actor.PID { return router.PID(k.Name, k.keyFor(key)) }
 
 // Call gives an actor's request the options of [Request]:
 //
@@ -204,7 +204,7 @@ type RequestOption = router.Option
 // one is the same as none.
 func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 
-// Request sends a message to a key of a durable kind and returns the answer. It takes effect at most once. It waits until ctx ends, or for 10 seconds if ctx has no deadline.
+// Request sends a message to a key of a durable or ordinary actor and returns the answer. It takes effect at most once. It waits until ctx ends, or for 10 seconds if ctx has no deadline.
 //
 //	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
 //
@@ -218,7 +218,7 @@ func Request[T proto.Message](ctx context.Context, n Node, k Kind, key string, m
 	if h, ok := n.(*Harness); ok {
 		return typed[T](h.request(ctx, k.Name, key, message, options))
 	}
-	return typed[T](router.Request(ctx, n.System(), k.Name, key, message, options...))
+	return typed[T](router.Request(ctx, n.System(), k.Name, k.keyFor(key), message, options...))
 }
 
 // Apply applies a command to the state machine of a key's partition and returns its result. Errors are as for [Request].

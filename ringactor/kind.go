@@ -1,6 +1,7 @@
 package ringactor
 
 import (
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -10,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -22,8 +24,16 @@ type Kind struct {
 	// effect.
 	Partitions, ReplicationFactor uint32
 	// Open returns what this node runs for its replica of a partition. It is called once for each partition and start of the node, from several goroutines, and must not block.
+	// Kinds of ordinary actors have none.
 	Open func(partition.Group) Replica
+	// Props, in place of Type and Open, makes a kind of partition actors: one on the leader of each
+	// partition of the topic Name, which is created if it is missing. A ReplicationFactor of 0 is then
+	// the cluster's default. Props is called for each leader epoch, and must not block. No router
+	// reaches these actors; new code uses [Actors] or [Singleton].
+	Props func(Identity) *actor.Props
+	Sort  Sort
 
+	ordinary    ordinary.Settings
 	idRetention time.Duration // see RequestIDRetention
 	exposed     []exposure    // see Expose
 	settings    effects.Settings
@@ -60,6 +70,7 @@ type Replica struct {
 }
 
 func kindsForManager(kinds []Kind) []manager.Kind {
+	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.Props != nil })
 	out := make([]manager.Kind, len(kinds))
 	for i, k := range kinds {
 		out[i] = manager.Kind{
@@ -69,6 +80,7 @@ func kindsForManager(kinds []Kind) []manager.Kind {
 			ReplicationFactor: k.ReplicationFactor,
 			IDRetention:       k.idRetention,
 			Settings:          k.settings,
+			Ordinary:          k.ordinary,
 		}
 		if k.Open == nil {
 			continue // the manager's validation reports it

@@ -106,6 +106,7 @@ func (c *Config) forManager() *manager.Config {
 		Members:           c.Members,
 		Draining:          c.Draining,
 		Kinds:             kindsForManager(c.Kinds),
+		TopicKinds:        topicKindsForManager(c.Kinds),
 		InitialVoters:     c.InitialVoters,
 		Groups:            c.Groups,
 		Router:            c.Router,

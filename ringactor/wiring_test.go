@@ -2,6 +2,7 @@ package ringactor
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 )
 
 func TestEveryFieldReachesTheManager(t *testing.T) {
+	props := func(Identity) *actor.Props { return nil }
 	cfg := Config{
 		NodeID:        1,
 		ClusterID:     "c",
@@ -21,7 +23,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		Membership:    &actor.PID{},
 		Members:       &actors.Members{},
 		Draining:      &actors.Members{},
-		Kinds:         []Kind{Durable[*emptypb.Empty]("cart", nil, RequestIDRetention(time.Hour))},
+		Kinds:         []Kind{Durable[*emptypb.Empty]("cart", nil, RequestIDRetention(time.Hour), MaxActors(1)), {Props: props}},
 		InitialVoters: 3,
 		Groups:        &actor.PID{},
 		Router:        &actor.PID{},
@@ -33,7 +35,8 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		from, to := reflect.TypeOf(pair[0]), reflect.ValueOf(pair[1])
 		for field := range from.Fields() {
 			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
-			if !passed && field.Name != "handler" && field.Name != "exposed" { // the manager needs neither
+			// The manager doesn't need the first two, and has the others in a TopicKind.
+			if !passed && !slices.Contains([]string{"handler", "exposed", "Props", "Sort"}, field.Name) {
 				t.Errorf("the manager lacks %v.%s", from, field.Name)
 			}
 		}

@@ -1558,7 +1558,7 @@ components:
       required: [name, type, replication_factor, partitions, moving]
       properties:
         name: {type: string}
-        type: {type: string, enum: [durable, machine]}
+        type: {type: string, enum: [durable, machine, actors, singleton]}
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0, description: Partitions whose replicas are being created or moved.}
@@ -1576,7 +1576,7 @@ components:
       required: [name, type, replication_factor, partitions, moving, partition_list]
       properties:
         name: {type: string}
-        type: {type: string, enum: [durable, machine]}
+        type: {type: string, enum: [durable, machine, actors, singleton]}
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0}

@@ -111,7 +111,7 @@ type CreateTopic struct {
 // KindStatus describes a kind of replicated actors.
 type KindStatus struct {
 	Name              string `json:"name"`
-	Type              string `json:"type"` // "durable" or "machine"
+	Type              string `json:"type"` // "durable", "machine", "actors" or "singleton"
 	ReplicationFactor uint32 `json:"replication_factor"`
 	Partitions        uint32 `json:"partitions"`
 	Moving            uint32 `json:"moving"` // partitions whose replicas are being created or moved

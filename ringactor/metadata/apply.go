@@ -28,9 +28,14 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 	switch c := command.(type) {
 	case *UpdateKind, *RepairKindPartition:
 		return LevelRepair, true
-	case *Txn, *BeginEpoch, *RaiseTokens, *GrantLease, *RevokeLease, *StartKeeper, *KeepLeases, *AcquireLock, *ReleaseLock:
+	case *Txn, *BeginEpoch, *RaiseTokens, *GrantLease, *RevokeLease, *StartKeeper, *KeepLeases, *AcquireLock, *ReleaseLock, *IssueToken:
 		return LevelCoordination, true
-	case *CreateKind, *DeleteKind, *MoveKindPartition, *SettleKindPartition:
+	case *CreateKind:
+		if c.GetType().IsOrdinary() {
+			return LevelCoordination, true
+		}
+		return LevelKinds, true
+	case *DeleteKind, *MoveKindPartition, *SettleKindPartition:
 		return LevelKinds, true
 	case *RegisterNode:
 		if len(c.GetNode().GetKinds()) > 0 {
@@ -150,6 +155,8 @@ func (s *transition) coordinate(command proto.Message) (proto.Message, error) {
 		return s.acquireLock(c)
 	case *ReleaseLock:
 		return s.releaseLock(c)
+	case *IssueToken:
+		return s.issueToken(c)
 	}
 	return &Noop{}, nil
 }

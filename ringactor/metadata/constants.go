@@ -13,4 +13,6 @@ const (
 	KindUnspecified = KindType_KIND_TYPE_UNSPECIFIED
 	KindDurable     = KindType_KIND_TYPE_DURABLE
 	KindMachine     = KindType_KIND_TYPE_MACHINE
+	KindActors      = KindType_KIND_TYPE_ACTORS
+	KindSingleton   = KindType_KIND_TYPE_SINGLETON
 )

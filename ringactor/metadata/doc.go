@@ -10,7 +10,7 @@
 //	UpdatePartitionLeader, UpdatePartitionISR, ReassignPartition        partitions
 //	CreateKind, DeleteKind, MoveKindPartition, SettleKindPartition      kinds, whose partitions are Raft groups of their own
 //	SetConfig, Txn                                                      configuration keys
-//	BeginEpoch, RaiseTokens                                             the counter of tokens
+//	BeginEpoch, RaiseTokens, IssueToken                                 the counter of tokens
 //	GrantLease, RevokeLease, StartKeeper, KeepLeases                    leases
 //	AcquireLock, ReleaseLock                                            locks, semaphores and elections
 //	Batch (all or nothing), Noop

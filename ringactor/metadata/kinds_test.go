@@ -28,7 +28,7 @@ func TestCreateKind(t *testing.T) {
 		spoil(ReasonInvalid, func(c *CreateKind) { c.Name = name })
 	}
 	spoil(ReasonInvalid, func(c *CreateKind) { c.Type = KindUnspecified })
-	spoil(ReasonInvalid, func(c *CreateKind) { c.Type = 3 })
+	spoil(ReasonInvalid, func(c *CreateKind) { c.Type = 99 })
 	spoil(ReasonInvalid, func(c *CreateKind) { c.Partitions = nil })
 	spoil(ReasonInvalid, func(c *CreateKind) { c.Partitions[1] = nil })
 	spoil(ReasonInvalid, func(c *CreateKind) { c.Partitions = slices.Repeat(c.Partitions, MaxKindPartitions) })

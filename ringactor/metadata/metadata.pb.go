@@ -82,6 +82,10 @@ const (
 	KindType_KIND_TYPE_DURABLE KindType = 1
 	// A replicated state machine of the application.
 	KindType_KIND_TYPE_MACHINE KindType = 2
+	// Feature level 3. Ordinary actors by key, whose state is in memory only.
+	KindType_KIND_TYPE_ACTORS KindType = 3
+	// Feature level 3. One ordinary actor, or one function.
+	KindType_KIND_TYPE_SINGLETON KindType = 4
 )
 
 // Enum value maps for KindType.
@@ -90,11 +94,15 @@ var (
 		0: "KIND_TYPE_UNSPECIFIED",
 		1: "KIND_TYPE_DURABLE",
 		2: "KIND_TYPE_MACHINE",
+		3: "KIND_TYPE_ACTORS",
+		4: "KIND_TYPE_SINGLETON",
 	}
 	KindType_value = map[string]int32{
 		"KIND_TYPE_UNSPECIFIED": 0,
 		"KIND_TYPE_DURABLE":     1,
 		"KIND_TYPE_MACHINE":     2,
+		"KIND_TYPE_ACTORS":      3,
+		"KIND_TYPE_SINGLETON":   4,
 	}
 )
 
@@ -3994,11 +4002,13 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10NODE_STATE_ALIVE\x10\x01\x12\x13\n" +
 	"\x0fNODE_STATE_DEAD\x10\x02\x12\x13\n" +
-	"\x0fNODE_STATE_LEFT\x10\x03*S\n" +
+	"\x0fNODE_STATE_LEFT\x10\x03*\x82\x01\n" +
 	"\bKindType\x12\x19\n" +
 	"\x15KIND_TYPE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KIND_TYPE_DURABLE\x10\x01\x12\x15\n" +
-	"\x11KIND_TYPE_MACHINE\x10\x02B7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
+	"\x11KIND_TYPE_MACHINE\x10\x02\x12\x14\n" +
+	"\x10KIND_TYPE_ACTORS\x10\x03\x12\x17\n" +
+	"\x13KIND_TYPE_SINGLETON\x10\x04B7Z5github.com/hupe1980/rivven-cluster/ringactor/metadatab\x06proto3"
 
 var (
 	file_ringactor_metadata_metadata_proto_rawDescOnce sync.Once

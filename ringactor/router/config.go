@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
@@ -83,14 +84,15 @@ func Props(cfg Config) (*actor.Props, error) {
 
 // WireTypes returns the messages that the router accepts from other nodes.
 func WireTypes() []proto.Message {
-	return []proto.Message{&durable.Replies{}, &durable.Redirect{}, &relaypb.Relayed{}, &actor.DeadLetterResponse{}}
+	return append(pubsub.WireTypes(), &durable.Replies{}, &durable.Redirect{}, &relaypb.Relayed{}, &actor.DeadLetterResponse{})
 }
 
 // Table tells the router where kinds are. The partition manager sends it after each change. Local message.
 type Table struct{ State Metadata }
 
 // Drain makes the router refuse new requests with [partition.ErrUnavailable]. It sends Drain back
-// when all earlier ones are answered. Local message.
+// when all earlier ones are answered. The partition manager does the same with the ordinary
+// actors of its node: it sends Drain back when it has handed them over. Local message.
 type Drain struct{}
 
 // Metadata is what the router reads of the cluster's metadata. A [metadata.State] implements it.

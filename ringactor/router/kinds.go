@@ -76,7 +76,9 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 	case isMachine && q.operation == message:
 		return nil, failed(partition.CodeInvalid, "kind %q is a replicated state machine, whose keys take no messages: use ringactor.Apply and ringactor.Read", k.name)
 	case !isMachine && q.operation != message:
-		return nil, failed(partition.CodeInvalid, "the keys of kind %q are durable actors, which take messages only: use ringactor.Request, also to read", k.name)
+		return nil, failed(partition.CodeInvalid, "the keys of kind %q are %s, which take messages only: use ringactor.Request, also to read", k.name, k.sortOfActors())
+	case len(q.id) > 0 && k.kind.GetType().IsOrdinary():
+		return nil, failed(partition.CodeInvalid, "the keys of kind %q are ordinary actors, which remember no request ids: send the request without one", k.name)
 	}
 	index := q.index
 	if q.key != "" {
@@ -97,6 +99,13 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 	}
 	k.partitions[index] = to
 	return to, nil
+}
+
+func (k *kindRoute) sortOfActors() string {
+	if k.kind.GetType().IsOrdinary() {
+		return "ordinary actors"
+	}
+	return "durable actors"
 }
 
 func (k *kindRoute) groupName(index uint32) string {
@@ -134,12 +143,14 @@ func busy(where string, usage Limit) *partition.Failed {
 // whyWaiting says why a request has no answer yet.
 func (k *kindRoute) whyWaiting(q *request) string {
 	switch {
+	case q.delivered:
+		return fmt.Sprintf("its actor on node %d did not answer in time", q.sentTo)
 	case q.to != nil:
 		return q.to.whyWaiting()
 	case k.r.table == nil:
 		return "this node has not loaded the metadata yet"
 	case k.announced():
-		return fmt.Sprintf("kind %q is not created yet: it waits for more nodes that run it", k.name)
+		return fmt.Sprintf("kind %q is not created yet: it waits for more nodes that run it, or for the upgrade of all nodes", k.name)
 	}
 	return fmt.Sprintf("there is no kind %q yet", k.name)
 }
@@ -192,7 +203,9 @@ func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 		k.dropRepaired(ctx)
 		return
 	}
-	maps.DeleteFunc(k.r.groups, func(_ string, p *partitionRoute) bool { return p.kind == k })
+	for _, index := range slices.Sorted(maps.Keys(k.partitions)) {
+		k.r.dropRoute(k.partitions[index].groupName())
+	}
 	clear(k.partitions)
 	k.kind = kind
 	k.metrics = newKindMetrics(k.r.metrics.source, kind)
@@ -209,15 +222,20 @@ func (k *kindRoute) dropRepaired(ctx actor.Context) {
 			continue
 		}
 		delete(k.partitions, index)
-		if p := k.r.groups[to.groupName()]; p != nil {
-			p.open, p.next = nil, 0
-			delete(k.r.groups, p.group)
-		}
+		k.r.dropRoute(to.groupName())
 		for _, q := range k.open() {
 			if q.to == to {
 				k.reroute(ctx, q, to.String()+" was repaired")
 			}
 		}
+	}
+}
+
+// dropRoute discards the route to a group, so that its timers find no requests.
+func (r *router) dropRoute(group string) {
+	if p := r.groups[group]; p != nil {
+		p.open, p.next, p.delivered = nil, 0, nil
+		delete(r.groups, group)
 	}
 }
 

@@ -56,6 +56,9 @@ type partitionRoute struct {
 	resendAfter      time.Duration
 	redirects        int // in a row, without an answer in between
 
+	isOrdinary bool
+	delivered  map[uint64]*request // to ordinary actors, and not answered yet; by number
+
 	search leaderSearch
 	relay  relayRoute
 	// leader is nil until a server has said who leads. It stays until a leader with a higher term is known, or until its server says that it doesn't lead.
@@ -66,7 +69,11 @@ type partitionRoute struct {
 }
 
 func newPartitionRoute(k *kindRoute, index uint32) *partitionRoute {
-	return &partitionRoute{r: k.r, kind: k, index: index, group: k.groupName(index), resendAfter: resendMin}
+	p := &partitionRoute{r: k.r, kind: k, index: index, group: k.groupName(index), resendAfter: resendMin}
+	if p.isOrdinary = k.kind.GetType().IsOrdinary(); p.isOrdinary {
+		p.delivered = map[uint64]*request{}
+	}
+	return p
 }
 
 func (p *partitionRoute) String() string {
@@ -86,6 +93,9 @@ func (p *partitionRoute) add(ctx actor.Context, q *request) {
 func (p *partitionRoute) send(ctx actor.Context) {
 	if len(p.open) == 0 {
 		return
+	}
+	if p.isOrdinary {
+		p.confirmLeader(ctx)
 	}
 	p.scheduleCheck(ctx)
 	switch {
@@ -123,6 +133,9 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 			break
 		}
 		timeoutMs := uint64(max(q.deadline-now, 0).Milliseconds()) + 1
+		if p.isOrdinary && q.sender == nil {
+			timeoutMs = 0
+		}
 		batch = append(batch, &durable.Request{Number: q.number, Key: q.key, Message: q.content, Id: q.id, TimeoutMs: timeoutMs})
 		traced.Add(q.number, q.trace)
 		bytes += q.bytes
@@ -133,13 +146,16 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 		if !q.ambiguous {
 			q.firstStream, q.ambiguous = p.stream, true
 		}
-		q.stream, q.sentAt = p.stream, now
+		q.stream, q.sentAt, q.sentTo = p.stream, now, p.leader.GetNodeId()
 	}
 	return batch
 }
 
 // connect begins a stream to a leader with all requests that are not answered.
 func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term uint64) {
+	if p.isOrdinary && term != p.term {
+		p.leaveTerm(ctx)
+	}
 	if leader.GetNodeId() != p.leader.GetNodeId() {
 		p.relay.via = 0
 	}
@@ -162,6 +178,10 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 }
 
 func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Replies) {
+	if p.isOrdinary {
+		p.onOrdinaryReplies(ctx, node, m)
+		return
+	}
 	if m.GetPublished() && p.r.hub != nil {
 		ctx.Send(p.r.hub, &watch.Published{Kind: p.kind.name, Partition: p.index})
 		return
@@ -214,8 +234,16 @@ func answerOf(reply *durable.Reply) proto.Message {
 	return answer
 }
 
-// forget removes answered requests from the front of the queue.
 func (p *partitionRoute) forget(ctx actor.Context, answered *request, now time.Duration) {
+	if answered.delivered {
+		delete(p.delivered, answered.number)
+	} else {
+		p.dequeue(ctx, answered, now)
+	}
+}
+
+// dequeue removes answered and delivered requests from the front of the queue.
+func (p *partitionRoute) dequeue(ctx actor.Context, answered *request, now time.Duration) {
 	if answered.stream != 0 {
 		p.resendAfter = min(max(2*(now-answered.sentAt), resendMin), resendMax)
 		if answered.stream == p.stream {
@@ -223,7 +251,7 @@ func (p *partitionRoute) forget(ctx actor.Context, answered *request, now time.D
 		}
 	}
 	first := 0
-	for first < len(p.open) && p.open[first].answered {
+	for first < len(p.open) && (p.open[first].answered || p.open[first].delivered) {
 		p.open[first] = nil
 		first++
 	}

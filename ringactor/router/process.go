@@ -7,6 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
 )
 
 // PID returns the address of a key of a kind. It is valid on every node, also after it travelled in a message.
@@ -14,6 +15,7 @@ func PID(kind, key string) *actor.PID { return actor.NewPID(actors.KindAddressPr
 
 // Register makes the addresses of [PID] known to an actor system. Package node calls it before it starts actors, because protoactor reads its resolvers without a lock.
 func Register(as *actor.ActorSystem) {
+	pubsub.Register(as)
 	as.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) {
 		kind, ok := strings.CutPrefix(pid.Address, actors.KindAddressPrefix)
 		if !ok || kind == "" {

@@ -62,6 +62,8 @@ type request struct {
 	// Of a message.
 	firstStream, stream uint64        // in which it was sent first and last, 0 if it never was
 	sentAt              time.Duration // when it was sent last
+	sentTo              uint64        // the node that it was sent to last
+	delivered           bool          // it waits for the answer of an ordinary actor
 
 	// Of a proposal and a query.
 	session, sequence  uint64 // 0 until the proposal has one

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
@@ -30,13 +31,14 @@ type router struct {
 
 	*memory
 	kinds     map[string]*kindRoute
-	groups    map[string]*partitionRoute // of durable kinds, by the name of the group
+	groups    map[string]*partitionRoute // of kinds with actors, by the name of the group
 	usage     Limit                      // of all requests that are not answered yet
 	deadlines deadlines
 	drainer   *actor.PID // waits for the answer to [Drain]
 
 	returnPaths []returnPath // oldest first
 	hub         *actor.PID   // nil until there is a watcher
+	broker      *actor.PID   // nil until a subject is used
 
 	// changed are the partitions with requests that can be sent. They wait for the flush message, which arrives behind the requests that are in the mailbox now, so that these
 	// go in one message.
@@ -78,6 +80,8 @@ func (r *router) Receive(ctx actor.Context) {
 		r.accept(ctx, m)
 	case *watch.Pull:
 		ctx.Forward(r.watchHub(ctx))
+	case *pubsub.Command:
+		r.toBroker(ctx)
 	case *cancelled:
 		r.onCancelled(ctx, m.request)
 	case *Drain:
@@ -97,19 +101,27 @@ func (r *router) Receive(ctx actor.Context) {
 		r.failUnknownKinds(ctx)
 	case *leaderCheck:
 		m.partition.onCheck(ctx, m)
+	case *abandon:
+		m.partition.onAbandon(ctx, m)
 	case *actors.PeerDown:
 		if m.Peer != nil {
 			r.leaderLost(ctx, m.Peer.NodeID)
+			if m.Exited {
+				r.onExited(ctx, m.Peer.NodeID)
+			}
 		}
 	case *attempt:
 		m.machine.onAttempt(ctx, m.request)
 
 	case *actors.Inbound:
-		if relayed, ok := m.Message.(*relaypb.Relayed); ok {
-			r.onRelayed(ctx, m.Peer, relayed)
-			return
+		switch message := m.Message.(type) {
+		case *relaypb.Relayed:
+			r.onRelayed(ctx, m.Peer, message)
+		case *pubsub.Interest, *pubsub.Known, *pubsub.Publications:
+			r.toBroker(ctx)
+		default:
+			r.onAnswer(ctx, m.Peer.NodeID, message)
 		}
-		r.onAnswer(ctx, m.Peer.NodeID, m.Message)
 	default:
 		r.onAnswer(ctx, r.cfg.NodeID, m)
 	}

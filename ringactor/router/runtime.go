@@ -6,6 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -35,6 +36,8 @@ func forRouter(kind, key string, content any) (any, *partition.Failed) {
 func (k *kindRoute) acceptOfRuntime(ctx actor.Context, q *request) bool {
 	known := effects.Kind{ID: k.kind.GetId(), Partitions: k.kind.GetPartitions()}
 	switch {
+	case k.kind.GetType().IsOrdinary():
+		k.r.finish(ctx, q, failed(partition.CodeInvalid, "kind %q has ordinary actors, which store no keys or events", k.name))
 	case k.kind.GetType() != metadata.KindDurable:
 		k.r.finish(ctx, q, failed(partition.CodeInvalid, "kind %q is a replicated state machine, which has no keys or events", k.name))
 	case q.ofRuntime.Request == nil:
@@ -57,4 +60,16 @@ func (r *router) watchHub(ctx actor.Context) *actor.PID {
 		r.hub = ctx.Spawn(watch.Props())
 	}
 	return r.hub
+}
+
+// toBroker passes a message on to the actor that serves subjects. It starts with the first one.
+func (r *router) toBroker(ctx actor.Context) {
+	if r.broker == nil {
+		props := pubsub.Props(ctx.ActorSystem(), r.cfg.NodeID, r.cfg.Incarnation)
+		if props == nil {
+			return
+		}
+		r.broker = ctx.Spawn(props)
+	}
+	ctx.Forward(r.broker)
 }

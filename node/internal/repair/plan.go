@@ -160,7 +160,7 @@ func (p *Plan) hostOf(of *metadata.KindPartition) Holder {
 
 // canRun reports whether a node can have a replica of a kind.
 func canRun(n *metadata.Node, k *metadata.Kind) bool {
-	return n != nil && (k.GetType() == metadata.KindDurable || slices.Contains(n.GetKinds(), k.GetName()))
+	return n != nil && (k.GetType() != metadata.KindMachine || slices.Contains(n.GetKinds(), k.GetName()))
 }
 
 // confirmedBy keeps the lost partitions that an earlier plan found in the same state.

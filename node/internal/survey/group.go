@@ -118,7 +118,7 @@ func (v *View) appGroups() []string {
 
 // takes reports whether the node can get replicas of a kind.
 func (n *node) takes(k *metadata.Kind) bool {
-	return n.member.Up() && n.record.GetWeight() > 0 && !n.record.GetDrain() && (k.GetType() == metadata.KindDurable || n.serves(k))
+	return n.member.Up() && n.record.GetWeight() > 0 && !n.record.GetDrain() && (k.GetType() != metadata.KindMachine || n.serves(k))
 }
 
 func (n *node) serves(k *metadata.Kind) bool {

@@ -30,6 +30,7 @@ type Config struct {
 	Members           *actors.Members
 	Draining          *actors.Members
 	Kinds             []Kind
+	TopicKinds        []TopicKind
 	InitialVoters     int
 	Groups            *actor.PID
 	Router            *actor.PID
@@ -79,6 +80,7 @@ func (c *Config) Validate() error {
 	fault(c.RequestTimeout < 0, "ring: request timeout %v: want more than 0", c.RequestTimeout)
 	fault(c.MaxPending < 0, "ring: max pending %d: want more than 0", c.MaxPending)
 	faults = append(faults, validateKinds(c.Kinds)...)
+	faults = append(faults, validateTopicKinds(c.TopicKinds)...)
 	return errors.Join(faults...)
 }
 
@@ -88,6 +90,11 @@ func Props(cfg Config) (*actor.Props, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
+	}
+	for i, k := range cfg.Kinds {
+		if k.Type.IsOrdinary() {
+			cfg.Kinds[i].Open = openOrdinary(k, cfg)
+		}
 	}
 	opened := newOpenedReplicas(cfg.Kinds)
 	opened.cluster.ID = cfg.ClusterID

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -27,6 +28,7 @@ type Kind struct {
 	Open              func(partition.Group) Replica
 	IDRetention       time.Duration // see ringactor.RequestIDRetention
 	Settings          effects.Settings
+	Ordinary          ordinary.Settings
 }
 
 // Replica is what a node runs for one partition of a kind. See ringactor.Replica.
@@ -40,7 +42,9 @@ type Replica struct {
 // durable:16:3.
 const kindTag = "kind."
 
-var kindTypes = map[string]metadata.KindType{"durable": metadata.KindDurable, "machine": metadata.KindMachine}
+var kindTypes = map[string]metadata.KindType{
+	"durable": metadata.KindDurable, "machine": metadata.KindMachine, "actors": metadata.KindActors, "singleton": metadata.KindSingleton,
+}
 
 // kindTagValue returns the value of a kind's tag. Log messages use it to show a kind's settings.
 func kindTagValue(k *metadata.Kind) string {
@@ -92,8 +96,14 @@ func validateKinds(kinds []Kind) []error {
 		if err := metadata.ValidKind(k.toMetadata()); err != nil {
 			faults = append(faults, fmt.Errorf("ring: kind %d: %w", i, err))
 		}
-		if k.Open == nil {
+		switch err := k.Ordinary.Validate(); {
+		case k.Type.IsOrdinary() && err != nil:
+			faults = append(faults, fmt.Errorf("ring: kind %q: %w", k.Name, err))
+		case k.Type.IsOrdinary():
+		case k.Open == nil:
 			faults = append(faults, fmt.Errorf("ring: kind %q has no Open: make it with Durable or Machine", k.Name))
+		case !k.Ordinary.IsZero():
+			faults = append(faults, fmt.Errorf("ring: kind %q has options for ordinary actors: make it with Actors or Singleton", k.Name))
 		}
 		if d := k.IDRetention; d != 0 && (d < time.Second || k.Type != metadata.KindDurable) {
 			faults = append(faults, fmt.Errorf("ring: kind %q keeps request ids for %v: want a durable kind and at least 1s", k.Name, d))

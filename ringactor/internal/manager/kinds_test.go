@@ -194,7 +194,7 @@ func TestReportsOfOthersAreIgnored(t *testing.T) {
 
 func TestAnnouncedKinds(t *testing.T) {
 	member := &membership.Member{Tags: KindTags([]Kind{durableKind("b", 16), durableKind("a", 1)})}
-	for name, value := range map[string]string{"kind.c": "actors:1:3", "kind.d": "durable:1", "kind.e": "durable:0:3", "kind.f": "machine:1:99", "kind.g.h": "machine:1:3", "kind.i": "machine:x:3", "kind": "durable:1:1"} {
+	for name, value := range map[string]string{"kind.c": "future:1:3", "kind.d": "durable:1", "kind.e": "durable:0:3", "kind.f": "machine:1:99", "kind.g.h": "machine:1:3", "kind.i": "machine:x:3", "kind": "durable:1:1"} {
 		member.Tags[name] = value
 	}
 	got := announcedKinds(member)

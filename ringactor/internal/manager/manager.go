@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 const (
@@ -45,6 +46,7 @@ type manager struct {
 	controller controller
 	requests   topicRequests
 	groups     kindGroups
+	actors     partitionActors
 }
 
 // tick is the manager's own timer. It isn't empty, so that the tick of an earlier incarnation has another address and is ignored.
@@ -58,6 +60,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m.controller = controller{m: m, retryDelay: retryMin, kinds: newKindPlanner(m)}
 	m.requests = topicRequests{m: m}
 	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
+	m.actors = partitionActors{m: m, running: map[string]*partitionActor{}, creating: map[string]bool{}}
 	return m
 }
 
@@ -71,6 +74,11 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.groups.opened.release()
 	case *actor.Terminated:
 		m.groups.onTerminated(ctx, msg.Who)
+		m.actors.onTerminated(ctx, msg.Who)
+	case *partitionActorsDue:
+		m.actors.retry(ctx)
+	case *router.Drain:
+		m.groups.retire(ctx)
 
 	// Timers.
 	case *tick:
@@ -157,6 +165,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.detour.onTick(ctx)
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
+	m.actors.onTick(ctx)
 	m.ticks++
 	m.controller.advance(ctx)
 	m.handOver(ctx)
@@ -179,6 +188,7 @@ func (m *manager) onTableChanged(ctx actor.Context) {
 	m.publishDraining()
 	m.confirmFreshness(ctx)
 	m.groups.update(ctx, false)
+	m.actors.sync(ctx)
 }
 
 func (m *manager) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) {

@@ -168,10 +168,10 @@ func countRunners(nodes []placement.Node) map[string]int {
 	return runners
 }
 
-// restriction returns the kind that a node must run to get a replica, or "" if any node can get one. The replicas of a durable kind need no code of the application, so they are also
+// restriction returns the kind that a node must run to get a replica, or "" if any node can get one. Only the replicas of state machines need code of the application, so others are also
 // put on other nodes while too few run the kind.
 func restriction(k *metadata.Kind, runners map[string]int) string {
-	if k.Type == metadata.KindDurable && runners[k.Name] < int(k.ReplicationFactor) {
+	if k.Type != metadata.KindMachine && runners[k.Name] < int(k.ReplicationFactor) {
 		return ""
 	}
 	return k.Name
@@ -253,7 +253,8 @@ func (k *kindPlanner) nextKind(ctx actor.Context, state metadata.State, nodes []
 			continue
 		}
 		for _, kind := range announcedKinds(member) {
-			if missing[kind.Name] == nil && state.Kind(kind.Name) == nil {
+			level, _ := metadata.CommandLevel(&metadata.CreateKind{Type: kind.Type})
+			if missing[kind.Name] == nil && state.Kind(kind.Name) == nil && level <= state.MinFeatureLevel() {
 				missing[kind.Name] = kind
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -62,7 +63,7 @@ func (o *openedReplicas) open(g partition.Group) (r Replica, err error) {
 	return r, nil
 }
 
-// machine returns the constructor of a partition's state machine, or nil if this node can't run a replica of it. Replicas of durable kinds need no code of the application.
+// machine returns the constructor of a partition's state machine, or nil if this node can't run a replica of it. Only those of state machines need code of the application.
 func (o *openedReplicas) machine(k *metadata.Kind, g partition.Group) func() consensus.Machine {
 	switch {
 	case o.runs(k):
@@ -75,6 +76,8 @@ func (o *openedReplicas) machine(k *metadata.Kind, g partition.Group) func() con
 		}
 	case k.GetType() == metadata.KindDurable:
 		return new(durable.Replica).NewMachine
+	case k.GetType().IsOrdinary():
+		return ordinary.NewMachine
 	}
 	return nil
 }

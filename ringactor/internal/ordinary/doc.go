@@ -1,0 +1,14 @@
+// Package ordinary runs the actors of kinds without stored state: ordinary actors by key, and
+// singletons. Each partition has a Raft group with an empty state machine, which only elects a
+// leader. The server beside the leader gets a fencing token from the metadata, and then starts the
+// actors. ringactor/DESIGN.md has the reasons.
+//
+// Routers speak the protocol of package durable with a server, with these differences:
+//
+//   - A request without a timeout wants no answer.
+//   - A reply also says that all earlier requests of the router were delivered or refused. One with
+//     neither a message nor a failure says only that, of its own number as well.
+//   - A reply with CodeNoLeader ends the stream: no request from its number on was or will be
+//     delivered from this stream.
+//   - The server remembers no answers, only the highest number that it has taken from each router.
+package ordinary

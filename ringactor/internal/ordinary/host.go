@@ -1,0 +1,128 @@
+package ordinary
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+// Defaults of [Settings].
+const (
+	defaultIdleTimeout  = 2 * time.Minute
+	defaultMaxActors    = 100_000
+	defaultMailboxLimit = 10_000
+)
+
+const (
+	// maxMailboxBytes bounds the messages that wait for one key.
+	maxMailboxBytes = 16 << 20
+	// maxHostBytes bounds those that wait for all keys of a kind on one node.
+	maxHostBytes = 256 << 20
+	// messageOverhead is what a waiting message costs beside its encoding.
+	messageOverhead = 256
+)
+
+// Settings of a kind. Package ringactor describes them.
+type Settings struct {
+	// One of Props and Run is set.
+	Props *actor.Props
+	Run   func(ctx context.Context, system *actor.ActorSystem, token uint64) error
+
+	IdleTimeout  time.Duration // below 0: never
+	MaxActors    int
+	MailboxLimit int
+}
+
+// IsZero reports whether nothing is set.
+func (s Settings) IsZero() bool {
+	return s.Props == nil && s.Run == nil && s.IdleTimeout == 0 && s.MaxActors == 0 && s.MailboxLimit == 0
+}
+
+// Validate returns the first fault.
+func (s Settings) Validate() error {
+	switch {
+	case s.Props == nil && s.Run == nil:
+		return errors.New("its props or its function are nil")
+	case s.MaxActors < 0 || s.MailboxLimit < 0:
+		return fmt.Errorf("it allows %d actors with %d messages each: want more than 0", s.MaxActors, s.MailboxLimit)
+	}
+	return nil
+}
+
+// Host is what the servers of one kind share on one node. Safe for concurrent use.
+type Host struct {
+	settings  Settings
+	singleton bool
+	clusterID string
+	meta      *actor.PID // nil for the one of this node
+
+	bytes   atomic.Int64 // of the messages that wait
+	retired atomic.Bool  // the node stops, so no server serves again
+
+	mu   sync.Mutex
+	keys int
+}
+
+// NewHost returns the host of a kind. meta is the actor of the metadata group, or nil for the usual
+// one.
+func NewHost(s Settings, singleton bool, clusterID string, meta *actor.PID) *Host {
+	s.IdleTimeout = cmp.Or(s.IdleTimeout, defaultIdleTimeout)
+	s.MaxActors = cmp.Or(s.MaxActors, defaultMaxActors)
+	s.MailboxLimit = cmp.Or(s.MailboxLimit, defaultMailboxLimit)
+	if singleton {
+		s.IdleTimeout = -1
+	}
+	return &Host{settings: s, singleton: singleton, clusterID: clusterID, meta: meta}
+}
+
+// Server returns the props of a partition's server. Call it once for each group and process,
+// because they hold what outlives the actor.
+func (h *Host) Server(group partition.Group) *actor.Props {
+	sessions := map[uint64]*session{}
+	return actor.PropsFromProducer(func() actor.Actor { return newServer(h, group, sessions) })
+}
+
+// countKeys changes the number of keys that have an actor, unless it would rise above the limit.
+func (h *Host) countKeys(change int, gauge actors.Gauge) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if change > 0 && h.keys+change > h.settings.MaxActors && !h.singleton {
+		return false
+	}
+	h.keys += change
+	gauge.Set(float64(h.keys))
+	return true
+}
+
+// machine is the state machine of a partition. It has no state, so any node can have a replica.
+type machine struct{}
+
+// NewMachine returns the state machine of a partition.
+func NewMachine() consensus.Machine { return machine{} }
+
+var errNoState = &consensus.Refusal{Reason: "invalid", Message: "a partition of ordinary actors has no state"}
+
+func (machine) Check(proto.Message) error                    { return errNoState }
+func (machine) Apply(consensus.Entry) (proto.Message, error) { return nil, errNoState }
+func (machine) Query(proto.Message) (proto.Message, error)   { return nil, errNoState }
+func (m machine) Snapshot() (io.WriterTo, error)             { return m, nil }
+func (machine) WriteTo(io.Writer) (int64, error)             { return 0, nil }
+
+func (machine) Restore(r io.Reader) error {
+	if n, err := io.Copy(io.Discard, r); err != nil || n == 0 {
+		return err
+	}
+	return errors.New("the snapshot of a partition of ordinary actors is not empty: upgrade this node")
+}

@@ -1,0 +1,69 @@
+package ordinary
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+)
+
+// message is what a router has sent to a key.
+type message struct {
+	session  *session
+	number   uint64
+	key      *key
+	content  *anypb.Any // nil once the actor has taken it
+	trace    actors.TraceContext
+	deadline time.Duration  // 0 if it wants no answer
+	sender   *actor.PID     // nil if it wants no answer
+	reply    *durable.Reply // set by the return address
+}
+
+func (m *message) bytes() int { return len(m.content.GetValue()) + messageOverhead }
+
+// mailbox holds the messages of a key until an actor begins to handle them, so they outlive an actor
+// that stops. protoactor's mailbox only has an [actors.Deferred] for each. Safe for concurrent use.
+type mailbox struct {
+	total *atomic.Int64 // the bytes of all mailboxes of the kind
+
+	mu      sync.Mutex
+	waiting []*message
+	bytes   int
+}
+
+// size returns the number of the messages, and their memory.
+func (b *mailbox) size() (count, bytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.waiting), b.bytes
+}
+
+func (b *mailbox) push(m *message) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting = append(b.waiting, m)
+	b.bytes += m.bytes()
+	b.total.Add(int64(m.bytes()))
+}
+
+// pop removes the oldest message. It returns nil if there is none.
+func (b *mailbox) pop() *message {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.waiting) == 0 {
+		return nil
+	}
+	m := b.waiting[0]
+	b.waiting[0] = nil
+	if b.waiting = b.waiting[1:]; len(b.waiting) == 0 {
+		b.waiting = nil
+	}
+	b.bytes -= m.bytes()
+	b.total.Add(-int64(m.bytes()))
+	return m
+}

@@ -1,0 +1,199 @@
+package ordinary
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+)
+
+const (
+	// ackDelay is how long the confirmation of a request waits for an answer, which replaces it.
+	ackDelay = 20 * time.Millisecond
+	// ackAfter is the number of requests in one message that are confirmed at once.
+	ackAfter = 256
+	// repliesBytes bounds the replies in one message, unless a single one is larger.
+	repliesBytes = 512 << 10
+)
+
+// session is what a server knows of the router of one process.
+type session struct {
+	incarnation      uint64
+	pid              *actor.PID
+	stream, position uint64
+	open             bool   // the stream takes further messages
+	taken            uint64 // the highest number that was delivered or refused
+	confirmed        uint64 // the highest number of a reply in this stream
+	replies          []*durable.Reply
+}
+
+// endOfStream tells a router to send requests to another leader.
+var endOfStream = &partition.Failed{Code: partition.CodeNoLeader}
+
+// receive takes the requests of a router that continue its stream.
+func (s *server) receive(ctx actor.Context, node uint64, m *durable.Requests) {
+	if ctx.Sender() == nil {
+		return // another server has probed this process
+	}
+	if len(m.GetRequests()) == 0 {
+		s.answerProbe(ctx, node, m)
+		return
+	}
+	r := s.sessions[node]
+	if r == nil || r.incarnation < m.GetIncarnation() {
+		r = &session{incarnation: m.GetIncarnation()}
+		s.sessions[node] = r
+	}
+	if r.incarnation > m.GetIncarnation() || m.GetStream() < r.stream {
+		return // an earlier process of the node, or requests that were sent again
+	}
+	if m.GetStream() > r.stream {
+		r.stream, r.position, r.open, r.confirmed = m.GetStream(), 0, true, 0
+	}
+	r.pid = ctx.Sender()
+	if !s.serving || m.GetTerm() != s.term || !r.open || m.GetPosition() != r.position+1 {
+		// After a gap this process can't know whether an earlier one got the missing messages.
+		s.closeStream(r, m.GetRequests()[0].GetNumber())
+		return
+	}
+	r.position++
+	s.take(ctx, r, m.GetRequests())
+}
+
+func (s *server) take(ctx actor.Context, r *session, requests []*durable.Request) {
+	traces := maps.Collect(actors.TracesOf(ctx.MessageHeader()))
+	now, urgent := s.env.Boot(), len(requests) >= ackAfter
+	for _, q := range requests {
+		if q.GetNumber() <= r.taken {
+			continue
+		}
+		r.taken = q.GetNumber()
+		m := &message{session: r, number: q.GetNumber(), content: q.GetMessage(), trace: traces[q.GetNumber()]}
+		if q.GetTimeoutMs() == 0 {
+			urgent = true
+		} else {
+			m.deadline = now + time.Duration(min(q.GetTimeoutMs(), math.MaxInt32))*time.Millisecond
+		}
+		if failure := s.deliver(ctx, q.GetKey(), m, now); failure != nil {
+			s.reply(m, failure)
+		}
+	}
+	if urgent {
+		s.acknowledge(r)
+	} else {
+		s.ackAlarm.Set(ctx, now+ackDelay, &ackDue{})
+	}
+}
+
+// answerProbe says who leads. A leader that has no token yet names nobody, and reports itself later.
+func (s *server) answerProbe(ctx actor.Context, node uint64, m *durable.Requests) {
+	s.redirect(ctx, ctx.Sender())
+	if s.serving || m.GetTerm() != 0 {
+		return
+	}
+	s.searches[node] = actor.NewPID(ctx.Sender().GetAddress(), actors.NameRouter)
+	if s.leader != nil && !s.leads() && s.leader.GetNodeId() != node {
+		// If the leader's process has exited, the remote notices it at this packet.
+		actors.Send(actors.Default, ctx, actor.NewPID(s.leader.GetAddress(), ctx.Self().GetId()), &durable.Requests{})
+	}
+}
+
+func (s *server) answerSearches(ctx actor.Context) {
+	for _, node := range slices.Sorted(maps.Keys(s.searches)) {
+		s.redirect(ctx, s.searches[node])
+	}
+	clear(s.searches)
+}
+
+func (s *server) redirect(ctx actor.Context, to *actor.PID) {
+	m := &durable.Redirect{Group: s.name, Term: s.term}
+	if s.serving || !s.leads() {
+		m.Leader = s.leader
+	}
+	actors.Send(actors.Default, ctx, to, m)
+}
+
+func (s *server) closeStreams() {
+	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
+		if r := s.sessions[node]; r.open {
+			s.closeStream(r, r.taken+1)
+		}
+	}
+}
+
+// closeStream tells a router that its stream delivers no request from a number on.
+func (s *server) closeStream(r *session, from uint64) {
+	r.open = false
+	s.acknowledge(r)
+	s.queueReply(r, &durable.Reply{Number: from, Failed: endOfStream})
+}
+
+func (s *server) acknowledgeAll() {
+	for _, node := range slices.Sorted(maps.Keys(s.sessions)) {
+		s.acknowledge(s.sessions[node])
+	}
+}
+
+func (s *server) acknowledge(r *session) {
+	if r.confirmed < r.taken {
+		r.confirmed = r.taken
+		s.queueReply(r, &durable.Reply{Number: r.taken})
+	}
+}
+
+// reply answers a message with a failure.
+func (s *server) reply(m *message, failure *partition.Failed) {
+	s.answer(m, &durable.Reply{Failed: failure})
+}
+
+func (s *server) answer(m *message, reply *durable.Reply) {
+	reply.Number = m.number
+	m.session.confirmed = max(m.session.confirmed, m.number)
+	s.queueReply(m.session, reply)
+}
+
+func (s *server) queueReply(r *session, reply *durable.Reply) {
+	if r.replies = append(r.replies, reply); len(r.replies) == 1 {
+		s.replying = append(s.replying, r)
+	}
+}
+
+// sendReplies sends the replies of this turn, in messages that fit a frame of the remote.
+func (s *server) sendReplies(ctx actor.Context) {
+	for _, r := range s.replying {
+		first, size := 0, 0
+		for i, reply := range r.replies {
+			size += reply.SizeVT()
+			if size >= repliesBytes || i == len(r.replies)-1 {
+				actors.Send(actors.Default, ctx, r.pid, &durable.Replies{
+					Group: s.name, Incarnation: r.incarnation, Stream: r.stream, Replies: r.replies[first : i+1],
+				})
+				first, size = i+1, 0
+			}
+		}
+		r.replies = nil
+	}
+	clear(s.replying)
+	s.replying = s.replying[:0]
+}
+
+func failed(code partition.Code, format string, args ...any) *partition.Failed {
+	return &partition.Failed{Code: code, Message: text(format, args...)}
+}
+
+// text formats a string that protobuf can encode.
+func text(format string, args ...any) string {
+	return strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")
+}
+
+func unknown(format string, args ...any) *partition.Failed {
+	return failed(partition.CodeUnknownOutcome, "the request may have taken effect, check before retrying: "+format, args...)
+}

@@ -1,0 +1,145 @@
+package pubsub
+
+import (
+	"fmt"
+	"sync/atomic"
+	"unicode/utf8"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/extensions"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+const (
+	maxSubjectBytes = 256
+	maxMessageBytes = 1 << 20
+	// maxSubscriptions bounds the pairs of actor and subject on one node.
+	maxSubscriptions = 100_000
+	// maxQueuedBytes bounds what was published and waits for the broker, and what waits for one node.
+	maxQueuedBytes = 16 << 20
+	// publicationOverhead is what a waiting message costs beside its subject and its encoding.
+	publicationOverhead = 128
+
+	// subjectHeader is the header in which a subscriber finds the subject.
+	subjectHeader = "rivven-subject"
+)
+
+// Bus is the state of one node, which outlives its broker.
+type Bus struct {
+	queued atomic.Int64 // the bytes that were published, and wait for the broker
+	broker *broker      // nil until the first Props
+}
+
+var extensionID = extensions.NextExtensionID()
+
+// ExtensionID makes the bus an extension of an actor system.
+func (*Bus) ExtensionID() extensions.ExtensionID { return extensionID }
+
+// Register gives an actor system a new bus. Call it before its router starts.
+func Register(as *actor.ActorSystem) { as.Extensions.Register(&Bus{}) }
+
+// Props returns the props of the broker of a process, or nil if the system has no bus. Only the
+// router may call it.
+func Props(as *actor.ActorSystem, node, generation uint64) *actor.Props {
+	bus, ok := as.Extensions.Get(extensionID).(*Bus)
+	if !ok {
+		return nil
+	}
+	if bus.broker == nil {
+		bus.broker = newBroker(bus, node, generation)
+	}
+	return actor.PropsFromProducer(func() actor.Actor { return bus.broker })
+}
+
+// WireTypes returns the messages for the broker that a router accepts from other nodes.
+func WireTypes() []proto.Message { return []proto.Message{&Interest{}, &Known{}, &Publications{}} }
+
+// Command is a message that the router passes on to the broker. Local message.
+type Command struct {
+	publication *Publication // nil for the commands of a subscriber
+
+	subject    string
+	subscriber *actor.PID
+	process    actor.Process // nil to unsubscribe
+	mailbox    actor.Mailbox
+}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Command) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Publications) IgnoreDeadLetterLogging() {}
+
+// Subscribed tells an actor that the other nodes know its subscription. Local message.
+type Subscribed struct{ Subject string }
+
+// IgnoreDeadLetterLogging keeps it out of protoactor's log if the subscriber has stopped.
+func (*Subscribed) IgnoreDeadLetterLogging() {}
+
+// Subscribe subscribes the actor of a context.
+func Subscribe(ctx actor.Context, subject string) error {
+	process, _ := ctx.ActorSystem().ProcessRegistry.GetLocal(ctx.Self().GetId())
+	if _, runs := process.(*actor.ActorProcess); !runs {
+		return failed(partition.CodeInvalid, "an actor that has stopped can't subscribe").AsError()
+	}
+	return send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self(), process: process, mailbox: actors.MailboxOf(ctx)})
+}
+
+// Unsubscribe ends a subscription of the actor of a context.
+func Unsubscribe(ctx actor.Context, subject string) {
+	_ = send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self()}) // after an error there is none
+}
+
+// Publish hands a message to the broker.
+func Publish(as *actor.ActorSystem, subject string, message proto.Message) error {
+	packed, err := consensus.TryPack(message)
+	switch {
+	case message == nil:
+		return failed(partition.CodeInvalid, "the message to subject %.64q is nil", subject).AsError()
+	case err != nil:
+		return failed(partition.CodeInvalid, "can't encode %T for subject %.64q: %v", message, subject, err).AsError()
+	case len(packed.GetValue()) > maxMessageBytes:
+		return failed(partition.CodeTooLarge, "%T for subject %.64q has %d bytes: want at most %d", message, subject, len(packed.GetValue()), maxMessageBytes).AsError()
+	}
+	return send(as, &Command{subject: subject, publication: &Publication{Subject: subject, Message: packed}})
+}
+
+// SubjectOf returns the subject of the message that an actor handles, or "".
+func SubjectOf(ctx actor.Context) string {
+	if header := ctx.MessageHeader(); header != nil {
+		return header.Get(subjectHeader)
+	}
+	return ""
+}
+
+func send(as *actor.ActorSystem, c *Command) error {
+	if c.subject == "" || len(c.subject) > maxSubjectBytes || !utf8.ValidString(c.subject) {
+		return failed(partition.CodeInvalid, "the subject %.64q has %d bytes: want 1 to %d bytes of UTF-8", c.subject, len(c.subject), maxSubjectBytes).AsError()
+	}
+	bus, registered := as.Extensions.Get(extensionID).(*Bus)
+	router, runs := as.ProcessRegistry.GetLocal(actors.NameRouter)
+	if !registered || !runs {
+		return failed(partition.CodeUnavailable, "subject %q can't be used: this node runs no router, or is stopping", c.subject).AsError()
+	}
+	if c.publication != nil {
+		if size := int64(c.publication.bytes()); bus.queued.Add(size) > maxQueuedBytes {
+			bus.queued.Add(-size)
+			actors.Of(as.Root).Metrics().Counter("rivven_pubsub_refused_total", "Messages that were not published because too many wait on this node.").Add(1)
+			return failed(partition.CodeBusy, "%d MiB of published messages wait, the one to %q had no effect: try again later", maxQueuedBytes>>20, c.subject).AsError()
+		}
+	}
+	router.SendUserMessage(as.NewLocalPID(actors.NameRouter), c)
+	return nil
+}
+
+func (x *Publication) bytes() int {
+	return len(x.GetSubject()) + len(x.GetMessage().GetValue()) + publicationOverhead
+}
+
+func failed(code partition.Code, format string, args ...any) *partition.Failed {
+	return &partition.Failed{Code: code, Message: fmt.Sprintf(format, args...)}
+}

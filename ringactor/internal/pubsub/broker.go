@@ -1,0 +1,343 @@
+package pubsub
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+const (
+	// A subscriber gets no message while its mailbox has so many, or may have so many bytes.
+	maxMailbox      = 10_000
+	maxMailboxBytes = 64 << 20
+
+	// confirmWithin is how long a subscription waits for members that don't answer.
+	confirmWithin = 2 * time.Second
+	retryDelay    = 250 * time.Millisecond
+	// renewInterval is the time between two subscriptions to the membership, which forgets its
+	// subscribers when it restarts.
+	renewInterval = 30 * time.Second
+)
+
+// broker is the actor. One instance serves a process, also after a restart.
+type broker struct {
+	bus              *Bus
+	node, generation uint64
+	env              actors.Env
+	metrics          instruments
+	renewal          *renew
+
+	subscribers   map[string]*subscriber  // by id
+	subjects      map[string]*subscribers // by name
+	subscriptions int
+	interest      ownInterest
+	unconfirmed   []unconfirmed // oldest first
+	confirmAlarm  actors.Alarm
+
+	members membership.View  // nil until the membership has answered
+	peers   map[uint64]*peer // by node id
+	sorted  []*peer          // the same, in the order of their ids
+	// hasForgotten is true once a peer was removed because the membership had removed it.
+	hasForgotten bool
+}
+
+type subscriber struct {
+	pid     *actor.PID
+	process actor.Process
+	mailbox actor.Mailbox
+	places  map[string]int // by subject, its index among the subscribers
+	// The sum and the largest size of what it was sent since its mailbox was last seen empty.
+	bytes, largest int
+}
+
+// subscribers are those of one subject.
+type subscribers struct{ all []*subscriber }
+
+// unconfirmed is a subscription that waits until all members have a version of the interest.
+type unconfirmed struct {
+	pid      *actor.PID
+	subject  string
+	version  uint64
+	deadline time.Duration
+}
+
+// Timers. They aren't empty, so that each has an address of its own.
+type (
+	renew      struct{ _ byte }
+	confirmDue struct{ _ byte }
+	watchAgain struct{ subscriber *subscriber }
+)
+
+type instruments struct {
+	subscriptions                       actors.Gauge
+	published, sent, delivered          actors.Counter
+	slowSubscriber, slowNode, undecoded actors.Counter
+	unconfirmed                         actors.Counter
+}
+
+func newInstruments(m actors.Metrics) instruments {
+	dropped := func(reason string) actors.Counter {
+		return m.Counter("rivven_pubsub_dropped_total", "Copies of published messages that were dropped, or that a node has not confirmed, by reason.", "reason", reason)
+	}
+	return instruments{
+		subscriptions:  m.Gauge("rivven_pubsub_subscriptions", "Subscriptions of the actors of this node."),
+		published:      m.Counter("rivven_pubsub_published_total", "Messages that were published on this node."),
+		sent:           m.Counter("rivven_pubsub_sent_total", "Copies of published messages that were sent to other nodes."),
+		delivered:      m.Counter("rivven_pubsub_delivered_total", "Published messages that were put into the mailboxes of subscribers."),
+		slowSubscriber: dropped("slow_subscriber"), slowNode: dropped("slow_node"), undecoded: dropped("unknown_type"), unconfirmed: dropped("unconfirmed"),
+	}
+}
+
+func newBroker(bus *Bus, node, generation uint64) *broker {
+	return &broker{
+		bus: bus, node: node, generation: generation, interest: ownInterest{counts: map[uint64]int{}},
+		subscribers: map[string]*subscriber{}, subjects: map[string]*subscribers{}, peers: map[uint64]*peer{},
+	}
+}
+
+// Receive handles one message.
+func (b *broker) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case *actor.Started:
+		b.start(ctx)
+	case *actor.Terminated:
+		b.onSubscriberStopped(ctx, m.Who)
+	case *watchAgain:
+		ctx.Watch(m.subscriber.pid)
+	case *Command:
+		b.onCommand(ctx, m)
+	case *renew:
+		if m == b.renewal {
+			b.followMembership(ctx)
+		}
+	case *confirmDue:
+		b.confirmAlarm.Stop()
+		b.confirm(ctx)
+	case *retryDue:
+		m.peer.syncing = false
+		b.sync(ctx, m.peer)
+	case *membership.Snapshot, *membership.Joined, *membership.Updated, *membership.Suspected,
+		*membership.Died, *membership.Left, *membership.Recovered:
+		b.onMembership(ctx, m)
+	case *actors.Inbound:
+		b.onInbound(ctx, m)
+	}
+}
+
+func (b *broker) start(ctx actor.Context) {
+	sys := actors.Of(ctx)
+	b.env, b.metrics = sys.Env(), newInstruments(sys.Metrics())
+	b.followMembership(ctx)
+	// Watches, timers and asks of an earlier broker have ended with it.
+	for _, id := range slices.Sorted(maps.Keys(b.subscribers)) {
+		ctx.Watch(b.subscribers[id].pid)
+	}
+	b.confirmAlarm.Stop()
+	for _, p := range b.sorted {
+		p.syncing, p.sending = false, false
+		b.sync(ctx, p)
+		b.sendQueued(ctx, p)
+	}
+	b.confirm(ctx)
+}
+
+func (b *broker) followMembership(ctx actor.Context) {
+	pause := retryDelay / 5
+	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(actors.NameSwim); runs {
+		ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameSwim), &membership.Subscribe{})
+		pause = renewInterval
+	}
+	b.renewal = &renew{}
+	b.env.After(pause, ctx.Self(), b.renewal)
+}
+
+func (b *broker) onCommand(ctx actor.Context, c *Command) {
+	switch {
+	case c.publication != nil:
+		b.bus.queued.Add(-int64(c.publication.bytes()))
+		b.metrics.published.Add(1)
+		b.deliver(ctx, c.publication)
+		b.forward(ctx, c.publication)
+		return
+	case c.process != nil:
+		b.subscribe(ctx, c)
+	default:
+		b.unsubscribe(ctx, b.subscribers[c.subscriber.GetId()], c.subject)
+	}
+	b.onInterestChanged(ctx)
+}
+
+func (b *broker) onInbound(ctx actor.Context, in *actors.Inbound) {
+	switch m := in.Message.(type) {
+	case *Publications:
+		for _, p := range m.GetPublications() {
+			b.deliver(ctx, p)
+		}
+		if ctx.Sender() != nil {
+			ctx.Respond(&emptypb.Empty{})
+		}
+	case *Interest:
+		if known := b.onInterest(in.Peer, m); ctx.Sender() != nil {
+			ctx.Respond(known)
+		}
+	case *Known:
+		if p := b.peers[in.Peer.NodeID]; p != nil {
+			b.onKnown(ctx, p, m)
+		}
+	}
+}
+
+func (b *broker) subscribe(ctx actor.Context, c *Command) {
+	s := b.subscribers[c.subscriber.GetId()]
+	if s != nil && s.process != c.process { // an earlier actor had the id, and its end is not known yet
+		b.unsubscribeAll(ctx, s)
+		s = nil
+	}
+	if !s.has(c.subject) {
+		if b.subscriptions >= maxSubscriptions {
+			ctx.Send(c.subscriber, failed(partition.CodeBusy, "this node has %d subscriptions, which is the limit, so there is none to %q", maxSubscriptions, c.subject))
+			return
+		}
+		if s == nil {
+			s = &subscriber{pid: c.subscriber, process: c.process, mailbox: c.mailbox, places: map[string]int{}}
+			b.subscribers[s.pid.GetId()] = s
+			ctx.Watch(s.pid)
+		}
+		of := b.subjects[c.subject]
+		if of == nil {
+			of = &subscribers{}
+			b.subjects[c.subject] = of
+			b.interest.change(xxhash.Sum64String(c.subject), 1)
+		}
+		s.places[c.subject] = len(of.all)
+		of.all = append(of.all, s)
+		b.subscriptions++
+	}
+	b.unconfirmed = append(b.unconfirmed, unconfirmed{s.pid, c.subject, b.interest.version, b.env.Boot() + confirmWithin})
+}
+
+func (s *subscriber) has(subject string) bool {
+	if s == nil {
+		return false
+	}
+	_, ok := s.places[subject]
+	return ok
+}
+
+func (b *broker) unsubscribe(ctx actor.Context, s *subscriber, subject string) {
+	if !s.has(subject) {
+		return
+	}
+	of, place := b.subjects[subject], s.places[subject]
+	last := of.all[len(of.all)-1]
+	of.all[place], last.places[subject] = last, place
+	of.all = slices.Delete(of.all, len(of.all)-1, len(of.all))
+	b.subscriptions--
+	if delete(s.places, subject); len(s.places) == 0 {
+		delete(b.subscribers, s.pid.GetId())
+		if s.runs(ctx) {
+			ctx.Unwatch(s.pid)
+		}
+	}
+	if len(of.all) == 0 {
+		delete(b.subjects, subject)
+		b.interest.change(xxhash.Sum64String(subject), -1)
+	}
+}
+
+func (b *broker) unsubscribeAll(ctx actor.Context, s *subscriber) {
+	for _, subject := range slices.Sorted(maps.Keys(s.places)) {
+		b.unsubscribe(ctx, s, subject)
+	}
+}
+
+// runs reports whether the actor that has subscribed still has its id.
+func (s *subscriber) runs(ctx actor.Context) bool {
+	process, _ := ctx.ActorSystem().ProcessRegistry.GetLocal(s.pid.GetId())
+	return process == s.process
+}
+
+func (b *broker) onSubscriberStopped(ctx actor.Context, who *actor.PID) {
+	switch s := b.subscribers[who.GetId()]; {
+	case s == nil:
+	case s.runs(ctx): // it is still stopping, or an earlier actor with its id has stopped
+		b.env.After(retryDelay, ctx.Self(), &watchAgain{s})
+	default:
+		b.unsubscribeAll(ctx, s)
+		b.onInterestChanged(ctx)
+	}
+}
+
+func (b *broker) onInterestChanged(ctx actor.Context) {
+	b.metrics.subscriptions.Set(float64(b.subscriptions))
+	for _, p := range b.sorted {
+		b.sync(ctx, p)
+	}
+	b.confirm(ctx)
+}
+
+// confirm tells subscribers of the subscriptions that all members know, or that have waited enough.
+func (b *broker) confirm(ctx actor.Context) {
+	if len(b.unconfirmed) == 0 {
+		return
+	}
+	known, now := b.knownByAll(), b.env.Boot()
+	for len(b.unconfirmed) > 0 {
+		u := b.unconfirmed[0]
+		if u.version > known && u.deadline > now {
+			b.confirmAlarm.Set(ctx, u.deadline, &confirmDue{})
+			return
+		}
+		ctx.Send(u.pid, &Subscribed{Subject: u.subject})
+		b.unconfirmed = b.unconfirmed[1:]
+	}
+	b.unconfirmed = nil
+}
+
+// deliver gives a message to the subscribers on this node, which share one decoded copy.
+func (b *broker) deliver(ctx actor.Context, p *Publication) {
+	of := b.subjects[p.GetSubject()]
+	if of == nil {
+		return
+	}
+	message, err := consensus.Unpack(p.GetMessage())
+	if err != nil {
+		b.metrics.undecoded.Add(1)
+		return
+	}
+	var delivered uint64
+	for _, s := range of.all {
+		if !s.admit(p.bytes()) {
+			b.metrics.slowSubscriber.Add(1)
+			continue
+		}
+		delivered++
+		// Each has a header of its own, because middleware may change it.
+		envelope := &actor.MessageEnvelope{Header: map[string]string{subjectHeader: p.GetSubject()}, Message: message}
+		s.process.SendUserMessage(s.pid, envelope)
+	}
+	b.metrics.delivered.Add(delivered)
+}
+
+// admit reports whether the mailbox has room for a message.
+func (s *subscriber) admit(size int) bool {
+	waiting := s.mailbox.UserMessageCount()
+	if waiting == 0 {
+		s.largest = 0
+	}
+	s.bytes = min(s.bytes, waiting*s.largest)
+	if waiting >= maxMailbox || s.bytes+size > maxMailboxBytes {
+		return false
+	}
+	s.bytes, s.largest = s.bytes+size, max(s.largest, size)
+	return true
+}

@@ -1,0 +1,259 @@
+package pubsub
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+)
+
+const (
+	// featureLevel is the level from which routers accept these messages, and levelTag announces it.
+	featureLevel = 3
+	levelTag     = "feature-level"
+
+	// maxChanges is how many changes of the interest are kept. A node that lacks more gets all of it.
+	maxChanges = 16_384
+	// batchBytes bounds the publications in one message, unless a single one is larger.
+	batchBytes = 1 << 20
+	askTimeout = 5 * time.Second
+)
+
+// ownInterest has the subjects with subscribers on this node.
+type ownInterest struct {
+	counts  map[uint64]int // subjects by their hash
+	version uint64
+	changed []uint64 // the hash that each of the last versions has changed
+}
+
+func (o *ownInterest) change(hash uint64, by int) {
+	if o.counts[hash] += by; o.counts[hash] == 0 {
+		delete(o.counts, hash)
+	}
+	if len(o.changed) == maxChanges {
+		o.changed = slices.Clone(o.changed[maxChanges/2:])
+	}
+	o.version++
+	o.changed = append(o.changed, hash)
+}
+
+// since returns what a node lacks that has a version.
+func (o *ownInterest) since(version uint64) *Interest {
+	if version == 0 || o.version-version > uint64(len(o.changed)) {
+		return &Interest{Version: o.version, Added: slices.Sorted(maps.Keys(o.counts))}
+	}
+	m := &Interest{Base: version, Version: o.version}
+	for _, hash := range o.changed[uint64(len(o.changed))-(o.version-version):] {
+		if o.counts[hash] > 0 {
+			m.Added = append(m.Added, hash)
+		} else {
+			m.Removed = append(m.Removed, hash)
+		}
+	}
+	return m
+}
+
+// peer is one process of another node.
+type peer struct {
+	node, generation uint64
+	router           *actor.PID
+	// reachable is false while the membership says that it is dead or has left, or too old.
+	reachable bool
+
+	knows   uint64 // the version of this node's interest that it has
+	syncing bool   // it is being told, or will be again after a pause
+
+	version uint64 // of wants
+	wants   map[uint64]bool
+
+	queue   []*Publication
+	bytes   int
+	sending bool // a message has no answer yet
+}
+
+// retryDue is the timer after which a peer is told the interest again.
+type retryDue struct{ peer *peer }
+
+// peerOf returns the peer of a process, which replaces an earlier one. It returns nil if a later
+// process of the node is known.
+func (b *broker) peerOf(node, generation uint64, address string) *peer {
+	p := b.peers[node]
+	switch {
+	case p == nil || p.generation < generation:
+		b.forget(p)
+		p = &peer{node: node, generation: generation, reachable: true}
+		b.peers[node] = p
+		b.sorted = append(b.sorted, p)
+		slices.SortFunc(b.sorted, func(x, y *peer) int { return cmp.Compare(x.node, y.node) })
+	case p.generation > generation:
+		return nil
+	}
+	if p.router.GetAddress() != address {
+		p.router = actor.NewPID(address, actors.NameRouter)
+	}
+	return p
+}
+
+func (b *broker) forget(p *peer) {
+	if p != nil {
+		b.setUnreachable(p)
+		delete(b.peers, p.node)
+		b.sorted = slices.DeleteFunc(b.sorted, func(other *peer) bool { return other == p })
+	}
+}
+
+func (b *broker) setUnreachable(p *peer) {
+	b.metrics.slowNode.Add(uint64(len(p.queue)))
+	p.reachable, p.queue, p.bytes = false, nil, 0
+}
+
+func (b *broker) onMembership(ctx actor.Context, event any) {
+	if b.members == nil {
+		b.members = membership.View{}
+	}
+	if m := b.members.Apply(event); m != nil {
+		b.onMember(ctx, m)
+	} else {
+		for _, m := range b.members.Sorted() {
+			b.onMember(ctx, m)
+		}
+		for _, p := range slices.Clone(b.sorted) {
+			if b.members[p.node] == nil && !p.reachable {
+				b.forget(p)
+				b.hasForgotten = true
+			}
+		}
+	}
+	b.confirm(ctx)
+}
+
+func (b *broker) onMember(ctx actor.Context, m *membership.Member) {
+	if m.GetNodeId() == b.node {
+		return
+	}
+	isNew := b.peers[m.GetNodeId()] == nil
+	p := b.peerOf(m.GetNodeId(), m.GetGeneration(), m.GetAddress())
+	if p == nil {
+		return
+	}
+	if level, _ := strconv.Atoi(m.GetTags()[levelTag]); !m.Up() || level < featureLevel {
+		b.setUnreachable(p)
+		return
+	}
+	if isNew && b.hasForgotten {
+		// It may be a process that was dead for long, and takes its interest for known.
+		actors.Send(actors.Default, ctx, p.router, &Known{Generation: p.generation})
+	}
+	p.reachable = true
+	b.sync(ctx, p)
+}
+
+// sync tells a peer what it lacks of this node's interest.
+func (b *broker) sync(ctx actor.Context, p *peer) {
+	if !p.reachable || p.syncing || p.knows == b.interest.version {
+		return
+	}
+	p.syncing = true
+	m := b.interest.since(p.knows)
+	m.Generation = b.generation
+	actors.Ask(ctx, p.router, m, askTimeout, func(res any, _ error) {
+		known, ok := res.(*Known)
+		if !ok || known.GetGeneration() != b.generation || known.GetVersion() != m.GetVersion() && m.GetBase() == 0 {
+			b.env.After(retryDelay, ctx.Self(), &retryDue{p})
+			return
+		}
+		p.syncing = false
+		b.onKnown(ctx, p, known)
+	})
+}
+
+func (b *broker) onKnown(ctx actor.Context, p *peer, m *Known) {
+	if m.GetGeneration() == b.generation && m.GetVersion() <= b.interest.version {
+		p.knows = m.GetVersion()
+	}
+	b.sync(ctx, p)
+	b.confirm(ctx)
+}
+
+// knownByAll returns the version of the interest that all members have.
+func (b *broker) knownByAll() uint64 {
+	if b.members == nil {
+		return 0
+	}
+	known := b.interest.version
+	for _, p := range b.sorted {
+		if p.reachable {
+			known = min(known, p.knows)
+		}
+	}
+	return known
+}
+
+// onInterest applies the changes of a peer's interest if they continue what is known.
+func (b *broker) onInterest(from *actors.PeerInfo, m *Interest) *Known {
+	p := b.peerOf(from.NodeID, from.Generation, from.Address)
+	if p == nil || p.generation != m.GetGeneration() {
+		return &Known{}
+	}
+	if m.GetBase() <= p.version && p.version < m.GetVersion() {
+		if m.GetBase() == 0 {
+			p.wants = map[uint64]bool{}
+		}
+		for _, hash := range m.GetRemoved() {
+			delete(p.wants, hash)
+		}
+		for _, hash := range m.GetAdded() {
+			if len(p.wants) < maxSubscriptions {
+				p.wants[hash] = true
+			}
+		}
+		p.version = m.GetVersion()
+	}
+	return &Known{Generation: p.generation, Version: p.version}
+}
+
+// forward queues a message for each node that wants it.
+func (b *broker) forward(ctx actor.Context, m *Publication) {
+	hash := xxhash.Sum64String(m.GetSubject())
+	for _, p := range b.sorted {
+		switch {
+		case !p.wants[hash] || !p.reachable:
+		case p.bytes+m.bytes() > maxQueuedBytes:
+			b.metrics.slowNode.Add(1)
+		default:
+			p.queue = append(p.queue, m)
+			p.bytes += m.bytes()
+			b.sendQueued(ctx, p)
+		}
+	}
+}
+
+// sendQueued sends the next messages once the peer has answered the last ones. So they neither fill
+// the queue of the remote, which requests need, nor the mailbox of the peer's broker.
+func (b *broker) sendQueued(ctx actor.Context, p *peer) {
+	if p.sending || len(p.queue) == 0 {
+		return
+	}
+	n, size := 0, 0
+	for ; n < len(p.queue) && size < batchBytes; n++ {
+		size += p.queue[n].bytes()
+	}
+	batch := slices.Clone(p.queue[:n])
+	clear(p.queue[:n])
+	p.queue, p.bytes, p.sending = p.queue[n:], p.bytes-size, true
+	b.metrics.sent.Add(uint64(n))
+	actors.Ask(ctx, p.router, &Publications{Publications: batch}, askTimeout, func(_ any, err error) {
+		if err != nil {
+			b.metrics.unconfirmed.Add(uint64(n))
+		}
+		p.sending = false
+		b.sendQueued(ctx, p)
+	})
+}

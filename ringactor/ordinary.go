@@ -1,0 +1,135 @@
+package ringactor
+
+import (
+	"context"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// Actors returns a kind of ordinary actors by key, like the grains of protoactor's cluster. Their
+// state is in memory only, and their messages write nothing to disk.
+//
+//	var rooms = ringactor.Actors("room", actor.PropsFromProducer(func() actor.Actor { return &room{} }))
+//
+// The actor of a key starts with its first message, on the node that leads the key's partition.
+// [IdentityOf] tells it its key and its fencing token. [Request] and [Kind.PID] reach it from any
+// node. A message is delivered at most once, and those of one sender in their order.
+//
+// The sender of a request takes one answer: a protobuf message of up to 2 MiB, nil, or the error of
+// [Refuse] or [Unhandled]. The actor may answer later, or forward the request. If it doesn't
+// answer, panics or loses its node, the caller receives [ErrUnknownOutcome].
+//
+// The actor stops after the [IdleTimeout], or may stop itself; messages to the key that it has not
+// handled go to the next one. When another node takes over, it has two seconds to finish its
+// messages, and the next actor may already run. After a panic it is restarted, up to ten times in
+// quick succession. Its producer must not block.
+func Actors(name string, props *actor.Props, options ...KindOption) Kind {
+	k := Kind{Name: name, Type: metadata.KindActors, Partitions: 16, ReplicationFactor: 3}
+	k.ordinary.Props = props
+	return k.With(options...)
+}
+
+// Singleton returns a kind with one ordinary actor in the cluster. It starts without a message and
+// is never idle; otherwise it is like one of [Actors]. Every key reaches it, also the empty one.
+//
+// It runs on the leader of the kind's one partition. Two can overlap after a change of leader, so
+// give the token of [IdentityOf] to all that it writes to. If it stops, it starts again with another
+// token after a second, and after up to 16 s if that happens again and again.
+func Singleton(name string, props *actor.Props, options ...KindOption) Kind {
+	k := Kind{Name: name, Type: metadata.KindSingleton, Partitions: 1, ReplicationFactor: 3}
+	k.ordinary.Props = props
+	return k.With(options...)
+}
+
+// SingletonFunc is [Singleton] for a function that may block. It takes no messages.
+//
+// ctx ends when n learns that it no longer leads, and when n stops; n then waits two seconds for
+// the function. A process that is paused or cut off learns that late, so a successor may already
+// run, with a higher token. A function that returns or panics before is called again.
+func SingletonFunc(name string, run func(ctx context.Context, n Node, token uint64) error, options ...KindOption) Kind {
+	k := Singleton(name, nil, options...)
+	if run != nil {
+		k.ordinary.Run = func(ctx context.Context, system *actor.ActorSystem, token uint64) error {
+			return run(ctx, nodeOf{system}, token)
+		}
+	}
+	return k
+}
+
+// nodeOf is the node of an actor system.
+type nodeOf struct{ system *actor.ActorSystem }
+
+func (n nodeOf) System() *actor.ActorSystem { return n.system }
+
+// IdleTimeout sets after which time without a message to its key, and without an open request, an
+// actor of [Actors] is stopped, at most a second late. The default is two minutes. With a negative
+// time it never is.
+func IdleTimeout(d time.Duration) KindOption { return func(k *Kind) { k.ordinary.IdleTimeout = d } }
+
+// MaxActors sets how many actors of [Actors] run on one node. A message to a further key fails with
+// [ErrBusy]. The default is 100,000.
+func MaxActors(n int) KindOption { return func(k *Kind) { k.ordinary.MaxActors = n } }
+
+// MailboxLimit sets how many messages may wait for an actor of [Actors] or [Singleton], and how many
+// requests for its answer. Further ones fail with [ErrBusy], as do those above 16 MiB. The default is
+// 10,000.
+func MailboxLimit(n int) KindOption { return func(k *Kind) { k.ordinary.MailboxLimit = n } }
+
+// Identity says what an ordinary actor stands for.
+type Identity struct {
+	Kind      string
+	Partition uint32
+	// Epoch is set only for a partition actor, see [Kind.Props]. It is the leader epoch of the
+	// topic's partition, which is higher for each later actor unless a backup is restored.
+	Epoch uint64
+	// Key is set only for an actor of [Actors].
+	Key string
+	// Token is the fencing token of an actor of [Actors] or [Singleton]. It is below 2^53, and higher
+	// with each leader of the partition, also after a restore, a repair, or the deletion of the kind.
+	Token uint64
+}
+
+// IdentityOf returns the identity of an actor of [Actors] or [Singleton], from its Started message
+// on. For any other actor, also for a child, it returns the zero value.
+func IdentityOf(ctx actor.Context) Identity {
+	id := ordinary.IdentityOf(ctx)
+	return Identity{Kind: id.Kind, Partition: id.Partition, Key: id.Key, Token: id.Token}
+}
+
+// ActorID returns the id that a partition actor has on its node.
+func (id Identity) ActorID() string { return manager.PartitionActorID(id.Kind, id.Partition) }
+
+// Sort says which actors a kind with [Kind.Props] has. [Partition] is the only one.
+type Sort uint8
+
+// Partition means one actor for each partition of a topic.
+const Partition Sort = 0
+
+// keyFor returns the key under which a message travels, because the router wants one.
+func (k Kind) keyFor(key string) string {
+	if key == "" && k.Type == metadata.KindSingleton {
+		return k.Name
+	}
+	return key
+}
+
+func topicKindsForManager(kinds []Kind) []manager.TopicKind {
+	var out []manager.TopicKind
+	for _, k := range kinds {
+		if k.Props == nil {
+			continue
+		}
+		out = append(out, manager.TopicKind{
+			Name: k.Name, Sort: uint8(k.Sort), Partitions: k.Partitions, ReplicationFactor: k.ReplicationFactor,
+			Props: func(partition uint32, epoch uint64) *actor.Props {
+				return k.Props(Identity{Kind: k.Name, Partition: partition, Epoch: epoch})
+			},
+		})
+	}
+	return out
+}
