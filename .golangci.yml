@@ -434,6 +434,21 @@ linters:
             - $gostd
             - github.com/hupe1980/rivven-cluster/node/coord$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$
+        node-coordinator:
+          list-mode: strict
+          files: ["**/node/internal/coordinator/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/hupe1980/rivven-cluster/actors$
+            - github.com/hupe1980/rivven-cluster/actors/consensus$
+            - github.com/hupe1980/rivven-cluster/actors/live$
+            - github.com/hupe1980/rivven-cluster/node/events$
+            - github.com/hupe1980/rivven-cluster/node/internal/coordapi$
+            - github.com/hupe1980/rivven-cluster/ringactor/metadata$
+            - github.com/asynkron/protoactor-go/actor$
+            - go.uber.org/zap
+            - google.golang.org/protobuf
+            - github.com/planetscale/vtprotobuf
         node-events:
           list-mode: strict
           files: ["**/node/events/**", "!$test"]

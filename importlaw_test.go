@@ -130,6 +130,7 @@ var laws = []law{
 // testsOf is what the tests of single packages import beside that.
 var testsOf = map[string][]string{
 	"node/internal/survey": {"node"},        // they survey whole clusters
+	"node/coord":           {"node"},        // its example runs an app
 	"testkit/world":        {"actors/live"}, // their tasks wait in it
 	"ringactor/observer":   {"node"},        // they observe whole clusters that the test kit simulates
 }

@@ -43,6 +43,7 @@ func TestHunt(t *testing.T) {
 	t.Run("durable", func(t *testing.T) { testkit.Run(t, durableHunt()) })
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
+	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
 }
 
 var lossy = testkit.NetModel{

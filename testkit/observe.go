@@ -28,6 +28,7 @@ type observer struct {
 	world         *World
 	groups        map[groupID]*check.Raft
 	tables        map[string]*check.Metadata // by cluster
+	onMetadata    func(*consensus.Applied)   // sees each command of the metadata once, in order; may be nil
 	subscriptions map[*Node]*subscription
 	detector      *check.Detector
 	entries       map[uint64]bool // the ids of the applied entries of durable kinds
@@ -201,7 +202,11 @@ func (s *subscription) SendUserMessage(subscriber *actor.PID, message any) {
 		if e, ok := m.Entry.Command.(*durable.Entry); ok && m.Err == nil {
 			o.onEntry(e)
 		}
-		o.groupOf(s.node, m.Entry.Group).Applied(s.node.ID(), after, m)
+		g := o.groupOf(s.node, m.Entry.Group)
+		if o.onMetadata != nil && g == o.group(actors.GroupMeta) && m.Entry.Index > g.Last() {
+			o.onMetadata(m)
+		}
+		g.Applied(s.node.ID(), after, m)
 	case *consensus.Restored:
 		s.applied[m.Group] = m.Index
 		if m.Index > 1 { // a group begins with an empty one

@@ -88,7 +88,8 @@ func (l *Lease) keepAlive() {
 			return
 		}
 		sent := runtime.Now()
-		ctx, cancel := runtime.WithTimeout(l.ctx, min(interval, l.Remaining()))
+		// The lease's own context may have the span of a trace, which would never end.
+		ctx, cancel := runtime.WithTimeout(context.Background(), min(interval, l.Remaining()))
 		_, err := l.client.backend.KeepAlive(ctx, l.id)
 		cancel()
 		switch {

@@ -18,8 +18,11 @@ func TestStateAtItsLimits(t *testing.T) {
 		limit  uint64
 		create func(i uint64) proto.Message
 	}{
-		"nodes": {MaxNodes - 1, func(i uint64) proto.Message { return &RegisterNode{Node: node(i + 2)} }},
-		"keys":  {MaxConfigKeys, func(i uint64) proto.Message { return &SetConfig{Key: fmt.Sprint(i)} }},
+		"nodes":            {MaxNodes - 1, func(i uint64) proto.Message { return &RegisterNode{Node: node(i + 2)} }},
+		"keys":             {MaxConfigKeys, func(i uint64) proto.Message { return &SetConfig{Key: fmt.Sprint(i)} }},
+		"leases":           {MaxLeases - 1, func(uint64) proto.Message { return &GrantLease{TtlMs: 1000} }},
+		"claims":           {MaxClaims, func(i uint64) proto.Message { return &AcquireLock{Lock: fmt.Sprint(i), Lease: 1001, Limit: 1} }},
+		"claims of a lock": {MaxLockClaims, func(i uint64) proto.Message { return &AcquireLock{Lock: "a", Lease: 1001, Number: i, Limit: 1} }},
 		"kinds": {MaxKinds, func(i uint64) proto.Message {
 			return &CreateKind{
 				Name: fmt.Sprint(i), Type: KindMachine, ReplicationFactor: 1,
@@ -34,11 +37,15 @@ func TestStateAtItsLimits(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, 1)
+			w := newEpoch(t)
+			w.grant()
 			for i := range c.limit {
 				w.must(c.create(i))
 			}
 			w.refused(ReasonLimit, c.create(c.limit))
+			if name == "keys" {
+				w.refused(ReasonLimit, doing(putting("another", "", 0)))
+			}
 			if restored, err := ReadState(bytes.NewReader(written(t, w.state))); err != nil || restored.Digest() != w.state.Digest() {
 				t.Errorf("the restored state differs: %v", err)
 			}

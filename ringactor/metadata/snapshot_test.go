@@ -43,7 +43,7 @@ func sampleWithKinds(t testing.TB) State {
 }
 
 func TestSnapshotFormatNeverChanges(t *testing.T) {
-	for file, sample := range map[string]func(testing.TB) State{"testdata/snapshot-v1": sample, "testdata/snapshot-v1-kinds": sampleWithKinds} {
+	for file, sample := range map[string]func(testing.TB) State{"testdata/snapshot-v1": sample, "testdata/snapshot-v1-kinds": sampleWithKinds, "testdata/snapshot-v1-leases": sampleWithLeases} {
 		testGoldenSnapshot(t, file, sample)
 	}
 }
@@ -162,6 +162,7 @@ func FuzzReadState(f *testing.F) {
 	f.Add(written(f, State{}))
 	f.Add(written(f, sample(f)))
 	f.Add(written(f, sampleWithKinds(f)))
+	f.Add(written(f, sampleWithLeases(f)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s, err := ReadState(bytes.NewReader(data))
 		if err != nil {

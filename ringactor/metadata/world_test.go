@@ -137,6 +137,15 @@ func check(s State) error {
 			}
 		}
 	}
+	for _, c := range s.coordination.All() {
+		sum += recordHash(recordCoordination, c)
+	}
+	for l := range s.Leases() {
+		sum += recordHash(recordLease, l)
+	}
+	for _, c := range s.claims.All() {
+		sum += recordHash(recordClaim, c)
+	}
 	sum += s.epochFloor * 0x9e3779b97f4a7c15
 	for _, r := range recordsOf(s) {
 		want, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)

@@ -45,8 +45,8 @@ type keeper struct {
 	tenure
 }
 
-// tenure is what a keeper forgets when it stops. After any failure it starts again with another id,
-// which fences a command whose outcome is unknown.
+// tenure is what a keeper forgets when it stops. After a command has failed it starts again with
+// another id, which fences that command if its outcome is unknown.
 type tenure struct {
 	number   uint64        // answers and timers of other tenures are ignored
 	idle     bool          // it leads, and waits for the first lease
@@ -255,17 +255,25 @@ func (k *keeper) check(ctx actor.Context) {
 	for _, r := range k.checking {
 		query.Ids = append(query.Ids, r.leases...)
 	}
-	request(ctx, k, consensus.NewQuery(query), func(checked *metadata.LeasesChecked) {
+	number := k.number
+	k.ask(ctx, k.cfg.Meta, consensus.NewQuery(query), keeperTimeout, func(res any, err error) {
+		if k.number != number {
+			return
+		}
+		checked, err := consensus.Reply[*metadata.LeasesChecked](res, err)
 		ttlMs, batches := checked.GetTtlMs(), k.checking
 		k.checking = nil
 		for _, r := range batches {
-			n := len(r.leases)
-			if k.table != nil && checked.GetKeeper() == k.id || slices.Max(ttlMs[:n]) == 0 {
-				k.confirm(ctx, r, ttlMs[:n])
+			if err != nil {
+				k.refuse(ctx, r)
+				continue
+			}
+			own := ttlMs[:len(r.leases)]
+			if ttlMs = ttlMs[len(own):]; k.table != nil && checked.GetKeeper() == k.id || slices.Max(own) == 0 {
+				k.confirm(ctx, r, own)
 			} else {
 				k.refuse(ctx, r)
 			}
-			ttlMs = ttlMs[n:]
 		}
 		k.check(ctx)
 		if k.table != nil {

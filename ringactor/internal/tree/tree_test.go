@@ -67,6 +67,9 @@ func checkTree(t *rapid.T, tr Tree[intKey, int], model map[intKey]int) {
 		if k <= last || model[k] != v {
 			t.Fatalf("key %d with %d after key %d, want value %d", k, v, last, model[k])
 		}
+		if tr.Rank(k) != seen || tr.Rank(k+1) != seen+1 {
+			t.Fatalf("key %d has rank %d and the next one %d, want %d and one more", k, tr.Rank(k), tr.Rank(k+1), seen)
+		}
 		last = k
 		seen++
 	}
