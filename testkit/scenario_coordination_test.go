@@ -298,6 +298,38 @@ func TestScenarioElectionIsFirstComeFirstServed(t *testing.T) {
 	})
 }
 
+// A hand-over needs one write. It may wait for another one, with which the last holder queues again.
+func TestScenarioHandOversDoNotWaitForDeferredAppends(t *testing.T) {
+	const sync, hop, handOvers = time.Millisecond, 100 * time.Microsecond, 200
+	steady := testkit.Scenario{Net: testkit.NetModel{Latency: testkit.Dist{Min: hop}}, Disk: testkit.DiskModel{SyncLatency: testkit.Dist{Min: sync}}}
+	playCoordinated(t, steady, func(s coordinated) {
+		done := 0
+		for i := range 9 {
+			n := s.Node(1 + i%3)
+			lease := s.lease(n, time.Minute)
+			n.Go("holder", func(ctx context.Context, _ *node.Node) error {
+				for done < 2*handOvers {
+					lock, err := lease.Lock(ctx, "lock")
+					if err != nil {
+						return err
+					}
+					done++
+					if err := lock.Unlock(ctx); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		}
+		s.RunUntil(func() bool { return done >= handOvers }, time.Minute)
+		began := s.Now()
+		s.RunUntil(func() bool { return done >= 2*handOvers }, time.Minute)
+		each := (s.Now() - began) / handOvers
+		t.Logf("a hand-over takes %v of virtual time", each)
+		s.Require("a hand-over takes at most two writes", done >= 2*handOvers && each <= 2*sync+8*hop, "%d took %v each", done, each)
+	})
+}
+
 // A writer moves a mark between the first and the last page while they are read.
 func TestScenarioListOfSeveralPagesHasOneRevision(t *testing.T) {
 	playCoordinated(t, testkit.Scenario{}, func(s coordinated) {

@@ -33,7 +33,7 @@ type Config struct {
 }
 
 // WireTypes returns the messages that a coordinator accepts from other nodes.
-func WireTypes() []proto.Message { return []proto.Message{&KeepAlive{}} }
+func WireTypes() []proto.Message { return []proto.Message{&KeepAlive{}, &AwaitGrant{}, &Granted{}} }
 
 // Props returns the props of a coordinator, whose id is [Name].
 func Props(cfg Config) *actor.Props {
@@ -61,6 +61,7 @@ type coordinator struct {
 	renewals renewals
 	keeper   keeper
 	locks    lockWaits
+	notices  grantNotices
 	watches  watches
 }
 
@@ -120,9 +121,7 @@ func (a *coordinator) Receive(ctx actor.Context) {
 	case *KeepAlive:
 		a.keeper.onKeepAlive(ctx, m)
 	case *actors.Inbound:
-		if keepAlive, ok := m.Message.(*KeepAlive); ok {
-			a.keeper.onKeepAlive(ctx, keepAlive)
-		}
+		a.onInbound(ctx, m)
 
 	// The metadata group.
 	case *actor.Terminated: // another actor takes its place
@@ -143,6 +142,17 @@ func (a *coordinator) Receive(ctx actor.Context) {
 	}
 }
 
+func (a *coordinator) onInbound(ctx actor.Context, in *actors.Inbound) {
+	switch m := in.Message.(type) {
+	case *KeepAlive:
+		a.keeper.onKeepAlive(ctx, m)
+	case *AwaitGrant:
+		a.notices.onRequest(ctx, in.Peer, m)
+	case *Granted:
+		a.notices.onNotice(ctx, in.Peer, m)
+	}
+}
+
 func (a *coordinator) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	a.env, a.metrics, a.calls = sys.Env(), newInstruments(sys.Metrics()), map[uint64]*call{}
@@ -150,6 +160,7 @@ func (a *coordinator) start(ctx actor.Context) {
 	a.renewals = renewals{coordinator: a}
 	a.keeper = keeper{coordinator: a, rand: a.env.Rand("keeper"), log: sys.Log().Named("keeper")}
 	a.locks = newLockWaits(a)
+	a.notices = grantNotices{coordinator: a, wanted: map[uint64]string{}}
 	a.watches = newWatches(a)
 	a.subscribe(ctx)
 }
@@ -191,6 +202,7 @@ func (a *coordinator) leads() bool {
 
 func (a *coordinator) onLeader(ctx actor.Context, leader *consensus.Peer) {
 	a.leader = leader
+	clear(a.notices.wanted)
 	a.keeper.onLeader(ctx)
 	a.renewals.sendAgain(ctx)
 	if leader == nil { // this node may be cut off, and callers may know another one
@@ -205,6 +217,7 @@ func (a *coordinator) onGap(ctx actor.Context, index uint64) {
 		return
 	}
 	a.gap = index
+	clear(a.notices.wanted)
 	a.watches.history.Reset(index)
 	a.keeper.onGap(ctx)
 	a.endWaits()
@@ -223,6 +236,7 @@ func (a *coordinator) onApplied(ctx actor.Context, m *consensus.Applied) {
 	a.state, a.stateIndex = state, m.Entry.Index
 	a.metrics.leases.Set(float64(state.LeaseCount()))
 	a.metrics.claims.Set(float64(state.ClaimCount()))
+	a.notices.onApplied(ctx, changes)
 	a.locks.onApplied(ctx, changes)
 	a.watches.onApplied(ctx, changes.Keys)
 	a.keeper.onApplied(ctx, before, changes)

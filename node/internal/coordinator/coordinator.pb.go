@@ -111,6 +111,111 @@ func (x *KeptAlive) GetTtlMs() []uint32 {
 	return nil
 }
 
+// AwaitGrant asks the leader to send Granted when a claim holds its lock. It has no other answer.
+type AwaitGrant struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lock          string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
+	Ticket        uint64                 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitGrant) Reset() {
+	*x = AwaitGrant{}
+	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitGrant) ProtoMessage() {}
+
+func (x *AwaitGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitGrant.ProtoReflect.Descriptor instead.
+func (*AwaitGrant) Descriptor() ([]byte, []int) {
+	return file_node_internal_coordinator_coordinator_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AwaitGrant) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *AwaitGrant) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
+type Granted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ticket        uint64                 `protobuf:"varint,1,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Granted) Reset() {
+	*x = Granted{}
+	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Granted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Granted) ProtoMessage() {}
+
+func (x *Granted) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_coordinator_coordinator_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Granted.ProtoReflect.Descriptor instead.
+func (*Granted) Descriptor() ([]byte, []int) {
+	return file_node_internal_coordinator_coordinator_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Granted) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
+func (x *Granted) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
 var File_node_internal_coordinator_coordinator_proto protoreflect.FileDescriptor
 
 const file_node_internal_coordinator_coordinator_proto_rawDesc = "" +
@@ -119,7 +224,14 @@ const file_node_internal_coordinator_coordinator_proto_rawDesc = "" +
 	"\tKeepAlive\x12\x16\n" +
 	"\x06leases\x18\x01 \x03(\x04R\x06leases\"\"\n" +
 	"\tKeptAlive\x12\x15\n" +
-	"\x06ttl_ms\x18\x01 \x03(\rR\x05ttlMsB>Z<github.com/hupe1980/rivven-cluster/node/internal/coordinatorb\x06proto3"
+	"\x06ttl_ms\x18\x01 \x03(\rR\x05ttlMs\"8\n" +
+	"\n" +
+	"AwaitGrant\x12\x12\n" +
+	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x16\n" +
+	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\"7\n" +
+	"\aGranted\x12\x16\n" +
+	"\x06ticket\x18\x01 \x01(\x04R\x06ticket\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05tokenB>Z<github.com/hupe1980/rivven-cluster/node/internal/coordinatorb\x06proto3"
 
 var (
 	file_node_internal_coordinator_coordinator_proto_rawDescOnce sync.Once
@@ -133,10 +245,12 @@ func file_node_internal_coordinator_coordinator_proto_rawDescGZIP() []byte {
 	return file_node_internal_coordinator_coordinator_proto_rawDescData
 }
 
-var file_node_internal_coordinator_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_node_internal_coordinator_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_node_internal_coordinator_coordinator_proto_goTypes = []any{
-	(*KeepAlive)(nil), // 0: rivven.coordinator.v1.KeepAlive
-	(*KeptAlive)(nil), // 1: rivven.coordinator.v1.KeptAlive
+	(*KeepAlive)(nil),  // 0: rivven.coordinator.v1.KeepAlive
+	(*KeptAlive)(nil),  // 1: rivven.coordinator.v1.KeptAlive
+	(*AwaitGrant)(nil), // 2: rivven.coordinator.v1.AwaitGrant
+	(*Granted)(nil),    // 3: rivven.coordinator.v1.Granted
 }
 var file_node_internal_coordinator_coordinator_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -157,7 +271,7 @@ func file_node_internal_coordinator_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_coordinator_coordinator_proto_rawDesc), len(file_node_internal_coordinator_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -62,8 +62,15 @@ func (w *lockWaits) acquire(ctx actor.Context, c *call, r acquire) {
 			w.reply(ctx, c, claim.GetToken())
 		default:
 			w.await(ctx, c, r.wait, func() { w.reply(ctx, c, uint64(0)) }, enlist(w.byTicket, queued.GetTicket(), c))
+			w.notices.request(ctx, r.claim.Lock, queued.GetTicket())
 		}
 	})
+}
+
+func (w *lockWaits) granted(ctx actor.Context, ticket, token uint64) {
+	for _, c := range takeList(w.byTicket, ticket) {
+		w.reply(ctx, c, token)
+	}
 }
 
 func (w *lockWaits) removed(ctx actor.Context, c *call, lease uint64) {
@@ -113,9 +120,7 @@ func (w *lockWaits) onApplied(ctx actor.Context, changes metadata.Changes) {
 		w.wakeObservers(ctx, claim.GetLock())
 	}
 	for _, claim := range changes.Granted {
-		for _, c := range takeList(w.byTicket, claim.GetTicket()) {
-			w.reply(ctx, c, claim.GetToken())
-		}
+		w.granted(ctx, claim.GetTicket(), claim.GetToken())
 		w.wakeObservers(ctx, claim.GetLock())
 	}
 }
