@@ -74,7 +74,7 @@ func TestFaultyTokenFilesAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                  "there is no token in it",
 		"# none\n":                          "there is no token in it",
-		"admin a x\nroot b y\n":             `line 2: role "root" is none of admin, read-only and caller:KIND`,
+		"admin a x\nroot b y\n":             `line 2: role "root" is none of admin, read-only, caller:KIND and keys:PREFIX`,
 		"admin a/b x":                       `name "a/b"`,
 		"admin a sha256:00":                 "the hash of a is not 64 hexadecimal digits",
 		line + "\n" + line + "\n":           "line 2: a and a have the same token",

@@ -25,10 +25,13 @@ type Record struct {
 	Method    string    `json:"method"`
 	Path      string    `json:"path"`   // with the query, at most 1 KiB
 	Result    string    `json:"result"` // "ok", or the code of the error
+	// Detail is what the path doesn't tell, such as the keys that a transaction changes. At most 64 KiB.
+	Detail string `json:"detail,omitempty"`
 }
 
 const (
-	maxPathBytes = 1 << 10
+	maxPathBytes   = 1 << 10
+	maxDetailBytes = 64 << 10
 	// maxRefusals is the number of recorded requests per second that were refused, because anyone can send them.
 	maxRefusals = 20
 )
@@ -81,6 +84,7 @@ func (a *Audit) Write(r Record) {
 	}
 	r.Time = r.Time.UTC()
 	r.Path = r.Path[:min(len(r.Path), maxPathBytes)]
+	r.Detail = r.Detail[:min(len(r.Detail), maxDetailBytes)]
 	line, err := json.Marshal(r)
 	if err == nil {
 		err = a.append(append(line, '\n'))

@@ -16,7 +16,8 @@
 //	admin      deploy   a-token-in-plain-text
 //
 // A role can be limited to kinds, as "caller:cart,order" is, and "+states" lets it read their
-// states: see [Role.With] and [Role.Permits].
+// states: see [Role.With] and [Role.Permits]. A role such as "keys:jobs/,locks/" is limited to the
+// configuration keys and locks with these prefixes: see [KeyRole].
 //
 // [NewToken] makes a token and the hash of it. A hash needs no protection, because a random token can't be found from it. A file with tokens
 // in plain text must not be readable by all users. A line that has only a token is one of the principal "admin" with the role admin.

@@ -22,7 +22,7 @@ var (
 		`[\pL_-]+\d*:`,                               // headings
 		`[^\pL\d]+`,                                  // rules
 		`(?i:"?(admin|read-only|role)"?([,;:|].*)?)`, // rows that lack their spaces or their end
-		`(?i:"?(caller[:+]|read-only\+).*)`,
+		`(?i:"?(caller[:+]|read-only\+|keys:).*)`,
 	}, "|") + `)$`)
 
 	// title matches words that are more likely a heading than a token, if other lines have tokens.

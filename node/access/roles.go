@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Role says what a principal may do. It is one of the constants, or a result of [Role.With], such
-// as "caller+states:cart,order".
+// Role says what a principal may do. It is one of the constants, a result of [Role.With], such
+// as "caller+states:cart,order", or one of [KeyRole], such as "keys:jobs/".
 type Role string
 
 // The roles. ReadOnly allows requests that change nothing and return no secrets; Admin allows all
@@ -54,7 +54,7 @@ var kindPattern = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 func (r Role) With(states bool, kinds []string) (Role, error) {
 	switch {
 	case r != Admin && r != ReadOnly && r != Caller:
-		return "", fmt.Errorf("role %.40q is none of %s, %s and %s:KIND", r, Admin, ReadOnly, Caller)
+		return "", fmt.Errorf("role %.40q is none of %s, %s, %s:KIND and %sPREFIX", r, Admin, ReadOnly, Caller, writeKeys)
 	case r == Admin && (states || len(kinds) > 0):
 		return "", fmt.Errorf("the role %s allows everything for all kinds: use %s or %s:KIND", r, ReadOnly, Caller)
 	case r == Caller && len(kinds) == 0:
@@ -87,13 +87,16 @@ func (r Role) split() (base Role, states bool, kinds []string) {
 }
 
 func (r Role) check() error {
+	if _, limited, err := r.parseKeys(); limited {
+		return err
+	}
 	base, states, kinds := r.split()
 	_, err := base.With(states, kinds)
 	return err
 }
 
 // Allows reports whether a principal with this role may send a request that needs the given role.
-// A role that names kinds allows no such request: see [Role.Permits].
+// A role that names kinds or prefixes allows no such request: see [Role.Permits] and [Role.Keys].
 func (r Role) Allows(needed Role) bool {
 	return r == Admin || needed == ReadOnly && (r == ReadOnly || r == ReadOnly+statesSuffix)
 }
