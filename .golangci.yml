@@ -429,11 +429,12 @@ linters:
             - go.yaml.in/yaml/v4$
         node-client:
           list-mode: strict
-          files: ["**/node/client/**", "**/node/coord/**", "**/node/internal/coordapi/**", "!$test"]
+          files: ["**/node/client/**", "**/node/coord/**", "**/node/internal/coordapi/**", "**/node/internal/coordwire/**", "!$test"]
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/node/coord$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$
+            - github.com/hupe1980/rivven-cluster/node/internal/coordwire$
         node-coordinator:
           list-mode: strict
           files: ["**/node/internal/coordinator/**", "!$test"]

@@ -48,7 +48,7 @@ func (r *root) startHTTPServers(actor.Context) error {
 			ID: n.cfg.ID, Name: n.cfg.NodeName, ClusterName: n.cfg.Name, Address: n.Address(), GossipAddress: n.GossipAddress(), ClusterID: n.ClusterID,
 		},
 		Health:   admin.Health{Live: health{n}.checkLive, Ready: health{n}.readyConditions, LostQuorum: health{n}.lostQuorum, Local: health{n}.localState},
-		KeyOwner: n.KeyOwner, History: r.history, Kinds: n.opts.kinds,
+		KeyOwner: n.KeyOwner, History: r.history, Kinds: n.opts.kinds, Coordination: n.coordination(),
 		Program: admin.Program{LogLevel: n.opts.logLevel, RecentLog: n.opts.recentLog, Settings: n.settings, DataDir: n.cfg.DataDir},
 		Gather:  n.opts.gatherer, Store: n.Store(), Tokens: tokens, Audit: audit, Renewer: r.renewer(), Tracing: n.opts.tracing, Log: n.system.Log().Named("admin"),
 	})

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,11 +8,11 @@ import (
 	"mime"
 	"net/http"
 	"strconv"
-	"unicode/utf8"
 
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/strictjson"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -46,37 +45,26 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, e *client.Error) {
 	}
 }
 
-// decode reads a JSON request body. It refuses invalid UTF-8, which the JSON package would replace silently.
+// decode reads a JSON request body. It refuses what the JSON package would drop or change silently.
 func decode(w http.ResponseWriter, r *http.Request, out any) error {
+	return decodeUpTo(w, r, maxBody, out)
+}
+
+func decodeUpTo(w http.ResponseWriter, r *http.Request, most int64, out any) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return &client.Error{Code: client.CodeMediaType, Message: fmt.Sprintf("content type is %.100q, want application/json", r.Header.Get("Content-Type"))}
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		return &client.Error{Code: client.CodeTooLarge, Message: fmt.Sprintf("body has more than %d bytes", maxBody)}
+		return &client.Error{Code: client.CodeTooLarge, Message: fmt.Sprintf("body has more than %d bytes", most)}
 	}
 	if err != nil {
 		return invalid("reading the body: %v", err)
 	}
-	if !utf8.Valid(body) {
-		return invalid("body is not UTF-8: give bytes as base64, in value_base64")
+	if err := strictjson.Decode("body", body, out); err != nil {
+		return invalid("%v", err)
 	}
-	if !json.Valid(body) {
-		return invalid("body is not valid JSON")
-	}
-	if err := decodeStrict(body, out); err != nil {
-		return invalid("body: %v", err)
-	}
-	return checkLossless(body)
-}
-
-func decodeStrict(b []byte, out any) error {
-	if own, ok := out.(json.Unmarshaler); ok {
-		return own.UnmarshalJSON(b) // it is strict itself, and the decoder would parse the body twice
-	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	return d.Decode(out)
+	return nil
 }
 
 func invalid(format string, args ...any) error {

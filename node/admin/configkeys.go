@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -25,7 +26,7 @@ func (s configHandlers) getConfig(w http.ResponseWriter, r *http.Request) error 
 		return err
 	}
 	w.Header().Set("ETag", etag(entry.GetRevision()))
-	return s.answer(w, http.StatusOK, entryOf(entry))
+	return s.answer(w, http.StatusOK, coordwire.Entry{Key: key, Value: coordwire.EncodeValue(entry.GetValue()), Revision: entry.GetRevision(), Lease: entry.GetLease()})
 }
 
 func (s configHandlers) putConfig(w http.ResponseWriter, r *http.Request) error {
@@ -76,11 +77,14 @@ func (s configHandlers) listConfig(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	list, err := backend.Query[*metadata.ConfigList](r.Context(), s.backend, &metadata.ListConfig{Prefix: p.prefix, After: p.after, Limit: p.limit}, p.stale)
+	if err := scopeOf(r).check(p.prefix); err != nil {
+		return err
+	}
+	list, revision, err := s.backend.ListConfig(r.Context(), &metadata.ListConfig{Prefix: p.prefix, After: p.after, Limit: p.limit}, p.stale)
 	if err != nil {
 		return err
 	}
-	out := client.ConfigList{Entries: []client.ConfigEntry{}, More: list.GetMore()}
+	out := client.ConfigList{Entries: []client.ConfigEntry{}, More: list.GetMore(), Revision: revision, Cluster: s.cfg.Self.ClusterID()}
 	for _, e := range list.GetEntries() {
 		out.Entries = append(out.Entries, entryOf(e))
 	}
@@ -98,11 +102,14 @@ func writableKey(r *http.Request) (string, error) {
 
 func configKey(r *http.Request) (string, error) {
 	key := r.PathValue("key")
+	if err := scopeOf(r).check(key); err != nil {
+		return "", err
+	}
 	return key, metadata.ValidConfigKey(key)
 }
 
 func entryOf(e *metadata.ConfigEntry) client.ConfigEntry {
-	return client.ConfigEntry{Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision()}
+	return client.ConfigEntry{Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}
 }
 
 func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10) + `"` }

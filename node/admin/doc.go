@@ -17,6 +17,9 @@
 // The routes to the data of kinds have a table of their own (kind_routes.go), with the permission
 // that each needs. Exposed messages and events are passed to ringactor.Handler (exposed.go).
 //
+// Transactions, leases and locks are passed to the node's coordapi.Service (coordination.go). Their
+// handlers, and those of configuration keys, limit a token to its prefixes and leases (scope.go).
+//
 // Browsers get a page at / that shows the cluster (package console).
 //
 // Guarantees:

@@ -102,6 +102,9 @@ func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error
 	if q.key != "" && q.prefix != "" {
 		return invalid("both key and prefix are given")
 	}
+	if err := scopeOf(r).check(q.key + q.prefix); err != nil {
+		return err
+	}
 	if name := q.key + q.prefix; name != "" {
 		if err := metadata.ValidConfigKey(name); err != nil {
 			return err
@@ -211,7 +214,7 @@ func (q watch) sendEntries(ctx context.Context, out *sse.Stream) (listing, error
 			if !q.selects(e.GetKey()) {
 				continue
 			}
-			if err := out.Send("", client.ConfigEvent{Type: client.ConfigPut, Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision()}); err != nil {
+			if err := out.Send("", client.ConfigEvent{Type: client.ConfigPut, Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}); err != nil {
 				return nil, err
 			}
 		}
@@ -228,5 +231,5 @@ func (q watch) sendEntries(ctx context.Context, out *sse.Stream) (listing, error
 func (q watch) appliedConfig(ctx context.Context, request *metadata.ListConfig) (*metadata.ConfigList, uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.cfg.RequestTimeout)
 	defer cancel()
-	return q.backend.AppliedConfig(ctx, request)
+	return q.backend.ListConfig(ctx, request, true)
 }

@@ -15,8 +15,5 @@ func (s *Server) Routes() []string {
 // Input returns the parameters that a route accepts, and whether it accepts a body.
 func Input(route string) ([]string, bool) { return inputs[route].query, inputs[route].body }
 
-// CheckLossless checks valid JSON.
-var CheckLossless = checkLossless
-
 // Segments splits a path.
 var Segments = segments

@@ -17,6 +17,33 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
+// limitByClass gives keep-alives and requests that wait limits of their own. So waiters don't keep a
+// holder from releasing its lock, and no lease ends because the API is busy with other requests.
+func (s *Server) limitByClass(next http.Handler) http.Handler {
+	most := s.cfg.MaxRequests
+	keepAlives, waits, others := s.limitRequests(next, most), s.limitRequests(next, waitsPerRequest*most), s.limitRequests(next, most)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case isKeepAlive(r):
+			keepAlives.ServeHTTP(w, r)
+		case mayWait(r):
+			waits.ServeHTTP(w, r)
+		default:
+			others.ServeHTTP(w, r)
+		}
+	})
+}
+
+func isKeepAlive(r *http.Request) bool {
+	path := r.URL.Path
+	return r.Method == http.MethodPost && (path == keepAlivePath || strings.HasPrefix(path, leasesPath+"/") && strings.HasSuffix(path, "/keepalive"))
+}
+
+// mayWait reports whether a request has the parameter wait_ms, which other routes refuse.
+func mayWait(r *http.Request) bool {
+	return (r.URL.Path == changesPath || strings.HasPrefix(r.URL.Path, lockPath)) && strings.Contains(r.URL.RawQuery, "wait_ms=")
+}
+
 // limitRequests limits concurrent requests, and answers requests whose handler panics. Refused requests are counted by reason, here
 // and in authorize.
 func (s *Server) limitRequests(next http.Handler, most int) http.Handler {
@@ -45,10 +72,16 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 		if err := checkOrigin(origin, r); err != nil {
 			refusal = err
 		}
-		record := access.Record{Time: time.Now(), Principal: principal.Name, Role: principal.Role, Remote: r.RemoteAddr, Method: r.Method, Path: r.URL.RequestURI()}
+		var record access.Record
+		if s.cfg.Audit != nil {
+			record = access.Record{Time: time.Now(), Principal: principal.Name, Role: principal.Role, Remote: r.RemoteAddr, Method: r.Method, Path: r.URL.RequestURI()}
+		}
+		if s.cfg.Tokens != nil && needed.scoped {
+			r = withScope(r, principal)
+		}
 		serve := next
 		if s.cfg.Tokens != nil && needed.revocable {
-			serve = s.untilRevoked(next, needed)
+			serve = s.untilRevoked(next)
 		}
 		switch {
 		case refusal != nil:
@@ -58,7 +91,7 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="rivven"`)
 			}
 			s.refuse(w, r, refusal.Code, refusal.Message)
-		case needed.audited() && s.cfg.Audit != nil:
+		case needed.audited() && s.cfg.Audit != nil && !isKeepAlive(r):
 			s.serveAudited(w, r, serve, record)
 		default:
 			serve.ServeHTTP(w, r)
@@ -67,7 +100,7 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 }
 
 // untilRevoked serves a stream, and checks its token again every second.
-func (s *Server) untilRevoked(next http.Handler, needed need) http.Handler {
+func (s *Server) untilRevoked(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
@@ -78,7 +111,7 @@ func (s *Server) untilRevoked(next http.Handler, needed need) http.Handler {
 				case <-ctx.Done():
 					return
 				case <-time.After(time.Second):
-					if _, refusal := s.identify(checked, needed); refusal != nil {
+					if s.stillAllowed(checked) != nil {
 						cancel()
 					}
 				}
@@ -95,7 +128,8 @@ func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, next http.
 	record.Result = string(client.CodeInternal) // if the handler panics
 	defer func() { s.cfg.Audit.Write(record) }()
 	var failure client.Code
-	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), failureKey{}, &failure)))
+	ctx := context.WithValue(r.Context(), detailKey{}, &record.Detail)
+	next.ServeHTTP(w, r.WithContext(context.WithValue(ctx, failureKey{}, &failure)))
 	record.Result = cmp.Or(string(failure), "ok")
 }
 
@@ -106,6 +140,7 @@ type need struct {
 	permission access.Permission
 	kind       string // empty if any kind will do
 	revocable  bool   // the request is a stream, which ends with its token
+	scoped     bool   // in place of the role, one for prefixes will do
 }
 
 func (s *Server) needOf(r *http.Request) need {
@@ -113,7 +148,7 @@ func (s *Server) needOf(r *http.Request) need {
 		return need{permission: found.route.needs, kind: found.values["name"], revocable: slowPaths[found.route.path]}
 	}
 	role := neededRole(r)
-	return need{role: role, revocable: role == access.ReadOnly && slowPaths[r.URL.Path]}
+	return need{role: role, revocable: role == access.ReadOnly && slowPaths[r.URL.Path], scoped: isScoped(r.URL.Path)}
 }
 
 // audited reports whether the request changes something or shows users' data.
@@ -121,7 +156,12 @@ func (n need) audited() bool { return n.role != access.ReadOnly && n.permission 
 
 // lacking returns what a role lacks for the request, or "".
 func (n need) lacking(role access.Role) string {
+	keys, limited := role.Keys()
 	switch {
+	case n.scoped && limited && (keys.Writable || n.role == access.ReadOnly):
+		return ""
+	case n.scoped && limited:
+		return "a token that is not read-only"
 	case n.role != noRole && !role.Allows(n.role):
 		return "the role " + string(n.role)
 	case n.role != noRole, n.permission == access.Describe && n.kind == "", role.Permits(n.permission, n.kind):

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -48,6 +47,17 @@ var inputs = map[string]input{
 	"POST /v1/raft/{group}/members":  {query: []string{"change", "node", "replica"}},
 	"PUT /v1/log/level":              {body: true},
 
+	"POST /v1/txn":               {body: true},
+	"GET /v1/changes":            {query: []string{"prefix", "after", "until", "wait_ms"}},
+	"GET /v1/leases":             {query: []string{"after", "limit"}},
+	"POST /v1/leases":            {body: true},
+	"POST /v1/keepalive":         {body: true},
+	"GET /v1/locks":              {query: []string{"prefix", "after", "limit"}},
+	"GET /v1/locks/{name...}":    {query: []string{"token", "wait_ms"}},
+	"POST /v1/locks/{name...}":   {query: []string{"wait_ms"}, body: true},
+	"DELETE /v1/locks/{name...}": {query: []string{"lease", "number"}},
+	"POST /v1/fencing/raise":     {body: true},
+
 	"GET " + kindEventsPath:                      {query: []string{"after"}},
 	"GET " + keyEventsPath:                       {query: []string{"after"}},
 	"POST /v1/kinds/{name}/keys/{key}/{message}": {body: true},
@@ -63,7 +73,7 @@ var inputs = map[string]input{
 var (
 	listParameters = []string{"drain", "lost"}
 	// valueParameters would change something else than intended if empty counted as absent.
-	valueParameters = []string{"revision", "to", "replica"}
+	valueParameters = []string{"revision", "to", "replica", "number"}
 )
 
 // only refuses requests with input that next would ignore.
@@ -127,56 +137,4 @@ func (in input) checkBody(r *http.Request) error {
 		return invalid("this request takes no body; its parameters in the query: %s", in.parameters())
 	}
 	return nil
-}
-
-// checkLossless refuses valid JSON of which the JSON package would drop a part: a field of the
-// outer object that occurs twice, and half of a surrogate pair. The package's own tokenizer would
-// copy every value of a write.
-func checkLossless(body []byte) error {
-	var text []byte // the last string, with its quotes
-	seen := map[string]bool{}
-	depth := 0
-	for i := 0; i < len(body); i++ {
-		switch c := body[i]; {
-		case c == '{':
-			depth++
-		case c == '}':
-			depth--
-		case c == '"':
-			if text = leadingString(body[i:]); text == nil {
-				return invalid("body has half of a surrogate pair: give bytes as base64, in value_base64")
-			}
-			i += len(text) - 1
-		case c == ':' && depth == 1:
-			name, _ := strconv.Unquote(string(text)) // Go can read the names of all known fields
-			name = strings.ToLower(name)
-			if seen[name] {
-				return invalid("body has the field %.50q twice", name)
-			}
-			seen[name] = true
-		}
-	}
-	return nil
-}
-
-// leadingString returns the valid JSON string at the start of b, or nil if it has a lone surrogate.
-func leadingString(b []byte) []byte {
-	wantLow := false
-	for i := 1; ; i++ {
-		c := b[i]
-		var unit uint64
-		if c == '\\' {
-			if i++; b[i] == 'u' {
-				unit, _ = strconv.ParseUint(string(b[i+1:i+5]), 16, 16)
-				i += 4
-			}
-		}
-		if isLow := unit&0xfc00 == 0xdc00; isLow != wantLow {
-			return nil
-		}
-		wantLow = unit&0xfc00 == 0xd800
-		if c == '"' {
-			return b[:i+1]
-		}
-	}
 }

@@ -1,7 +1,6 @@
 package admin_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,22 +19,9 @@ func TestInputsMatchOpenAPI(t *testing.T) {
 				want = append(want, fmt.Sprint(p["name"]))
 			}
 		}
-		query, body := admin.Input(strings.Replace(name, "config/{key}", "config/{key...}", 1))
+		query, body := admin.Input(strings.NewReplacer("config/{key}", "config/{key...}", "locks/{name}", "locks/{name...}").Replace(name))
 		if !slices.Equal(query, want) || body != (operation["requestBody"] != nil) {
 			t.Errorf("%s accepts %v and a body: %t; documented are %v", name, query, body, want)
 		}
 	}
-}
-
-func FuzzEncodedJSONIsLossless(f *testing.F) {
-	f.Add(`{"a":"\ud83d\ude00\\","b":{"a":":"}}`)
-	f.Fuzz(func(t *testing.T, text string) {
-		if json.Valid([]byte(text)) {
-			_ = admin.CheckLossless([]byte(text))
-		}
-		b, _ := json.Marshal(map[string]string{"a": text, "b": text})
-		if err := admin.CheckLossless(b); err != nil {
-			t.Errorf("%s: %v", b, err)
-		}
-	})
 }

@@ -7,7 +7,8 @@ info:
     reads are forwarded to the leader. Every failure is an Error with a stable code. A write that is answered with the code
     unknown_outcome may or may not take effect: read before writing again. Where tokens are configured, GET requests need the
     role read-only, all others and GET /v1/backup the role admin. The messages and events of a kind need the role
-    admin or a token for that kind. admin.health_address serves /livez, /readyz and
+    admin or a token for that kind. A token for prefixes may use keys, transactions, changes and locks within them, and
+    its own leases. admin.health_address serves /livez, /readyz and
     /metrics alone, to anybody. On loopback there is /debug/pprof as well. All other routes refuse parameters, bodies
     and conditions of writes that are not described here.
   license:
@@ -817,6 +818,228 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
+  /v1/txn:
+    post:
+      summary: Apply puts and deletions of keys at one revision, if all conditions are true.
+      description: |
+        Otherwise nothing changes, and the error has the code condition_failed and the index of the first false condition.
+        A put with a lease that has ended is lease_ended.
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/Txn"}}}
+      responses:
+        "200":
+          description: The transaction is committed.
+          content: {application/json: {schema: {$ref: "#/components/schemas/TxnResult"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "412": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "422": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/changes:
+    get:
+      summary: The changes of keys after a revision, as one answer that may wait for the next change.
+      description: |
+        Begin with the revision of GET /v1/config, and continue with that of each answer. List the keys again after
+        cursor_lost, and when the id of the cluster changes.
+      parameters:
+        - {$ref: "#/components/parameters/prefix"}
+        - {name: after, in: query, required: true, description: "The revision up to which the client has the changes.", schema: {type: integer, minimum: 0}}
+        - {name: until, in: query, description: "Also answer as soon as this revision is reached.", schema: {type: integer, minimum: 0}}
+        - {$ref: "#/components/parameters/wait"}
+      responses:
+        "200":
+          description: The changes, which may be none.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Changes"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/leases:
+    get:
+      summary: List leases.
+      parameters:
+        - {name: after, in: query, description: "Only leases with a higher id.", schema: {type: integer, minimum: 0}}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200":
+          description: One page, without keys and claims.
+          content: {application/json: {schema: {$ref: "#/components/schemas/LeaseList"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    post:
+      summary: Grant a lease, which ends unless it is kept alive.
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/LeaseGrant"}}}
+      responses:
+        "201":
+          description: The lease has begun. Count its time to live from before the request.
+          content: {application/json: {schema: {$ref: "#/components/schemas/LeaseAlive"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "422": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/leases/{id}:
+    parameters:
+      - {$ref: "#/components/parameters/leaseID"}
+    get:
+      summary: Describe a lease with its keys and claims.
+      responses:
+        "200":
+          description: The lease.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Lease"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    delete:
+      summary: End a lease, delete its keys, and pass its locks on.
+      responses:
+        "204":
+          description: The lease has ended.
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/leases/{id}/keepalive:
+    parameters:
+      - {$ref: "#/components/parameters/leaseID"}
+    post:
+      summary: Renew a lease. Send this three times in each time to live.
+      responses:
+        "200":
+          description: The lease is renewed. Count its time to live from before the request.
+          content: {application/json: {schema: {$ref: "#/components/schemas/LeaseAlive"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/keepalive:
+    post:
+      summary: Renew up to 1,000 leases.
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/KeepAlives"}}}
+      responses:
+        "200":
+          description: The leases that have not ended are renewed.
+          content: {application/json: {schema: {$ref: "#/components/schemas/KeptAlive"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/locks:
+    get:
+      summary: List the locks, semaphores and elections that somebody holds.
+      parameters:
+        - {$ref: "#/components/parameters/prefix"}
+        - {$ref: "#/components/parameters/after"}
+        - {$ref: "#/components/parameters/limit"}
+      responses:
+        "200":
+          description: One page. Each lock has up to 16 of its claims.
+          content: {application/json: {schema: {$ref: "#/components/schemas/LockList"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/locks/{name}:
+    description: The name is the rest of the path after /v1/locks/, including slashes.
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 256}}
+    get:
+      summary: Show the holders and waiters of a lock, or wait for another leader of an election.
+      parameters:
+        - {name: token, in: query, description: "With wait_ms: wait while the first holder has this token; with 0, while there is none.", schema: {type: integer, minimum: 0}}
+        - {$ref: "#/components/parameters/wait"}
+      responses:
+        "200":
+          description: The lock with up to 1,000 claims. One that nobody claims has no holders.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Lock"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    post:
+      summary: Join the queue of a lock, and get its fencing token.
+      description: |
+        Repeat the same request after 202, 503 and 504: it keeps the place in the queue, and returns the same token once the lock
+        is granted. The claim stays until it is released or its lease ends, also if the client disconnects.
+      parameters:
+        - {$ref: "#/components/parameters/wait"}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/Acquire"}}}
+      responses:
+        "200":
+          description: The lock is granted.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Acquired"}}}
+        "202":
+          description: The lock is not granted yet, and the token is 0.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Acquired"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "422": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Release a lock, or leave its queue. A claim that doesn't exist is not an error.
+      parameters:
+        - {name: lease, in: query, required: true, description: "The lease of the claim.", schema: {type: integer, minimum: 0}}
+        - {name: number, in: query, description: "The number of the claim.", schema: {type: integer, minimum: 0}}
+      responses:
+        "204":
+          description: The claim is gone.
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/fencing/raise:
+    post:
+      summary: Make all later fencing tokens higher than a floor, after a restore with a clock that is behind.
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/Floor"}}}
+      responses:
+        "200":
+          description: The floor that is now in effect.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Floor"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
   /v1/events:
     get:
       summary: What this node has seen happen in the cluster, as server-sent events.
@@ -1036,6 +1259,8 @@ components:
     itemPlace: {name: place, in: query, description: Only the items in this place., schema: {$ref: "#/components/schemas/Place"}}
     itemType: {name: type, in: query, description: Only messages with this full name., schema: {type: string}}
     allItems: {name: all, in: query, description: All items that are stuck., schema: {type: boolean}}
+    leaseID: {name: id, in: path, required: true, description: The id of a lease., schema: {type: integer, minimum: 1}}
+    wait: {name: wait_ms, in: query, description: "How long the answer may wait. It may come earlier, also without a change.", schema: {type: integer, minimum: 0, maximum: 60000}}
     ifMatch: {name: If-Match, in: header, description: A revision in double quotes., schema: {type: string}}
     ifNoneMatch: {name: If-None-Match, in: header, description: "The key must not exist: *", schema: {type: string, enum: ["*"]}}
 
@@ -1201,8 +1426,14 @@ components:
             - unknown_outcome
             - cursor_lost
             - panicked
+            - condition_failed
+            - lease_ended
+            - locked
+            - claim_released
+            - unsupported
         message: {type: string}
         reason: {type: string, description: The reason that the handler of a kind gave for a refusal.}
+        condition: {type: integer, description: The index of the first false condition of a transaction.}
         leader: {$ref: "#/components/schemas/NodeID"}
         conditions: {type: array, items: {$ref: "#/components/schemas/Condition"}}
         diagnosis: {$ref: "#/components/schemas/Diagnosis"}
@@ -1798,6 +2029,7 @@ components:
         value: {type: string, description: The value if it is UTF-8.}
         value_base64: {type: string, description: The value in base64 if it is not UTF-8.}
         revision: {type: integer, minimum: 1}
+        lease: {type: integer, minimum: 1, description: The lease with which the key ends.}
     ConfigEntry:
       type: object
       additionalProperties: false
@@ -1807,6 +2039,7 @@ components:
         value: {type: string, description: The value if it is UTF-8.}
         value_base64: {type: string, description: The value in base64 if it is not UTF-8.}
         revision: {type: integer, minimum: 1, description: "Of the last write. Later writes to any key have higher revisions."}
+        lease: {type: integer, minimum: 1, description: The lease with which the key ends.}
     ConfigWrite:
       type: object
       description: Exactly one of value and value_base64, of at most 64 KiB.
@@ -1829,3 +2062,165 @@ components:
       properties:
         entries: {type: array, items: {$ref: "#/components/schemas/ConfigEntry"}}
         more: {type: boolean, description: Whether further keys follow the last one.}
+        revision: {type: integer, description: "Of this page. A watch after it misses no change of these keys."}
+        cluster: {type: string, description: "The id of the cluster. A restore changes it, and uses revisions again."}
+    Txn:
+      type: object
+      description: Keys and values have at most 512 KiB together.
+      additionalProperties: false
+      properties:
+        if: {type: array, items: {$ref: "#/components/schemas/TxnCondition"}, description: "At most 128."}
+        then: {type: array, items: {$ref: "#/components/schemas/TxnOp"}, description: "At most 128, which are applied in order."}
+    TxnCondition:
+      type: object
+      description: Either key with one of revision, value and exists, or lock with token.
+      additionalProperties: false
+      properties:
+        key: {type: string}
+        revision: {type: integer, description: "The key has this revision; 0: it does not exist."}
+        value: {type: string}
+        value_base64: {type: string, description: "In place of value, for bytes that are not UTF-8."}
+        exists: {type: boolean}
+        lock: {type: string}
+        token: {type: integer, description: "The grant with this token holds the lock."}
+    TxnOp:
+      type: object
+      description: Exactly one of put with a value, delete and delete_prefix.
+      additionalProperties: false
+      properties:
+        put: {type: string, description: "The key to set."}
+        value: {type: string}
+        value_base64: {type: string, description: "In place of value, for bytes that are not UTF-8."}
+        lease: {type: integer, description: "For put: the key ends with this lease."}
+        delete: {type: string, description: "The key to delete."}
+        delete_prefix: {type: string, description: "Delete all keys that begin with it. It must not be empty."}
+    TxnResult:
+      type: object
+      additionalProperties: false
+      required: [revision, deleted]
+      properties:
+        revision: {type: integer}
+        deleted: {type: integer, description: "The number of keys."}
+    Changes:
+      type: object
+      additionalProperties: false
+      required: [updates, revision, cluster]
+      properties:
+        updates: {type: array, items: {$ref: "#/components/schemas/Update"}}
+        revision: {type: integer, description: "The parameter after of the next request."}
+        cluster: {type: string, description: "The id of the cluster. A restore changes it, and uses revisions again."}
+    Update:
+      type: object
+      additionalProperties: false
+      required: [revision, changes]
+      properties:
+        revision: {type: integer}
+        changes: {type: array, items: {$ref: "#/components/schemas/Change"}}
+    Change:
+      type: object
+      additionalProperties: false
+      required: [key]
+      properties:
+        key: {type: string}
+        value: {type: string}
+        value_base64: {type: string, description: "In place of value, for bytes that are not UTF-8."}
+        lease: {type: integer}
+        deleted: {type: boolean}
+    LeaseGrant:
+      type: object
+      additionalProperties: false
+      required: [ttl_ms]
+      properties:
+        ttl_ms: {type: integer, minimum: 1000, maximum: 86400000}
+        name: {type: string, description: "Tells operators who holds the lease."}
+    LeaseAlive:
+      type: object
+      additionalProperties: false
+      required: [id, ttl_ms]
+      properties:
+        id: {type: integer, description: "Below 2^53."}
+        ttl_ms: {type: integer}
+    KeepAlives:
+      type: object
+      additionalProperties: false
+      required: [leases]
+      properties:
+        leases: {type: array, items: {type: integer}, minItems: 1, maxItems: 1000}
+    KeptAlive:
+      type: object
+      additionalProperties: false
+      required: [ttl_ms]
+      properties:
+        ttl_ms: {type: array, items: {type: integer}, description: "For each lease of the request, in its order; 0 if it has ended."}
+    Lease:
+      type: object
+      additionalProperties: false
+      required: [id, ttl_ms, key_count, claim_count]
+      properties:
+        id: {type: integer}
+        ttl_ms: {type: integer}
+        name: {type: string}
+        owner: {type: string, description: "The principal that it was granted to."}
+        remaining_ms: {type: integer, description: "What was left when the lease was last found silent. Absent while its keep-alives are punctual."}
+        key_count: {type: integer}
+        claim_count: {type: integer}
+        keys: {type: array, items: {type: string}, maxItems: 1000}
+        claims: {type: array, items: {$ref: "#/components/schemas/Claim"}, description: "At most 1,000."}
+    LeaseList:
+      type: object
+      additionalProperties: false
+      required: [leases, more]
+      properties:
+        leases: {type: array, items: {$ref: "#/components/schemas/Lease"}}
+        more: {type: boolean}
+    Acquire:
+      type: object
+      additionalProperties: false
+      required: [lease]
+      properties:
+        lease: {type: integer}
+        number: {type: integer, description: "Tells the claims of a lease apart. After its release, a number above 0 and all lower ones are refused with claim_released, so that a delayed request takes no lock."}
+        limit: {type: integer, description: "The holders of a semaphore, up to 1,000. All claims must have the same. Default 1."}
+        value: {type: string, description: "What others see of a candidate, up to 1 KiB."}
+        value_base64: {type: string, description: "In place of value, for bytes that are not UTF-8."}
+        try: {type: boolean, description: "Fail with locked in place of joining the queue."}
+    Acquired:
+      type: object
+      additionalProperties: false
+      required: [token]
+      properties:
+        token: {type: integer, description: "Below 2^53, and higher than that of every earlier grant."}
+    Claim:
+      type: object
+      additionalProperties: false
+      required: [lock, lease]
+      properties:
+        lock: {type: string}
+        lease: {type: integer}
+        number: {type: integer}
+        value: {type: string}
+        value_base64: {type: string, description: "In place of value, for bytes that are not UTF-8."}
+        token: {type: integer, description: "Absent while the claim waits."}
+    Lock:
+      type: object
+      additionalProperties: false
+      required: [name, limit, holders, waiters, claim_count]
+      properties:
+        name: {type: string}
+        limit: {type: integer}
+        holders: {type: array, items: {$ref: "#/components/schemas/Claim"}}
+        waiters: {type: array, items: {$ref: "#/components/schemas/Claim"}, description: "In the order of the queue."}
+        claim_count: {type: integer, description: "All holders and waiters, also those that are left out."}
+    LockList:
+      type: object
+      additionalProperties: false
+      required: [locks, more]
+      properties:
+        locks: {type: array, items: {$ref: "#/components/schemas/Lock"}}
+        more: {type: boolean}
+    Floor:
+      type: object
+      additionalProperties: false
+      required: [floor]
+      properties:
+        floor: {type: integer}

@@ -534,6 +534,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 
 	exchangeWithKinds(t, judge)
 	exchangeWithShop(t, judge)
+	exchangeCoordination(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })
 	release := full.occupy(t)
@@ -546,7 +547,11 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 			judge(operation, locked.url, request{method: method, path: path}, 401, client.CodeUnauthorized)
 		}
 		judge(operation, w.url, request{method: method, path: path, host: "evil.example"}, 403, client.CodeForbidden)
-		judge(operation, full.url, request{method: method, path: path}, 503, client.CodeBusy)
+		refusal := client.CodeBusy
+		if strings.HasSuffix(path, "/keepalive") { // they have slots of their own, and this server has no leases
+			refusal = client.CodeUnavailable
+		}
+		judge(operation, full.url, request{method: method, path: path}, 503, refusal)
 	}
 	release()
 
@@ -570,7 +575,7 @@ func TestEveryCodeIsDocumented(t *testing.T) {
 			t.Errorf("code %s has no status of its own", code)
 		}
 	}
-	if len(documented) != 24 {
+	if len(documented) != 29 {
 		t.Errorf("%d codes are documented", len(documented))
 	}
 }

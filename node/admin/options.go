@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
 	"github.com/hupe1980/rivven-cluster/node/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -34,6 +35,9 @@ type Config struct {
 	// KeyOwner returns the member that the hash ring assigns a key to; required.
 	KeyOwner func(key string) (*membership.Member, error)
 
+	// Coordination serves transactions, leases and locks. Without it they are unavailable.
+	Coordination coordapi.Service
+
 	// Kinds are the kinds whose exposed messages and events the API serves. Optional.
 	Kinds []ringactor.Kind
 
@@ -49,7 +53,8 @@ type Config struct {
 	// RequestTimeout limits the handling of one request. Default 10 s.
 	RequestTimeout time.Duration
 	// MaxRequests limits concurrent requests. Further ones are answered with the code busy. Default 256.
-	// Half of them may be calls to kinds, and a quarter streams of their events.
+	// Half of them may be calls to kinds, and a quarter streams of their events. Beside them there
+	// may be as many keep-alives, and 16 times as many requests that wait for a lock or a change.
 	MaxRequests int
 	// Tracing records the traces of requests. Default: none are recorded.
 	Tracing trace.TracerProvider
@@ -109,6 +114,7 @@ type LocalState struct {
 const (
 	defaultRequestTimeout = 10 * time.Second
 	defaultMaxRequests    = 256
+	waitsPerRequest       = 16
 	maxHealthRequests     = 32
 	statusTimeout         = time.Second // for the Raft status of all members together
 	statusWorkers         = 64

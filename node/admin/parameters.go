@@ -2,9 +2,12 @@ package admin
 
 import (
 	"net/http"
+	"net/url"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -48,4 +51,35 @@ func flag(r *http.Request, name string) (bool, error) {
 	default:
 		return false, invalid("parameter %s is %.50q, want true or false", name, value)
 	}
+}
+
+// numbers reads parameters that are numbers, and keeps the first error.
+type numbers struct {
+	query url.Values
+	err   error
+}
+
+func (q *numbers) required(name string) uint64 {
+	n, err := strconv.ParseUint(q.query.Get(name), 10, 64)
+	if err != nil && q.err == nil {
+		q.err = invalid("parameter %s is %.50q, want a number", name, q.query.Get(name))
+	}
+	return n
+}
+
+// optional returns 0 for a parameter that is missing or empty.
+func (q *numbers) optional(name string) uint64 {
+	if q.query.Get(name) == "" {
+		return 0
+	}
+	return q.required(name)
+}
+
+// wait returns how long a request may wait for a change.
+func (q *numbers) wait() time.Duration {
+	ms := q.optional("wait_ms")
+	if most := uint64(coordapi.MaxWait.Milliseconds()); ms > most && q.err == nil {
+		q.err = invalid("parameter wait_ms is %d, at most %d are allowed", ms, most)
+	}
+	return time.Duration(ms) * time.Millisecond
 }

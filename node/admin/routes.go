@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
@@ -28,6 +29,9 @@ var slowPaths = map[string]bool{
 	"/v1/backup": true, "/debug/bundle": true, "/v1/events": true, "/v1/watch": true,
 	kindEventsPath: true, keyEventsPath: true,
 }
+
+// pollRoutes may wait for a change. They call poll, which sets their time limits.
+var pollRoutes = map[string]bool{"GET " + changesPath: true, "GET " + lockPath + "{name...}": true, "POST " + lockPath + "{name...}": true}
 
 // The handlers of the API, by resource.
 type (
@@ -97,6 +101,7 @@ func (s *Server) routeTable() []route {
 		{http.MethodPost, "/v1/performance", support.checkPerformance},
 		{http.MethodGet, "/debug/bundle", support.getBundle},
 	}
+	table = append(table, s.coordinationTable()...)
 	for i, r := range table {
 		table[i].serve = s.trackRequest(inputs[r.method+" "+r.path].only(r.serve))
 	}
@@ -126,13 +131,17 @@ func (s *Server) healthRoutes() http.Handler { return s.exactPaths(s.mux(s.healt
 
 const configPath = "/v1/config/"
 
-// exactPaths prevents http.ServeMux from redirecting paths with empty, "." and ".." segments. These are valid in a configuration key, so
-// the key is escaped into a single segment. Other paths with such segments don't exist.
+// exactPaths prevents http.ServeMux from redirecting paths with empty, "." and ".." segments. These are valid in a configuration key
+// and the name of a lock, so that is escaped into a single segment. Other paths with such segments don't exist.
 func (s *Server) exactPaths(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if key, ok := strings.CutPrefix(r.URL.Path, configPath); ok {
+		folder := configPath
+		if strings.HasPrefix(r.URL.Path, lockPath) {
+			folder = lockPath
+		}
+		if key, ok := strings.CutPrefix(r.URL.Path, folder); ok {
 			u := *r.URL
-			u.RawPath = configPath + strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
+			u.RawPath = folder + strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
 			exact := *r
 			exact.URL = &u
 			r = &exact
@@ -180,7 +189,7 @@ func (s *Server) mux(table []route) *http.ServeMux {
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	r, observed := s.observe(r, route)
 	ctx := r.Context()
-	if !slowPaths[route.path] {
+	if !slowPaths[route.path] && !pollRoutes[observed.route] {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.cfg.RequestTimeout)
 		defer cancel()
@@ -191,7 +200,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	}
 	observed.end(rec.status)
 	s.metrics.Counter("rivven_admin_requests_total", "Requests to the admin API.",
-		"route", route.method+" "+route.path, "status", fmt.Sprint(rec.status)).Add(1)
+		"route", observed.route, "status", strconv.Itoa(rec.status)).Add(1)
 }
 
 // recorder stores the status for the metrics. While the server drains, it closes the connection after the answer.

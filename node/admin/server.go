@@ -35,6 +35,7 @@ type Server struct {
 	requests    requests     // requests to the API, without health, metrics and profiles
 	connections atomic.Int64 // to the API
 	streams     *sse.Streams
+	owners      owners
 	bundles     enroll.Bundles
 	measuring   sync.Mutex // held by a performance check
 	api, health *http.Server
@@ -60,7 +61,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.kindRoutes = s.kindRouteTable()
 	failures := errorLog(s.log)
-	s.api = s.httpServer(s.limitRequests(console.Handler(s.authorize(s.routes())), cfg.MaxRequests), failures)
+	s.api = s.httpServer(s.limitByClass(console.Handler(s.authorize(s.routes()))), failures)
 	s.api.ConnState = s.countConnections
 	s.health = s.httpServer(s.limitRequests(s.healthRoutes(), maxHealthRequests), failures) // with its own limit, so that health checks succeed while the API is busy
 	return s, nil

@@ -15,7 +15,8 @@ import (
 // requestBuckets are the upper bounds of the histogram of requests, in seconds.
 var requestBuckets = []float64{0.001, 0.0025, 0.01, 0.025, 0.1, 0.25, 1, 2.5, 10}
 
-// observer measures the requests of a route. Health checks, metrics and streams have neither a span nor a latency.
+// observer measures the requests of a route. Health checks, metrics, streams and requests that may wait
+// have neither a span nor a latency.
 type observer struct {
 	s     *Server
 	route string
@@ -26,7 +27,7 @@ type observer struct {
 // observe begins the span of a request, which continues the client's trace.
 func (s *Server) observe(r *http.Request, route route) (*http.Request, observer) {
 	o := observer{s: s, route: route.method + " " + route.path, start: time.Now()}
-	if !strings.HasPrefix(route.path, "/v1/") || slowPaths[route.path] {
+	if !strings.HasPrefix(route.path, "/v1/") || slowPaths[route.path] || mayWait(r) {
 		return r, o
 	}
 	ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))

@@ -24,6 +24,11 @@ import (
 const (
 	defaultTimeout = 15 * time.Second // longer than the time limit of ten seconds in the node
 	maxAnswerBytes = 64 << 20
+	// maxIdleConnections for each node is as many as it serves requests at a time. With fewer than
+	// there are callers, some open a connection for each request.
+	maxIdleConnections = 256
+	// idleTimeout is shorter than that of the node, so that it closes no connection under a write.
+	idleTimeout = 50 * time.Second
 )
 
 // Config contains the addresses and credentials of a cluster.
@@ -45,6 +50,7 @@ type Config struct {
 // Client sends requests to the admin API of a cluster's nodes. It is safe for concurrent use.
 type Client struct {
 	nodes
+	keepAlives keepAlives
 }
 
 // nodes sends requests to the nodes of a cluster.
@@ -53,9 +59,11 @@ type nodes struct {
 	token     string
 	timeout   time.Duration
 	headers   func(context.Context, http.Header)
-	http      *http.Client
+	http      *http.Client // for streams: the header of an answer must come in time
+	calls     *http.Client // for all else: only the context limits the time
 	transport *http.Transport
 	preferred atomic.Int64 // index of the address that answered last
+	polls     polls
 }
 
 // New returns a client that is not connected yet. The error contains all faults of the configuration.
@@ -66,15 +74,18 @@ func New(cfg Config) (*Client, error) {
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
 		TLSHandshakeTimeout:   5 * time.Second,
-		IdleConnTimeout:       time.Minute,
-		MaxIdleConnsPerHost:   4,
+		IdleConnTimeout:       idleTimeout,
+		MaxIdleConnsPerHost:   maxIdleConnections,
+		DisableCompression:    true, // nodes don't compress
 		ResponseHeaderTimeout: cmp.Or(cfg.Timeout, defaultTimeout),
 	}
-	c := &Client{nodes{token: cfg.Token, timeout: cmp.Or(cfg.Timeout, defaultTimeout), headers: cfg.AddHeaders, transport: transport}}
+	c := &Client{nodes: nodes{token: cfg.Token, timeout: cmp.Or(cfg.Timeout, defaultTimeout), headers: cfg.AddHeaders, transport: transport}}
 	c.http = &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+	c.calls = c.withoutTimeout()
+	c.keepAlives.nodes = &c.nodes
 	var faults []error
 	for _, address := range cfg.Addresses {
 		base, err := parseBase(address, cfg.TLS != nil)
@@ -132,7 +143,10 @@ func (c *Client) Addresses() []string {
 }
 
 // Close drops idle connections.
-func (c *Client) Close() { c.transport.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.transport.CloseIdleConnections()
+	c.calls.CloseIdleConnections()
+}
 
 // call is a request that can be sent to any node. Its path is escaped.
 type call struct {
@@ -143,6 +157,10 @@ type call struct {
 	write  bool
 	upload io.ReaderAt // in place of body
 	slow   bool        // only the context limits the time
+	// wait is how long the node may hold the answer back, on top of the timeout.
+	wait time.Duration
+	// repeatable lets a write with an unknown outcome go to the next node, because it does no harm twice.
+	repeatable bool
 }
 
 func (n *nodes) do(ctx context.Context, r call, out any) error {
@@ -157,15 +175,21 @@ func (n *nodes) do(ctx context.Context, r call, out any) error {
 	var reported *Error
 	for i := range int64(len(n.bases)) {
 		index := (first + i) % int64(len(n.bases))
-		failure := n.attempt(ctx, n.bases[index], r, body, out)
+		failure := n.attempt(ctx, int(index), r, body, out)
 		if failure == nil {
 			n.preferred.Store(index)
 			return nil
 		}
-		if reported == nil || failure.Code != CodeUnreachable || ctx.Err() != nil { // an answer, such as that the quorum is lost, says more than a node that is down
+		if failure.Status == 0 && !errors.Is(ctx.Err(), context.Canceled) { // so that a silent node doesn't get the next request too
+			n.preferred.CompareAndSwap(index, (index+1)%int64(len(n.bases)))
+		}
+		switch {
+		case reported != nil && reported.Code == CodeUnknownOutcome && failure.Code.isTemporary(): // the earlier attempt may take effect
+		case reported == nil || failure.Code != CodeUnreachable || ctx.Err() != nil: // an answer, such as that the quorum is lost, says more than a node that is down
 			reported = failure
 		}
-		elsewhere := failure.Code.isTemporary() || !r.write && failure.Status >= http.StatusInternalServerError
+		elsewhere := failure.Code.isTemporary() || !r.write && failure.Status >= http.StatusInternalServerError ||
+			r.repeatable && failure.Code == CodeUnknownOutcome
 		if !elsewhere || ctx.Err() != nil {
 			break
 		}
@@ -173,24 +197,25 @@ func (n *nodes) do(ctx context.Context, r call, out any) error {
 	return reported
 }
 
-func (n *nodes) attempt(ctx context.Context, base *url.URL, r call, body []byte, out any) *Error {
-	sender := n.http
-	if r.slow {
-		sender = n.withoutTimeout()
-		defer sender.CloseIdleConnections()
-	} else {
+func (n *nodes) attempt(ctx context.Context, node int, r call, body []byte, out any) *Error {
+	if !r.slow {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, n.timeout)
+		ctx, cancel = context.WithTimeout(ctx, r.wait+n.timeout)
 		defer cancel()
+		if r.wait > 0 {
+			defer n.polls.add(node, cancel)()
+		}
 	}
 	// If the connection fails, nothing was sent. Later, the transport retries a write only if it has not sent a single byte.
 	var connected atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	req, err := n.newRequest(ctx, base, r, body)
+	if r.write {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	}
+	req, err := n.newRequest(ctx, n.bases[node], r, body)
 	if err != nil {
 		return &Error{Code: CodeInvalid, Message: err.Error(), Cause: err}
 	}
-	res, err := sender.Do(req)
+	res, err := n.calls.Do(req)
 	if err != nil {
 		return lost(r, connected.Load(), 0, err)
 	}
@@ -202,7 +227,7 @@ func (n *nodes) attempt(ctx context.Context, base *url.URL, r call, body []byte,
 	return r.classifyError(res, answer, out)
 }
 
-// withoutTimeout returns a client for answers that take long. The caller closes its connections.
+// withoutTimeout returns a client for answers that may take long, with connections of its own.
 func (n *nodes) withoutTimeout() *http.Client {
 	transport := n.transport.Clone()
 	transport.ResponseHeaderTimeout = 0
@@ -259,6 +284,7 @@ func (r call) classifyError(res *http.Response, answer []byte, out any) *Error {
 	if sent := res.Request.URL.Path; failure.isUnknownRoute() && path.Clean(sent) == sent { // else a name is empty
 		failure.Message = fmt.Sprintf("the node at %s doesn't know %s %s, so it probably runs an older version: ask an upgraded node",
 			res.Request.URL.Host, res.Request.Method, res.Request.URL.EscapedPath())
+		failure.Cause = errUnknownRoute
 	}
 	if r.write && failure.Code == CodeTimeout {
 		failure.Code = CodeUnknownOutcome
@@ -285,10 +311,8 @@ func readAnswer(r io.Reader) ([]byte, error) {
 	return answer, err
 }
 
-func unmarshalStrict(b []byte, out any, strict bool) error {
+func unmarshalStrict(b []byte, out any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
-	if strict {
-		d.DisallowUnknownFields()
-	}
+	d.DisallowUnknownFields()
 	return d.Decode(out)
 }

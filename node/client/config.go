@@ -2,8 +2,8 @@ package client
 
 import (
 	"encoding/json"
-	"errors"
-	"unicode/utf8"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 
 // ConfigEntry is one key of the cluster's replicated configuration. In JSON the value is the string "value" if it is UTF-8, and
@@ -12,6 +12,7 @@ type ConfigEntry struct {
 	Key      string
 	Value    []byte // at most 64 KiB
 	Revision uint64 // of the last write; later writes to any key have higher revisions
+	Lease    uint64 // with which the key ends; 0 for none
 }
 
 // ConfigWrite is the request to set a key. Its JSON has the same value fields as ConfigEntry.
@@ -31,71 +32,50 @@ type ConfigChanged struct {
 type ConfigList struct {
 	Entries []ConfigEntry `json:"entries"`
 	More    bool          `json:"more"` // there are further keys after the last one
-}
-
-type encodedValue struct {
-	Text   *string `json:"value,omitempty"`
-	Base64 *[]byte `json:"value_base64,omitempty"`
-}
-
-type encodedEntry struct {
-	Key string `json:"key"`
-	encodedValue
-	Revision uint64 `json:"revision"`
+	// Revision is that of the page. A watch after it misses no change of these keys.
+	Revision uint64 `json:"revision,omitempty"`
+	// Cluster is the id of the cluster. A restore changes it, and uses revisions again.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 type encodedWrite struct {
-	encodedValue
+	coordwire.Value
 	Revision *uint64 `json:"revision,omitempty"`
-}
-
-func encodeValue(value []byte) encodedValue {
-	if utf8.Valid(value) {
-		text := string(value)
-		return encodedValue{Text: &text}
-	}
-	return encodedValue{Base64: &value}
-}
-
-func (v encodedValue) decode() ([]byte, error) {
-	switch {
-	case (v.Text == nil) == (v.Base64 == nil):
-		return nil, errors.New(`want exactly one of "value" and "value_base64"`)
-	case v.Text != nil:
-		return []byte(*v.Text), nil
-	}
-	return *v.Base64, nil
 }
 
 // MarshalJSON writes the value as text or as base64.
 func (e ConfigEntry) MarshalJSON() ([]byte, error) {
-	return json.Marshal(encodedEntry{Key: e.Key, encodedValue: encodeValue(e.Value), Revision: e.Revision})
+	return json.Marshal(coordwire.Entry{Key: e.Key, Value: coordwire.EncodeValue(e.Value), Revision: e.Revision, Lease: e.Lease})
 }
 
 // UnmarshalJSON reads the value from either field.
 func (e *ConfigEntry) UnmarshalJSON(b []byte) error {
-	var in encodedEntry
-	if err := unmarshalStrict(b, &in, false); err != nil {
+	var in coordwire.Entry
+	if err := json.Unmarshal(b, &in); err != nil {
 		return err
 	}
-	value, err := in.decode()
-	*e = ConfigEntry{Key: in.Key, Value: value, Revision: in.Revision}
+	return e.set(in)
+}
+
+func (e *ConfigEntry) set(in coordwire.Entry) error {
+	value, err := in.Decode()
+	*e = ConfigEntry{Key: in.Key, Value: value, Revision: in.Revision, Lease: in.Lease}
 	return err
 }
 
 // MarshalJSON writes the value as text or as base64.
 func (w ConfigWrite) MarshalJSON() ([]byte, error) {
-	return json.Marshal(encodedWrite{encodedValue: encodeValue(w.Value), Revision: w.Revision})
+	return json.Marshal(encodedWrite{Value: coordwire.EncodeValue(w.Value), Revision: w.Revision})
 }
 
 // UnmarshalJSON reads the value from either field. It refuses unknown fields, because a misspelled revision would make the write
 // unconditional.
 func (w *ConfigWrite) UnmarshalJSON(b []byte) error {
 	var in encodedWrite
-	if err := unmarshalStrict(b, &in, true); err != nil {
+	if err := unmarshalStrict(b, &in); err != nil {
 		return err
 	}
-	value, err := in.decode()
+	value, err := in.Decode()
 	*w = ConfigWrite{Value: value, Revision: in.Revision}
 	return err
 }

@@ -4,6 +4,7 @@
 //
 //	state of the cluster  Status, Ready, Members, Peers, KeyOwner, Events
 //	configuration         GetConfig, PutConfig, CompareAndSetConfig, DeleteConfig, ListConfig, WatchConfig
+//	coordination          Coordination(): transactions, leases, locks, elections; for operators Leases() and Locks()
 //	topics and kinds      Topics, CreateTopic, DeleteTopic, Kinds, DeleteKind, Plan, Explain
 //	nodes                 Drain, Undrain, RemoveMember, BlockNode, UnblockNode
 //	Raft groups           Raft, Group(name): Status, TransferLeadership, TakeSnapshot, ChangeMember
@@ -14,6 +15,7 @@
 //
 //   - Every failed request returns an [*Error] with a stable [Code]: errors.Is(err, client.CodeNotFound).
 //   - If a node can't answer a read, the client asks the next one. It does the same for a write only if the write certainly had no effect.
-//     A write with an unknown outcome returns CodeUnknownOutcome and is never repeated.
+//     A write with an unknown outcome returns CodeUnknownOutcome and is never repeated,
+//     except for the grant and the end of a lease and the release of a lock, which do no harm twice.
 //   - The size of answers is limited, redirects are not followed, and a token is sent without TLS only to this machine.
 package client

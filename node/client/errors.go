@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -18,7 +19,12 @@ const (
 	CodeMethodNotAllowed Code = "method_not_allowed"     // 405
 	CodeAlreadyExists    Code = "already_exists"         // 409: the topic exists
 	CodeRefused          Code = "refused"                // 409: the cluster's metadata refused the change for another reason, or a handler the message
-	CodeCursorLost       Code = "cursor_lost"            // 410: events of a kind after the cursor are no longer kept
+	CodeLeaseEnded       Code = "lease_ended"            // 404: the lease has ended, or never existed
+	CodeLocked           Code = "locked"                 // 409: the lock is held, and the request must not wait
+	CodeClaimReleased    Code = "claim_released"         // 409: the claim was released, or one with a higher number
+	CodeUnsupported      Code = "unsupported"            // 409: a node of the cluster has to be upgraded first
+	CodeCursorLost       Code = "cursor_lost"            // 410: events of a kind after the cursor, or changes of keys after the revision, are no longer kept
+	CodeConditionFailed  Code = "condition_failed"       // 412: a condition of the transaction is false
 	CodeRevisionMismatch Code = "revision_mismatch"      // 412: the key has another revision
 	CodeTooLarge         Code = "too_large"              // 413
 	CodeMediaType        Code = "unsupported_media_type" // 415: the body is not application/json
@@ -46,6 +52,11 @@ var statuses = map[Code]int{
 	CodeMethodNotAllowed: http.StatusMethodNotAllowed,
 	CodeAlreadyExists:    http.StatusConflict,
 	CodeRefused:          http.StatusConflict,
+	CodeLeaseEnded:       http.StatusNotFound,
+	CodeLocked:           http.StatusConflict,
+	CodeClaimReleased:    http.StatusConflict,
+	CodeUnsupported:      http.StatusConflict,
+	CodeConditionFailed:  http.StatusPreconditionFailed,
 	CodeCursorLost:       http.StatusGone,
 	CodeRevisionMismatch: http.StatusPreconditionFailed,
 	CodeTooLarge:         http.StatusRequestEntityTooLarge,
@@ -88,6 +99,7 @@ type Error struct {
 	Code       Code        `json:"code"`
 	Message    string      `json:"message"`
 	Reason     string      `json:"reason,omitempty"`     // that the handler of a kind gave for a refusal
+	Condition  *int        `json:"condition,omitempty"`  // index of the first false condition of a transaction
 	Leader     uint64      `json:"leader,omitempty"`     // node id of the leader, if known; it may be outdated
 	Conditions []Condition `json:"conditions,omitempty"` // of /readyz?verbose
 	Diagnosis  *Diagnosis  `json:"diagnosis,omitempty"`  // of /readyz?verbose
@@ -102,6 +114,9 @@ func (e *Error) Error() string {
 	}
 	return e.Message
 }
+
+// errUnknownRoute is the cause of an error of a node that is too old for a request.
+var errUnknownRoute = errors.New("unknown route")
 
 // isUnknownRoute reports whether the node lacks the request's path or method. Only the text tells
 // an unknown path from a missing key.

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 
 // Event is something that a node has seen happen in the cluster. Fields that don't apply to its type are empty.
@@ -102,6 +104,7 @@ type ConfigEvent struct {
 	Key      string // empty for ConfigReset and ConfigCurrent
 	Value    []byte // for ConfigPut
 	Revision uint64 // of the change; for ConfigCurrent, that of the cluster
+	Lease    uint64 // for ConfigPut: with which the key ends; 0 for none
 }
 
 // ConfigEventType says what a ConfigEvent means.
@@ -149,15 +152,16 @@ func (c *Client) WatchConfig(ctx context.Context, o WatchOptions) iter.Seq2[Conf
 type encodedChange struct {
 	Type ConfigEventType `json:"type"`
 	Key  string          `json:"key,omitempty"`
-	encodedValue
+	coordwire.Value
 	Revision uint64 `json:"revision,omitempty"`
+	Lease    uint64 `json:"lease,omitempty"`
 }
 
 // MarshalJSON writes the value as text or as base64, like that of a ConfigEntry.
 func (e ConfigEvent) MarshalJSON() ([]byte, error) {
-	out := encodedChange{Type: e.Type, Key: e.Key, Revision: e.Revision}
+	out := encodedChange{Type: e.Type, Key: e.Key, Revision: e.Revision, Lease: e.Lease}
 	if e.Type == ConfigPut {
-		out.encodedValue = encodeValue(e.Value)
+		out.Value = coordwire.EncodeValue(e.Value)
 	}
 	return json.Marshal(out)
 }
@@ -168,11 +172,11 @@ func (e *ConfigEvent) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &in); err != nil {
 		return err
 	}
-	*e = ConfigEvent{Type: in.Type, Key: in.Key, Revision: in.Revision}
+	*e = ConfigEvent{Type: in.Type, Key: in.Key, Revision: in.Revision, Lease: in.Lease}
 	if in.Type != ConfigPut {
 		return nil
 	}
 	var err error
-	e.Value, err = in.decode()
+	e.Value, err = in.Decode()
 	return err
 }

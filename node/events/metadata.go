@@ -86,7 +86,7 @@ func eachCommand(command, result proto.Message, visit func(command, result proto
 }
 
 func configChange(c metadata.KeyChange) client.ConfigEvent {
-	change := client.ConfigEvent{Type: client.ConfigPut, Key: c.Entry.GetKey(), Value: c.Entry.GetValue(), Revision: c.Entry.GetRevision()}
+	change := client.ConfigEvent{Type: client.ConfigPut, Key: c.Entry.GetKey(), Value: c.Entry.GetValue(), Revision: c.Entry.GetRevision(), Lease: c.Entry.GetLease()}
 	if c.Deleted {
 		change.Type = client.ConfigDelete
 	}

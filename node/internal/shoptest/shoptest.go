@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -29,6 +30,8 @@ const (
 	AdminToken   = "admin-s3cret"
 	ViewerToken  = "viewer-s3cret"  // read-only
 	SupportToken = "support-s3cret" // read-only, and reads states
+	WorkerToken  = "worker-s3cret"  // for the prefix "jobs/"
+	WatcherToken = "watcher-s3cret" // read-only, for the prefix "jobs/"
 )
 
 // Fault is the error of all that fails. It tries to control terminals and pages.
@@ -113,6 +116,7 @@ func Start(t *testing.T) *Shop {
 	must(err)
 	s := &Shop{t: t, AuditFile: filepath.Join(dir, "audit")}
 	tokens := "admin alice " + AdminToken + "\nread-only grafana " + ViewerToken + "\nread-only+states support " + SupportToken + "\n"
+	tokens += "keys:jobs/ worker " + WorkerToken + "\nread-only+keys:jobs/ watcher " + WatcherToken + "\n"
 	kinds := s.Kinds(1)
 	s.order = kinds[0]
 	s.Node, err = node.Start(t.Context(), live.NewSystem().ActorSystem, node.Config{
@@ -148,6 +152,21 @@ func (s *Shop) Do(key string, steps ...string) {
 			s.t.Fatalf("%.50s: %v", step, err)
 		}
 	}
+}
+
+// Lease returns a lease of the admin that lasts for the test.
+func (s *Shop) Lease(name string) (lease *coord.Lease) {
+	s.t.Helper()
+	var err error
+	s.Until("the feature level is known", func() bool {
+		lease, err = s.Admin.Coordination().Lease(s.t.Context(), time.Hour, name)
+		return !errors.Is(err, coord.ErrUnsupported)
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { _ = lease.Close(context.Background()) })
+	return lease
 }
 
 // Stuck waits until so many items of the kind order are stuck, and returns them.

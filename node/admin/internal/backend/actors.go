@@ -57,9 +57,9 @@ func (c *Client) ReadIndex(ctx context.Context) (uint64, error) {
 	return index.GetIndex(), err
 }
 
-// AppliedConfig returns a page of the configuration that this node's replica has applied, and the log index that it reflects.
-func (c *Client) AppliedConfig(ctx context.Context, request *metadata.ListConfig) (*metadata.ConfigList, uint64, error) {
-	res, _, err := c.askUntilFinal(ctx, consensus.NewStaleQuery(request))
+// ListConfig returns a page of the configuration as [Query] does, and the log index that it reflects.
+func (c *Client) ListConfig(ctx context.Context, request *metadata.ListConfig, stale bool) (*metadata.ConfigList, uint64, error) {
+	res, _, err := c.askUntilFinal(ctx, newQuery(request, stale))
 	list, err := consensus.Reply[*metadata.ConfigList](res, err)
 	if err != nil {
 		return nil, 0, readError(err)

@@ -41,13 +41,16 @@ func New(system *actor.ActorSystem, meta, partitions *actor.PID, timeout time.Du
 // Query reads from the metadata: linearizably, or with stale from the local replica. If no answer arrives in time, the error has the
 // code timeout.
 func Query[T proto.Message](ctx context.Context, c *Client, request proto.Message, stale bool) (T, error) {
-	message := consensus.NewQuery(request)
-	if stale {
-		message = consensus.NewStaleQuery(request)
-	}
-	res, _, err := c.askUntilFinal(ctx, message)
+	res, _, err := c.askUntilFinal(ctx, newQuery(request, stale))
 	out, err := consensus.Reply[T](res, err)
 	return out, readError(err)
+}
+
+func newQuery(request proto.Message, stale bool) *consensus.Query {
+	if stale {
+		return consensus.NewStaleQuery(request)
+	}
+	return consensus.NewQuery(request)
 }
 
 // readError replaces an unknown outcome, because a read has no effect.
@@ -94,6 +97,10 @@ func (c *Client) askUntilFinal(ctx context.Context, message any) (res any, unsur
 	retryUntil, unknown := time.Now().Add(c.leaderTimeout), 0
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
 		res, err = c.ask(ctx, message)
+		switch res.(type) {
+		case *consensus.Answer, *consensus.Proposed: // Reply would decode the result, which the caller does
+			return res, unsure, err
+		}
 		_, verdict := consensus.Reply[proto.Message](res, err)
 		switch {
 		case errors.Is(verdict, consensus.ErrUnknownOutcome):

@@ -29,27 +29,26 @@ type Streams struct {
 	metrics actors.Metrics
 	mu      sync.Mutex
 	open    int
-	ending  chan struct{}
+	ending  context.Context
 }
 
 // New returns Streams without any open stream.
 func New(metrics actors.Metrics) *Streams {
-	s := &Streams{metrics: metrics, ending: make(chan struct{})}
-	s.End = sync.OnceFunc(func() { close(s.ending) })
-	return s
+	ending, end := context.WithCancel(context.Background())
+	return &Streams{End: end, metrics: metrics, ending: ending}
 }
+
+// AfterEnd calls f after End, unless stop was called before.
+func (s *Streams) AfterEnd(f func()) (stop func() bool) { return context.AfterFunc(s.ending, f) }
 
 // UntilEnd returns a context that also ends with End, for a stream that is served elsewhere.
 func (s *Streams) UntilEnd(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		select {
-		case <-s.ending:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
+	stop := s.AfterEnd(cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // add changes the number of open streams, and returns false if there would be too many.
@@ -131,7 +130,7 @@ func (s *Stream) Wait(changed <-chan struct{}, position string) bool {
 	select {
 	case <-changed:
 	case <-heartbeat.C:
-	case <-s.streams.ending:
+	case <-s.streams.ending.Done():
 		s.follow = false // the caller sends what is left
 	case <-s.ctx.Done():
 		return false

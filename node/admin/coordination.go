@@ -1,0 +1,176 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+)
+
+const (
+	txnPath       = "/v1/txn"
+	changesPath   = "/v1/changes"
+	leasesPath    = "/v1/leases"
+	keepAlivePath = "/v1/keepalive"
+	locksPath     = "/v1/locks"
+	lockPath      = locksPath + "/"
+)
+
+// coordHandlers serve transactions, changes, leases and locks.
+type coordHandlers struct {
+	*Server
+	service coordapi.Service
+}
+
+func (s *Server) coordinationTable() []route {
+	h := coordHandlers{s, s.cfg.Coordination}
+	table := []route{
+		{http.MethodPost, txnPath, h.postTxn},
+		{http.MethodGet, changesPath, h.getChanges},
+		{http.MethodGet, leasesPath, h.listLeases},
+		{http.MethodPost, leasesPath, h.grantLease},
+		{http.MethodGet, leasesPath + "/{id}", h.getLease},
+		{http.MethodDelete, leasesPath + "/{id}", h.revokeLease},
+		{http.MethodPost, leasesPath + "/{id}/keepalive", h.keepAlive},
+		{http.MethodPost, keepAlivePath, h.keepAllAlive},
+		{http.MethodGet, locksPath, h.listLocks},
+		{http.MethodGet, lockPath + "{name...}", h.getLock},
+		{http.MethodPost, lockPath + "{name...}", h.acquire},
+		{http.MethodDelete, lockPath + "{name...}", h.release},
+		{http.MethodPost, "/v1/fencing/raise", h.raiseTokens},
+	}
+	for i, r := range table {
+		table[i].serve = func(w http.ResponseWriter, req *http.Request) error {
+			if h.service == nil {
+				return &client.Error{Code: client.CodeUnavailable, Message: "this server has no leases, locks and transactions"}
+			}
+			return coordError(req, r.serve(w, req))
+		}
+	}
+	return table
+}
+
+// coordError converts an error of the service to one of the API.
+func coordError(r *http.Request, err error) error {
+	if _, own := errors.AsType[*client.Error](err); own || err == nil {
+		return err
+	}
+	out := &client.Error{Code: client.CodeInternal, Message: err.Error()}
+	if failed, ok := errors.AsType[*coordapi.ConditionError](err); ok {
+		out.Condition = &failed.Index
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		out.Code = client.CodeUnavailable // the service says so if a write may take effect
+	}
+	for _, known := range coordwire.Codes {
+		if errors.Is(err, known.Error) {
+			out.Code = client.Code(known.Code)
+			break
+		}
+	}
+	if out.Code == client.CodeUnknownOutcome && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
+		out.Code = client.CodeUnavailable
+	}
+	return out
+}
+
+func (s coordHandlers) postTxn(w http.ResponseWriter, r *http.Request) error {
+	var in coordwire.Txn
+	if err := decodeUpTo(w, r, coordwire.MaxTxnBytes, &in); err != nil {
+		return err
+	}
+	t, err := in.Decode()
+	if err != nil {
+		return err
+	}
+	auditChanges(r, t.Then)
+	if err := s.checkTxn(r, t); err != nil {
+		return err
+	}
+	result, err := s.service.Txn(r.Context(), t)
+	if err != nil {
+		return err
+	}
+	return s.answer(w, http.StatusOK, coordwire.TxnResult(result))
+}
+
+// checkTxn also covers the conditions, because their result tells something about a key.
+func (s coordHandlers) checkTxn(r *http.Request, t coordapi.Txn) error {
+	allowed := scopeOf(r)
+	for _, c := range t.If {
+		if err := allowed.check(c.Key); err != nil {
+			return err
+		}
+	}
+	for _, op := range t.Then {
+		if err := allowed.check(op.Key); err != nil {
+			return err
+		}
+	}
+	for _, op := range t.Then {
+		if op.Lease == 0 {
+			continue
+		}
+		if err := s.checkOwner(r.Context(), allowed, op.Lease); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s coordHandlers) getChanges(w http.ResponseWriter, r *http.Request) error {
+	q := numbers{query: r.URL.Query()}
+	request := coordapi.ChangesRequest{Prefix: q.query.Get("prefix"), After: q.required("after"), Until: q.optional("until"), Wait: q.wait()}
+	if q.err != nil {
+		return q.err
+	}
+	if err := scopeOf(r).check(request.Prefix); err != nil {
+		return err
+	}
+	var changes coordapi.Changes
+	if err := s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
+		changes, err = s.service.Changes(ctx, request)
+		return err
+	}); err != nil {
+		return err
+	}
+	return s.answer(w, http.StatusOK, coordwire.EncodeChanges(changes))
+}
+
+// poll calls ask, which may wait for as long as the request allows. The time limit of a request
+// comes on top of that. If the server drains meanwhile, the error has the code shutting_down.
+func (s *Server) poll(w http.ResponseWriter, r *http.Request, wait time.Duration, ask func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(r.Context(), wait+s.cfg.RequestTimeout)
+	defer cancel()
+	if wait == 0 {
+		return ask(ctx)
+	}
+	defer s.streams.AfterEnd(cancel)()
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + s.api.WriteTimeout)) // a connection without deadlines needs none
+	err := ask(ctx)
+	if refusal := s.stillAllowed(r); refusal != nil {
+		return refusal
+	}
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) && s.requests.draining() {
+		return &client.Error{Code: client.CodeShuttingDown, Message: "the node is shutting down and no longer waits: ask another node"}
+	}
+	return err
+}
+
+func (s coordHandlers) raiseTokens(w http.ResponseWriter, r *http.Request) error {
+	var in coordwire.Floor
+	if err := decode(w, r, &in); err != nil {
+		return err
+	}
+	auditDetail(r, func() string { return "floor " + strconv.FormatUint(in.Floor, 10) })
+	floor, err := s.service.RaiseTokens(r.Context(), in.Floor)
+	if err != nil {
+		return err
+	}
+	return s.answer(w, http.StatusOK, coordwire.Floor{Floor: floor})
+}

@@ -1,0 +1,233 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+)
+
+const (
+	maxPage = 1000
+	// maxKnownOwners is twice the number of leases that a cluster can have.
+	maxKnownOwners = 200_000
+	// ownerReads is how many unknown leases of one request are read at a time.
+	ownerReads = 32
+)
+
+func leaseID(r *http.Request) (uint64, error) {
+	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+	if err != nil {
+		return 0, invalid("the id of the lease is %.50q, want a number", r.PathValue("id"))
+	}
+	return id, nil
+}
+
+// ownLease returns the id in the path, if the sender may use that lease.
+func (s coordHandlers) ownLease(r *http.Request) (uint64, error) {
+	id, err := leaseID(r)
+	if err != nil {
+		return 0, err
+	}
+	return id, s.checkOwner(r.Context(), scopeOf(r), id)
+}
+
+func leaseEnded(id uint64) error {
+	return coordapi.Errorf(coordapi.ErrLeaseEnded, "lease %d has ended, or never existed", id)
+}
+
+func (s coordHandlers) grantLease(w http.ResponseWriter, r *http.Request) error {
+	var in coordwire.Grant
+	if err := decode(w, r, &in); err != nil {
+		return err
+	}
+	allowed := scopeOf(r)
+	ttl := time.Duration(in.TTLMillis) * time.Millisecond
+	id, err := s.service.Grant(r.Context(), coordapi.GrantRequest{TTL: ttl, Name: in.Name, Owner: allowed.principal.Name})
+	if err != nil {
+		return err
+	}
+	if allowed.limited {
+		s.owners.add(id, allowed.principal.Name)
+	}
+	auditDetail(r, func() string { return "lease " + strconv.FormatUint(id, 10) })
+	return s.answer(w, http.StatusCreated, coordwire.Alive{ID: id, TTLMillis: ttl.Milliseconds()})
+}
+
+func (s coordHandlers) revokeLease(w http.ResponseWriter, r *http.Request) error {
+	id, err := s.ownLease(r)
+	if err == nil {
+		err = s.service.Revoke(r.Context(), id)
+	}
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
+}
+
+func (s coordHandlers) keepAlive(w http.ResponseWriter, r *http.Request) error {
+	id, err := s.ownLease(r)
+	if err != nil {
+		return err
+	}
+	ttl, err := s.service.KeepAlive(r.Context(), id)
+	if err != nil {
+		return err
+	}
+	return s.answer(w, http.StatusOK, coordwire.Alive{ID: id, TTLMillis: ttl.Milliseconds()})
+}
+
+func (s coordHandlers) keepAllAlive(w http.ResponseWriter, r *http.Request) error {
+	var in coordwire.KeepAlives
+	if err := decode(w, r, &in); err != nil {
+		return err
+	}
+	if len(in.Leases) == 0 || len(in.Leases) > coordwire.MaxKeepAlives {
+		return invalid("the request has %d leases, want 1 to %d", len(in.Leases), coordwire.MaxKeepAlives)
+	}
+	if err := s.hideForeign(r.Context(), scopeOf(r), in.Leases); err != nil {
+		return err
+	}
+	ttls, err := s.service.KeepAliveAll(r.Context(), in.Leases)
+	if err != nil {
+		return err
+	}
+	out := coordwire.KeptAlive{TTLMillis: make([]int64, len(ttls))}
+	for i, ttl := range ttls {
+		out.TTLMillis[i] = ttl.Milliseconds()
+	}
+	return s.answer(w, http.StatusOK, out)
+}
+
+// hideForeign replaces the ids that the sender may not use by 0, which no lease has.
+func (s coordHandlers) hideForeign(ctx context.Context, allowed scope, ids []uint64) error {
+	if !allowed.limited {
+		return nil
+	}
+	var reads sync.WaitGroup
+	slots := make(chan struct{}, ownerReads)
+	faults := make([]error, len(ids))
+	for i, id := range ids {
+		if owner, known := s.owners.of(id); known && owner == allowed.principal.Name {
+			continue
+		}
+		slots <- struct{}{}
+		reads.Go(func() {
+			defer func() { <-slots }()
+			faults[i] = s.checkOwner(ctx, allowed, id)
+		})
+	}
+	reads.Wait()
+	for i, err := range faults {
+		if errors.Is(err, coordapi.ErrLeaseEnded) {
+			ids[i] = 0
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkOwner hides the leases of other principals from a token that is limited to prefixes.
+func (s coordHandlers) checkOwner(ctx context.Context, allowed scope, id uint64) error {
+	if !allowed.limited {
+		return nil
+	}
+	owner, known := s.owners.of(id)
+	if !known {
+		lease, err := s.service.Lease(ctx, id)
+		if errors.Is(err, coordapi.ErrLeaseEnded) {
+			return leaseEnded(id)
+		}
+		if err != nil {
+			return coordapi.Errorf(coordapi.ErrUnavailable, "read the owner of lease %d: %v", id, err)
+		}
+		owner = lease.Owner
+		s.owners.add(id, owner)
+	}
+	if owner != allowed.principal.Name {
+		return leaseEnded(id)
+	}
+	return nil
+}
+
+// owners remembers the owners of leases. An owner never changes, and no id is used again.
+type owners struct {
+	mu   sync.Mutex
+	byID map[uint64]string
+}
+
+func (o *owners) of(id uint64) (owner string, known bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	owner, known = o.byID[id]
+	return owner, known
+}
+
+func (o *owners) add(id uint64, owner string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.byID == nil || len(o.byID) == maxKnownOwners {
+		o.byID = map[uint64]string{}
+	}
+	o.byID[id] = owner
+}
+
+func (s coordHandlers) getLease(w http.ResponseWriter, r *http.Request) error {
+	id, err := s.ownLease(r)
+	if err != nil {
+		return err
+	}
+	lease, err := s.service.Lease(r.Context(), id)
+	if err != nil {
+		return err
+	}
+	out, allowed := leaseOf(lease), scopeOf(r) // an admin may have used the lease for other keys
+	out.Keys = slices.DeleteFunc(slices.Clone(lease.Keys), func(key string) bool { return !allowed.contains(key) })
+	out.Claims = slices.DeleteFunc(claimsOf(lease.Claims), func(c client.Claim) bool { return !allowed.contains(c.Lock) })
+	return s.answer(w, http.StatusOK, out)
+}
+
+func (s coordHandlers) listLeases(w http.ResponseWriter, r *http.Request) error {
+	q := numbers{query: r.URL.Query()}
+	after, limit := q.optional("after"), int(min(q.optional("limit"), maxPage))
+	if q.err != nil {
+		return q.err
+	}
+	if limit == 0 {
+		limit = maxPage
+	}
+	allowed, perRead := scopeOf(r), limit
+	if allowed.limited {
+		perRead = maxPage
+	}
+	out := client.LeaseList{Leases: []client.Lease{}, More: true}
+	for out.More && len(out.Leases) == 0 {
+		leases, more, err := s.service.Leases(r.Context(), after, perRead)
+		if err != nil {
+			return err
+		}
+		for _, lease := range leases {
+			if after = lease.ID; !allowed.limited || lease.Owner == allowed.principal.Name {
+				out.Leases = append(out.Leases, leaseOf(lease))
+			}
+		}
+		out.More = more || len(out.Leases) > limit
+	}
+	out.Leases = out.Leases[:min(len(out.Leases), limit)]
+	return s.answer(w, http.StatusOK, out)
+}
+
+func leaseOf(l coordapi.LeaseInfo) client.Lease {
+	return client.Lease{
+		ID: l.ID, TTLMillis: l.TTL.Milliseconds(), Name: l.Name, Owner: l.Owner, RemainingMillis: l.Remaining.Milliseconds(),
+		KeyCount: l.KeyCount, ClaimCount: l.ClaimCount,
+	}
+}

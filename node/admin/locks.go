@@ -1,0 +1,125 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+)
+
+func (s coordHandlers) listLocks(w http.ResponseWriter, r *http.Request) error {
+	p, err := pageOf(r)
+	if err == nil {
+		err = scopeOf(r).check(p.prefix)
+	}
+	if err != nil {
+		return err
+	}
+	locks, more, err := s.service.Locks(r.Context(), p.prefix, p.after, int(min(p.limit, maxPage)))
+	if err != nil {
+		return err
+	}
+	out := client.LockList{Locks: make([]client.Lock, len(locks)), More: more}
+	for i, lock := range locks {
+		out.Locks[i] = lockOf(lock)
+	}
+	return s.answer(w, http.StatusOK, out)
+}
+
+func (s coordHandlers) getLock(w http.ResponseWriter, r *http.Request) error {
+	q := numbers{query: r.URL.Query()}
+	request := coordapi.LockRequest{Name: r.PathValue("name"), Token: q.optional("token"), Wait: q.wait()}
+	if q.err != nil {
+		return q.err
+	}
+	if err := scopeOf(r).check(request.Name); err != nil {
+		return err
+	}
+	var lock coordapi.LockInfo
+	if err := s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
+		lock, err = s.service.Lock(ctx, request)
+		return err
+	}); err != nil {
+		return err
+	}
+	return s.answer(w, http.StatusOK, lockOf(lock))
+}
+
+func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request) error {
+	var in coordwire.Acquire
+	if err := decode(w, r, &in); err != nil {
+		return err
+	}
+	value, err := in.DecodeOptional()
+	if err != nil {
+		return invalid("body: %v", err)
+	}
+	q := numbers{query: r.URL.Query()}
+	request := coordapi.AcquireRequest{
+		ClaimID: coordapi.ClaimID{Lock: r.PathValue("name"), Lease: in.Lease, Number: in.Number},
+		Limit:   in.Limit, Value: value, Try: in.Try, Wait: q.wait(),
+	}
+	switch {
+	case q.err != nil:
+		return q.err
+	case in.Lease == 0:
+		return invalid(`body lacks "lease": POST %s grants one`, leasesPath)
+	case in.Try:
+		request.Wait = 0
+	}
+	auditDetail(r, func() string { return "lease " + strconv.FormatUint(in.Lease, 10) })
+	if err := scopeOf(r).check(request.Lock); err != nil {
+		return err
+	}
+	var out coordwire.Acquired
+	err = s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
+		if err = s.checkOwner(ctx, scopeOf(r), in.Lease); err == nil {
+			out.Token, err = s.service.Acquire(ctx, request)
+		}
+		return err
+	})
+	switch {
+	case err != nil && !errors.Is(err, client.CodeShuttingDown): // that code would deny that the claim may be queued
+		return err
+	case out.Token == 0:
+		return s.answer(w, http.StatusAccepted, out)
+	}
+	return s.answer(w, http.StatusOK, out)
+}
+
+func (s coordHandlers) release(w http.ResponseWriter, r *http.Request) error {
+	q := numbers{query: r.URL.Query()}
+	claim := coordapi.ClaimID{Lock: r.PathValue("name"), Lease: q.required("lease"), Number: q.optional("number")}
+	if q.err != nil {
+		return q.err
+	}
+	allowed := scopeOf(r)
+	err := allowed.check(claim.Lock)
+	if err == nil {
+		err = s.checkOwner(r.Context(), allowed, claim.Lease)
+	}
+	if err == nil {
+		err = s.service.Release(r.Context(), claim)
+	}
+	if err != nil && !errors.Is(err, coordapi.ErrLeaseEnded) { // such a lease has no claims
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func lockOf(l coordapi.LockInfo) client.Lock {
+	return client.Lock{Name: l.Name, Limit: l.Limit, Holders: claimsOf(l.Holders), Waiters: claimsOf(l.Waiters), ClaimCount: l.Claims}
+}
+
+func claimsOf(claims []coordapi.Claim) []client.Claim {
+	out := make([]client.Claim, len(claims))
+	for i, c := range claims {
+		out[i] = client.Claim{Lock: c.Lock, Lease: c.Lease, Number: c.Number, Value: c.Value, Token: c.Token}
+	}
+	return out
+}

@@ -1,0 +1,90 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+)
+
+// A token that is limited to prefixes may use only these paths. Their handlers must check each key,
+// lock and lease against scopeOf.
+var (
+	scopedPaths   = []string{"/v1/config", "/v1/watch", txnPath, changesPath, leasesPath, keepAlivePath, locksPath}
+	scopedFolders = []string{configPath, leasesPath + "/", lockPath}
+)
+
+func isScoped(path string) bool {
+	return slices.Contains(scopedPaths, path) ||
+		slices.ContainsFunc(scopedFolders, func(folder string) bool { return strings.HasPrefix(path, folder) })
+}
+
+// scope is what the sender of a request may see and change. The zero value allows everything.
+type scope struct {
+	principal access.Principal
+	limited   bool
+	keys      access.Keys
+}
+
+type scopeKey struct{}
+
+func withScope(r *http.Request, p access.Principal) *http.Request {
+	keys, limited := p.Role.Keys()
+	return r.WithContext(context.WithValue(r.Context(), scopeKey{}, scope{principal: p, limited: limited, keys: keys}))
+}
+
+func scopeOf(r *http.Request) scope {
+	s, _ := r.Context().Value(scopeKey{}).(scope)
+	return s
+}
+
+func (s scope) contains(name string) bool { return !s.limited || s.keys.Contains(name) }
+
+// check refuses a key, the name of a lock, or a prefix of these that is not within the scope.
+func (s scope) check(name string) error {
+	if s.contains(name) {
+		return nil
+	}
+	return &client.Error{
+		Code:    client.CodeForbidden,
+		Message: fmt.Sprintf("%s may use only names and prefixes that begin with one of %.100q, not %.260q", s.principal.Name, s.keys.Prefixes, name),
+	}
+}
+
+// stillAllowed refuses a request whose token was revoked or changed while it waited.
+func (s *Server) stillAllowed(r *http.Request) *client.Error {
+	if s.cfg.Tokens == nil {
+		return nil
+	}
+	principal, refusal := s.identify(r, s.needOf(r))
+	if _, limited := principal.Role.Keys(); refusal == nil && limited && principal != scopeOf(r).principal {
+		return &client.Error{Code: client.CodeUnavailable, Message: "the role of the token has changed: send the request again"}
+	}
+	return refusal
+}
+
+// detailKey is the key of a *string in the context of an audited request.
+type detailKey struct{}
+
+// auditDetail adds what the path of a request doesn't tell to its record, if it has one.
+func auditDetail(r *http.Request, describe func() string) {
+	if detail, audited := r.Context().Value(detailKey{}).(*string); audited {
+		*detail = describe()
+	}
+}
+
+func auditChanges(r *http.Request, ops []coordapi.Op) {
+	auditDetail(r, func() string {
+		verbs := map[coordapi.OpType]string{coordapi.OpPut: "put", coordapi.OpDelete: "delete", coordapi.OpDeletePrefix: "delete_prefix"}
+		words := make([]string, len(ops))
+		for i, op := range ops {
+			words[i] = fmt.Sprintf("%s %.260q", verbs[op.Type], op.Key)
+		}
+		return strings.Join(words, ", ")
+	})
+}

@@ -1,0 +1,153 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/coord"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
+)
+
+// Coordination returns transactions, watches, leases, locks, semaphores and elections, as an app
+// gets them from its node. An error of a request matches both one of package coord and a [Code].
+// A token that is refused is coord.ErrInvalid.
+func (c *Client) Coordination() *coord.Client { return coord.New(backend{c}, coordapi.RealTime{}) }
+
+// backend implements coordapi.Backend with HTTP.
+type backend struct{ *Client }
+
+func (b backend) Get(ctx context.Context, key string) (coordapi.Entry, error) {
+	entry, err := b.GetConfig(ctx, key)
+	if err != nil {
+		return coordapi.Entry{}, coordError(err)
+	}
+	return coordapi.Entry(*entry), nil
+}
+
+func (b backend) List(ctx context.Context, prefix, after string, limit int) (coordapi.Page, error) {
+	list, err := b.ListConfig(ctx, ListOptions{Prefix: prefix, After: after, Limit: limit})
+	if err == nil && list.Revision == 0 {
+		err = &Error{Code: CodeUnsupported, Message: "the node lists keys without a revision, so it runs an older version: ask an upgraded node"}
+	}
+	if err != nil {
+		return coordapi.Page{}, coordError(err)
+	}
+	page := coordapi.Page{More: list.More, Revision: list.Revision, Cluster: list.Cluster}
+	for _, entry := range list.Entries {
+		page.Entries = append(page.Entries, coordapi.Entry(entry))
+	}
+	return page, nil
+}
+
+func (b backend) Changes(ctx context.Context, r coordapi.ChangesRequest) (coordapi.Changes, error) {
+	query := url.Values{"prefix": {r.Prefix}, "after": {decimal(r.After)}, "until": {decimal(r.Until)}}
+	var changes coordwire.Changes
+	if err := b.do(ctx, call{method: http.MethodGet, path: "/v1/changes", query: query}.waiting(r.Wait), &changes); err != nil {
+		return coordapi.Changes{}, coordError(err)
+	}
+	return changes.Decode()
+}
+
+func (b backend) Txn(ctx context.Context, t coordapi.Txn) (coordapi.TxnResult, error) {
+	body, err := coordwire.EncodeTxn(t)
+	if err != nil {
+		return coordapi.TxnResult{}, coordError(&Error{Code: CodeInvalid, Message: err.Error()})
+	}
+	var result coordwire.TxnResult
+	err = b.do(ctx, call{method: http.MethodPost, path: "/v1/txn", body: body, write: true}, &result)
+	return coordapi.TxnResult(result), coordError(err)
+}
+
+func (b backend) Grant(ctx context.Context, r coordapi.GrantRequest) (uint64, error) {
+	id, err := b.Leases().Grant(ctx, r.TTL, r.Name)
+	return id, coordError(err)
+}
+
+func (b backend) KeepAlive(ctx context.Context, lease uint64) (time.Duration, error) {
+	ttl, err := b.Leases().KeepAlive(ctx, lease)
+	return ttl, coordError(err)
+}
+
+func (b backend) Revoke(ctx context.Context, lease uint64) error {
+	r := revokeCall(lease)
+	r.repeatable = true // its holder doesn't mind which attempt has ended the lease
+	return coordError(b.do(ctx, r, nil))
+}
+
+func (b backend) Acquire(ctx context.Context, r coordapi.AcquireRequest) (uint64, error) {
+	body := coordwire.Acquire{Lease: r.Lease, Number: r.Number, Limit: r.Limit, Value: coordwire.EncodeOptional(r.Value), Try: r.Try}
+	var acquired coordwire.Acquired
+	err := b.do(ctx, call{method: http.MethodPost, path: lockPath(r.Lock), query: url.Values{}, body: body, write: true}.waiting(r.Wait), &acquired)
+	return acquired.Token, coordError(err)
+}
+
+func (b backend) Release(ctx context.Context, c coordapi.ClaimID) error {
+	query := url.Values{"lease": {decimal(c.Lease)}, "number": {decimal(c.Number)}}
+	return coordError(b.do(ctx, call{method: http.MethodDelete, path: lockPath(c.Lock), query: query, write: true, repeatable: true}, nil))
+}
+
+func (b backend) Lock(ctx context.Context, r coordapi.LockRequest) (coordapi.LockInfo, error) {
+	var lock Lock
+	query := url.Values{"token": {decimal(r.Token)}}
+	if err := b.do(ctx, call{method: http.MethodGet, path: lockPath(r.Name), query: query}.waiting(r.Wait), &lock); err != nil {
+		return coordapi.LockInfo{}, coordError(err)
+	}
+	return coordapi.LockInfo{Name: lock.Name, Limit: lock.Limit, Holders: claimsOf(lock.Holders), Waiters: claimsOf(lock.Waiters), Claims: lock.ClaimCount}, nil
+}
+
+func claimsOf(claims []Claim) (out []coordapi.Claim) {
+	for _, c := range claims {
+		out = append(out, coordapi.Claim{ClaimID: coordapi.ClaimID{Lock: c.Lock, Lease: c.Lease, Number: c.Number}, Value: c.Value, Token: c.Token})
+	}
+	return out
+}
+
+// waiting returns the call as one that the node may hold back for d.
+func (r call) waiting(d time.Duration) call {
+	if r.wait = d; d > 0 {
+		r.query.Set("wait_ms", strconv.FormatInt(d.Milliseconds(), 10))
+	}
+	return r
+}
+
+// coordFailure is an *Error that also matches an error of package coord.
+type coordFailure struct {
+	failure *Error
+	sort    error
+}
+
+func (e *coordFailure) Error() string   { return e.failure.Error() }
+func (e *coordFailure) Unwrap() []error { return []error{e.sort, e.failure} }
+
+func coordError(err error) error {
+	failure, ok := errors.AsType[*Error](err)
+	if !ok {
+		return err
+	}
+	return &coordFailure{failure: failure, sort: sortOf(failure)}
+}
+
+func sortOf(e *Error) error {
+	switch {
+	case e.Code == CodeConditionFailed && e.Condition != nil:
+		return &coordapi.ConditionError{Index: *e.Condition, Message: e.Message}
+	case errors.Is(e, errUnknownRoute):
+		return coordapi.ErrUnsupported
+	case e.Code.isTemporary(), e.Code == CodeTimeout:
+		return coordapi.ErrUnavailable
+	}
+	for _, known := range coordwire.Codes {
+		if known.Code == string(e.Code) {
+			return known.Error
+		}
+	}
+	if e.Status >= http.StatusInternalServerError {
+		return coordapi.ErrUnknownOutcome
+	}
+	return coordapi.ErrInvalid
+}

@@ -1,0 +1,58 @@
+package coordwire
+
+import "github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+
+// Changes answers GET /v1/changes.
+type Changes struct {
+	Updates  []Update `json:"updates"`
+	Revision uint64   `json:"revision"`
+	Cluster  string   `json:"cluster"`
+}
+
+// Update has the changes of one revision.
+type Update struct {
+	Revision uint64   `json:"revision"`
+	Changes  []Change `json:"changes"`
+}
+
+// Change is a write or the deletion of a key.
+type Change struct {
+	Key string `json:"key"`
+	Value
+	Lease   uint64 `json:"lease,omitempty"`
+	Deleted bool   `json:"deleted,omitempty"`
+}
+
+// EncodeChanges returns the JSON of changes.
+func EncodeChanges(in coordapi.Changes) Changes {
+	out := Changes{Updates: make([]Update, len(in.Updates)), Revision: in.Revision, Cluster: in.Cluster}
+	for i, update := range in.Updates {
+		changes := make([]Change, len(update.Changes))
+		for j, c := range update.Changes {
+			changes[j] = Change{Key: c.Key, Lease: c.Lease, Deleted: c.Deleted}
+			if !c.Deleted {
+				changes[j].Value = EncodeValue(c.Value)
+			}
+		}
+		out.Updates[i] = Update{Revision: update.Revision, Changes: changes}
+	}
+	return out
+}
+
+// Decode is the inverse of [EncodeChanges].
+func (in Changes) Decode() (coordapi.Changes, error) {
+	out := coordapi.Changes{Revision: in.Revision, Cluster: in.Cluster}
+	for _, update := range in.Updates {
+		changes := make([]coordapi.Change, len(update.Changes))
+		for i, c := range update.Changes {
+			value, err := c.DecodeOptional()
+			if err != nil {
+				return coordapi.Changes{}, err
+			}
+			entry := coordapi.Entry{Key: c.Key, Value: value, Revision: update.Revision, Lease: c.Lease}
+			changes[i] = coordapi.Change{Entry: entry, Deleted: c.Deleted}
+		}
+		out.Updates = append(out.Updates, coordapi.Update{Revision: update.Revision, Changes: changes})
+	}
+	return out, nil
+}

@@ -1,0 +1,60 @@
+package coordwire
+
+import (
+	"errors"
+	"unicode/utf8"
+)
+
+// Value is the string "value" if it is UTF-8, and otherwise "value_base64".
+type Value struct {
+	Text   *string `json:"value,omitempty"`
+	Base64 *[]byte `json:"value_base64,omitempty"`
+}
+
+// EncodeValue sets one of the fields.
+func EncodeValue(value []byte) Value {
+	if utf8.Valid(value) {
+		text := string(value)
+		return Value{Text: &text}
+	}
+	return Value{Base64: &value}
+}
+
+// EncodeOptional sets no field for an empty value.
+func EncodeOptional(value []byte) Value {
+	if len(value) == 0 {
+		return Value{}
+	}
+	return EncodeValue(value)
+}
+
+// Given reports whether a field is set.
+func (v Value) Given() bool { return v.Text != nil || v.Base64 != nil }
+
+// Decode fails unless exactly one field is set.
+func (v Value) Decode() ([]byte, error) {
+	switch {
+	case (v.Text == nil) == (v.Base64 == nil):
+		return nil, errors.New(`want exactly one of "value" and "value_base64"`)
+	case v.Text != nil:
+		return []byte(*v.Text), nil
+	}
+	return *v.Base64, nil
+}
+
+// DecodeOptional returns nil if no field is set.
+func (v Value) DecodeOptional() ([]byte, error) {
+	if !v.Given() {
+		return nil, nil
+	}
+	return v.Decode()
+}
+
+// Entry is a key with its value. Reads use it in place of client.ConfigEntry, whose methods make the
+// JSON package go through the text twice more.
+type Entry struct {
+	Key string `json:"key"`
+	Value
+	Revision uint64 `json:"revision"`
+	Lease    uint64 `json:"lease,omitempty"`
+}

@@ -1,0 +1,112 @@
+// Package strictjson decodes JSON that users write, and refuses what encoding/json would drop or
+// change silently.
+package strictjson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// Decode refuses invalid UTF-8, unknown and repeated fields, and halves of surrogate pairs. Its
+// errors begin with what, such as "body". out must have no maps.
+func Decode(what string, b []byte, out any) error {
+	if !utf8.Valid(b) {
+		return fmt.Errorf("%s is not UTF-8: give bytes as base64, in value_base64", what)
+	}
+	if !json.Valid(b) {
+		return syntaxError(what, b)
+	}
+	if err := decode(b, out); err != nil {
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+			return fmt.Errorf("%s: the field %s can't be %.60s", what, wrong.Field, withArticle(wrong.Value))
+		}
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return checkLossless(what, b)
+}
+
+// withArticle completes the JSON package's description of a value, such as "number -1".
+func withArticle(value string) string {
+	switch {
+	case strings.Contains(value, " "):
+		return "the " + value
+	case value == "array" || value == "object":
+		return "an " + value
+	}
+	return "a " + value
+}
+
+func syntaxError(what string, b []byte) error {
+	err := json.Unmarshal(b, new(json.RawMessage))
+	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
+		line := 1 + bytes.Count(b[:max(wrong.Offset-1, 0)], []byte("\n"))
+		return fmt.Errorf("%s is not valid JSON: line %d: %w", what, line, err)
+	}
+	return fmt.Errorf("%s is not valid JSON: %w", what, err)
+}
+
+func decode(b []byte, out any) error {
+	if own, ok := out.(json.Unmarshaler); ok {
+		return own.UnmarshalJSON(b) // it is strict itself, and the decoder would parse the text twice
+	}
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	return d.Decode(out)
+}
+
+// checkLossless refuses valid JSON with a field that occurs twice in an object, or with half of a
+// surrogate pair. The JSON package's own tokenizer would copy every value.
+func checkLossless(what string, b []byte) error {
+	var text []byte    // the last string, with its quotes
+	var names []string // of the fields of the open objects
+	var starts []int   // in names, for each open object
+	for i := 0; i < len(b); i++ {
+		switch b[i] {
+		case '{':
+			starts = append(starts, len(names))
+		case '}':
+			names = names[:starts[len(starts)-1]]
+			starts = starts[:len(starts)-1]
+		case '"':
+			if text = leadingString(b[i:]); text == nil {
+				return fmt.Errorf("%s has half of a surrogate pair: give bytes as base64, in value_base64", what)
+			}
+			i += len(text) - 1
+		case ':':
+			name, _ := strconv.Unquote(string(text)) // Go can read the names of all known fields
+			if slices.ContainsFunc(names[starts[len(starts)-1]:], func(seen string) bool { return strings.EqualFold(seen, name) }) {
+				return fmt.Errorf("%s has the field %.50q twice", what, strings.ToLower(name))
+			}
+			names = append(names, name)
+		}
+	}
+	return nil
+}
+
+// leadingString returns the valid JSON string at the start of b, or nil if it has a lone surrogate.
+func leadingString(b []byte) []byte {
+	wantLow := false
+	for i := 1; ; i++ {
+		c := b[i]
+		var unit uint64
+		if c == '\\' {
+			if i++; b[i] == 'u' {
+				unit, _ = strconv.ParseUint(string(b[i+1:i+5]), 16, 16)
+				i += 4
+			}
+		}
+		if isLow := unit&0xfc00 == 0xdc00; isLow != wantLow {
+			return nil
+		}
+		wantLow = unit&0xfc00 == 0xd800
+		if c == '"' {
+			return b[:i+1]
+		}
+	}
+}
