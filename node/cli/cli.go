@@ -105,9 +105,9 @@ func (a *invocation) trackRun(c *cobra.Command) {
 	}
 }
 
-const exitCodesHelp = `Exit codes: 0 success, 1 failure, 2 wrong usage or configuration, 3 not found, 4 conflict (it exists, or the
-compare-and-set lost), 5 unavailable (no node, leader or quorum answers), 6 the outcome of a write is unknown,
-7 the token is missing, wrong or not sufficient. "status" has further codes, one for each cause.`
+const exitCodesHelp = `Exit codes: 0 success, 1 failure, 2 wrong usage or configuration, 3 not found, 4 conflict (it exists, a
+condition is false, or a lock is held), 5 unavailable (no node, leader or quorum answers), 6 the outcome of a write is unknown,
+7 the token is missing, wrong or not sufficient. "status" has further codes, one for each cause, and "lock" passes on that of its command.`
 
 func (a *invocation) report(err error) {
 	if a.Output != command.FormatJSON {
@@ -145,9 +145,9 @@ func exitCode(err error) int {
 	switch failure.Code {
 	case client.CodeInvalid, client.CodeTooLarge:
 		return ExitUsage
-	case client.CodeNotFound:
+	case client.CodeNotFound, client.CodeLeaseEnded:
 		return ExitNotFound
-	case client.CodeAlreadyExists, client.CodeRevisionMismatch, client.CodeRefused:
+	case client.CodeAlreadyExists, client.CodeRevisionMismatch, client.CodeRefused, client.CodeConditionFailed, client.CodeLocked:
 		return ExitConflict
 	case client.CodeUnknownOutcome:
 		return ExitUnknownOutcome

@@ -13,7 +13,7 @@ var variableName = regexp.MustCompile(`^[A-Z0-9_]{1,64}$`)
 
 // foreignVariable matches "name=value" of the commands that ask a node, of this project's tests, and
 // of what Kubernetes defines for each service whose name begins with "rivven".
-var foreignVariable = regexp.MustCompile(`^RIVVEN_(SERVER|TOKEN|TOKEN_FILE|CA_FILE|REQUIRE_PROGRAMS|LONG_TESTS|E2E_\w+)=` +
+var foreignVariable = regexp.MustCompile(`^RIVVEN_(SERVER|TOKEN|TOKEN_FILE|CA_FILE|LOCK_(NAME|TOKEN|LEASE)|REQUIRE_PROGRAMS|LONG_TESTS|E2E_\w+)=` +
 	`|^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 
 var peersVariable = regexp.MustCompile(`^\w{1,64}_(PEERS?|SEEDS|JOIN|INITIAL_CLUSTER)$`)

@@ -20,7 +20,7 @@ func TestVariablesAreHonouredRefusedOrReported(t *testing.T) {
 		{"rivven_zone=a", "", "RIVVEN_ZONE"},
 		{"RIVVEN_PORT=9000", "", "has no effect"},
 		{"RIVVEN_PORT=udp://a:1 RIVVEN_TLS_PORT=tcp://a:1 RIVVEN_PORT_9093_UDP_ADDR=a", "", ""},
-		{"RIVVEN_SERVICE_HOST=a RIVVEN_SERVICE_PORT_PEERS=1 RIVVEN_TOKEN_FILE=x", "", ""},
+		{"RIVVEN_SERVICE_HOST=a RIVVEN_SERVICE_PORT_PEERS=1 RIVVEN_TOKEN_FILE=x RIVVEN_LOCK_TOKEN=1", "", ""},
 		{"RIVVEN_TAGS=a=1,a=2", "given twice", ""},
 		{"RIVVEN_DATA_DIR=~/data", "not expanded", ""},
 		{"RIVVEN_DATA_DIR=data/$(POD_NAME)", "not expanded", ""},

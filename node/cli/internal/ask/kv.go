@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 )
 
 const maxStdin = 1 << 20 // above the limit for a value, so that the node reports its limit
@@ -21,7 +22,7 @@ type kvCommands struct{ program }
 func (a kvCommands) command() *cobra.Command {
 	var o command.Connection
 	c := command.Group("kv", "Read and write the cluster's replicated configuration",
-		a.get(&o), a.put(&o), a.compareAndSet(&o), a.delete(&o), a.list(&o), a.watch(&o))
+		a.get(&o), a.put(&o), a.compareAndSet(&o), a.delete(&o), a.txn(&o), a.list(&o), a.watch(&o))
 	o.Flags(c)
 	return c
 }
@@ -53,19 +54,28 @@ func (a kvCommands) get(o *command.Connection) *cobra.Command {
 }
 
 func (a kvCommands) put(o *command.Connection) *cobra.Command {
-	return &cobra.Command{
+	var lease uint64
+	c := &cobra.Command{
 		Use: "put KEY VALUE", Short: `Set a key; VALUE "-" reads the standard input`, Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if lease == 0 && cmd.Flags().Changed("lease") {
+				return command.Usage("no lease has the id 0: leave --lease out for a key that stays")
+			}
 			value, err := valueOf(cmd, args[1])
 			if err != nil {
 				return err
 			}
 			return o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-				changed, err := c.PutConfig(ctx, args[0], value)
-				return a.printChanged(changed, err)
+				if lease == 0 {
+					return a.printChanged(c.PutConfig(ctx, args[0], value))
+				}
+				result, err := c.Coordination().Txn(ctx, coord.Txn{Then: []coord.Op{coord.PutWithLease(args[0], value, lease)}})
+				return a.printChanged(&client.ConfigChanged{Key: args[0], Revision: result.Revision}, err)
 			})(cmd, args)
 		},
 	}
+	c.Flags().Uint64Var(&lease, "lease", 0, "delete the key when the lease with this `id` ends")
+	return c
 }
 
 func (a kvCommands) compareAndSet(o *command.Connection) *cobra.Command {
@@ -90,9 +100,13 @@ func (a kvCommands) compareAndSet(o *command.Connection) *cobra.Command {
 
 func (a kvCommands) delete(o *command.Connection) *cobra.Command {
 	var revision string
+	var prefix bool
 	c := &cobra.Command{
 		Use: "delete KEY", Short: "Delete a key; one that does not exist is no error", Args: cobra.ExactArgs(1), ValidArgsFunction: o.CompleteKeys,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			if prefix {
+				return a.applyTxn(ctx, c, coord.Txn{Then: []coord.Op{coord.DeletePrefix(args[0])}})
+			}
 			if revision == "" {
 				changed, err := c.DeleteConfig(ctx, args[0])
 				return a.printChanged(changed, err)
@@ -106,6 +120,8 @@ func (a kvCommands) delete(o *command.Connection) *cobra.Command {
 		}),
 	}
 	c.Flags().StringVar(&revision, "revision", "", "delete the key only if it has this revision")
+	c.Flags().BoolVar(&prefix, "prefix", false, "delete all keys that begin with KEY, at one revision")
+	c.MarkFlagsMutuallyExclusive("revision", "prefix")
 	return c
 }
 
@@ -113,18 +129,12 @@ func (a kvCommands) list(o *command.Connection) *cobra.Command {
 	var stale bool
 	c := &cobra.Command{
 		Use: "list [PREFIX]", Short: "List keys", Args: cobra.MaximumNArgs(1),
+		Long: `List keys as they were at one revision. With -o json the output has that revision,
+and "kv watch --after" continues from it.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.ConfigList{Entries: []client.ConfigEntry{}}
-			for options := (client.ListOptions{Prefix: command.First(args), Stale: stale}); ; {
-				page, err := c.ListConfig(ctx, options)
-				if err != nil {
-					return err
-				}
-				all.Entries = append(all.Entries, page.Entries...)
-				if !page.More || len(page.Entries) == 0 {
-					break
-				}
-				options.After = page.Entries[len(page.Entries)-1].Key
+			all, err := listKeys(ctx, c, client.ListOptions{Prefix: command.First(args), Stale: stale})
+			if err != nil {
+				return err
 			}
 			return a.Print(all, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"KEY", "REVISION", "VALUE"}}
@@ -137,6 +147,32 @@ func (a kvCommands) list(o *command.Connection) *cobra.Command {
 	}
 	c.Flags().BoolVar(&stale, "stale", false, "read the state of the node that answers, which may be old, without asking the leader")
 	return c
+}
+
+// listKeys returns all keys. The pages of a stale list, and those of a node of an older version, may
+// be of different revisions. The list then has that of the first.
+func listKeys(ctx context.Context, c *client.Client, options client.ListOptions) (*client.ConfigList, error) {
+	all, err := c.ListConfig(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	if all.More && all.Revision != 0 && !options.Stale {
+		entries, revision, err := c.Coordination().List(ctx, options.Prefix)
+		all.Entries, all.Revision, all.More = all.Entries[:0], revision, false
+		for _, e := range entries {
+			all.Entries = append(all.Entries, client.ConfigEntry(e))
+		}
+		return all, err
+	}
+	for page := all; page.More && len(page.Entries) > 0; {
+		options.After = all.Entries[len(all.Entries)-1].Key
+		if page, err = c.ListConfig(ctx, options); err != nil {
+			return nil, err
+		}
+		all.Entries = append(all.Entries, page.Entries...)
+	}
+	all.More = false
+	return all, nil
 }
 
 func (a kvCommands) printChanged(changed *client.ConfigChanged, err error) error {

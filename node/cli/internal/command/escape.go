@@ -63,6 +63,14 @@ func (a *Program) write(text string) error {
 // must have whole characters.
 func Escaping(w io.Writer) io.Writer { return escaping{w} }
 
+// Unescaped returns the writer that was given to [Escaping], for the output of other programs.
+func Unescaped(w io.Writer) io.Writer {
+	if e, ok := w.(escaping); ok {
+		return e.to
+	}
+	return w
+}
+
 type escaping struct{ to io.Writer }
 
 func (e escaping) Write(b []byte) (int, error) {

@@ -23,7 +23,7 @@ func (a program) access() *cobra.Command {
 
 func (a program) accessCreate() *cobra.Command {
 	var readOnly, readStates bool
-	var kinds []string
+	var kinds, prefixes []string
 	var file string
 	c := &cobra.Command{
 		Use: "create NAME", Short: "Make a token for a user or a program", Args: cobra.ExactArgs(1),
@@ -31,14 +31,19 @@ func (a program) accessCreate() *cobra.Command {
 nodes (admin.token_file). The nodes read the file again when it changes. To
 revoke the token, remove its line.
 
-The token allows everything, unless it has --read-only or --kinds. With --kinds
-it sends the messages and follows the events that these kinds expose, and can do
-nothing else. With both it only follows their events.`,
+The token allows everything, unless it has --read-only, --kinds or --prefix.
+
+With --kinds it sends the messages and follows the events that these kinds
+expose, and can do nothing else. With --read-only it only follows their events.
+
+With --prefix it uses the configuration keys and locks whose names begin with
+the prefix, and the leases that were granted to NAME, and can do nothing else.
+With --read-only it only reads and watches these keys and locks.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := access.CheckName(args[0]); err != nil {
 				return command.Usage("%w", err)
 			}
-			role, err := roleOf(readOnly, readStates, kinds)
+			role, err := roleOf(readOnly, readStates, kinds, prefixes)
 			if err != nil {
 				return command.Usage("%w", err)
 			}
@@ -66,6 +71,7 @@ nothing else. With both it only follows their events.`,
 	}
 	c.Flags().BoolVar(&readOnly, "read-only", false, "allow only requests that change nothing")
 	c.Flags().StringArrayVar(&kinds, "kinds", nil, "limit the token to these `kinds`, separated by commas")
+	c.Flags().StringArrayVar(&prefixes, "prefix", nil, "limit the token to keys and locks with this `prefix`;\nmay be repeated")
 	c.Flags().BoolVar(&readStates, "read-states", false, "with --read-only or --kinds: also allow reading the\nkeys, states and events of kinds")
 	c.Flags().StringVar(&file, "file", "", "token file to add the hash to; then the output is only\nthe token")
 	return c
@@ -73,12 +79,16 @@ nothing else. With both it only follows their events.`,
 
 // roleOf returns the role for the flags. An empty list of kinds is an error, so that an unset
 // variable in a script doesn't make a token without limits.
-func roleOf(readOnly, readStates bool, lists []string) (access.Role, error) {
+func roleOf(readOnly, readStates bool, lists, prefixes []string) (access.Role, error) {
 	var kinds []string
 	for _, list := range lists {
 		kinds = append(kinds, strings.Split(list, ",")...)
 	}
 	switch {
+	case len(prefixes) > 0 && (readStates || len(kinds) > 0):
+		return "", errors.New("--prefix can't be combined with --kinds or --read-states: make two tokens")
+	case len(prefixes) > 0:
+		return access.KeyRole(readOnly, prefixes)
 	case readOnly:
 		return access.ReadOnly.With(readStates, kinds)
 	case len(kinds) > 0:
