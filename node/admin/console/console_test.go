@@ -190,7 +190,7 @@ func TestHandler(t *testing.T) {
 			}
 		}
 	}
-	if len(seen) != 11 { // index, style, seven scripts, icon, font
+	if len(seen) != 12 { // index, style, eight scripts, icon, font
 		t.Errorf("the page has %d files: %v", len(seen), seen)
 	}
 	for _, other := range [][2]string{{http.MethodPost, "/"}, {http.MethodGet, "/console/"}, {http.MethodGet, "/console/none.js"}, {http.MethodGet, "/v1/status"}} {

@@ -45,6 +45,16 @@ export async function get(path) {
   }
 }
 
+// attempt returns the answer of a request, or its error.
+export async function attempt(request) {
+  try {
+    return { answer: await request() };
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return { error };
+  }
+}
+
 // follow passes the events of the node to onEvent until signal is aborted. It connects again after an interruption, and continues after
 // the last event. It calls onConnected when it is connected, with true if the stream begins with the last events again, and onLost when the
 // connection is lost.

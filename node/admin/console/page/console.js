@@ -1,6 +1,7 @@
 // The state of the page. Answers of the API and the user change it, and render shows it.
 
 import { ApiError, follow, get, token } from "./api.js";
+import { coordinationActions, coordinationSection, newCoordination, readCoordination } from "./coordination.js";
 import { patch } from "./dom.js";
 import { insideActions, insideSection, readStats } from "./inside.js";
 import { addEvent, assignColors, collectionsOf, verdictOf } from "./model.js";
@@ -28,6 +29,7 @@ const state = {
   node: null, // that the user points to
   filter: "all",
   inside: null, // what was read of the selected durable kind
+  coordination: newCoordination(),
 };
 
 let drawn = false;
@@ -38,7 +40,7 @@ function render() {
   drawn = true;
   queueMicrotask(() => {
     drawn = false;
-    patch(document.getElementById("app"), page(state, insideSection(state)));
+    patch(document.getElementById("app"), page(state, [insideSection(state), coordinationSection(state)]));
     if (state.needsToken && document.activeElement === document.body) document.getElementById("token").focus();
     document.title = state.status && !state.error ? `${verdictOf(state.status).headline} – rivven` : "rivven";
   });
@@ -53,6 +55,7 @@ async function readState() {
   const selected = collections.find(({ id }) => id === state.selected) ?? collections[0];
   const durable = selected?.type === "kind" && status.kinds.some(({ name, type }) => name === selected.name && type === "durable");
   readStats(state, durable ? selected.name : undefined).then(render);
+  readCoordination(state).then(render);
   if (selected?.type === "kind") {
     const kind = await get(`v1/kinds/${encodeURIComponent(selected.name)}?stale=true`).catch(() => null);
     if (kind) state.kinds.set(selected.name, kind);
@@ -101,7 +104,7 @@ function refreshSoon() {
 function onUnauthorized() {
   state.refused = token.get() !== "";
   token.clear();
-  Object.assign(state, { needsToken: true, hasToken: false, error: null, status: null, inside: null });
+  Object.assign(state, { needsToken: true, hasToken: false, error: null, status: null, inside: null, coordination: newCoordination() });
   stopFollowing();
 }
 
@@ -137,6 +140,7 @@ function stopFollowing() {
 
 const actions = {
   ...insideActions(state),
+  ...coordinationActions(state),
   select(element) {
     state.selected = element.value;
     state.partition = null;

@@ -1,7 +1,7 @@
 // The section that looks into the selected durable kind. Its figures are read with the status. Keys, states and items are read only when the
 // user asks for them, because each such request is audited.
 
-import { ApiError, get } from "./api.js";
+import { ApiError, attempt, get } from "./api.js";
 import { h } from "./dom.js";
 import { command, fact, sentence } from "./views.js";
 
@@ -13,16 +13,6 @@ const views = { keys: "Keys", hot: "Hottest keys", stuck: "Stuck", items: "All i
 const places = { outbox: "Outbox", inbox: "Inbox", activities: "Activity", dead_letters: "Dead letter", reminders: "Reminder" };
 
 const pathOf = (inside, rest, query = {}) => `v1/kinds/${encodeURIComponent(inside.kind)}/${rest}?${new URLSearchParams(query)}`;
-
-// attempt returns the answer of a request, or its error.
-async function attempt(request) {
-  try {
-    return { answer: await request() };
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    return { error };
-  }
-}
 
 // readStats follows the selection, which may be no durable kind, and renews its figures.
 export async function readStats(state, kind) {
