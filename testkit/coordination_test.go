@@ -12,12 +12,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/coord"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
 
-// TestCoordination runs an app with transactions, watches, leases, locks and a semaphore on every
-// node, while nodes crash, pause, are cut off and have wrong clocks. Some seeds end with a restore.
+// TestCoordination runs an app with transactions, watches, leases, locks, a semaphore and a
+// singleton, while nodes crash, pause, are cut off and have wrong clocks. Some seeds end with a restore.
 func TestCoordination(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) }
 
 // varyCoordination has short worlds with few nodes and frequent faults, so that a seed is cheap.
@@ -49,6 +50,9 @@ func varyCoordination(r *rand.Rand, s *testkit.Scenario) {
 	}
 	c := &coordination{pauses: r.IntN(2), pausesUntil: s.For - 4*time.Second}
 	s.Setup, s.Serve = c.setup, c.serve
+	if r.IntN(2) == 0 { // its group makes a seed cost more
+		s.Kinds = []ringactor.Kind{c.singleton.kind(c)}
+	}
 }
 
 // coordination is the app of one seed, and what it has seen.
@@ -64,8 +68,9 @@ type coordination struct {
 	finishing, closing bool
 	over               bool // all checks of the first cluster have passed
 
-	keys  keyLoad
-	locks lockLoad
+	keys      keyLoad
+	locks     lockLoad
+	singleton singletonLoad
 }
 
 func (c *coordination) setup(w *testkit.World) {
@@ -79,6 +84,9 @@ func (c *coordination) setup(w *testkit.World) {
 		}
 	})
 	w.Eventually("coordination: the lock goes around again", time.Minute, c.locks.progress())
+	if c.singleton.coordination != nil {
+		w.Eventually("singleton: one is left, and it is not fenced", 2*time.Minute, c.singleton.progress())
+	}
 	w.Eventually("coordination: no claim is left behind", time.Minute, func(v testkit.View) error {
 		if c.finishing = true; v.Table().ClaimCount() > 0 || c.locks.busy > 0 {
 			return fmt.Errorf("%d claims are left, and %d tasks use a lock", v.Table().ClaimCount(), c.locks.busy)

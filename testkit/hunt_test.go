@@ -44,6 +44,7 @@ func TestHunt(t *testing.T) {
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
+	t.Run("ordinary", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary}) })
 }
 
 var lossy = testkit.NetModel{

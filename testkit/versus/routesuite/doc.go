@@ -7,6 +7,10 @@
 // the time at the first answer. In unavailable-after-cut it freezes that server instead, as if
 // its machine had fallen silent.
 //
+// The cases request send the same to ordinary actors, which run the same code as the grains in memory. In
+// singleton-after-kill nothing is sent: the client kills the server of an idle singleton, and stops the time when
+// its function begins on another one.
+//
 // Redis and PostgreSQL run as one server each, so they survive the end of a process but not the loss of a disk. The
 // durable actors have three copies, on this machine on the same disk.
 package routesuite

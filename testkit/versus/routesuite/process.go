@@ -73,15 +73,17 @@ func process(ctx context.Context, args []string) error {
 	}
 	var sample runner.Sample
 	switch j.Case {
-	case durable1:
+	case durable1, request1:
 		sample, err = load(ctx, request, 1, j.For)
 		sample.Value = float64(sample.P50.Nanoseconds()) / 1000
-	case durable64, transfer64:
+	case durable64, request64, transfer64:
 		if j.Case == transfer64 && j.System == rivven {
 			sample, err = transfers(ctx, request, j.For)
 		} else {
 			sample, err = load(ctx, request, 64, j.For)
 		}
+	case singleton:
+		sample, err = singletonOutage(ctx, j)
 	case afterKill:
 		sample, err = outage(ctx, request, (*os.Process).Kill)
 	case afterCut:

@@ -31,8 +31,13 @@ func numbers(options ...ringactor.KindOption) ringactor.Kind {
 // startNode starts a node that serves keys, or the client's.
 func startNode(ctx context.Context, j job) (ask, error) {
 	kind := numbers()
-	if j.System == onePartition {
+	switch {
+	case j.System == onePartition:
 		kind = numbers(ringactor.Partitions(1))
+	case j.Case == request1, j.Case == request64:
+		kind = ordinaryNumbers()
+	case j.Case == singleton:
+		kind = announcer(j)
 	}
 	options := []node.Option{node.WithLogger(zap.NewNop())}
 	if !j.isClient() {

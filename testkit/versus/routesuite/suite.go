@@ -26,6 +26,9 @@ const (
 	durable1   = "durable/1"
 	durable64  = "durable/64"
 	transfer64 = "transfer/64"
+	request1   = "request/1"
+	request64  = "request/64"
+	singleton  = "singleton-after-kill"
 	afterKill  = "unavailable-after-kill"
 	afterCut   = "unavailable-after-cut"
 )
@@ -43,7 +46,7 @@ func Suite() runner.Suite {
 	actorPath := "github.com/asynkron/protoactor-go"
 	systems := []runner.System{
 		{Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", actorPath, "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
-			Settings: "defaults: ringactor.Durable with 16 partitions and 3 replicas, each synced to disk by a majority before the answer; mutual TLS 1.3"},
+			Settings: "defaults: ringactor.Durable with 16 partitions and 3 replicas, each synced to disk by a majority before the answer; in request, ringactor.Actors with 16 partitions; mutual TLS 1.3"},
 		{Name: protoCluster, Modules: []string{actorPath},
 			Settings: clusterSettings + "; state in memory only, lost with its node"},
 		{Name: grainRedis, Modules: []string{actorPath, "github.com/redis/go-redis/v9"},
@@ -70,15 +73,18 @@ func Suite() runner.Suite {
 	}
 	throughput := maps.Clone(measures)
 	throughput[onePartition] = measure
-	outages := map[string]runner.Measure{rivven: measure, protoCluster: measure}
+	besideCluster := map[string]runner.Measure{rivven: measure, protoCluster: measure}
 	three := []runner.Limit{{Against: grainRedis, AtLeast: 3}, {Against: grainPostgres, AtLeast: 3}}
 	return runner.Suite{Name: "route", Process: process, Systems: systems, Cases: []runner.Case{
 		{Name: durable1, Unit: "µs", Measure: measures},
 		{Name: durable64, Unit: "per second", Measure: throughput, Limits: three},
+		{Name: request1, Unit: "µs", Measure: besideCluster},
+		{Name: request64, Unit: "per second", Measure: besideCluster, Limits: []runner.Limit{{Against: protoCluster, AtLeast: 1}}},
+		{Name: singleton, Unit: "ms", Measure: map[string]runner.Measure{rivven: measure}},
 		{Name: transfer64, Unit: "per second", Measure: map[string]runner.Measure{rivven: measure, noTransfer: measure},
 			Limits: []runner.Limit{{Against: noTransfer, AtLeast: 0.4}}},
-		{Name: afterKill, Unit: "ms", Measure: outages, Limits: []runner.Limit{{Against: protoCluster, AtMost: 0.1}}},
-		{Name: afterCut, Unit: "ms", Measure: outages},
+		{Name: afterKill, Unit: "ms", Measure: besideCluster, Limits: []runner.Limit{{Against: protoCluster, AtMost: 0.1}}},
+		{Name: afterCut, Unit: "ms", Measure: besideCluster},
 	}}
 }
 
@@ -90,6 +96,7 @@ type job struct {
 	Node         node.Config // of rivven
 	Members      []string    // where the members of protoactor's cluster find each other
 	Database     string      // address
+	Dir          string      // that all processes share
 }
 
 func (j job) isRivven() bool {
@@ -153,7 +160,7 @@ func measure(ctx context.Context, r runner.Round) (sample runner.Sample, err err
 func prepare(r runner.Round, dir string) ([]job, error) {
 	jobs := make([]job, servers+1)
 	for i := range jobs {
-		jobs[i] = job{System: r.System, Case: r.Case, For: r.For, Number: i}
+		jobs[i] = job{System: r.System, Case: r.Case, For: r.For, Number: i, Dir: dir}
 	}
 	if jobs[0].isRivven() {
 		configs, err := localnodes.Configs(dir, len(jobs))

@@ -33,6 +33,18 @@ func TestKeysAnswerAgainAfterTheirServerIsLost(t *testing.T) {
 	}
 }
 
+func TestOrdinaryActorsAndSingletonsAreMeasured(t *testing.T) {
+	if testing.Short() {
+		t.Skip("real processes: skipped with -short")
+	}
+	for _, name := range []string{request64, singleton} {
+		sample, err := measure(t.Context(), runner.Round{Suite: "route", Case: name, System: rivven, For: time.Second})
+		if err != nil || sample.Value <= 0 {
+			t.Errorf("%s: %v, %v", name, sample.Value, err)
+		}
+	}
+}
+
 func TestAllTransfersArrive(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real processes: skipped with -short")
