@@ -39,6 +39,12 @@
 // [Watch] follows events, [Scan] lists keys, and [Handler] serves both messages and events over
 // HTTP. [Apply] and [Read] send commands and queries to a [Machine].
 //
+// # Ordinary actors
+//
+// [Actors] places plain protoactor actors by key, with their state in memory, and [Singleton] and
+// [SingletonFunc] one in the cluster. [IdentityOf] has the key and a fencing token. Any actor can
+// [Subscribe] to a subject, and any code can [Publish] to it.
+//
 // # Errors
 //
 // After [ErrUnknownOutcome] a request may have taken effect; [WithRequestID] makes it safe to
