@@ -176,11 +176,11 @@ func (l *lockLoad) check(table metadata.State) {
 }
 
 // afterRestore takes the guard, which the backup may show as held.
-func (l *lockLoad) afterRestore(ctx context.Context, n *node.Node) error {
+func (l *lockLoad) afterRestore(ctx context.Context, n *node.Node) {
 	c := n.Coordination()
 	lease, err := c.Lease(ctx, time.Minute, "restored")
 	if l.expect(err); err != nil {
-		return nil
+		return
 	}
 	for other := range l.View().Table().Leases() {
 		l.Require("coordination: a restore ends all leases", other.GetName() == "restored", "%v is left", other)
@@ -188,7 +188,7 @@ func (l *lockLoad) afterRestore(ctx context.Context, n *node.Node) error {
 	if l.clockWasAhead { // then the operator has to give a floor
 		l.Sometimes("an operator raises the tokens", true)
 		if _, err := consensus.Reply[*consensus.Proposed](live.Ask(ctx, n.System(), n.Group(), consensus.NewPropose(&metadata.RaiseTokens{Floor: l.highest}))); err != nil {
-			return nil
+			return
 		}
 	}
 	floor := l.highest
@@ -198,5 +198,4 @@ func (l *lockLoad) afterRestore(ctx context.Context, n *node.Node) error {
 		l.Sometimes("a lock is granted after a restore", true)
 	}
 	l.expect(lease.Close(ctx))
-	return nil
 }

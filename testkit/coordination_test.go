@@ -19,7 +19,13 @@ import (
 
 // TestCoordination runs an app with transactions, watches, leases, locks, a semaphore and a
 // singleton, while nodes crash, pause, are cut off and have wrong clocks. Some seeds end with a restore.
-func TestCoordination(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) }
+func TestCoordination(t *testing.T) {
+	testkit.Run(t, testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) {
+		if varyCoordination(r, s); r.IntN(5) == 0 {
+			aimAtLeases(s)
+		}
+	}})
+}
 
 // varyCoordination has short worlds with few nodes and frequent faults, so that a seed is cheap.
 func varyCoordination(r *rand.Rand, s *testkit.Scenario) {
@@ -53,6 +59,40 @@ func varyCoordination(r *rand.Rand, s *testkit.Scenario) {
 	if r.IntN(2) == 0 { // its group makes a seed cost more
 		s.Kinds = []ringactor.Kind{c.singleton.kind(c)}
 	}
+}
+
+// aimAtLeases replaces the random faults by outages, one after the other.
+func aimAtLeases(s *testkit.Scenario) {
+	s.Nodes, s.Chaos, s.Limits.MetadataReplicas = 3, testkit.Plan{}, 0
+	setup, end := s.Setup, s.For
+	s.Setup = func(w *testkit.World) {
+		setup(w)
+		r := w.Rand("outages")
+		for at := 1500 * time.Millisecond; at+outageLength < end; at += outageLength + 500*time.Millisecond {
+			w.After(at, func() { outage(w, r) })
+		}
+	}
+}
+
+// outageLength is longer than a lease.
+const outageLength = 3500 * time.Millisecond
+
+// outage takes a node away, mostly the leader, while its clock is as slow as it may be beside the
+// others. A leader that is paused during the election still acts as one afterwards.
+func outage(w *testkit.World, r *rand.Rand) {
+	victim, _ := w.Leader()
+	if victim == nil || r.IntN(3) == 0 {
+		victim = w.Node(1 + r.IntN(3))
+	}
+	cut := r.IntN(3) > 0
+	victim.Skew(-10_000)
+	for _, n := range w.NodesWithout(victim) {
+		if n.Skew(10_000); cut {
+			w.Net().CutFor(victim.ID(), n.ID(), outageLength)
+			w.Net().CutFor(n.ID(), victim.ID(), outageLength)
+		}
+	}
+	victim.Pause(time.Duration(600+r.IntN(1800)) * time.Millisecond)
 }
 
 // coordination is the app of one seed, and what it has seen.
@@ -115,10 +155,10 @@ func (c *coordination) serve(ctx context.Context, running *node.Node) error {
 		c.cluster = running.ClusterID()
 	}
 	if c.over {
-		if running.ClusterID() == c.cluster {
-			return nil
+		if running.ClusterID() != c.cluster {
+			c.locks.afterRestore(ctx, running)
 		}
-		return c.locks.afterRestore(ctx, running)
+		return nil
 	}
 	n := c.nodeOf(running)
 	n.Go("writer", c.keys.write)
@@ -139,7 +179,7 @@ func (c *coordination) work(ctx context.Context, running *node.Node) {
 		c.pauses--
 		c.nodeOf(running).Pause(4 * time.Second)
 	}
-	c.pause(ctx, []time.Duration{20, 20, 200, 1000}[c.rand.IntN(4)]*time.Millisecond)
+	c.pause(ctx, time.Duration([]int{20, 20, 200, 1000}[c.rand.IntN(4)])*time.Millisecond)
 }
 
 // pause sleeps for a random time, and reports whether the task is to go on.

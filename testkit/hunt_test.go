@@ -44,6 +44,7 @@ func TestHunt(t *testing.T) {
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
+	t.Run("outages", func(t *testing.T) { testkit.Run(t, outagesHunt()) })
 	t.Run("ordinary", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary}) })
 }
 
@@ -486,4 +487,13 @@ func durableHunt() testkit.Scenario {
 		Limits:   node.Limits{Raft: func(c *raftactor.Config) { c.MaxPending = 2 }},
 		Workload: testkit.Workload{Sums: 20, Keys: 6, Rate: 200},
 	}
+}
+
+// outagesHunt has only those worlds of TestCoordination whose faults aim at leases.
+func outagesHunt() testkit.Scenario {
+	return testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) {
+		varyCoordination(r, s)
+		s.Workload = testkit.Workload{}
+		aimAtLeases(s)
+	}}
 }

@@ -1,7 +1,6 @@
 package coord
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -89,7 +88,11 @@ func patch(entries []Entry, updates []Update) []Entry {
 			}
 		}
 	}
-	return slices.SortedFunc(maps.Values(byKey), func(a, b Entry) int { return cmp.Compare(a.Key, b.Key) })
+	entries = entries[:0]
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		entries = append(entries, byKey[key])
+	}
+	return entries
 }
 
 // Watch returns the changes of the keys with a prefix after a revision, in order and without a gap.

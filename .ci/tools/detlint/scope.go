@@ -30,6 +30,7 @@ var exempt = []string{
 	"ringactor/internal/gateway/**", "ringactor/internal/inspect/**", // run on the goroutines of an HTTP server
 	"testkit/await/**",                                                           // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file.go", // the door to goroutines of app actors; their wall clock is the bubble's
+	"node/coord/context.go", // a context has a channel; it waits for none
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",
 }
