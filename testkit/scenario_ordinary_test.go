@@ -314,6 +314,22 @@ func TestScenarioOrdinaryHandOverLosesNothing(t *testing.T) {
 	})
 }
 
+// An actor that doesn't answer is stopped two seconds after its node has lost the partition.
+func TestScenarioOrdinaryGraceEnds(t *testing.T) {
+	playRooms(t, testkit.Scenario{}, nil, func(w *testkit.World, r *rooms, leader *testkit.Node) {
+		open := send(w, w.NodesWithout(leader)[0], r.kind, "a", wrapperspb.String("hold"))
+		w.RunFor(time.Second)
+		askPartition(w, "room", 0, &consensus.TransferLeadership{})
+		w.RunFor(1900 * time.Millisecond)
+		w.Require("only the busy actor is left", r.running["a"] == 1 && r.running["first"] == 0, "%v", r.running)
+		w.RunFor(200 * time.Millisecond)
+		w.Require("it is stopped", r.running["a"] == 0, "%v", r.running)
+		addTo(w, leader, r.kind, "a", 1, 1)
+		answered(w, open)
+		w.Require("its caller doesn't know the outcome", errors.Is(open.err, ringactor.ErrUnknownOutcome), "%+v", open)
+	})
+}
+
 // The answers of the leader get lost. First the link returns, then another node takes over.
 func TestScenarioOrdinaryRequestIsNotRepeated(t *testing.T) {
 	playRooms(t, testkit.Scenario{Nodes: 4}, nil, func(w *testkit.World, r *rooms, _ *testkit.Node) {
@@ -335,6 +351,31 @@ func TestScenarioOrdinaryRequestIsNotRepeated(t *testing.T) {
 		}
 		w.Require("some outcomes are unknown", r.requireAtMostOnce(w, "a", end()) > 0, "none is")
 		r.requireRisingTokens(w, "a", 3)
+	})
+}
+
+// An answer is on its way through another node while the direct link returns. It is sent only once.
+func TestScenarioOrdinaryAnswerThroughAnEarlierRelay(t *testing.T) {
+	playRooms(t, testkit.Scenario{Nodes: 4}, nil, func(w *testkit.World, r *rooms, _ *testkit.Node) {
+		move(w, r.kind, 1, 2, 3)
+		from, leader := w.Node(4), leaderOf(w, "room", 0)
+		lead(w, w.NodesWithout(from, leader)[0])
+		w.Net().Cut(from.ID(), leader.ID())
+		open := send(w, from, r.kind, "a", wrapperspb.String("hold"))
+		w.RunFor(2 * time.Second)
+		w.Require("the request is relayed", len(r.held) == 1, "%+v", open)
+		w.Net().ClearFaults()
+		var releases []func()
+		for _, relay := range w.NodesWithout(from, leader) {
+			releases = append(releases, w.Net().Hold(relay.ID(), from.ID()))
+		}
+		leader.System().Root.Send(r.held[0], wrapperspb.Int64(4))
+		addTo(w, from, r.kind, "b", 1, 1)
+		for _, release := range releases {
+			release()
+		}
+		answered(w, open)
+		w.Require("the answer arrives", open.sum == 4, "%+v", open)
 	})
 }
 

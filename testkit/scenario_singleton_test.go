@@ -113,10 +113,9 @@ func TestScenarioSingletonIsCutOff(t *testing.T) {
 	playSingleton(t, 3, func(w *testkit.World, s *singletonRuns, first *singletonRun) {
 		w.Require("the group is quiesced", status(first.node, s.kind, w).GetQuiesced(), "it isn't")
 		cut := w.Now()
-		second := s.next(6*time.Second, func() { w.Net().Isolate(first.node.ID()) })
+		second := s.next(4*time.Second, func() { w.Net().Isolate(first.node.ID()) })
 		w.RunFor(cut + 5*time.Second - w.Now())
 		w.Require("singleton: a cut-off one ends", first.ended != 0, "it still runs")
-		t.Logf("the next began after %v, the first ended after %v", second.began-cut, first.ended-cut)
 		w.Net().ClearFaults()
 		w.RunFor(5 * time.Second)
 		s.next(8*time.Second, func() { second.node.Pause(8 * time.Second) })

@@ -27,6 +27,7 @@ type relayRoute struct {
 	via      uint64        // the node of the relay; 0 while the stream is direct
 	asked    []uint64      // nodes through which the leader was asked during this stream
 	directAt time.Duration // when the leader was last asked directly
+	used     []uint64      // nodes that a stream has gone through
 }
 
 // nextHop returns the node that the stream is sent to.
@@ -68,6 +69,8 @@ func (p *partitionRoute) onRelayedAnswer(ctx actor.Context, via uint64, m *relay
 		if slices.Contains(p.relay.asked, via) && redirect.GetLeader().GetNodeId() == m.GetFrom() {
 			p.onLeaderReached(ctx, via, redirect)
 		}
+	case p.isOrdinary && m.GetReplies() != nil && slices.Contains(p.relay.used, via):
+		p.onReplies(ctx, m.GetFrom(), m.GetReplies()) // the server doesn't send them again
 	case via != p.relay.via:
 	case redirect != nil:
 		p.onRedirect(ctx, m.GetFrom(), redirect)
@@ -84,7 +87,9 @@ func (p *partitionRoute) onLeaderReached(ctx actor.Context, via uint64, m *durab
 		p.resendOverdue(ctx)
 	case p.search.rounds > 0 && m.GetTerm() >= p.term:
 		p.leader = m.GetLeader()
-		p.relay.via = via
+		if p.relay.via = via; !slices.Contains(p.relay.used, via) {
+			p.relay.used = append(p.relay.used, via)
+		}
 		p.connect(ctx, m.GetLeader(), m.GetTerm())
 	}
 }
