@@ -1,9 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
@@ -26,7 +29,39 @@ func (s configHandlers) getConfig(w http.ResponseWriter, r *http.Request) error 
 		return err
 	}
 	w.Header().Set("ETag", etag(entry.GetRevision()))
-	return s.answer(w, http.StatusOK, coordwire.Entry{Key: key, Value: coordwire.EncodeValue(entry.GetValue()), Revision: entry.GetRevision(), Lease: entry.GetLease()})
+	return s.answer(w, http.StatusOK, encodeEntry(entry))
+}
+
+// readKeys reads several keys, each on its own. A fault of a key is its result, and one of the
+// cluster that of the request, so that the client asks another node.
+func (s configHandlers) readKeys(w http.ResponseWriter, r *http.Request) error {
+	keys, allowed := r.URL.Query()["keys"], scopeOf(r)
+	if len(keys) == 0 || len(keys) > coordwire.MaxReads {
+		return invalid("parameter keys is given %d times, want 1 to %d", len(keys), coordwire.MaxReads)
+	}
+	out := coordwire.Reads[client.Error]{Results: make([]coordwire.Read[client.Error], len(keys))}
+	var queries []proto.Message
+	var results []*coordwire.Read[client.Error]
+	for i, key := range keys {
+		if err := cmp.Or(allowed.check(key), metadata.ValidConfigKey(key)); err != nil {
+			out.Results[i].Error = backend.APIError(err)
+			continue
+		}
+		queries, results = append(queries, &metadata.GetConfig{Key: key}), append(results, &out.Results[i])
+	}
+	entries, faults := backend.QueryAll[*metadata.ConfigEntry](r.Context(), s.backend, queries)
+	for i, result := range results {
+		if faults[i] == nil {
+			result.Entry = encodeEntry(entries[i])
+		} else if result.Error = backend.APIError(faults[i]); result.Error.Code != client.CodeNotFound {
+			return result.Error
+		}
+	}
+	return s.answer(w, http.StatusOK, out)
+}
+
+func encodeEntry(e *metadata.ConfigEntry) coordwire.Entry {
+	return coordwire.Entry{Key: e.GetKey(), Value: coordwire.EncodeValue(e.GetValue()), Revision: e.GetRevision(), Lease: e.GetLease()}
 }
 
 func (s configHandlers) putConfig(w http.ResponseWriter, r *http.Request) error {

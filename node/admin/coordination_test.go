@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -193,14 +194,18 @@ func testTokensAreLimitedToPrefixes(t *testing.T, shop *shoptest.Shop) {
 	if got := expect(shoptest.WorkerToken, 200, `POST /v1/keepalive {"leases":[FOREIGN,OWN]}`); got != `{"ttl_ms":[0,3600000]}`+"\n" {
 		t.Errorf("keep-alives of a foreign lease and an own one: %s", got)
 	}
-	if changes := must(root.Get(ctx, "jobs/1"))(t); changes.Lease != own.ID() {
-		t.Errorf("a refused request has changed %+v", changes)
+	must(root.Put(ctx, "hidden", []byte("secret")))(t)
+	if got := expect(shoptest.WatcherToken, 200, "GET /v1/read?keys=hidden&keys=jobs/1"); !strings.Contains(got, "forbidden") || !strings.Contains(got, "entry") {
+		t.Errorf("a foreign key and an own one: %s", got)
+	}
+	if entry := must(root.Get(ctx, "jobs/1"))(t); entry.Lease != own.ID() {
+		t.Errorf("a refused request has changed %+v", entry)
 	}
 	shared := must(foreign.Lock(ctx, "jobs/shared"))(t)
 	expect(shoptest.WorkerToken, 204, "DELETE /v1/locks/jobs/shared?lease=FOREIGN&number=2")
 	must(root.Txn(ctx, coord.Txn{If: []coord.Condition{shared.Held(), coord.Exists("secret")}, Then: []coord.Op{coord.Delete("none")}}))(t)
 
-	open := []string{"/v1/config", "/v1/watch", "/v1/changes", "/v1/txn", "/v1/leases", "/v1/keepalive", "/v1/locks", "/v1/kinds/openapi.json"}
+	open := []string{"/v1/config", "/v1/read", "/v1/watch", "/v1/changes", "/v1/txn", "/v1/leases", "/v1/keepalive", "/v1/locks", "/v1/kinds/openapi.json"}
 	for _, route := range append(newWorld(t).server.Routes(), "GET /debug/pprof/heap") {
 		_, path, _ := strings.Cut(route, " ")
 		if !slices.ContainsFunc(open, func(p string) bool { return strings.HasPrefix(path, p) }) && route != "POST /v1/join/{id}" {
@@ -224,6 +229,19 @@ func testLibraryOverHTTP(t *testing.T, shop *shoptest.Shop) {
 	if err != nil || len(entries) != 20 {
 		t.Fatalf("%d entries, %v", len(entries), err)
 	}
+	var readers sync.WaitGroup
+	for i := range 100 { // they share requests, and each gets its own result
+		readers.Go(func() {
+			key, want := fmt.Sprintf("lib/%02d", i), []error{nil, coord.ErrNotFound, coord.ErrInvalid}[min(i/20, 2)]
+			if i >= 40 {
+				key += "\xff"
+			}
+			if entry, err := c.Get(ctx, key); !errors.Is(err, want) || err == nil && (entry.Key != key || len(entry.Value) != len(big)) {
+				t.Errorf("%q: got %q, %v", key, entry.Key, err)
+			}
+		})
+	}
+	readers.Wait()
 	holder, waiter := shop.Lease("holder"), shop.Lease("waiter")
 	lock := must(holder.Campaign(ctx, "lib/leader", []byte{0xff}))(t)
 	if leader := must(c.Leader(ctx, "lib/leader"))(t); leader.Token != lock.Token() || string(leader.Value) != "\xff" {

@@ -40,6 +40,7 @@ var inputs = map[string]input{
 	"GET /v1/config/{key...}":        {query: []string{"stale"}},
 	"PUT /v1/config/{key...}":        {query: []string{"revision"}, body: true, conditional: true},
 	"DELETE /v1/config/{key...}":     {query: []string{"revision"}, conditional: true},
+	"GET /v1/read":                   {query: []string{"keys"}},
 	"GET /v1/events":                 {query: []string{"after", "tail", "follow"}},
 	"GET /v1/watch":                  {query: []string{"key", "prefix", "after", "follow"}},
 	"GET /v1/backup":                 {query: []string{"partial", "progress"}},
@@ -71,7 +72,7 @@ var inputs = map[string]input{
 }
 
 var (
-	listParameters = []string{"drain", "lost"}
+	listParameters = []string{"drain", "lost", "keys"}
 	// valueParameters would change something else than intended if empty counted as absent.
 	valueParameters = []string{"revision", "to", "replica", "number"}
 )

@@ -818,6 +818,20 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
+  /v1/read:
+    get:
+      summary: Read up to 32 keys, each linearizably. They may be of different revisions.
+      parameters:
+        - {name: keys, in: query, required: true, description: Once for each key., schema: {type: array, items: {type: string}, minItems: 1, maxItems: 32}}
+      responses:
+        "200":
+          description: For each key its entry, or an error such as not_found.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Reads"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
   /v1/txn:
     post:
       summary: Apply puts and deletions of keys at one revision, if all conditions are true.
@@ -2064,6 +2078,19 @@ components:
         more: {type: boolean, description: Whether further keys follow the last one.}
         revision: {type: integer, description: "Of this page. A watch after it misses no change of these keys."}
         cluster: {type: string, description: "The id of the cluster. A restore changes it, and uses revisions again."}
+    Reads:
+      type: object
+      additionalProperties: false
+      required: [results]
+      properties:
+        results:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            properties:
+              entry: {$ref: "#/components/schemas/ConfigEntry"}
+              error: {$ref: "#/components/schemas/Error"}
     Txn:
       type: object
       description: Keys and values have at most 512 KiB together.

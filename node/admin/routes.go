@@ -88,6 +88,7 @@ func (s *Server) routeTable() []route {
 		{http.MethodGet, configPath + "{key...}", configs.getConfig},
 		{http.MethodPut, configPath + "{key...}", configs.putConfig},
 		{http.MethodDelete, configPath + "{key...}", configs.deleteConfig},
+		{http.MethodGet, "/v1/read", configs.readKeys},
 		{http.MethodGet, "/v1/events", events.getEvents},
 		{http.MethodGet, "/v1/watch", events.watchConfig},
 		{http.MethodGet, "/v1/backup", backup.getBackup},

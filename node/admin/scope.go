@@ -15,7 +15,7 @@ import (
 // A token that is limited to prefixes may use only these paths. Their handlers must check each key,
 // lock and lease against scopeOf.
 var (
-	scopedPaths   = []string{"/v1/config", "/v1/watch", txnPath, changesPath, leasesPath, keepAlivePath, locksPath}
+	scopedPaths   = []string{"/v1/config", "/v1/read", "/v1/watch", txnPath, changesPath, leasesPath, keepAlivePath, locksPath}
 	scopedFolders = []string{configPath, leasesPath + "/", lockPath}
 )
 

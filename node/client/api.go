@@ -6,8 +6,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-
-	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 
 // Status returns the state of the cluster as seen by the node that answers.
@@ -84,26 +82,14 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 	return c.do(ctx, call{method: http.MethodDelete, path: "/v1/topics/" + segment(name), write: true}, nil)
 }
 
-// GetConfig reads a key, linearizably.
+// GetConfig reads a key, linearizably. Calls that overlap may share a request.
 func (c *Client) GetConfig(ctx context.Context, key string) (*ConfigEntry, error) {
-	return c.getConfig(ctx, key, nil)
+	return c.read(ctx, key)
 }
 
 // GetConfigStale reads a key from the replica of the node that answers. The value may be outdated.
 func (c *Client) GetConfigStale(ctx context.Context, key string) (*ConfigEntry, error) {
 	return c.getConfig(ctx, key, url.Values{"stale": {"true"}})
-}
-
-func (c *Client) getConfig(ctx context.Context, key string, query url.Values) (*ConfigEntry, error) {
-	in, err := get[coordwire.Entry](ctx, c, "/v1/config/"+segment(key), query)
-	if err != nil {
-		return nil, err
-	}
-	entry := new(ConfigEntry)
-	if err := entry.set(*in); err != nil {
-		return nil, &Error{Code: CodeUnreachable, Message: "the answer is none of this API: " + err.Error(), Cause: err}
-	}
-	return entry, nil
 }
 
 // PutConfig sets a key unconditionally.

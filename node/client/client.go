@@ -19,6 +19,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 
 const (
@@ -50,7 +52,8 @@ type Config struct {
 // Client sends requests to the admin API of a cluster's nodes. It is safe for concurrent use.
 type Client struct {
 	nodes
-	keepAlives keepAlives
+	keepAlives gatherer[renewal, int64]
+	reads      reads
 }
 
 // nodes sends requests to the nodes of a cluster.
@@ -85,7 +88,8 @@ func New(cfg Config) (*Client, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	c.calls = c.withoutTimeout()
-	c.keepAlives.nodes = &c.nodes
+	c.keepAlives = gatherer[renewal, int64]{most: coordwire.MaxKeepAlives, wait: keepAliveGatherTime, send: c.keepAlive}
+	c.reads.gatherer = gatherer[string, coordwire.Read[Error]]{most: coordwire.MaxReads, wait: readGatherTime, send: c.readAll}
 	var faults []error
 	for _, address := range cfg.Addresses {
 		base, err := parseBase(address, cfg.TLS != nil)
@@ -180,7 +184,7 @@ func (n *nodes) do(ctx context.Context, r call, out any) error {
 			n.preferred.Store(index)
 			return nil
 		}
-		if failure.Status == 0 && !errors.Is(ctx.Err(), context.Canceled) { // so that a silent node doesn't get the next request too
+		if failure.Status == 0 && !errors.Is(context.Cause(ctx), context.Canceled) { // so that a silent node doesn't get the next request too
 			n.preferred.CompareAndSwap(index, (index+1)%int64(len(n.bases)))
 		}
 		switch {

@@ -12,114 +12,41 @@ import (
 )
 
 const (
-	// gatherTime is the longest that keep-alives wait for the request before them.
-	gatherTime = 20 * time.Millisecond
+	// keepAliveGatherTime is the longest that keep-alives wait for the request before them.
+	keepAliveGatherTime = 20 * time.Millisecond
 	// maxHedgeDelay is the longest that a keep-alive waits for a node before it also asks the next.
 	maxHedgeDelay = time.Second
 	minHedgeDelay = 50 * time.Millisecond
 )
 
-// keepAlives gathers the keep-alives that come while a request is on its way into the next request.
-type keepAlives struct {
-	nodes *nodes
-
-	mu      sync.Mutex
-	queue   []*renewal // not sent yet
-	sending bool       // a goroutine empties the queue
-}
-
-// renewal is one request.
+// renewal is the keep-alive of one lease.
 type renewal struct {
-	ctx    context.Context // ends when no caller is left
-	cancel context.CancelFunc
-
-	// These are guarded by keepAlives.mu. Only callers changes once the renewal has left the queue.
-	leases     []uint64
+	lease      uint64
 	hedgeDelay time.Duration
-	callers    int
-
-	done   chan struct{}
-	answer coordwire.KeptAlive // once done is closed
-	err    *Error
 }
 
-func (k *keepAlives) renew(ctx context.Context, lease uint64) (time.Duration, error) {
-	r, index := k.join(ctx, lease)
-	select {
-	case <-r.done:
-	case <-ctx.Done():
-		k.leave(r)
-		return 0, &Error{Code: CodeUnreachable, Message: fmt.Sprintf("no node confirmed the keep-alive of lease %d: %v", lease, ctx.Err()), Cause: ctx.Err()}
+func (c *Client) renew(ctx context.Context, lease uint64) (time.Duration, error) {
+	r := renewal{lease: lease, hedgeDelay: maxHedgeDelay}
+	if deadline, ok := ctx.Deadline(); ok {
+		r.hedgeDelay = max(time.Until(deadline)/4, minHedgeDelay)
 	}
+	ttlMillis, failure := c.keepAlives.call(ctx, r)
 	switch {
-	case r.err != nil:
-		return 0, r.err
-	case r.answer.TTLMillis[index] == 0:
+	case failure != nil:
+		return 0, failure
+	case ttlMillis == 0:
 		return 0, &Error{Code: CodeLeaseEnded, Message: fmt.Sprintf("lease %d has ended, or never existed", lease)}
 	}
-	return time.Duration(r.answer.TTLMillis[index]) * time.Millisecond, nil
+	return time.Duration(ttlMillis) * time.Millisecond, nil
 }
 
-func (k *keepAlives) join(ctx context.Context, lease uint64) (r *renewal, index int) {
-	hedgeDelay := maxHedgeDelay
-	if deadline, ok := ctx.Deadline(); ok {
-		hedgeDelay = max(time.Until(deadline)/4, minHedgeDelay)
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if len(k.queue) > 0 {
-		r = k.queue[len(k.queue)-1]
-	}
-	if r == nil || len(r.leases) == coordwire.MaxKeepAlives || r.callers == 0 {
-		r = &renewal{hedgeDelay: maxHedgeDelay, done: make(chan struct{})}
-		r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx)) // AddHeaders may need its values
-		k.queue = append(k.queue, r)
-	}
-	r.leases = append(r.leases, lease)
-	r.hedgeDelay = min(r.hedgeDelay, hedgeDelay)
-	r.callers++
-	if !k.sending {
-		k.sending = true
-		go k.sendAll()
-	}
-	return r, len(r.leases) - 1
-}
-
-func (k *keepAlives) leave(r *renewal) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if r.callers--; r.callers == 0 {
-		r.cancel()
-	}
-}
-
-func (k *keepAlives) sendAll() {
-	for {
-		k.mu.Lock()
-		queue := k.queue
-		k.queue = nil
-		k.sending = len(queue) > 0
-		k.mu.Unlock()
-		if len(queue) == 0 {
-			return
-		}
-		for _, r := range queue {
-			go func() {
-				defer close(r.done)
-				defer r.cancel()
-				r.answer, r.err = k.nodes.keepAlive(r.ctx, r.leases, r.hedgeDelay)
-			}()
-		}
-		select {
-		case <-queue[0].done:
-		case <-time.After(gatherTime):
-		}
-	}
-}
-
-// keepAlive asks one node after the other, but waits only for hedgeDelay before it asks the next
+// keepAlive asks one node after the other, but waits only briefly before it asks the next
 // too. So a silent node costs no lease, and a slow cluster still gets all the time that there is.
-func (n *nodes) keepAlive(ctx context.Context, leases []uint64, hedgeDelay time.Duration) (coordwire.KeptAlive, *Error) {
+func (n *nodes) keepAlive(ctx context.Context, renewals []renewal) ([]int64, *Error) {
+	leases, hedgeDelay := make([]uint64, len(renewals)), maxHedgeDelay
+	for i, r := range renewals {
+		leases[i], hedgeDelay = r.lease, min(hedgeDelay, r.hedgeDelay)
+	}
 	type result struct {
 		index  int
 		answer coordwire.KeptAlive
@@ -145,20 +72,18 @@ func (n *nodes) keepAlive(ctx context.Context, leases []uint64, hedgeDelay time.
 		case got := <-results:
 			answered++
 			switch {
-			case got.err == nil && len(got.answer.TTLMillis) != len(leases):
-				return got.answer, &Error{Code: CodeInvalid, Message: fmt.Sprintf("%s: the answer is none of this API", n.bases[got.index])}
 			case got.err == nil:
 				if got.index != first {
 					n.preferred.Store(int64(got.index))
 					n.polls.abandon(first)
 				}
-				return got.answer, nil
+				return got.answer.TTLMillis, nil
 			case reported == nil || got.err.Code != CodeUnreachable:
 				reported = got.err
 			}
 		}
 	}
-	return coordwire.KeptAlive{}, reported
+	return nil, reported
 }
 
 // polls are the requests that wait in the nodes. Their silence is normal, so only the keep-alives

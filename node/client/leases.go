@@ -68,7 +68,7 @@ func (l Leases) Grant(ctx context.Context, ttl time.Duration, name string) (uint
 // KeepAlive renews a lease once, and returns its time to live, which counts from before the call.
 // Calls at the same time share a request.
 func (l Leases) KeepAlive(ctx context.Context, id uint64) (time.Duration, error) {
-	return l.client.keepAlives.renew(ctx, id)
+	return l.client.renew(ctx, id)
 }
 
 // Revoke ends a lease, deletes its keys, and passes its locks on. Its holder learns that at its next

@@ -58,3 +58,18 @@ type Entry struct {
 	Revision uint64 `json:"revision"`
 	Lease    uint64 `json:"lease,omitempty"`
 }
+
+// MaxReads is the number of keys in one GET /v1/read.
+const MaxReads = 32
+
+// Reads answers GET /v1/read, in the order of its keys. E is client.Error, whose package imports this
+// one.
+type Reads[E any] struct {
+	Results []Read[E] `json:"results"`
+}
+
+// Read has an entry, or else why its key can't be read.
+type Read[E any] struct {
+	Entry Entry `json:"entry,omitzero"`
+	Error *E    `json:"error,omitempty"`
+}

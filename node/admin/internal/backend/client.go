@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -44,6 +45,17 @@ func Query[T proto.Message](ctx context.Context, c *Client, request proto.Messag
 	res, _, err := c.askUntilFinal(ctx, newQuery(request, stale))
 	out, err := consensus.Reply[T](res, err)
 	return out, readError(err)
+}
+
+// QueryAll sends linearizable queries at the same time, so that they share a round of the group.
+func QueryAll[T proto.Message](ctx context.Context, c *Client, requests []proto.Message) ([]T, []error) {
+	results, faults := make([]T, len(requests)), make([]error, len(requests))
+	var running sync.WaitGroup
+	for i, request := range requests {
+		running.Go(func() { results[i], faults[i] = Query[T](ctx, c, request, false) })
+	}
+	running.Wait()
+	return results, faults
 }
 
 func newQuery(request proto.Message, stale bool) *consensus.Query {

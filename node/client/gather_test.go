@@ -148,3 +148,33 @@ func TestNodeOfAnOlderVersionIsUnsupported(t *testing.T) {
 		}
 	}
 }
+
+// The first read is held back, so that the second overlaps it.
+func TestReadsThatOverlap(t *testing.T) {
+	for name, several := range map[string]string{
+		"shared":     `{"results":[{"entry":{"key":"b","value":"shared","revision":1}}]}`,
+		"older node": "",
+	} {
+		inside, leave := make(chan struct{}), make(chan struct{})
+		c := clientOfHandlers(t, time.Hour, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == "/v1/config/a":
+				close(inside)
+				<-leave
+			case r.URL.Path == "/v1/config/b":
+				fmt.Fprint(w, `{"key":"b","value":"older node","revision":1}`)
+			case several == "":
+				w.WriteHeader(http.StatusNotFound)
+				fmt.Fprint(w, `{"code":"not_found","message":"no such path: see openapi.yaml for the list"}`)
+			default:
+				fmt.Fprint(w, several)
+			}
+		})
+		go c.GetConfig(t.Context(), "a")
+		<-inside
+		if entry, err := c.GetConfig(t.Context(), "b"); err != nil || string(entry.Value) != name {
+			t.Errorf("%s: %+v, %v", name, entry, err)
+		}
+		close(leave)
+	}
+}
