@@ -49,6 +49,11 @@ func (p tablePrinter) rows(s Suite, c Case, rows []Row) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
+	for _, r := range rows {
+		if r.CPU > 0 {
+			_, _ = fmt.Fprintf(p.out, "  %s: %s µs of processor time for each, in servers and clients\n", r.System, short(r.CPU))
+		}
+	}
 	for _, verdict := range verdicts(s, c, rows) {
 		_, _ = fmt.Fprintln(p.out, "  "+verdict)
 	}

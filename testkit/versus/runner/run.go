@@ -93,6 +93,7 @@ func row(suite string, c Case, system string, samples []Sample) Row {
 	if p99 := median(column(samples, func(s Sample) float64 { return milliseconds(s.P99) })); p99 > 0 {
 		r.P99 = &p99
 	}
+	r.CPU = median(column(samples, func(s Sample) float64 { return 1000 * milliseconds(s.CPU) }))
 	return r
 }
 

@@ -57,6 +57,7 @@ type Round struct {
 type Sample struct {
 	Value    float64
 	P50, P99 time.Duration // zero where the case has none
+	CPU      time.Duration // processor time of all processes for one operation; zero if it isn't measured
 }
 
 // Row is the figure of one system in one case, in the form that -o json prints.
@@ -68,6 +69,7 @@ type Row struct {
 	Unit   string   `json:"unit"`
 	P50    *float64 `json:"p50_ms"` // null where the case has none
 	P99    *float64 `json:"p99_ms"`
+	CPU    float64  `json:"cpu_us,omitempty"` // for one operation
 
 	Low, High float64 `json:"-"` // of the rounds' values
 }

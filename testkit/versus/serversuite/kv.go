@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -23,12 +25,15 @@ import (
 
 const (
 	valueBytes       = 128
+	maxCallers       = 64
 	callersPerClient = 10 // as in etcd's published benchmark
 )
 
-// KV returns the suite "kv": writes and linearizable reads of keys through the public client API. The clients run in a process of their own.
+// KV returns the suite "kv": writes, linearizable reads, transactions, keep-alives and hand-overs of a
+// lock through the public client API. The clients run in a process of their own.
 func KV() runner.Suite {
 	measures := map[string]runner.Measure{rivven: measureKV, etcd: measureKV}
+	withoutConsul := maps.Clone(measures)
 	all := systems(rivven, etcd, consul)
 	if _, err := exec.LookPath(consul); err != nil {
 		all[2].Settings = "left out: the program consul is not installed"
@@ -40,6 +45,9 @@ func KV() runner.Suite {
 		{Name: "put/1", Unit: "1/s", Measure: measures, Limits: limits},
 		{Name: "put/64", Unit: "1/s", Measure: measures, Limits: limits},
 		{Name: "get/64", Unit: "1/s", Measure: measures, Limits: limits},
+		{Name: "txn/64", Unit: "1/s", Measure: withoutConsul, Limits: limits},
+		{Name: "keepalive/10000", Unit: "1/s", Measure: withoutConsul, Limits: limits},
+		{Name: "handover/64", Unit: "1/s", Measure: withoutConsul, Limits: limits},
 	}}
 }
 
@@ -48,6 +56,7 @@ type job struct {
 	System, Case string
 	For          time.Duration
 	Addresses    []string
+	Servers      []int // the ids of their processes
 }
 
 func measureKV(ctx context.Context, r runner.Round) (sample runner.Sample, err error) {
@@ -56,7 +65,11 @@ func measureKV(ctx context.Context, r runner.Round) (sample runner.Sample, err e
 		return sample, err
 	}
 	defer s.stop()
-	text, err := json.Marshal(job{System: r.System, Case: r.Case, For: r.For, Addresses: s.addresses})
+	j := job{System: r.System, Case: r.Case, For: r.For, Addresses: s.addresses}
+	for _, c := range s.commands {
+		j.Servers = append(j.Servers, c.Process.Pid)
+	}
+	text, err := json.Marshal(j)
 	if err != nil {
 		return sample, err
 	}
@@ -74,8 +87,9 @@ func measureKV(ctx context.Context, r runner.Round) (sample runner.Sample, err e
 
 // store is a client of one system.
 type store struct {
-	put func(ctx context.Context, key string, value []byte) error
-	get func(ctx context.Context, key string) error
+	put          func(ctx context.Context, key string, value []byte) error
+	get          func(ctx context.Context, key string) error
+	coordination coordination // nil for Consul
 }
 
 func open(system string, addresses []string) (store, error) {
@@ -83,6 +97,7 @@ func open(system string, addresses []string) (store, error) {
 	case rivven:
 		c, err := client.New(client.Config{Addresses: addresses})
 		return store{
+			coordination: rivvenCoordination{c},
 			put: func(ctx context.Context, key string, value []byte) error {
 				_, err := c.PutConfig(ctx, key, value)
 				return err
@@ -95,6 +110,7 @@ func open(system string, addresses []string) (store, error) {
 	case etcd:
 		c, err := clientv3.New(clientv3.Config{Endpoints: addresses, DialTimeout: readyTimeout})
 		return store{
+			coordination: etcdCoordination{c},
 			put: func(ctx context.Context, key string, value []byte) error {
 				_, err := c.Put(ctx, key, string(value))
 				return err
@@ -134,10 +150,11 @@ func process(ctx context.Context, args []string) error {
 		return err
 	}
 	operation, count, _ := strings.Cut(j.Case, "/")
-	callers, err := strconv.Atoi(count)
+	size, err := strconv.Atoi(count)
 	if err != nil {
 		return fmt.Errorf("case %s: %w", j.Case, err)
 	}
+	callers := min(size, maxCallers)
 	var clients []store
 	for range (callers + callersPerClient - 1) / callersPerClient {
 		s, err := open(j.System, j.Addresses)
@@ -146,23 +163,44 @@ func process(ctx context.Context, args []string) error {
 		}
 		clients = append(clients, s)
 	}
-	request := func(ctx context.Context, caller int) error {
+	requests := make([]request, callers)
+	for caller := range callers {
 		s, key := clients[caller/callersPerClient], fmt.Sprintf("key%d", caller)
-		if operation == "get" {
-			return s.get(ctx, key)
+		// Each key exists before the measurement.
+		if err := insist(ctx, func() error { return s.put(ctx, key, make([]byte, valueBytes)) }); err != nil {
+			return err
 		}
-		return s.put(ctx, key, make([]byte, valueBytes))
-	}
-	for caller := range callers { // each key exists before the measurement
-		if err := insist(ctx, func() error { return clients[0].put(ctx, fmt.Sprintf("key%d", caller), make([]byte, valueBytes)) }); err != nil {
+		share := (size + caller) / callers // they add up to size
+		if err := insist(ctx, func() (err error) {
+			requests[caller], err = s.prepare(ctx, operation, key, share)
+			return err
+		}); err != nil {
 			return err
 		}
 	}
-	sample, err := load(ctx, request, callers, j.For)
+	sample, err := load(ctx, requests, j.For, append(j.Servers, os.Getpid()))
 	if err != nil {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(sample)
+}
+
+// request is what one caller repeats. It returns how many operations it has done.
+type request func(ctx context.Context) (int, error)
+
+// prepare returns the request of a caller that has a key of its own, and a share of the leases.
+func (s store) prepare(ctx context.Context, operation, key string, leases int) (request, error) {
+	switch operation {
+	case "get":
+		return func(ctx context.Context) (int, error) { return 1, s.get(ctx, key) }, nil
+	case "txn":
+		return transactions(s.coordination, "txn/"+key), nil
+	case "keepalive":
+		return keepAlives(ctx, s.coordination, leases)
+	case "handover":
+		return handOvers(ctx, s.coordination)
+	}
+	return func(ctx context.Context) (int, error) { return 1, s.put(ctx, key, make([]byte, valueBytes)) }, nil
 }
 
 // insist repeats a request until the cluster answers for the first time.
@@ -177,24 +215,32 @@ func insist(ctx context.Context, request func() error) error {
 	}
 }
 
-// load lets each caller send one request after the other, and counts the answers after a warm-up.
-func load(ctx context.Context, request func(ctx context.Context, caller int) error, callers int, d time.Duration) (runner.Sample, error) {
+// load lets each caller send one request after the other, and counts the operations after a warm-up.
+// Where it can, it also measures the processor time of the processes.
+func load(ctx context.Context, requests []request, d time.Duration, processes []int) (runner.Sample, error) {
 	begin := time.Now().Add(max(d/3, 150*time.Millisecond))
 	end := begin.Add(d)
-	times, errs := make([][]time.Duration, callers), make([]error, callers)
+	times, errs := make([][]time.Duration, len(requests)), make([]error, len(requests))
+	var operations atomic.Int64
 	var running sync.WaitGroup
-	for i := range callers {
+	for i, request := range requests {
 		running.Go(func() {
 			for sent := time.Now(); sent.Before(end); sent = time.Now() {
-				if errs[i] = request(ctx, i); errs[i] != nil {
+				var done int
+				if done, errs[i] = request(ctx); errs[i] != nil {
 					return
 				}
 				if answered := time.Now(); answered.After(begin) && answered.Before(end) {
 					times[i] = append(times[i], answered.Sub(sent))
+					operations.Add(int64(done))
 				}
 			}
 		})
 	}
+	time.Sleep(time.Until(begin))
+	before := cpuOf(processes)
+	time.Sleep(time.Until(end))
+	used := cpuOf(processes) - before
 	running.Wait()
 	for _, err := range errs {
 		if err != nil {
@@ -202,5 +248,17 @@ func load(ctx context.Context, request func(ctx context.Context, caller int) err
 		}
 	}
 	all := slices.Concat(times...)
-	return runner.Sample{Value: float64(len(all)) / d.Seconds(), P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99)}, nil
+	return runner.Sample{
+		Value: float64(operations.Load()) / d.Seconds(), P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99),
+		CPU: used / time.Duration(max(operations.Load(), 1)),
+	}, nil
+}
+
+// cpuOf returns the processor time of processes, and 0 on other systems than Linux.
+func cpuOf(processes []int) (sum time.Duration) {
+	for _, p := range processes {
+		seconds, _ := cpuSeconds(p)
+		sum += time.Duration(seconds * float64(time.Second))
+	}
+	return sum
 }

@@ -10,12 +10,8 @@ import (
 
 func TestLoadReportsErrors(t *testing.T) {
 	lost := errors.New("lost")
-	if _, err := load(t.Context(), func(_ context.Context, caller int) error {
-		if caller == 1 {
-			return lost
-		}
-		return nil
-	}, 2, 20*time.Millisecond); !errors.Is(err, lost) {
+	requests := []request{func(context.Context) (int, error) { return 1, nil }, func(context.Context) (int, error) { return 0, lost }}
+	if _, err := load(t.Context(), requests, 20*time.Millisecond, nil); !errors.Is(err, lost) {
 		t.Errorf("error %v, want %v", err, lost)
 	}
 }
