@@ -25,7 +25,8 @@ func TestDocs(t *testing.T) {
 	t.Run("links", checkLinks)
 	t.Run("names", checkNamesInDocs)
 	t.Run("tutorial", runTutorial)
-	t.Run("examples", runExamples)
+	t.Run("examples", func(t *testing.T) { runPage(t, "examples.md") })
+	t.Run("coordination", func(t *testing.T) { runPage(t, "coordination.md") })
 }
 
 // tutorialCommands returns the blocks of a page that pass a filter as a script, and what it must
@@ -92,10 +93,10 @@ func runTutorial(t *testing.T) {
 	}
 }
 
-// runExamples uses the apps in node/examples as their page says.
-func runExamples(t *testing.T) {
+// runPage runs the commands of a page that needs no other. Its Go is for reading.
+func runPage(t *testing.T, page string) {
 	needPrograms(t, "curl")
-	script, want := tutorialCommands(t, "examples.md", func(readmeBlock) bool { return true })
+	script, want := tutorialCommands(t, page, func(b readmeBlock) bool { return b.language != "go" })
 	out := runCommands(t, script)
 	for _, text := range want {
 		if !strings.Contains(out, strings.TrimSpace(text)) {
