@@ -184,8 +184,9 @@ func (n *nodes) do(ctx context.Context, r call, out any) error {
 			n.preferred.Store(index)
 			return nil
 		}
-		if failure.Status == 0 && !errors.Is(context.Cause(ctx), context.Canceled) { // so that a silent node doesn't get the next request too
-			n.preferred.CompareAndSwap(index, (index+1)%int64(len(n.bases)))
+		gaveUp := errors.Is(context.Cause(ctx), context.Canceled) || r.wait > 0 && ctx.Err() != nil
+		if failure.Status == 0 && !gaveUp {
+			n.leave(int(index), int(index+1)%len(n.bases))
 		}
 		switch {
 		case reported != nil && reported.Code == CodeUnknownOutcome && failure.Code.isTemporary(): // the earlier attempt may take effect
@@ -199,6 +200,13 @@ func (n *nodes) do(ctx context.Context, r call, out any) error {
 		}
 	}
 	return reported
+}
+
+// leave sends the next requests to another node, and also those that wait in the silent one.
+func (n *nodes) leave(silent, next int) {
+	if silent != next && n.preferred.CompareAndSwap(int64(silent), int64(next)) {
+		n.polls.abandon(silent)
+	}
 }
 
 func (n *nodes) attempt(ctx context.Context, node int, r call, body []byte, out any) *Error {

@@ -40,8 +40,8 @@ func (c *Client) renew(ctx context.Context, lease uint64) (time.Duration, error)
 	return time.Duration(ttlMillis) * time.Millisecond, nil
 }
 
-// keepAlive asks one node after the other, but waits only briefly before it asks the next
-// too. So a silent node costs no lease, and a slow cluster still gets all the time that there is.
+// keepAlive asks one node after the other, but waits only briefly before it asks the next too. So a
+// silent node costs no lease, and a slow cluster still gets all the time that there is.
 func (n *nodes) keepAlive(ctx context.Context, renewals []renewal) ([]int64, *Error) {
 	leases, hedgeDelay := make([]uint64, len(renewals)), maxHedgeDelay
 	for i, r := range renewals {
@@ -73,10 +73,7 @@ func (n *nodes) keepAlive(ctx context.Context, renewals []renewal) ([]int64, *Er
 			answered++
 			switch {
 			case got.err == nil:
-				if got.index != first {
-					n.preferred.Store(int64(got.index))
-					n.polls.abandon(first)
-				}
+				n.leave(first, got.index)
 				return got.answer.TTLMillis, nil
 			case reported == nil || got.err.Code != CodeUnreachable:
 				reported = got.err
@@ -86,7 +83,7 @@ func (n *nodes) keepAlive(ctx context.Context, renewals []renewal) ([]int64, *Er
 	return nil, reported
 }
 
-// polls are the requests that wait in the nodes. Their silence is normal, so only the keep-alives
+// polls are the requests that wait in the nodes. Their silence is normal, so only other requests
 // notice that such a node is lost. A lock that was granted meanwhile would be held, but not used.
 type polls struct {
 	mu     sync.Mutex
