@@ -59,6 +59,7 @@ type appCluster struct {
 	api      *client.Client
 	http     *http.Client
 	calls    atomic.Uint32
+	holders  sync.Map // of incrementLocked, by key
 }
 
 func newAppCluster(t *testing.T, count int) *appCluster {

@@ -49,6 +49,7 @@ var stateSorts = []stateSort{
 	{name: "named-reminder", level: 3, items: 2, write: writeSchedule, check: checkSchedule},
 	{name: "event", level: 3, items: 4, write: writeEvents, check: readFrom("resume")},
 	{name: "scan", level: 3, items: 1, write: writeScanned, check: checkScanned},
+	{name: "lease", level: 3, items: 2, write: writeLease, check: checkLease, increment: incrementLocked},
 }
 
 // batch is a set of items of all sorts that a feature level has.
@@ -117,6 +118,13 @@ func checkKey(ctx context.Context, c *appCluster, i item) error {
 }
 
 func incrementKey(ctx context.Context, c *appCluster, i item) (int64, error) {
+	return incrementWith(ctx, c, i, func(value []byte, revision uint64) error {
+		_, err := c.api.CompareAndSetConfig(ctx, i.key, value, revision)
+		return err
+	})
+}
+
+func incrementWith(ctx context.Context, c *appCluster, i item, write func(value []byte, revision uint64) error) (int64, error) {
 	entry, err := c.api.GetConfig(ctx, i.key)
 	if failure, ok := errors.AsType[*client.Error](err); ok && failure.Code == client.CodeNotFound {
 		entry = &client.ConfigEntry{Value: []byte("0 0")}
@@ -127,8 +135,7 @@ func incrementKey(ctx context.Context, c *appCluster, i item) (int64, error) {
 	if _, err := fmt.Sscan(string(entry.Value), &sum, &last); err != nil || last == i.value {
 		return sum, err
 	}
-	_, err = c.api.CompareAndSetConfig(ctx, i.key, fmt.Append(nil, sum+1, i.value), entry.Revision)
-	return sum + 1, err
+	return sum + 1, write(fmt.Append(nil, sum+1, i.value), entry.Revision)
 }
 
 func writeTopic(ctx context.Context, c *appCluster, i item) error {
