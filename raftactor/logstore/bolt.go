@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
 )
 
 // maxRecord is the size at which a new record begins. A larger entry has a record of its own.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
 )
 
 // filledFile is a file of so many commits of so many small entries.

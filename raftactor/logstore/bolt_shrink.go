@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
 )
 
 const (

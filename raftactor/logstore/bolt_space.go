@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
 )
 
 // onlyShrinks reports whether ops contain no entries.

@@ -23,6 +23,20 @@ type SnapshotRef struct {
 	Checksum uint64 // CRC-64/ECMA of the data
 }
 
+// checkpointMark is a stored format: the Checksum of a checkpoint. It spells RVCHECK1.
+const checkpointMark = 0x5256434845434b31
+
+// IsCheckpoint reports whether the state is not in a snapshot file, but in the group's state file.
+// Size is an estimate then. Such a reference never leaves its node.
+func (r *SnapshotRef) IsCheckpoint() bool { return r != nil && r.Checksum == checkpointMark }
+
+// AsCheckpoint returns the reference of a checkpoint at the same index, for a state of about a size.
+func (r *SnapshotRef) AsCheckpoint(size uint64) *SnapshotRef {
+	c := *r
+	c.Size, c.Checksum = max(size, 1), checkpointMark
+	return &c
+}
+
 // Limits of a reference that is read from a file or received from a peer.
 const (
 	maxConfStateBytes = 64 << 10

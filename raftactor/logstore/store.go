@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
 )
 
 // Identity describes to which node and cluster a data directory belongs. It is written at the first start and checked at every open.

@@ -16,7 +16,7 @@ const module = "github.com/hupe1980/rivven-cluster"
 var deterministic = []string{
 	"node/internal/backup/**", "node/internal/survey/**",
 	"actors/**", "raftactor/**", "swimactor/**", "ringactor/**", "remote/**", "node/bootstrap/**", "testkit/**",
-	"node/internal/repair/**", "node/internal/coordinator/**", "node/coord/**",
+	"node/internal/repair/**", "node/internal/coordinator/**", "node/coord/**", "internal/**",
 }
 
 // exempt lists files that the simulator replaces, or that it does not run.
@@ -25,11 +25,12 @@ var exempt = []string{
 	"remote/internal/quictransport/**", "remote/certs/**", // behind the seam of transports
 	"raftactor/logstore/bolt*.go", "raftactor/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
 	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
+	"internal/boltfile/**", "internal/filesystem/**", "internal/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"raftactor/logstore/storetest/**",                                                                 // tests stores that do real I/O
 	"testkit/run.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/gateway/**", "ringactor/internal/inspect/**", // run on the goroutines of an HTTP server
-	"testkit/await/**",                                                           // tests of goroutines wait with it
-	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file.go", // the door to goroutines of app actors; their wall clock is the bubble's
+	"testkit/await/**",                                                            // tests of goroutines wait with it
+	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
 	"node/coord/context.go", // a context has a channel; it waits for none
 	// They schedule the goroutines of tasks.
 	"testkit/world/task.go", "testkit/world/wait.go", "testkit/world/context.go", "testkit/world/content.go",

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
 )
 
 func ExampleOpen() {

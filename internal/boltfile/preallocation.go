@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
 )
 
 // Preallocation extends the file with zeros beyond the pages that bbolt uses, and a commit needs no new blocks. So a full

@@ -1,4 +1,4 @@
-// Package filesystem has the calls for the log store's files that differ between operating systems: [Lock] keeps other processes out, [SyncDir] makes a
+// Package filesystem has the calls for a node's files that differ between operating systems: [Lock] keeps other processes out, [SyncDir] makes a
 // rename durable, [Free] and [FreeAt] return the space that is left, [Extend] reserves some, and [IsNoSpace] recognizes a full disk.
 package filesystem
 

@@ -33,7 +33,7 @@ type Pages struct {
 	seen []uint64 // a bit for each page
 }
 
-type meta struct{ root, hwm, txid uint64 }
+type meta struct{ root, freelist, hwm, txid uint64 }
 
 // DamageError says what is wrong with a file.
 type DamageError struct{ detail string }
@@ -47,6 +47,14 @@ func damage(format string, args ...any) error {
 // Open reads the meta pages of a file and selects that of the last commit. A meta page fits into one sector and can't be torn, so an invalid one means damage.
 // bbolt would use the other one and silently lose the last commit.
 func Open(file io.ReaderAt, size int64) (*Pages, error) {
+	m, err := lastMeta(file, size)
+	if err != nil {
+		return nil, err
+	}
+	return &Pages{file: file, size: size, hwm: m.hwm, root: m.root, seen: make([]uint64, m.hwm/64+1)}, nil
+}
+
+func lastMeta(file io.ReaderAt, size int64) (*meta, error) {
 	var metas [2]meta
 	for i := range metas {
 		buf := make([]byte, pageHead+metaBytes)
@@ -60,7 +68,7 @@ func Open(file io.ReaderAt, size int64) (*Pages, error) {
 		if u32(m) != boltMagic || u32(m[4:]) != boltVersion || u32(m[8:]) != PageSize || u64(m[56:]) != sum.Sum64() {
 			return nil, damage("meta page %d has a wrong checksum", i)
 		}
-		metas[i] = meta{root: u64(m[16:]), hwm: u64(m[40:]), txid: u64(m[48:])}
+		metas[i] = meta{root: u64(m[16:]), freelist: u64(m[32:]), hwm: u64(m[40:]), txid: u64(m[48:])}
 	}
 	m, old := metas[0], metas[1]
 	if old.txid > m.txid {
@@ -72,7 +80,7 @@ func Open(file io.ReaderAt, size int64) (*Pages, error) {
 	if m.hwm > uint64(size)/PageSize || m.hwm < 4 {
 		return nil, damage("%d pages in use in a file of %d bytes", m.hwm, size)
 	}
-	return &Pages{file: file, size: size, hwm: m.hwm, root: m.root, seen: make([]uint64, m.hwm/64+1)}, nil
+	return &m, nil
 }
 
 // Used returns how many bytes of the file are in use.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
 )
 
 func ExampleLock() {
