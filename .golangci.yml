@@ -120,6 +120,7 @@ linters:
           files: ["**/raftactor/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -191,6 +192,8 @@ linters:
           files: ["**/raftactor/applier/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/stored$
             - github.com/hupe1980/rivven-cluster/raftactor/internal/answers$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
@@ -206,6 +209,7 @@ linters:
           files: ["**/raftactor/hosting/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/partition$
@@ -222,6 +226,8 @@ linters:
           files: ["**/raftactor/logstore/**", "!**/raftactor/logstore/storetest/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/boltfile$
+            - github.com/hupe1980/rivven-cluster/internal/filesystem$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -241,6 +247,7 @@ linters:
           files: ["**/raftactor/snapshots/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore$
             - github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb$
@@ -512,6 +519,8 @@ linters:
           files: ["**/testkit/disk/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/checkpoint
+            - github.com/hupe1980/rivven-cluster/internal/stored$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore$
             - github.com/hupe1980/rivven-cluster/raftactor/snapshots$

@@ -51,7 +51,10 @@ var laws = []law{
 	{"actors/consensus", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/membership", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/partition", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
-	{"raftactor", allow(actors, protoactor, zap, protobuf, etcdRaft), nil, "subsystems meet through the messages under actors/, node wires them"},
+	{"internal/stored", nil, nil, "machines and the store of checkpoints meet here, and know nothing else of each other"},
+	{"internal/checkpoint", allow([]string{"actors", "internal/stored", "raftactor/logstore"}, protobuf), nil, "checkpoints are of any machine, and their files lie behind a seam"},
+	{"internal/checkpoint/statefile", allow([]string{"actors", "internal/boltfile", "internal/checkpoint", "internal/filesystem", "internal/stored", "raftactor/logstore"}, bbolt), nil, "a file of records knows no machine"},
+	{"raftactor", allow([]string{"internal/checkpoint"}, actors, protoactor, zap, protobuf, etcdRaft), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"raftactor/wire", allow([]string{"actors/consensus", "raftactor/logstore"}, protobuf, raftpb), nil, "formats know no actor"},
 	{"raftactor/members", allow([]string{"actors/consensus", "raftactor/logstore", "raftactor/wire"}, protobuf, etcdRaft), nil, "configurations are pure data"},
 	{"raftactor/guard", allow([]string{"raftactor/logstore", "raftactor/members", "raftactor/wire"}, protobuf, etcdRaft), nil, "the guard is a pure function of a message and of what is known"},
@@ -63,16 +66,16 @@ var laws = []law{
 	{"raftactor/traces", allow([]string{"actors", "raftactor/wire"}, protoactor, protobuf, raftpb), nil, "a recorder knows entries and envelopes, and no group"},
 	{"raftactor/meters", []string{"actors", "actors/partition"}, nil, "metrics know no group actor"},
 	{"raftactor/ticker", allow([]string{"actors", "raftactor/wire"}, protoactor, protobuf), nil, "the timer serves any group and knows no Raft"},
-	{"raftactor/applier", allow([]string{"raftactor/internal/answers", "actors", "actors/consensus", "raftactor/logstore", "raftactor/snapshots", "raftactor/wire"}, protoactor, protobuf, raftpb, xxhash), nil, "the state machine's actor gets committed entries and knows no RawNode"},
-	{"raftactor/hosting", allow([]string{"raftactor/ticker", "actors", "actors/consensus", "actors/partition", "raftactor", "raftactor/logstore", "raftactor/members", "raftactor/snapshots"}, protoactor, raftpb, zap, protobuf, raftpb), nil, "the actor that runs replicas knows them by their messages, and the metadata not at all"},
-	{"raftactor/logstore", allow([]string{"raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, bbolt, raftpb), nil, "the store keeps logs for any group and knows no group actor"},
+	{"raftactor/applier", allow([]string{"internal/checkpoint", "internal/stored", "raftactor/internal/answers", "actors", "actors/consensus", "raftactor/logstore", "raftactor/snapshots", "raftactor/wire"}, protoactor, protobuf, raftpb, xxhash), nil, "the state machine's actor gets committed entries and knows no RawNode"},
+	{"raftactor/hosting", allow([]string{"internal/checkpoint", "raftactor/ticker", "actors", "actors/consensus", "actors/partition", "raftactor", "raftactor/logstore", "raftactor/members", "raftactor/snapshots"}, protoactor, raftpb, zap, protobuf, raftpb), nil, "the actor that runs replicas knows them by their messages, and the metadata not at all"},
+	{"raftactor/logstore", allow([]string{"internal/boltfile", "internal/filesystem", "raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, bbolt, raftpb), nil, "the store keeps logs for any group and knows no group actor"},
 	{"raftactor/logstore/journal", []string{"raftactor/logstore/storetest"}, nil, "a journal of bytes knows no logs; its tests record what is written"},
-	{"raftactor/logstore/internal/boltfile", allow([]string{"raftactor/logstore/internal/filesystem"}, bbolt), nil, "the file below the database knows no logs"},
+	{"internal/boltfile", allow([]string{"internal/filesystem"}, bbolt), nil, "the file below the database knows no logs"},
 	{"raftactor/logstore/internal/entrycache", allow(protobuf, raftpb), nil, "a cache of entries knows no files"},
-	{"raftactor/logstore/internal/filesystem", nil, nil, "it has calls of the operating system"},
+	{"internal/filesystem", xsys, nil, "it has calls of the operating system"},
 	{"raftactor/internal/budget", []string{"actors", "actors/consensus"}, nil, "the accounts of a node know no group actor"},
 	{"raftactor/internal/snapshotpb", protobuf, nil, "generated code"},
-	{"raftactor/snapshots", allow([]string{"raftactor/logstore/...", "raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, raftpb), nil, "snapshot files are of any group; the log store gives the types that both share"},
+	{"raftactor/snapshots", allow([]string{"internal/checkpoint", "raftactor/logstore/...", "raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, raftpb), nil, "snapshot files are of any group; the log store gives the types that both share"},
 	{"raftactor/logstore/storetest", allow([]string{"raftactor/logstore"}, actors, protoactor, zap, protobuf, raftpb, testOnly), nil, "the conformance suite is test code and knows the contract alone"},
 	{"swimactor", allow(actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"swimactor/swim", nil, nil, "the protocol is a pure state machine"},
@@ -82,9 +85,10 @@ var laws = []law{
 	{"ringactor/internal/gateway/conformance", allow([]string{"actors", "ringactor/internal/gateway/...", "github.com/getkin/kin-openapi/openapi3"}, protobuf), nil, "only these tests need a validator, so apps never download it"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
 	{"ringactor/placement", xxhash, nil, "the solver is pure integer arithmetic"},
-	{"ringactor/durable", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/effects", "ringactor/internal/records", "ringactor/internal/tree", "github.com/robfig/cron/v3"}, protoactor, protobuf, zap, xxhash), nil, "the state of a partition knows neither routers nor placement"},
+	{"ringactor/durable", allow([]string{"internal/stored", "ringactor/internal/table", "actors", "actors/consensus", "actors/partition", "ringactor/internal/effects", "ringactor/internal/records", "ringactor/internal/tree", "github.com/robfig/cron/v3"}, protoactor, protobuf, zap, xxhash), nil, "the state of a partition knows neither routers nor placement"},
+	{"ringactor/internal/table", []string{"internal/stored", "ringactor/internal/records", "ringactor/internal/tree"}, nil, "a table reads checkpoints through their vocabulary"},
 	{"ringactor/internal/records", allow(protobuf, xxhash), nil, "snapshots of sorted records know no state"},
-	{"ringactor/internal/effects", allow([]string{"ringactor/internal/records", "ringactor/internal/tree"}, protobuf, xxhash), nil, "the state of messages, activities and events is pure"},
+	{"ringactor/internal/effects", allow([]string{"ringactor/internal/table", "ringactor/internal/records", "ringactor/internal/tree"}, protobuf, xxhash), nil, "the state of messages, activities and events is pure"},
 	{"ringactor/internal/watch", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/effects"}, protoactor, protobuf, xxhash), nil, "the hub reaches partitions through messages"},
 	{"ringactor/internal/ordinary", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/durable", "ringactor/metadata", "github.com/asynkron/protoactor-go/ctxext"}, protoactor, protobuf, zap), nil, "a server meets routers and groups through messages"},
 	{"ringactor/internal/pubsub", allow(actors, protoactor, protobuf, xxhash), nil, "a broker knows members and routers by their messages, and no kind"},
@@ -120,21 +124,22 @@ var laws = []law{
 	{"node/events", allow(actors, []string{"node/internal/plural", "node/bootstrap", "node/client", "remote", "ringactor/metadata"}, protoactor, protobuf), nil, "the recorder knows the subsystems by their messages"},
 	{"node/bootstrap", allow([]string{"actors", "actors/consensus", "actors/live", "raftactor/logstore", "ringactor/metadata"}, protoactor, zap, protobuf), nil, "bootstrap reaches the group and the remote through messages"},
 	{"testkit", anything, []string{"node/cli/...", "testkit/versus/..."}, "the kit simulates nodes, not the command line"},
-	{"testkit/internal/load", allow(actors, []string{"actors/live", "ringactor", "ringactor/durable", "ringactor/metadata", "ringactor/router", "testkit/check", "testkit/world"}, protoactor, protobuf), nil, "clients use a cluster through its messages"},
+	{"testkit/internal/load", allow([]string{"internal/stored"}, actors, []string{"actors/live", "ringactor", "ringactor/durable", "ringactor/metadata", "ringactor/router", "testkit/check", "testkit/world"}, protoactor, protobuf), nil, "clients use a cluster through its messages"},
 	{"testkit/internal/certificates", allow([]string{"testkit/world"}), nil, "certificates depend on the time of the world alone"},
 	{"testkit/world", allow([]string{"actors", "github.com/orcaman/concurrent-map"}, protoactor, xxhash), nil, "the world knows actors alone, so that tests of every package can use it"},
 	{"testkit/await", nil, nil, "tests of every package wait with it"},
 	{"testkit/network", allow([]string{"actors", "remote/transport", "testkit/world"}), nil, "the network is what lies under the remote"},
-	{"testkit/disk", allow([]string{"actors", "raftactor/logstore/...", "raftactor/snapshots", "testkit/world"}, raftpb, protobuf), nil, "the disk is what lies under the log store's actor"},
+	{"testkit/disk", allow([]string{"internal/checkpoint/...", "internal/stored", "actors", "raftactor/logstore/...", "raftactor/snapshots", "testkit/world"}, raftpb, protobuf), nil, "the disk is what lies under the log store's actor"},
 	{"testkit/check", allow(actors, []string{"raftactor/logstore", "raftactor/logstore/storetest", "ringactor/metadata", "github.com/anishathalye/porcupine"}, raftpb, protobuf, xxhash), nil, "invariants judge what they are told, and run nothing"},
 }
 
 // testsOf is what the tests of single packages import beside that.
 var testsOf = map[string][]string{
-	"node/internal/survey": {"node"},        // they survey whole clusters
-	"node/coord":           {"node"},        // its example runs an app
-	"testkit/world":        {"actors/live"}, // their tasks wait in it
-	"ringactor/observer":   {"node"},        // they observe whole clusters that the test kit simulates
+	"node/internal/survey": {"node"},                                                                       // they survey whole clusters
+	"node/coord":           {"node"},                                                                       // its example runs an app
+	"testkit/world":        {"actors/live"},                                                                // their tasks wait in it
+	"ringactor/observer":   {"node"},                                                                       // they observe whole clusters that the test kit simulates
+	"ringactor/durable":    {"internal/checkpoint", "internal/checkpoint/statefile", "raftactor/logstore"}, // they keep states in real files
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.

@@ -3,12 +3,14 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
@@ -24,13 +26,28 @@ const (
 
 // budgetLimits are the budgets of a node in bytes; 0 is none.
 type budgetLimits struct {
-	log   uint64
-	state uint64
+	log    uint64
+	state  uint64
+	memory uint64
+	cache  uint64
 }
+
+// Half of the cache is for changes that no checkpoint has yet, and half for pages of state files.
+func (l budgetLimits) changes() uint64 { return l.cache / 2 }
+func (l budgetLimits) pages() uint64   { return l.cache / 2 }
+
+// diskReserve is the room for the checkpoints of changes that were accepted. A change may need a
+// whole page.
+func (l budgetLimits) diskReserve() uint64 { return 4 * l.cache }
 
 // with replaces defaults by what is configured.
 func (l budgetLimits) with(cfg Config) budgetLimits {
-	return budgetLimits{log: cmp.Or(cfg.Budget.LogMiB<<20, l.log), state: cmp.Or(cfg.Budget.StateMiB<<20, l.state)}
+	return budgetLimits{
+		log:    cmp.Or(cfg.Budget.LogMiB<<20, l.log),
+		state:  cmp.Or(cfg.Budget.StateMiB<<20, l.state),
+		memory: cmp.Or(cfg.Budget.MemoryMiB<<20, l.memory),
+		cache:  cmp.Or(cfg.Budget.CacheMiB<<20, l.cache),
+	}
 }
 
 // budgetCheck is the timer of the budgetMonitor.
@@ -44,36 +61,41 @@ func (*budgetCheck) IgnoreDeadLetterLogging() {}
 type budgetMonitor struct {
 	node     *Node
 	budget   *raftactor.Budget
+	limits   budgetLimits
+	store    *checkpoint.Store // nil if all states are in memory
 	logs     budgetReport
 	state    budgetReport
 	logsFull int // checks in a row
+
+	usedLog     actors.Gauge
+	usedState   actors.Gauge
+	usedMemory  actors.Gauge
+	usedChanges actors.Gauge
 }
 
 // budgetReport is what the monitor keeps for one budget.
 type budgetReport struct {
-	limit    uint64
-	used     actors.Gauge
-	cause    client.Cause
-	nextStep string
-	message  string        // of the present finding
-	quiet    time.Duration // until when nothing is logged
+	cause   client.Cause
+	message string        // of the present finding
+	quiet   time.Duration // until when nothing is logged
 }
 
 // start makes the budget that the groups of the node share.
-func (m *budgetMonitor) start(ctx actor.Context, n *Node, defaults budgetLimits) *raftactor.Budget {
-	limits, metrics := defaults.with(n.cfg), n.system.Metrics()
-	report := func(name string, limit uint64, cause client.Cause, nextStep string) budgetReport {
-		metrics.Gauge("rivven_budget_limit_bytes", "The node's budget for logs or state; 0 is none.", "budget", name).Set(float64(limit))
-		used := metrics.Gauge("rivven_budget_used_bytes", "What all replicas on the node use of a budget.", "budget", name)
-		return budgetReport{limit: limit, used: used, cause: cause, nextStep: nextStep}
+func (m *budgetMonitor) start(ctx actor.Context, n *Node, storage Storage) *raftactor.Budget {
+	limits, metrics := storage.budgets.with(n.cfg), n.system.Metrics()
+	gauge := func(name string, limit uint64) actors.Gauge {
+		metrics.Gauge("rivven_budget_limit_bytes", "The node's budget for logs, state, or the state in memory; 0 is none.", "budget", name).Set(float64(limit))
+		return metrics.Gauge("rivven_budget_used_bytes", "What all replicas on the node use of a budget.", "budget", name)
 	}
-	m.node, m.budget = n, raftactor.NewBudget(n.cfg.ID, limits.log, limits.state, metrics)
-	m.logs = report("log", limits.log, client.CauseLogBudget,
-		"repair the node's halted replicas and failing snapshots; if it has none, raise budget.log_mib")
-	m.state = report("state", limits.state, client.CauseStateBudget,
-		"delete data, add nodes, or restart the node with more memory and disk, or with a higher budget.state_mib")
+	m.node, m.limits, m.store = n, limits, checkpoint.Of(storage.Files)
+	m.budget = raftactor.NewBudget(n.cfg.ID, limits.log, limits.state, metrics)
+	m.budget.LimitMemory(limits.memory, limits.changes())
+	m.usedLog, m.usedState, m.usedMemory = gauge("log", limits.log), gauge("state", limits.state), gauge("memory", limits.memory)
+	m.usedChanges = metrics.Gauge("rivven_state_unwritten_bytes", "Memory of the changes that no checkpoint has yet.")
+	m.logs.cause, m.state.cause = client.CauseLogBudget, client.CauseStateBudget
 	if limits != (budgetLimits{}) {
-		n.system.Log().Named("node").Info("budgets set", zap.Uint64("log_mib", limits.log>>20), zap.Uint64("state_mib", limits.state>>20))
+		n.system.Log().Named("node").Info("budgets set", zap.Uint64("log_mib", limits.log>>20), zap.Uint64("state_mib", limits.state>>20),
+			zap.Uint64("memory_mib", limits.memory>>20), zap.Uint64("cache_mib", limits.cache>>20))
 		m.check(ctx)
 	}
 	return m.budget
@@ -81,38 +103,61 @@ func (m *budgetMonitor) start(ctx actor.Context, n *Node, defaults budgetLimits)
 
 func (m *budgetMonitor) check(ctx actor.Context) {
 	logs, state := m.budget.Used()
-	if m.logsFull++; m.logs.limit == 0 || logs < m.logs.limit {
+	memory, changes := m.budget.UsedMemory()
+	m.usedLog.Set(float64(logs))
+	m.usedState.Set(float64(state))
+	m.usedMemory.Set(float64(memory))
+	m.usedChanges.Set(float64(changes))
+
+	if m.logsFull++; m.limits.log == 0 || logs < m.limits.log {
 		m.logsFull = 0
 	}
-	var ofLogs, ofState string
+	ofLogs := ""
 	if m.logsFull >= logsFullChecks {
-		ofLogs = "logs: snapshots don't make them shorter in time"
+		ofLogs = describeUse(logs, m.limits.log, "logs: snapshots don't make them shorter in time")
 	}
-	switch limit := m.state.limit; {
-	case limit == 0:
-	case state >= limit:
-		ofState = "state: its groups refuse growth, while reads and deletes work"
-	case state >= limit-limit/5:
-		ofState = "state: at the budget its groups will refuse growth"
+	m.report(&m.logs, ofLogs, "repair the node's halted replicas and failing snapshots; if it has none, raise budget.log_mib")
+
+	cramped := m.store != nil && m.store.Cramped(m.limits.diskReserve())
+	m.budget.SetDiskFull(cramped)
+	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
+	switch {
+	case cramped:
+		m.report(&m.state, "its disk has only the room that checkpoints need: "+refusesGrowth, "delete data, add nodes, or give the node more disk")
+	case ofMemory != "" && state < cmp.Or(m.limits.state, math.MaxUint64):
+		m.report(&m.state, ofMemory, "delete data of machine kinds or of the metadata, or restart the node with more memory, or with a higher budget.memory_mib")
+	default:
+		m.report(&m.state, ofState, "delete data, add nodes, or restart the node with more disk, or with a higher budget.state_mib")
 	}
-	m.report(&m.logs, logs, ofLogs)
-	m.report(&m.state, state, ofState)
 	m.node.system.Env().After(budgetInterval, ctx.Self(), &budgetCheck{})
 }
 
-// report publishes the use of a budget. Without a problem it withdraws the finding.
-func (m *budgetMonitor) report(r *budgetReport, used uint64, problem string) {
-	system, message := m.node.system, ""
-	r.used.Set(float64(used))
-	if problem != "" {
-		message = fmt.Sprintf("it uses %d%% of its budget of %d MiB for %s", used*100/r.limit, r.limit>>20, problem)
-		if now := system.Env().Boot(); now >= r.quiet {
-			r.quiet = now + budgetLogPause
-			system.Log().Named("node").Warn("a budget is running out", zap.String("finding", message), zap.String("next_step", r.nextStep))
-		}
+const refusesGrowth = "its groups refuse growth, while reads and deletes work"
+
+// describeState returns the finding about a budget for state, "" if there is none.
+func describeState(used, limit uint64, what string) string {
+	switch {
+	case limit == 0 || used < limit-limit/5:
+		return ""
+	case used >= limit:
+		return describeUse(used, limit, what+": "+refusesGrowth)
+	}
+	return describeUse(used, limit, what+": at the budget its groups will refuse growth")
+}
+
+func describeUse(used, limit uint64, problem string) string {
+	return fmt.Sprintf("it uses %d%% of its budget of %d MiB for %s", used*100/limit, limit>>20, problem)
+}
+
+// report publishes a finding. Without a message it withdraws it.
+func (m *budgetMonitor) report(r *budgetReport, message, nextStep string) {
+	system := m.node.system
+	if now := system.Env().Boot(); message != "" && now >= r.quiet {
+		r.quiet = now + budgetLogPause
+		system.Log().Named("node").Warn("a budget is running out", zap.String("finding", message), zap.String("next_step", nextStep))
 	}
 	if message != "" || r.message != "" { // again and again, because the receiver may have restarted
 		r.message = message
-		actors.ReportProblem(system.ActorSystem, actors.Problem{Cause: string(r.cause), Message: message, NextStep: r.nextStep})
+		actors.ReportProblem(system.ActorSystem, actors.Problem{Cause: string(r.cause), Message: message, NextStep: nextStep})
 	}
 }

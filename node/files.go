@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/internal/capacity"
+	"github.com/hupe1980/rivven-cluster/node/internal/states"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -16,7 +17,7 @@ import (
 )
 
 // openFiles opens the storage in the node's data directory.
-func openFiles(cfg Config, env actors.Env) (Storage, error) {
+func openFiles(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
 	if err := wholefile.MakeDir(cfg.DataDir); err != nil {
 		return Storage{}, fmt.Errorf("make the data directory: %w", err)
 	}
@@ -24,7 +25,7 @@ func openFiles(cfg Config, env actors.Env) (Storage, error) {
 		return Storage{}, err
 	}
 	machine := capacity.Of(cfg.DataDir)
-	budgets := budgetLimits{log: machine.Log(), state: machine.State()}
+	budgets := budgetLimits{log: machine.Log(), state: machine.State(), memory: machine.MemoryState(), cache: machine.Cache()}
 	store, err := logstore.OpenBolt(cfg.DataDir, logstore.BoltOptions{NodeID: cfg.ID, DirectoryID: env.NewID(), NowMs: uint64(env.Now().UnixMilli()), BudgetBytes: budgets.with(cfg).log})
 	if err != nil {
 		return Storage{}, err
@@ -37,7 +38,7 @@ func openFiles(cfg Config, env actors.Env) (Storage, error) {
 	}
 	dir := filepath.Join(cfg.DataDir, recovery.SnapshotsDirectory)
 	if _, err = snapshots.RemoveOrphans(dir, store.Groups()); err == nil {
-		s.Files, err = snapshots.OpenDirectory(dir)
+		s.Files, err = states.Open(dir, store.Groups(), budgets.with(cfg).pages(), m)
 	}
 	if err == nil {
 		s.ResetKey, err = resetKey(filepath.Join(cfg.DataDir, "quic-reset.key"), env)

@@ -12,8 +12,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/states"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -37,7 +39,7 @@ type options struct {
 	registry   prometheus.Registerer
 	gatherer   prometheus.Gatherer
 	kinds      []ringactor.Kind
-	storage    func(Config, actors.Env) (Storage, error)
+	storage    func(Config, actors.Env, actors.Metrics) (Storage, error)
 	transport  transport.Transport
 	tls        *certs.Source
 	started    func(*Node)
@@ -123,9 +125,24 @@ func WithKinds(kinds ...ringactor.Kind) Option {
 	return func(o *options) { o.kinds = append(o.kinds, kinds...) }
 }
 
-// WithStorage replaces the files in Config.DataDir. Tests use it.
+// WithStorage replaces the files in Config.DataDir. Tests use it. The states of durable kinds stay
+// in memory then, except on the disks of the test kit.
 func WithStorage(open func(Config, actors.Env) (Storage, error)) Option {
-	return func(o *options) { o.storage = open }
+	return func(o *options) {
+		o.storage = func(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
+			s, err := open(cfg, env)
+			if simulated, ok := s.Files.(simulatedFiles); ok {
+				disk, cache := simulated.StateDisk()
+				s.Files, s.budgets.cache = states.With(s.Files, disk, m), cache
+			}
+			return s, err
+		}
+	}
+}
+
+// simulatedFiles is the snapshot files of the test kit.
+type simulatedFiles interface {
+	StateDisk() (disk checkpoint.Disk, cacheBytes uint64)
 }
 
 // WithLimits sets limits that are not part of Config.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
@@ -231,6 +232,11 @@ func (r *root) close() {
 		r.remote.Shutdown(false) // it was drained before, or there is no time to drain it
 	}
 	r.node.system.EventStream.Unsubscribe(r.refusals)
+	if store := checkpoint.Of(r.storage.Files); store != nil { // first, because the log has the lock
+		if err := store.Close(); err != nil {
+			r.node.setErr(fmt.Errorf("node %d: close the state files: %w", r.node.cfg.ID, err))
+		}
+	}
 	if r.storage.Store != nil {
 		if err := r.storage.Store.Close(); err != nil {
 			r.node.setErr(fmt.Errorf("node %d: close the log: %w", r.node.cfg.ID, err))

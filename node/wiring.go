@@ -48,7 +48,7 @@ func (r *root) spawn(ctx actor.Context, props *actor.Props, err error, name stri
 }
 
 func (r *root) openStorage(actor.Context) error {
-	storage, err := r.node.opts.storage(r.node.cfg, r.node.system.Env())
+	storage, err := r.node.opts.storage(r.node.cfg, r.node.system.Env(), r.node.system.Metrics())
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (r *root) spawnStorage(ctx actor.Context) error {
 		f.store = raftactor.NodeStorage{
 			Writer: r.pid(actors.NameStore), Reader: r.storage.Store,
 			Snapshots: r.pid(actors.NameSnapshots), Files: r.storage.Files,
-			Budget: r.budget.start(ctx, r.node, r.storage.budgets),
+			Budget: r.budget.start(ctx, r.node, r.storage),
 		}
 	})
 	return r.spawn(ctx, ticker.Props(), nil, actors.NameTicks)

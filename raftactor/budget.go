@@ -19,14 +19,26 @@ import (
 // [consensus.ErrOverBudget]. It is safe for concurrent use.
 type Budget struct{ ledger *budget.Ledger }
 
-// NewBudget returns the budget of a node: the bytes of all log entries, and of all states in
-// memory. 0 is no limit.
+// NewBudget returns the budget of a node: the bytes of all log entries, and of all states.
+// 0 is no limit.
 func NewBudget(node, logBytes, stateBytes uint64, m actors.Metrics) *Budget {
 	return &Budget{budget.New(node, logBytes, stateBytes, m)}
 }
 
 // Used returns what the running replicas use of the budget.
 func (b *Budget) Used() (logBytes, stateBytes uint64) { return b.ledger.Used() }
+
+// LimitMemory sets two further limits, before the first group starts: for the states that are in
+// memory, and for the changes that states on disk keep in memory. 0 is no limit.
+func (b *Budget) LimitMemory(stateBytes, changeBytes uint64) {
+	b.ledger.LimitMemory(stateBytes, changeBytes)
+}
+
+// UsedMemory returns what the running replicas use of the limits of [Budget.LimitMemory].
+func (b *Budget) UsedMemory() (stateBytes, changeBytes uint64) { return b.ledger.UsedMemory() }
+
+// SetDiskFull makes the groups refuse growth as at the budget, or ends that.
+func (b *Budget) SetDiskFull(full bool) { b.ledger.SetDiskFull(full) }
 
 const (
 	entryOverhead = 16 // bytes that the log store needs for an entry beside its data
@@ -59,6 +71,8 @@ type accounting struct {
 	files      [3]uint64 // sizes of the snapshots that are kept, newest first
 	deleted    uint64    // by which the largest of them exceeds the state
 	members    uint64    // index of the configuration that the account has
+
+	usage applier.Usage // the last one
 }
 
 func (a *accounting) start(ctx actor.Context, group *groupState, machine consensus.Machine) {
@@ -101,7 +115,9 @@ func (a *accounting) recount(unsnapshotted uint64) {
 // snapshotChanged notes the snapshot that the log starts at.
 func (a *accounting) snapshotChanged(ref *logstore.SnapshotRef, unsnapshotted uint64) {
 	a.account.SetFailing(false)
-	a.files = [...]uint64{ref.Size, a.files[0], a.files[1]}
+	if a.files = [...]uint64{ref.Size, a.files[0], a.files[1]}; ref.IsCheckpoint() {
+		clear(a.files[1:])
+	}
 	if !a.sized {
 		a.account.SetState(ref.Size * memoryPerSnapshotByte)
 		a.account.Measured(unsnapshotted)
@@ -153,6 +169,9 @@ func (a *accounting) applied(u applier.Usage, unsnapshotted uint64) {
 	}
 	if u.Grower != nil {
 		a.grower = u.Grower
+	}
+	if a.usage = u; u.OnDisk {
+		a.account.SetChanges(u.Unwritten)
 	}
 	if !a.sized {
 		a.account.SetUnmeasured(unsnapshotted)

@@ -27,7 +27,7 @@ type budgetSnapshots struct {
 // followBudget takes a snapshot or compacts the log if the node's budget needs that.
 func (s *snapshotter) followBudget(ctx actor.Context) {
 	a := &s.budget
-	compact, measure, reclaim := a.account.MustCompact(), a.account.MustMeasure(), a.account.MustReclaim()
+	compact, measure, reclaim := a.account.MustCompact(), a.account.MustMeasure(), a.account.MustReclaim() || s.checkpointFrees()
 	mayHaveShrunk := !a.sized && s.bytes > 0 && a.ledger.Level() > budget.Below
 	if !compact && !measure && !reclaim && !mayHaveShrunk || s.compacting() {
 		return

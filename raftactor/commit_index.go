@@ -12,7 +12,8 @@ import (
 // A new commit index usually goes with the next write, because Raft finds it again after a restart.
 // This file has the exceptions.
 
-// heldEntries are committed entries that are not applied before a commit index is durable.
+// heldEntries are committed entries that are not applied before a commit index is durable, or
+// before a checkpoint has made room.
 type heldEntries struct {
 	message *raftpb.Message // a MsgStorageApply
 	commit  uint64          // 0: they only wait for the entries before them
@@ -28,7 +29,7 @@ func (g *group) applyWhenDurable(ctx actor.Context, m *raftpb.Message) {
 			change = e.GetIndex()
 		}
 	}
-	if change <= g.writes.durableCommit && len(g.writes.held) == 0 {
+	if change <= g.writes.durableCommit && len(g.writes.held) == 0 && !g.snapshots.holdsEntries() {
 		g.apply(ctx, m)
 		return
 	}
@@ -40,7 +41,7 @@ func (g *group) applyWhenDurable(ctx actor.Context, m *raftpb.Message) {
 // that of any later snapshot of the leader, so the state machine gets both in the right order.
 func (g *group) applyHeld(ctx actor.Context) {
 	w := &g.writes
-	for len(w.held) > 0 && w.held[0].commit <= w.durableCommit {
+	for len(w.held) > 0 && w.held[0].commit <= w.durableCommit && !g.snapshots.holdsEntries() {
 		m := w.held[0].message
 		w.held = slices.Delete(w.held, 0, 1)
 		g.apply(ctx, m)

@@ -118,6 +118,8 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.scheduleFlush(ctx)
 	case *budgetDue:
 		g.budgetDue(ctx)
+	case *storeChanged:
+		ctx.Send(g.applier, &applier.Settle{Instance: g.instance, Running: true})
 	case *reopen:
 		g.reopen(ctx, m)
 	case *ticker.Tick:

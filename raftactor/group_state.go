@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/guard"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/meters"
@@ -57,6 +58,9 @@ type groupState struct {
 
 	digests   peers.Digests
 	termStart uint64 // on a leader, the index of the first entry of its term
+
+	ofKind      bool               // the group is a partition
+	checkpoints *checkpoint.Handle // nil unless its state may be on disk
 
 	applier *actor.PID // the state machine's actor
 	// applying is the highest index that was given to the applier, applied the highest whose result came back.

@@ -153,6 +153,7 @@ func (g *group) handleReady(ctx actor.Context) {
 		g.network.send(ctx, g.network.withInstances(others))
 		if write != nil { // last, because the actor that gets a message last often runs first, and others wait for the disk
 			g.writes.append(ctx, write, votes)
+			g.applyHeld(ctx)
 		}
 		for _, rs := range rd.ReadStates {
 			g.reads.confirmed(ctx, rs)
@@ -279,13 +280,16 @@ func (g *group) handleApplier(ctx actor.Context, m applier.Answer) {
 		g.budget.applied(m.Usage, 0)
 		// Subscribers of an earlier instance see the state return to the snapshot, and then every entry after it.
 		g.events.publish(ctx, &consensus.Restored{Group: g.cfg.Group, Index: m.Ref.Index})
+		g.snapshots.imported(ctx, m.Checkpoint)
+	case *applier.Settled:
+		g.settled(ctx, m)
 	case *applier.Restored:
 		g.budget.applied(m.Usage, 0)
 		g.snapshots.restored(ctx, m)
 	case *applier.Unreadable:
 		g.fallBack(ctx, m)
 	case *applier.Stopped:
-		g.haltOrRebuild(ctx, m.Reason, m.Err)
+		g.applierStopped(ctx, m)
 	}
 }
 

@@ -3,6 +3,7 @@ package raftactor
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -37,6 +38,7 @@ type snapshotter struct {
 	last    time.Duration // when the last one became durable; 0: before this instance
 
 	forBudget budgetSnapshots
+	settling  bool // the applier has not freed the changes of the last checkpoint yet
 
 	tokens    uint64
 	sends     snapshots.Sends
@@ -67,6 +69,11 @@ func (s *snapshotter) request(ctx actor.Context, r request) {
 func (s *snapshotter) takeIfDue(ctx actor.Context) {
 	since, threshold := max(s.snapshotIndex(), s.failed), s.cfg.SnapshotThreshold
 	large := s.bytes >= s.cfg.SnapshotLogBytes
+	if s.budget.usage.OnDisk {
+		s.checkpointIfDue(ctx)
+	} else if s.waitsForLog() {
+		large, threshold = false, math.MaxUint64
+	}
 	if s.fallback != nil || s.diskFull || large {
 		threshold = 1
 	}
@@ -81,6 +88,13 @@ func (s *snapshotter) takeIfDue(ctx actor.Context) {
 		s.take(ctx)
 	}
 	s.followBudget(ctx)
+}
+
+// waitsForLog reports whether the group is of a kind, and its log since the last snapshot is smaller
+// than that. Otherwise the bytes that an entry costs would grow with the state.
+func (s *snapshotter) waitsForLog() bool {
+	ref := s.storage.Ref
+	return s.ofKind && ref != nil && s.bytes+entryOverhead*(s.applied-min(s.applied, ref.Index)) < ref.Size
 }
 
 func (s *snapshotter) take(ctx actor.Context) {
@@ -98,12 +112,12 @@ func (s *snapshotter) captured(ctx actor.Context, m *applier.Captured) {
 	case m.Err != nil:
 		s.failure = m.Err.Error()
 		s.takeFailed(ctx, fmt.Errorf("snapshot of the machine: %w", m.Err))
-	case m.Index <= s.snapshotIndex():
+	case m.Index <= s.snapshotIndex() && (m.Checkpoint == nil || !s.replacesFile(m.Index)):
 		s.taken(ctx)
 	case m.Index < s.config.Index:
 		s.takeFailed(ctx, fmt.Errorf("a leader's snapshot at index %d came first", s.config.Index))
 	default:
-		ctx.Request(s.cfg.Store.Snapshots, &snapshots.Save{Data: m.Data, Ref: logstore.SnapshotRef{
+		ctx.Request(s.cfg.Store.Snapshots, &snapshots.Save{Data: m.Data, Checkpoint: m.Checkpoint, Ref: logstore.SnapshotRef{
 			Group: s.cfg.Group, Index: m.Index, Term: m.Term, ConfState: s.config.State, Peers: wire.EncodePeers(s.config.Peers()),
 		}})
 	}
@@ -119,7 +133,7 @@ func (s *snapshotter) saved(ctx actor.Context, m *snapshots.Saved) {
 		s.takeFailed(ctx, m.Err)
 		return
 	}
-	if m.Ref.Index <= s.snapshotIndex() || m.Ref.Index <= s.writes.installing() {
+	if m.Ref.Index <= s.snapshotIndex() && (!m.Ref.IsCheckpoint() || !s.replacesFile(m.Ref.Index)) || m.Ref.Index <= s.writes.installing() {
 		s.takeFailed(ctx, errors.New("a leader's snapshot came first"))
 		return
 	}
@@ -133,6 +147,7 @@ func (s *snapshotter) saved(ctx actor.Context, m *snapshots.Saved) {
 }
 
 func (s *snapshotter) taken(ctx actor.Context) {
+	s.settle(ctx)
 	s.meter.Snapshots.Add(1)
 	s.failure = ""
 	s.taking, s.large, s.diskFull = false, false, false
@@ -146,6 +161,7 @@ func (s *snapshotter) taken(ctx actor.Context) {
 func (s *snapshotter) takeFailed(ctx actor.Context, err error) {
 	s.log.Warn("snapshot not taken", zap.Error(err))
 	s.pauseForBudget(ctx)
+	s.settle(ctx)
 	s.taking, s.large, s.failed, s.diskFull = false, false, s.applied, false
 	waiters := s.waiters
 	s.waiters = nil
@@ -213,6 +229,9 @@ func (s *snapshotter) sent(ctx actor.Context, m *snapshots.Sent) {
 		}
 	} else {
 		s.meter.Sent.Add(1)
+		if done.Ref.IsCheckpoint() {
+			done.Message.Snapshot = wire.EncodeSnapshot(&m.Ref)
+		}
 		s.sends.Received(done, s.env.Boot())
 		s.network.send(ctx, s.network.withInstances([]*raftpb.Message{done.Message}))
 		s.node.ReportSnapshot(to, raft.SnapshotFinish)
@@ -288,6 +307,7 @@ func (s *snapshotter) restored(ctx actor.Context, m *applier.Restored) {
 	s.meter.Applied.Set(float64(s.applied))
 	s.events.publish(ctx, &consensus.Restored{Group: s.cfg.Group, Index: m.Ref.Index})
 	s.writes.release(ctx)
+	s.imported(ctx, m.Checkpoint)
 }
 
 // minSnapshotLogBytes is the lowest value to which a small disk reduces SnapshotLogBytes.
@@ -324,6 +344,8 @@ func (s *snapshotter) compactTo(index uint64) uint64 {
 		trailing = 0
 	case s.budget.account.MustCompact() || s.forBudget.reclaiming:
 		return s.compactForBudget(index)
+	case s.budget.usage.OnDisk:
+		trailing = s.trailingForCheckpoint(index)
 	case s.large: // about a tenth of the bytes
 		trailing = min(trailing, (index-s.snapshotIndex())/10)
 	}
@@ -343,6 +365,8 @@ func (s *snapshotter) compactTo(index uint64) uint64 {
 // previous returns the snapshot that the log starts at now, nil if it has no file.
 func (s *snapshotter) previous() *logstore.SnapshotRef {
 	switch {
+	case s.budget.usage.OnDisk: // its file is removed
+		return nil
 	case s.fallback != nil:
 		return s.fallback.base
 	case s.storage.Ref == nil || s.storage.Ref.Size == 0:

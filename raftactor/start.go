@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/meters"
 	"github.com/hupe1980/rivven-cluster/raftactor/peers"
 	"github.com/hupe1980/rivven-cluster/raftactor/rawnode"
+	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/ticker"
 	"github.com/hupe1980/rivven-cluster/raftactor/traces"
 )
@@ -27,7 +28,7 @@ func (g *group) start(ctx actor.Context) {
 	s := actors.Of(ctx)
 	g.env, g.mailbox = s.Env(), actors.MailboxOf(ctx)
 	g.log = s.Log().Named("raft").With(zap.String("group", g.cfg.Group))
-	if _, ofKind := partition.ParseGroup(g.cfg.Group); ofKind {
+	if _, g.ofKind = partition.ParseGroup(g.cfg.Group); g.ofKind {
 		g.routine = zap.DebugLevel
 	}
 	g.meter = meters.New(s.Metrics(), g.cfg.Group)
@@ -106,6 +107,12 @@ const initialIndex, initialTerm = 1, 1
 // run starts RawNode from what is durable. The configuration and the applied index are those of the snapshot. RawNode hands out the committed
 // entries after it again, and the state machine starts from the same snapshot.
 func (g *group) run(ctx actor.Context, state logstore.GroupState) {
+	if writing, err := g.openCheckpoints(ctx, state); writing || err != nil {
+		if err != nil {
+			g.halt(ctx, err.Error())
+		}
+		return
+	}
 	ref := g.snapshots.startFrom(state)
 	g.storage = rawnode.NewStorage(g.cfg.Group, g.cfg.Store.Reader, state, ref)
 	if err := g.config.Reset(ref); err != nil {
@@ -140,7 +147,10 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 	g.log.Log(g.routine, "replica running", zap.Uint64("replica", g.cfg.Replica), zap.Uint64("term", g.view.Term), zap.Uint64("commit", g.view.Commit),
 		zap.Uint64("last", g.view.Last), zap.Uint64("snapshot", ref.Index), zap.Uint64s("voters", g.config.State.GetVoters()))
 
-	ctx.Send(g.applier, &applier.Begin{Instance: g.instance, Ref: ref})
+	ctx.Send(g.applier, &applier.Begin{Instance: g.instance, Ref: ref, Checkpoints: g.checkpoints})
+	if ref.IsCheckpoint() { // a crash may have left the files before it
+		ctx.Send(g.cfg.Store.Snapshots, &snapshots.Prune{Ref: *ref})
+	}
 	ctx.Request(g.cfg.Ticks, &ticker.Register{Interval: g.cfg.tick()})
 	if g.cfg.Membership != nil {
 		ctx.Request(g.cfg.Membership, &membership.Subscribe{})

@@ -239,3 +239,8 @@ func (w *logWriter) installing() uint64 {
 	}
 	return index
 }
+
+// movesSnapshot reports whether a write is on its way after which the log has another snapshot.
+func (w *logWriter) movesSnapshot() bool {
+	return slices.ContainsFunc(w.queue, func(a *logWrite) bool { return a.ref != nil })
+}

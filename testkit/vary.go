@@ -126,6 +126,7 @@ func VaryCluster(r *rand.Rand, s *Scenario) {
 	if s.Workload.Groups > 0 { // its replicas don't come back on another disk by themselves
 		s.Chaos.Wipe = 0
 	}
+	s.Disk.Cache = oneOf[uint64](r, 0, 2<<10, 8<<10, 32<<10)
 }
 
 func varyConfig(r *rand.Rand, before func(int, *node.Config)) func(int, *node.Config) {

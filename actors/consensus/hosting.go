@@ -11,6 +11,9 @@ type HostGroups struct {
 	// once. For a group that it does not know yet, because the metadata are not up to date, it returns true and Version 0: then nothing changes. It is safe for
 	// concurrent use.
 	Locate func(group string) (HostedGroup, bool)
+	// OnDisk says that states may move to disk, because no node goes back to a version that keeps
+	// them in memory.
+	OnDisk bool
 }
 
 // HostedGroup is what is wanted of a group.

@@ -46,7 +46,9 @@ var settings = []setting{
 	{"raft.dead_voter_grace_ms", func(c *Config) any { return &c.Raft.DeadVoterGrace }, "How long a voter may be silent before a learner takes its place.", ""},
 
 	{"budget.log_mib", func(c *Config) any { return &c.Budget.LogMiB }, "MiB of log entries that all groups of the node keep together. Their files take up to three times as much.\nDefault: an eighth of the disk.", "1024"},
-	{"budget.state_mib", func(c *Config) any { return &c.Budget.StateMiB }, "MiB of memory for the state of all groups of the node. At the budget, writes that grow the state are refused.\nDefault: a quarter of the memory, at most an eighth of the disk.", "512"},
+	{"budget.state_mib", func(c *Config) any { return &c.Budget.StateMiB }, "MiB of state that all groups of the node keep together. At the budget, writes that grow the state are refused.\nIts files take up to three times as much. Default: a fifth of the disk.", "16384"},
+	{"budget.memory_mib", func(c *Config) any { return &c.Budget.MemoryMiB }, "The same for the state that is in memory: that of the metadata and of state machines.\nDefault: a quarter of the memory, at most an eighth of the disk.", "512"},
+	{"budget.cache_mib", func(c *Config) any { return &c.Budget.CacheMiB }, "MiB of memory for durable kinds, whose state is on disk.\nDefault: 64, at most a sixteenth of the memory and a 64th of the disk.", "64"},
 
 	{"remote.bulk_kib_per_second", func(c *Config) any { return &c.Remote.BulkRate }, "The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.", "102400"},
 

@@ -35,7 +35,7 @@ func (p *Plan) Apply(t Target) (*NewCluster, error) {
 	}
 	st, cluster, err := p.stage(s, t)
 	// Closing the store releases the directory lock. Since the staging is committed, no node can start in between.
-	if err = errors.Join(err, s.store.Close()); err != nil {
+	if err = errors.Join(err, s.close()); err != nil {
 		if st != nil {
 			err = errors.Join(err, st.abort())
 		}

@@ -36,7 +36,7 @@ func Export(dir string, nodeID uint64, now time.Time, out io.Writer) (plan *Plan
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, s.store.Close()) }()
+	defer func() { err = errors.Join(err, s.close()) }()
 	if plan, err = s.plan(now); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/node/internal/states"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -84,7 +87,7 @@ func MakePlanWith(dir string, nodeID uint64, now time.Time, exports []string) (p
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, s.store.Close()) }()
+	defer func() { err = errors.Join(err, s.close()) }()
 	return s.planWith(now, exports)
 }
 
@@ -105,7 +108,11 @@ func (s *dataDirectory) planWith(now time.Time, exports []string) (*Plan, error)
 // dataDirectory is the open data directory of a stopped node.
 type dataDirectory struct {
 	store logstore.Store
-	files snapshots.Files
+	files *states.Files
+}
+
+func (s *dataDirectory) close() error {
+	return errors.Join(s.files.Checkpoints().Close(), s.store.Close())
 }
 
 func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory, error) {
@@ -119,7 +126,7 @@ func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory
 	if err != nil {
 		return nil, err
 	}
-	files, err := snapshots.OpenDirectory(filepath.Join(dir, SnapshotsDirectory))
+	files, err := states.Open(filepath.Join(dir, SnapshotsDirectory), store.Groups(), 0, actors.NoMetrics)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
@@ -204,22 +211,18 @@ func (s *dataDirectory) baseSnapshot(group string, state logstore.GroupState) (*
 	if state.Snapshot.Size == 0 {
 		return state.Snapshot, ""
 	}
-	f, err := s.files.Open(*state.Snapshot)
+	ref, err := checkpoint.Verify(s.files, state.Snapshot)
 	if err == nil {
-		return state.Snapshot, closeProblem(f)
+		if term, _ := s.store.Term(group, ref.Index); term != ref.Term {
+			return nil, fmt.Sprintf("its state is at index %d, which its log lacks", ref.Index)
+		}
+		return ref, ""
 	}
 	earlier, fallbackErr := snapshots.Earlier(s.files, s.store, state.Snapshot)
 	if fallbackErr != nil {
 		return nil, fmt.Sprintf("its snapshot can't be read: %v; %v", err, fallbackErr)
 	}
 	return earlier, ""
-}
-
-func closeProblem(c io.Closer) string {
-	if err := c.Close(); err != nil {
-		return err.Error()
-	}
-	return ""
 }
 
 // CheckMostComplete returns an error that wraps ErrBehind for each group of which another surviving node's plan has more than this one.

@@ -37,7 +37,7 @@ func Skip(dir string, nodeID uint64, group string, index uint64, now time.Time) 
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, s.store.Close()) }()
+	defer func() { err = errors.Join(err, s.close()) }()
 	entries, err := s.entriesFrom(group, index)
 	if err != nil {
 		return nil, err

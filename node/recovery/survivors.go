@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -76,11 +77,11 @@ func (s *dataDirectory) readReplica(g GroupPlan, use func(replica) error) error 
 	if base.Size == 0 {
 		return use(r)
 	}
-	data, err := s.files.Open(*base)
+	ref, data, err := checkpoint.OpenSnapshot(s.files, base)
 	if err != nil {
 		return err
 	}
-	r.data = data
+	r.snapshot, r.data = ref, data
 	return errors.Join(use(r), data.Close())
 }
 

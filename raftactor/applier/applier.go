@@ -33,6 +33,8 @@ type applier struct {
 	decoded  []Decoded // the rest of those of the present batch
 	evicted  actors.Counter
 	measured Usage // after the last batch
+
+	checkpoints checkpoints
 }
 
 // Spawn starts the actor of a group's state machine as a child of the caller. files and log are the storage of this node, machine makes a new state
@@ -52,10 +54,11 @@ func (a *applier) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *Begin:
 		a.instance, a.reason = m.Instance, ""
+		a.checkpoints = checkpoints{handle: m.Checkpoints}
 		a.begin(ctx, m)
 	case *Restore:
 		if a.accepts(m.Instance) && a.load(ctx, m.Ref) {
-			ctx.Send(ctx.Parent(), &Restored{instance(a.instance), m.Ref, a.usage()})
+			ctx.Send(ctx.Parent(), &Restored{instance(a.instance), m.Ref, a.usage(), a.checkpoints.imported})
 		}
 	case *Batch:
 		if a.accepts(m.Instance) {
@@ -77,6 +80,10 @@ func (a *applier) Receive(ctx actor.Context) {
 		if a.accepts(m.Instance) {
 			a.capture(ctx)
 		}
+	case *Settle:
+		if a.accepts(m.Instance) {
+			a.onSettle(ctx, m)
+		}
 	case *Verify:
 		ctx.Send(ctx.Parent(), &Verified{instance(m.Instance), m.Ref, a.verify(m.Ref)})
 	}
@@ -96,7 +103,7 @@ func (a *applier) stop(ctx actor.Context, format string, args ...any) {
 func (a *applier) begin(ctx actor.Context, m *Begin) {
 	err := a.restore(m.Ref)
 	if err == nil {
-		ctx.Send(ctx.Parent(), &Begun{instance(a.instance), m.Ref, a.usage()})
+		ctx.Send(ctx.Parent(), &Begun{instance(a.instance), m.Ref, a.usage(), a.checkpoints.imported})
 		return
 	}
 	var damage *logstore.DamageError
@@ -121,10 +128,8 @@ func (a *applier) load(ctx actor.Context, ref *logstore.SnapshotRef) bool {
 
 func (a *applier) restore(ref *logstore.SnapshotRef) error {
 	a.machine, a.sessions = a.factory(), newSessions()
-	if ref.Size > 0 {
-		if err := a.read(ref); err != nil {
-			return err
-		}
+	if err := a.restoreState(ref); err != nil {
+		return err
 	}
 	a.index, a.term, a.digest = ref.Index, ref.Term, digestChain{complete: ref.Index <= 1}
 	return nil
@@ -148,7 +153,9 @@ func (a *applier) batch(ctx actor.Context, m *Batch) {
 			*r, out.Results = Result{}, out.Results[:i]
 			out.Usage = a.measured // the machine may be broken
 			ctx.Send(ctx.Parent(), out)
-			a.stop(ctx, "command at index %d: %v", e.GetIndex(), err)
+			if !a.stopAtDamage(ctx) {
+				a.stop(ctx, "command at index %d: %v", e.GetIndex(), err)
+			}
 			return
 		}
 		a.index, a.term = e.GetIndex(), e.GetTerm()

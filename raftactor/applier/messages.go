@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -19,6 +20,8 @@ type (
 	Begin struct {
 		Instance uint64
 		Ref      *logstore.SnapshotRef
+		// Checkpoints is nil unless the state may be kept on disk.
+		Checkpoints *checkpoint.Handle
 	}
 	// Batch applies committed entries in order. The answer is Applied, followed by Stopped if an entry can't be applied.
 	Batch struct {
@@ -41,6 +44,13 @@ type (
 	}
 	// Capture takes a snapshot of the state. The answer is Captured.
 	Capture struct{ Instance uint64 }
+	// Settle frees the changes of the last Capture if its checkpoint was written, and sees whether
+	// the store has found damage. The answer is Settled or Stopped.
+	Settle struct {
+		Instance uint64
+		// Running says that the checkpoint may still be written, and is to be left alone.
+		Running bool
+	}
 	// Verify checks that the file of a snapshot is complete. The answer is Verified.
 	Verify struct {
 		Instance uint64
@@ -75,6 +85,7 @@ type (
 		instance
 		Index, Term uint64
 		Data        io.WriterTo
+		Checkpoint  *checkpoint.Commit // in place of Data
 		Err         error
 	}
 	// Verified is the result of Verify.
@@ -88,11 +99,20 @@ type (
 		instance
 		Ref   *logstore.SnapshotRef
 		Usage Usage
+		// Checkpoint is set if one was made of the snapshot.
+		Checkpoint *logstore.SnapshotRef
 	}
 	// Restored says that the state is that of the snapshot.
 	Restored struct {
 		instance
 		Ref   *logstore.SnapshotRef
+		Usage Usage
+		// Checkpoint is set if one was made of the snapshot.
+		Checkpoint *logstore.SnapshotRef
+	}
+	// Settled answers Settle.
+	Settled struct {
+		instance
 		Usage Usage
 	}
 	// Unreadable says that the snapshot to begin with can't be read. Earlier and the entries after it lead to the same state.
@@ -149,3 +169,6 @@ func (*AnswerQueries) IgnoreDeadLetterLogging() {}
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*Captured) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps protoactor quiet about a group that has just stopped.
+func (*Settle) IgnoreDeadLetterLogging() {}

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -28,16 +29,25 @@ type snapshotData struct {
 	machine  io.WriterTo
 }
 
+// encodePrefix returns all that comes before the state machine's data.
+func encodePrefix(sessions *wire.SessionTable) ([]byte, error) {
+	table, err := proto.MarshalOptions{Deterministic: true}.Marshal(sessions)
+	if err != nil {
+		return nil, err
+	}
+	if len(table) > sessionTableMax { // the log must not be compacted for what can't be read
+		return nil, fmt.Errorf("the results in client sessions have %d bytes, want at most %d", len(table), sessionTableMax)
+	}
+	head := append([]byte(snapshotMagic), binary.BigEndian.AppendUint32(nil, uint32(len(table)))...)
+	return append(head, table...), nil
+}
+
 func (d *snapshotData) WriteTo(w io.Writer) (int64, error) {
-	table, err := proto.MarshalOptions{Deterministic: true}.Marshal(d.sessions)
+	prefix, err := encodePrefix(d.sessions)
 	if err != nil {
 		return 0, err
 	}
-	if len(table) > sessionTableMax { // the log must not be compacted for what can't be read
-		return 0, fmt.Errorf("the results in client sessions have %d bytes, want at most %d", len(table), sessionTableMax)
-	}
-	head := append([]byte(snapshotMagic), binary.BigEndian.AppendUint32(nil, uint32(len(table)))...)
-	n, err := w.Write(append(head, table...))
+	n, err := w.Write(prefix)
 	if err != nil {
 		return int64(n), err
 	}
@@ -53,6 +63,10 @@ func (a *applier) capture(ctx actor.Context) {
 		}
 		ctx.Send(ctx.Parent(), out)
 	}()
+	if m := a.onDisk(); m != nil {
+		out.Checkpoint, out.Err = a.prepareCheckpoint(m)
+		return
+	}
 	data, err := a.machine.Snapshot()
 	if err != nil {
 		out.Err = err
@@ -63,7 +77,7 @@ func (a *applier) capture(ctx actor.Context) {
 
 // read restores sessions and state machine from a snapshot's file.
 func (a *applier) read(ref *logstore.SnapshotRef) (err error) {
-	in, err := a.files.Open(*ref)
+	opened, in, err := checkpoint.OpenSnapshot(a.files, ref)
 	if err != nil {
 		return err
 	}
@@ -75,6 +89,20 @@ func (a *applier) read(ref *logstore.SnapshotRef) (err error) {
 			err = cerr
 		}
 	}()
+	if opened.Index != ref.Index {
+		return checkpoint.Missing(ref)
+	}
+	if err := a.readPrefix(in, opened.Size); err != nil {
+		return err
+	}
+	if m := a.onDisk(); m != nil {
+		return a.importSnapshot(m, ref, in)
+	}
+	return a.machine.Restore(in)
+}
+
+// readPrefix restores the sessions from the start of so many bytes.
+func (a *applier) readPrefix(in io.Reader, bytes uint64) error {
 	head := make([]byte, len(snapshotMagic)+4)
 	if _, err := io.ReadFull(in, head); err != nil {
 		return fmt.Errorf("head: %w", err)
@@ -83,8 +111,8 @@ func (a *applier) read(ref *logstore.SnapshotRef) (err error) {
 		return fmt.Errorf("format %q, this version knows %q", head[:len(snapshotMagic)], snapshotMagic)
 	}
 	size := binary.BigEndian.Uint32(head[len(snapshotMagic):])
-	if size > sessionTableMax || uint64(size) > ref.Size {
-		return fmt.Errorf("session table of %d bytes in a file of %d", size, ref.Size)
+	if size > sessionTableMax || uint64(size) > bytes {
+		return fmt.Errorf("session table of %d bytes in a file of %d", size, bytes)
 	}
 	data := make([]byte, size)
 	if _, err := io.ReadFull(in, data); err != nil {
@@ -95,5 +123,5 @@ func (a *applier) read(ref *logstore.SnapshotRef) (err error) {
 		return fmt.Errorf("session table: %w", err)
 	}
 	a.sessions = decodeSessions(table)
-	return a.machine.Restore(in)
+	return nil
 }

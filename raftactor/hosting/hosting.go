@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -112,6 +113,9 @@ func (h *host) Receive(ctx actor.Context) {
 	case *actor.Terminated:
 		h.replicaStopped(ctx, m.Who)
 	case *consensus.HostGroups:
+		if store := checkpoint.Of(h.cfg.Replica.Store.Files); store != nil && m.OnDisk {
+			store.Enable()
+		}
 		h.last.list, h.last.from = m, ctx.Sender()
 		h.update(ctx)
 	case *work:

@@ -50,6 +50,8 @@ type manager struct {
 	meter metrics
 	rand  func() uint64
 
+	tender *actor.PID // nil on a node without checkpoints
+
 	saves     map[string]*saveJob // by the id of the child
 	saveQueue []*saveJob
 
@@ -79,6 +81,7 @@ func (s *manager) Receive(ctx actor.Context) {
 		sys := actors.Of(ctx)
 		s.log, s.meter = sys.Log().Named("snapshots"), newMetrics(sys.Metrics())
 		s.rand = sys.Env().Rand("snapshots").Uint64
+		s.startTending(ctx)
 	case *Save:
 		s.save(ctx, msg)
 	case *saveResult:
@@ -86,6 +89,9 @@ func (s *manager) Receive(ctx actor.Context) {
 	case *Send:
 		s.send(ctx, msg)
 	case *sendResult:
+		if job := s.sends[msg.transfer]; job != nil {
+			job.ref = msg.ref
+		}
 		s.finishSend(ctx, msg.transfer, msg.err)
 	case *Prune:
 		s.current[msg.Ref.Group] = msg.Ref
@@ -129,15 +135,31 @@ func (s *manager) save(ctx actor.Context, msg *Save) {
 }
 
 func (s *manager) startSaves(ctx actor.Context) {
-	for len(s.saves) < s.cfg.MaxSaves && len(s.saveQueue) > 0 {
-		job := s.saveQueue[0]
-		s.saveQueue = s.saveQueue[1:]
+	for i := 0; i < len(s.saveQueue); {
+		job := s.saveQueue[i]
+		if !s.hasRoomFor(job) {
+			i++
+			continue
+		}
+		s.saveQueue = slices.Delete(s.saveQueue, i, i+1)
 		pid := s.runTask(ctx, func(self *actor.PID) any {
 			ref, err := writeSnapshot(s.files, job.msg)
 			return &saveResult{job: self.Id, ref: ref, err: err}
 		})
 		s.saves[pid.Id] = job
 	}
+}
+
+// hasRoomFor counts checkpoints and snapshots apart, so that a large snapshot doesn't keep changes
+// in memory.
+func (s *manager) hasRoomFor(job *saveJob) bool {
+	running := 0
+	for _, other := range s.saves {
+		if (other.msg.Checkpoint == nil) == (job.msg.Checkpoint == nil) {
+			running++
+		}
+	}
+	return running < s.cfg.MaxSaves
 }
 
 // saveResult is sent by the child that writes a file.
@@ -156,7 +178,7 @@ func (s *manager) finishSave(ctx actor.Context, msg *saveResult) {
 	if msg.err != nil {
 		s.meter.failed("save").Add(1)
 		msg.ref = job.msg.Ref
-	} else {
+	} else if !msg.ref.IsCheckpoint() {
 		s.meter.savedBytes.Add(msg.ref.Size)
 	}
 	respond(ctx, job.sender, &Saved{Ref: msg.ref, Err: msg.err})
@@ -164,6 +186,9 @@ func (s *manager) finishSave(ctx actor.Context, msg *saveResult) {
 }
 
 func writeSnapshot(files Files, msg *Save) (logstore.SnapshotRef, error) {
+	if msg.Checkpoint != nil {
+		return msg.Checkpoint.Write(msg.Ref)
+	}
 	ref := msg.Ref
 	ref.Size, ref.Checksum = 0, 0
 	w, err := files.Create(ref)
@@ -200,6 +225,9 @@ type childStopped struct{ who *actor.PID }
 
 // childStopped fails the request whose child stopped without a result.
 func (s *manager) childStopped(ctx actor.Context, who *actor.PID) {
+	if who.Equal(s.tender) {
+		s.startTending(ctx)
+	}
 	s.finishSave(ctx, &saveResult{job: who.Id, err: errJobFailed})
 	for _, transfer := range sortedTransfers(s.sends) {
 		if s.sends[transfer].child.Equal(who) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -15,6 +16,8 @@ import (
 type Save struct {
 	Ref  logstore.SnapshotRef
 	Data io.WriterTo
+	// Checkpoint, if set, is written in place of Data, and Saved has its reference.
+	Checkpoint *checkpoint.Commit
 }
 
 // Saved answers Save. Without Err the file is complete and synced; the log doesn't refer to it yet.
@@ -33,7 +36,7 @@ type Send struct {
 
 // Sent answers Send.
 type Sent struct {
-	Ref   logstore.SnapshotRef
+	Ref   logstore.SnapshotRef // for a checkpoint, that of the snapshot which was made of it
 	Token uint64
 	Err   error
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 // Retention rule for each group: the snapshot that the log begins after stays, and so do the two intact ones before it. Of the older damaged
 // files the newest stays as evidence, until three intact snapshots are newer; all others are removed. So a group has at most four files, plus
-// those that are being sent.
+// those that are being sent. A log that begins after a checkpoint needs none of the files up to it.
 
 // pruneResult is sent by the child that removes files.
 type pruneResult struct {
@@ -126,6 +127,9 @@ func removeSnapshots(files Files, group string) *pruneResult {
 	refs, listErr := files.List(group)
 	damaged, damagedErr := files.Damaged(group)
 	errs := []error{listErr, damagedErr}
+	if store := checkpoint.Of(files); store != nil {
+		errs = append(errs, store.Remove(group))
+	}
 	for _, ref := range refs {
 		errs = append(errs, files.Remove(ref))
 	}
@@ -147,6 +151,10 @@ func pruneSnapshots(files Files, ref logstore.SnapshotRef, sending map[refKey]bo
 	var oldest logstore.SnapshotRef // of those that are kept, zero if fewer than keepBefore are kept
 	kept := 0
 	for _, old := range refs {
+		if ref.IsCheckpoint() && old.Index <= ref.Index && !sending[keyOf(&old)] {
+			errs = append(errs, files.Remove(old))
+			continue
+		}
 		if newestFirst(old, ref) <= 0 {
 			continue
 		}
@@ -162,7 +170,7 @@ func pruneSnapshots(files Files, ref logstore.SnapshotRef, sending map[refKey]bo
 	evidence := false
 	for _, d := range damaged {
 		older := newestFirst(d.Ref, ref) > 0 // a newer one may be being replaced at this moment
-		if older && (evidence || newestFirst(d.Ref, oldest) > 0) {
+		if older && (evidence || ref.IsCheckpoint() || newestFirst(d.Ref, oldest) > 0) {
 			errs = append(errs, files.Remove(d.Ref))
 			out.removed = append(out.removed, d)
 			continue

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
@@ -131,6 +132,7 @@ func (s *manager) forwardToSender(ctx actor.Context, peer *actors.PeerInfo, tran
 
 type sendResult struct {
 	transfer uint64
+	ref      logstore.SnapshotRef
 	err      error
 }
 
@@ -161,11 +163,11 @@ func (s *sender) Receive(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
 	case *actor.Started:
 		s.env = actors.EnvOf(ctx)
-		s.lastProgress = s.env.Boot()
 		if err := s.reopen(); err != nil {
 			s.end(ctx, err)
 			return
 		}
+		s.lastProgress = s.env.Boot()
 		s.offer(ctx)
 		s.schedule(ctx)
 	case *checkProgress:
@@ -193,11 +195,11 @@ func (s *sender) reopen() error {
 		_ = s.file.Close()
 		s.file = nil
 	}
-	file, err := s.files.Open(s.ref)
+	ref, file, err := checkpoint.OpenSnapshot(s.files, &s.ref)
 	if err != nil {
 		return err
 	}
-	s.file, s.offset = file, 0
+	s.ref, s.file, s.offset = *ref, file, 0
 	return nil
 }
 
@@ -294,6 +296,6 @@ func (s *sender) end(ctx actor.Context, err error) {
 		return
 	}
 	s.ended = true
-	ctx.Send(s.parent, &sendResult{transfer: s.transfer, err: err})
+	ctx.Send(s.parent, &sendResult{transfer: s.transfer, ref: s.ref, err: err})
 	ctx.Stop(ctx.Self())
 }

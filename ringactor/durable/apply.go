@@ -107,13 +107,13 @@ func (s *State) addAnswers(a *Answered) {
 // forgetIDs forgets the oldest ids if they are too old or too many.
 func (s *State) forgetIDs() {
 	oldest := s.elapsedMs() - IDRetention.Milliseconds()
-	var forgotten []keyID
-	for t := range s.idTimes.All() {
+	var forgotten []string
+	for timeMs, k := range s.idsByTime {
 		tooMany := s.clock == nil && s.ids.Len()-len(forgotten) > maxIDs
-		if t.timeMs >= oldest && !tooMany || len(forgotten) == idsForgottenPerEntry {
+		if timeMs >= oldest && !tooMany || len(forgotten) == idsForgottenPerEntry {
 			break
 		}
-		forgotten = append(forgotten, t.id)
+		forgotten = append(forgotten, k)
 	}
 	for _, k := range forgotten {
 		s.removeID(k)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -52,20 +53,17 @@ type traceCarrier interface {
 // is applied, because an entry in flight may have no effect.
 func (s *server) startActivities(ctx actor.Context, applied *effects.State, nowMs int64) {
 	for lane := range applied.ActivityLanes() {
-		limit := 0
-		for it := range applied.Scheduled(lane) {
-			if limit == 0 {
-				limit = s.around.settings.Activity(it.GetMessage()).Concurrency
-			}
+		limit := s.around.settings.Activity(&anypb.Any{TypeUrl: lane}).Concurrency
+		for number, dueMs := range applied.Scheduled(lane) {
 			if s.attempts.running[lane] >= limit {
 				break
 			}
-			if wait := it.GetDueMs() - nowMs; wait > 0 {
+			if wait := dueMs - nowMs; wait > 0 {
 				s.tendIn(ctx, time.Duration(wait)*time.Millisecond)
 				break
 			}
-			if s.attempts.open[it.GetNumber()] == nil {
-				s.startAttempt(ctx, lane, it)
+			if s.attempts.open[number] == nil {
+				s.startAttempt(ctx, lane, applied.Item(number))
 			}
 		}
 	}

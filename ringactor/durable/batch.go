@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -221,6 +222,9 @@ func (b *batch) guarded(r *request) (e effect, failed *partition.Failed) {
 	var message proto.Message
 	defer func() {
 		if fault := recover(); fault != nil {
+			if unread, ok := fault.(*stored.Fault); ok {
+				panic(unread) // it is no failure of the handler
+			}
 			r.stack = zap.StackSkip("", 1).String
 			failed = failedf(partition.CodePanicked, "the handler panicked on %T: %v", message, fault)
 		}

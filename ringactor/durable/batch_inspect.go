@@ -3,7 +3,6 @@ package durable
 import (
 	"fmt"
 	"iter"
-	"math"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -12,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
 )
 
 // shownPageBytes is the size after which a page for operators gets no further entry. Converting it
@@ -76,11 +76,8 @@ func (s State) usedKeys(prefix, after string) iter.Seq[string] {
 				next = key
 				break
 			}
-			for k := range s.remindersOf.From(keyDue{from, due{timeMs: math.MinInt64}}) {
-				if next == "" || k.key < next {
-					next = k.key
-				}
-				break
+			if k, _, ok := s.remindersOf.From(prefixOf(from).String()); ok && (next == "" || table.Text(k) < next) {
+				next = table.Text(k)
 			}
 			if next == "" || !strings.HasPrefix(next, prefix) || !yield(next) {
 				return

@@ -3,7 +3,6 @@ package durable
 import (
 	"fmt"
 	"iter"
-	"math"
 
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -46,21 +45,16 @@ func dueOfRef(ref *effects.Ref) due {
 
 // remindersAfter iterates over the reminders of a key, or of all keys if it is empty.
 func (s State) remindersAfter(key string, after *effects.Ref) iter.Seq[*Reminder] {
-	from := due{timeMs: math.MinInt64}
+	from := firstDue
 	if after.GetList() >= effects.Ref_LIST_ABSOLUTE_REMINDERS {
 		from = dueOfRef(after)
 		from.number++
 	}
+	if key == "" {
+		return s.remindersFrom(from)
+	}
 	return func(yield func(*Reminder) bool) {
-		if key == "" {
-			s.reminders.From(from)(func(_ due, r *Reminder) bool { return yield(r) })
-			return
-		}
-		for k := range s.remindersOf.From(keyDue{key, from}) {
-			if r, _ := s.reminders.Get(k.due); k.key != key || !yield(r) {
-				return
-			}
-		}
+		s.duesOfKey(key, from)(func(at due) bool { return yield(s.reminder(at)) })
 	}
 }
 
@@ -236,9 +230,9 @@ func (b *batch) canResolve(p pending, drop bool) bool {
 
 // resolveReminder removes a reminder, or makes one that has failed due at once.
 func (b *batch) resolveReminder(ref *effects.Ref, drop bool) error {
-	r, ok := b.base.reminders.Get(dueOfRef(ref))
+	r := b.base.reminder(dueOfRef(ref))
 	switch {
-	case !ok || b.removed[ref.GetNumber()]:
+	case r == nil || b.removed[ref.GetNumber()]:
 		return &partition.Error{Code: partition.CodeNotFound, Message: "there is no such reminder: it has ended, or has a new id after another attempt; select it by its key"}
 	case !drop && r.GetFailures() == 0:
 		return invalidTurn("the reminder has not failed, and waits for its time")

@@ -73,7 +73,7 @@ func (b *batch) named(key, name string) *Reminder {
 	if r := b.addedNames[keyID{key, name}]; r != nil {
 		return r
 	}
-	if r, ok := b.base.named.Get(keyID{key, name}); ok && !b.removed[r.GetId().GetNumber()] {
+	if r := b.base.namedReminder(key, name); r != nil && !b.removed[r.GetId().GetNumber()] {
 		return r
 	}
 	return nil

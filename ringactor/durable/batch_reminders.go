@@ -22,8 +22,8 @@ const (
 // remind delivers a reminder. If the handler fails, it is delivered again later: the program may be
 // replaced by one that can handle it.
 func (b *batch) remind(r *request) *Reply {
-	waiting, waits := b.base.reminders.Get(dueOf(r.reminder))
-	if !waits || waiting.GetKey() != r.key || b.removed[r.reminder.GetNumber()] {
+	waiting := b.base.reminder(dueOf(r.reminder))
+	if waiting == nil || waiting.GetKey() != r.key || b.removed[r.reminder.GetNumber()] {
 		return nil // cancelled, delivered before, or set by an entry that had no effect
 	}
 	r.message, r.delivered = waiting.GetMessage(), waiting

@@ -9,20 +9,18 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
 
-// overhead is the memory of a record beside its data, by kind: its messages and its nodes in the
-// trees. It is no part of a format, because only leaders decide by it.
+// overhead is what a record takes beside its data, by kind: its keys, and its nodes in the trees or
+// its share of a page. Checkpoints store the sums, so it is a format.
 var overhead = [...]int64{
-	kindKey:      144,
+	kindKey:      80,
 	kindSession:  128,
-	kindReminder: 416,
-	kindID:       496,
+	kindReminder: 208,
+	kindID:       224,
 	kindAnswer:   272,
 }
 
-// memoryOf estimates the memory that a record takes in a state.
-func memoryOf(kind byte, r records.Record) int64 {
-	return overhead[kind] + records.HeapBytes(r.SizeVT())
-}
+// memoryOf estimates what a record of a size takes in a state.
+func memoryOf(kind byte, size int) int64 { return overhead[kind] + records.HeapBytes(size) }
 
 // memoryOfKey is memoryOf for the state of a key, which has no record if it is empty.
 func memoryOfKey(key string, state []byte) int64 {
@@ -30,7 +28,7 @@ func memoryOfKey(key string, state []byte) int64 {
 		return 0
 	}
 	k := Key{Key: key, State: state}
-	return overhead[kindKey] + records.HeapBytes(k.SizeVT())
+	return memoryOf(kindKey, k.SizeVT())
 }
 
 // StateBytes counts keys, reminders, request ids, sessions, messages, activities and events.
@@ -82,7 +80,7 @@ func (b *batch) admit(r *request, e effect) error {
 	deletes := len(e.after) == 0 && (growth < 0 || len(e.before) > 0 && growth < e.effectGrowth() && growth < deleteAllowance)
 	if len(r.id) > 0 {
 		reply := &Reply{Number: r.number, Message: e.answer}
-		growth += memoryOf(kindID, &RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply})
+		growth += memoryOf(kindID, (&RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply}).SizeVT())
 	}
 	if a := b.allowance; growth > 0 && !deletes && a.budget != nil {
 		if err := a.budget.Admit(uint64(max(a.pending, 0))); err != nil {
@@ -95,15 +93,12 @@ func (b *batch) admit(r *request, e effect) error {
 
 // reminderGrowth is the memory of the reminders that a turn sets, less that of those it removes.
 func (b *batch) reminderGrowth(r *request, e effect) (growth int64) {
-	stored := func(id *ReminderID) int64 {
-		reminder, _ := b.base.reminders.Get(dueOf(id))
-		return memoryOfReminder(reminder)
-	}
+	stored := func(id *ReminderID) int64 { return memoryOfReminder(b.base.reminder(dueOf(id))) }
 	for _, added := range e.added {
 		growth += memoryOfReminder(added)
 	}
 	if r.reminder != nil {
-		growth -= stored(r.reminder)
+		growth -= memoryOfReminder(r.delivered)
 	}
 	for _, replaced := range b.replacedBy(r.key, e) {
 		growth -= memoryOfReminder(replaced)
@@ -131,15 +126,26 @@ func memoryOfReminder(r *Reminder) int64 {
 }
 
 // shareAfter is the number of entries after which a server that always has some in flight builds
-// its head anew.
+// its head again.
 const shareAfter = 16
 
 // shareState builds the head on the replica's state. Each has its own copy of the records that
 // were written since, so a leader would otherwise hold its state twice.
 func (s *server) shareState() {
-	if s.unshared++; len(s.inFlight) > 0 && s.unshared < shareAfter {
-		return
+	if s.unshared++; len(s.inFlight) == 0 || s.unshared >= shareAfter {
+		s.rebuildHead()
 	}
+}
+
+// followCheckpoint builds the head again after a checkpoint, because the one before it can soon no
+// longer be read.
+func (s *server) followCheckpoint() {
+	if s.serving && s.cfg.Replica.base() != s.head.base {
+		s.rebuildHead()
+	}
+}
+
+func (s *server) rebuildHead() {
 	state := s.cfg.Replica.State()
 	for _, b := range s.inFlight {
 		if b.entry.Base == state.last {

@@ -9,7 +9,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
@@ -158,7 +157,7 @@ type pollAgain struct{ after *clockPoll }
 func (s *server) pollClocks(ctx actor.Context, round int) {
 	s.clock.polling = true
 	p := &clockPoll{round: round, resets: s.resets, offsets: []int64{s.ownOffset()}, majority: math.MaxInt}
-	actors.Ask(ctx, s.group, &consensus.GetStatus{}, pollTimeout, func(res any, err error) {
+	s.ask(ctx, s.group, &consensus.GetStatus{}, pollTimeout, func(res any, err error) {
 		if status, err := consensus.Reply[*consensus.Status](res, err); err == nil && p.resets == s.resets {
 			for _, voter := range status.GetVoters() {
 				if voter.GetNodeId() != s.node {
@@ -174,7 +173,7 @@ func (s *server) pollClocks(ctx actor.Context, round int) {
 func (s *server) askClock(ctx actor.Context, p *clockPoll, address string) {
 	p.open++
 	asked := s.env.Boot()
-	actors.Ask(ctx, actor.NewPID(address, ctx.Self().GetId()), &Requests{Term: s.term}, pollTimeout, func(res any, _ error) {
+	s.ask(ctx, actor.NewPID(address, ctx.Self().GetId()), &Requests{Term: s.term}, pollTimeout, func(res any, _ error) {
 		p.open--
 		answer, _ := res.(*Redirect)
 		if now := s.env.Boot(); answer.GetWallMs() != 0 && now-asked <= pollTimeout {

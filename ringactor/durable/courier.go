@@ -58,13 +58,16 @@ type route struct {
 	owner     *courier
 	to        *destination
 	partition uint32
-	queue     []*effects.Item
+	queue     []outgoing
 	busy      bool // a delivery is in flight, or a pause
 	window    int  // the most messages in the next delivery
 	pause     time.Duration
 	position  *effects.Stream // what the receiver has confirmed last
-	done      []*effects.Item // confirmed, and still in the outbox
+	done      []outgoing      // confirmed, and still in the outbox
 }
+
+// outgoing names a message in the outbox. The messages themselves may not fit in memory.
+type outgoing struct{ epoch, number uint64 }
 
 func newCourier() *courier {
 	return &courier{kinds: map[string]*destination{}, unknown: map[string]time.Duration{}}
@@ -84,7 +87,7 @@ func (s *server) sendMessages(ctx actor.Context, applied *effects.State) {
 		if r == nil {
 			continue
 		}
-		if r.queue = append(r.queue, it); len(r.queue) == 1 {
+		if r.queue = append(r.queue, outgoing{it.GetEpoch(), it.GetNumber()}); len(r.queue) == 1 {
 			changed = append(changed, r)
 		}
 	}
@@ -127,17 +130,19 @@ func (s *server) sendDelivery(ctx actor.Context, r *route) {
 	if r.busy || len(r.queue) == 0 {
 		return
 	}
-	epoch, n := r.queue[0].GetEpoch(), 0
-	for size := 0; n < min(len(r.queue), r.window) && size < deliveryBytes && r.queue[n].GetEpoch() == epoch; n++ {
-		size += r.queue[n].SizeVT()
-	}
-	delivery := &effects.Deliver{
-		Kind: s.cfg.Group.Kind, Partition: s.cfg.Group.Partition, Epoch: s.cfg.Replica.effects().EpochByID(epoch),
-		Confirmed: r.position, Messages: r.queue[:n:n],
+	epoch, n, applied := r.queue[0].epoch, 0, s.cfg.Replica.effects()
+	delivery := &effects.Deliver{Kind: s.cfg.Group.Kind, Partition: s.cfg.Group.Partition, Epoch: applied.EpochByID(epoch), Confirmed: r.position}
+	for size := 0; n < min(len(r.queue), r.window) && size < deliveryBytes && r.queue[n].epoch == epoch; n++ {
+		it := applied.Item(r.queue[n].number)
+		if it == nil {
+			return // another leader has removed it
+		}
+		delivery.Messages = append(delivery.Messages, it)
+		size += it.SizeVT()
 	}
 	r.busy = true
 	request := &effects.ToPartition{Kind: r.to.kind, Partition: r.partition, Request: delivery, Timeout: deliveryTimeout}
-	actors.Ask(ctx, r.to.pid, request, 2*deliveryTimeout, func(res any, _ error) {
+	s.ask(ctx, r.to.pid, request, 2*deliveryTimeout, func(res any, _ error) {
 		if r.owner == s.courier {
 			answer, _ := res.(*effects.Delivered)
 			s.onDelivered(ctx, r, epoch, n, answer.GetNumber())
@@ -148,7 +153,7 @@ func (s *server) sendDelivery(ctx actor.Context, r *route) {
 // onDelivered handles the end of a delivery of so many messages. position is 0 after a failure.
 func (s *server) onDelivered(ctx actor.Context, r *route, epoch uint64, sent int, position uint64) {
 	n := 0
-	for n < len(r.queue) && r.queue[n].GetEpoch() == epoch && r.queue[n].GetNumber() <= position {
+	for n < len(r.queue) && r.queue[n].epoch == epoch && r.queue[n].number <= position {
 		n++
 	}
 	r.window = min(2*max(n, 1), deliveryMessages) // what the receiver leaves is sent again
@@ -170,7 +175,6 @@ func (s *server) onDelivered(ctx actor.Context, r *route, epoch uint64, sent int
 	}
 	r.position = r.streamAt(r.queue[n-1])
 	r.done = append(r.done, r.queue[:n]...)
-	clear(r.queue[:n])
 	r.queue = r.queue[n:]
 	r.busy, r.pause = false, 0
 	s.metrics.sent.Add(uint64(n))
@@ -186,8 +190,8 @@ func (s *server) onPauseEnded(ctx actor.Context, r *route) {
 	}
 }
 
-func (r *route) streamAt(it *effects.Item) *effects.Stream {
-	return &effects.Stream{Kind: r.to.name, KindId: r.to.kind.ID, Partition: r.partition, Epoch: it.GetEpoch(), Number: it.GetNumber()}
+func (r *route) streamAt(it outgoing) *effects.Stream {
+	return &effects.Stream{Kind: r.to.name, KindId: r.to.kind.ID, Partition: r.partition, Epoch: it.epoch, Number: it.number}
 }
 
 // confirmDelay is 0 while the outbox needs room.
@@ -214,7 +218,7 @@ func (c *courier) removeConfirmed(b *batch) {
 		r := c.confirmed[0]
 		n := min(len(r.done), left)
 		for _, it := range r.done[:n] {
-			b.change(effects.Remove(it.GetNumber()))
+			b.change(effects.Remove(it.number))
 		}
 		b.change(effects.Advance(r.streamAt(r.done[n-1])))
 		left -= n

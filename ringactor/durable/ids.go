@@ -79,8 +79,8 @@ func (s *server) expireIDs() {
 	if !s.serving || len(s.inFlight) > 0 {
 		return
 	}
-	for oldest := range s.head.idTimes.All() {
-		if oldest.timeMs < s.now().elapsedMs-(IDRetention+renewInterval).Milliseconds() {
+	for oldest := range s.head.idsByTime {
+		if oldest < s.now().elapsedMs-(IDRetention+renewInterval).Milliseconds() {
 			s.entryNeeded = true
 		}
 		return

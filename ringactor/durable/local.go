@@ -157,8 +157,8 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 }
 
 func firstItem(state *effects.State, lane string) *effects.Item {
-	for it := range state.Scheduled(lane) {
-		return it
+	for number := range state.Scheduled(lane) {
+		return state.Item(number)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (l *Local) Stuck() (lines []string) {
 				lines = append(lines, fmt.Sprintf("%s %q: %s %s: %s", name, it.GetKey(), what, it.GetMessage().MessageName(), it.GetError()))
 			}
 		}
-		for _, r := range state.reminders.All() {
+		for r := range state.remindersFrom(firstDue) {
 			if r.GetFailures() > 0 {
 				lines = append(lines, fmt.Sprintf("%s %q: reminder %s has failed %d times", name, r.GetKey(), r.GetMessage().MessageName(), r.GetFailures()))
 			}

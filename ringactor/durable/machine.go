@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -44,6 +45,14 @@ func (r *Replica) effects() *effects.State {
 		return s.effectState()
 	}
 	return noEffects
+}
+
+// base returns the checkpoint that the applied state reads from, nil if it is all in memory.
+func (r *Replica) base() *stored.Version {
+	if s := r.state.Load(); s != nil {
+		return s.base
+	}
+	return nil
 }
 
 // Release tells the server that its parent stops, and must not wait for a handler that blocks.

@@ -14,6 +14,7 @@ type instruments struct {
 
 	expired actors.Counter
 	blocked actors.Counter
+	fetches actors.Counter
 
 	sent       actors.Counter
 	messages   outcomes
@@ -47,6 +48,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		busy:            counter("busy_total", "Requests that were refused because too many waited."),
 		expired:         counter("expired_total", "Requests that were not handled because their time had run out."),
 		blocked:         counter("blocked_total", "Calls of the handler that were reported because they did not return."),
+		fetches:         counter("fetches_total", "Times that a key waited until its state was read from the disk."),
 		panics:          counter("panics_total", "Requests and reminders on which the handler panicked."),
 		reminders:       counter("reminders_total", "Reminders that were delivered."),
 		remindersFailed: counter("reminders_failed_total", "Reminders on which the handler failed."),

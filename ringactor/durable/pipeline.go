@@ -125,7 +125,7 @@ func (s *server) propose(ctx actor.Context, b *batch) {
 	s.inFlight = append(s.inFlight, b)
 	s.metrics.entries.Add(1)
 	resets := s.resets
-	actors.Ask(ctx, s.group, actors.WithTrace(b.trace(), consensus.NewPropose(b.entry)), proposeTimeout, func(res any, err error) {
+	s.ask(ctx, s.group, actors.WithTrace(b.trace(), consensus.NewPropose(b.entry)), proposeTimeout, func(res any, err error) {
 		if resets != s.resets {
 			return
 		}

@@ -2,6 +2,7 @@ package durable
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -12,7 +13,7 @@ type queue struct {
 	byKey map[string]*keyQueue
 	first *keyQueue // whose turn it is
 	last  *keyQueue
-	count int
+	count int // without the requests of parked keys
 }
 
 // keyQueue has the requests of one key.
@@ -22,23 +23,40 @@ type keyQueue struct {
 	count int
 	took  time.Duration // the key's last call of the handler
 	next  *keyQueue
+	// parked is set while the key's records are read from the disk. It takes no turns meanwhile.
+	parked bool
 }
 
-func (q *queue) push(r *request) {
+func (q *queue) push(r *request) { q.add(r, false) }
+
+// add queues a request. If it is the only one of its key, park says whether the key is parked.
+func (q *queue) add(r *request, park bool) *keyQueue {
 	k := q.byKey[r.key]
 	if k == nil {
 		if q.byKey == nil {
 			q.byKey = map[string]*keyQueue{}
 		}
-		k = &keyQueue{first: r}
-		q.byKey[r.key] = k
-		q.pushKey(k)
+		k = &keyQueue{first: r, parked: park}
+		if q.byKey[r.key] = k; !park {
+			q.pushKey(k)
+		}
 	} else {
 		k.last.next = r
 	}
 	k.last = r
-	k.count++
-	q.count++
+	if k.count++; !k.parked {
+		q.count++
+	}
+	return k
+}
+
+// unpark lets a key take turns, unless it is not parked in this queue.
+func (q *queue) unpark(k *keyQueue) {
+	if k.parked && q.byKey[k.first.key] == k {
+		k.parked = false
+		q.count += k.count
+		q.pushKey(k)
+	}
 }
 
 func (q *queue) pushKey(k *keyQueue) {
@@ -76,6 +94,9 @@ func (q *queue) countOf(key string) int {
 
 // putBack queues requests again, in the order of their arrival.
 func (q *queue) putBack(requests []*request) {
+	for _, key := range slices.Sorted(maps.Keys(q.byKey)) {
+		q.unpark(q.byKey[key])
+	}
 	for q.count > 0 {
 		requests = append(requests, q.pop())
 	}

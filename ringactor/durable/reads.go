@@ -3,7 +3,6 @@ package durable
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 )
 
@@ -46,7 +45,7 @@ func (s *server) confirmReads(ctx actor.Context) {
 	}
 	s.reads.asking, s.reads.asked, s.reads.next = true, s.reads.next, nil
 	resets := s.resets
-	actors.Ask(ctx, s.group, &consensus.ReadIndex{}, proposeTimeout, func(res any, err error) {
+	s.ask(ctx, s.group, &consensus.ReadIndex{}, proposeTimeout, func(res any, err error) {
 		if resets != s.resets {
 			return
 		}

@@ -61,8 +61,9 @@ func (s *server) queueReminders(ctx actor.Context) {
 	for _, r := range ready[:min(len(ready), remindersAtOnce)] {
 		s.order++
 		s.reminders.queued++
-		s.waiting.push(&request{key: r.GetKey(), message: r.GetMessage(), reminder: r.GetId(), order: s.order})
+		s.enqueue(&request{key: r.GetKey(), message: r.GetMessage(), reminder: r.GetId(), order: s.order})
 	}
+	s.fetch(ctx)
 }
 
 // reminded is called when a reminder was delivered.

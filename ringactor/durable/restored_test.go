@@ -49,9 +49,9 @@ func writeState(t *rapid.T, s State) []byte {
 // derivedFrom describes what a snapshot omits.
 func derivedFrom(s State) string {
 	x := s.effectState()
-	derived := fmt.Sprint(s.bytes(), s.failing, s.nextReminder, s.elapsedMs(), maps.Collect(s.idTimes.All()), maps.Collect(s.remindersOf.All()),
-		x.Last(), x.EventBytes(), x.HasUnbound("k1"), slices.Collect(x.Scheduled(effects.InboxLane)), slices.Collect(x.ActivityLanes()),
-		slices.Collect(x.ItemsOf("k1")), slices.Collect(x.Events("k1", 0)), maps.Collect(s.named.All()))
+	derived := fmt.Sprint(s.bytes(), s.failing, s.nextReminder, s.elapsedMs(), maps.Collect(s.idsByTime), maps.Collect(s.remindersOf.Range("", "")),
+		x.Last(), x.EventBytes(), x.HasUnbound("k1"), maps.Collect(x.Scheduled(effects.InboxLane)), slices.Collect(x.ActivityLanes()),
+		slices.Collect(x.ItemsOf("k1")), slices.Collect(x.Events("k1", 0)), maps.Collect(s.named.Range("", "")))
 	for _, place := range allPlaces {
 		derived += fmt.Sprint(x.Usage(place))
 	}

@@ -83,6 +83,7 @@ func (s *server) receive(ctx actor.Context, node uint64, m *Requests) {
 		}
 	}
 	s.sendReplies(ctx, r, refused)
+	s.fetch(ctx)
 	s.flush(ctx)
 }
 
@@ -130,7 +131,7 @@ func (s *server) accept(r *router, q *Request, now time.Duration) *Reply {
 	request.arrived, request.ofRuntime = now, ofRuntime
 	request.timeout = time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond
 	r.open[number] = request
-	s.waiting.push(request)
+	s.enqueue(request)
 	s.open, s.bytes = s.open+1, s.bytes+request.size
 	return nil
 }

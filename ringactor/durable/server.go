@@ -78,6 +78,7 @@ type server struct {
 	open     int                   // requests that were received and not answered
 	bytes    int                   // of their messages
 	waiting  queue                 // those that are not evaluated yet
+	fetching fetching
 
 	head        State    // after all entries in flight
 	inFlight    []*batch // in order
@@ -119,7 +120,9 @@ type (
 	gathered struct{ _ byte }
 )
 
-func (s *server) Receive(ctx actor.Context) {
+func (s *server) Receive(ctx actor.Context) { s.turn(ctx, func() { s.dispatch(ctx) }) }
+
+func (s *server) dispatch(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		sys := actors.Of(ctx)
@@ -170,6 +173,8 @@ func (s *server) Receive(ctx actor.Context) {
 		s.onPauseEnded(ctx, m)
 	case *attemptEnded:
 		s.onAttemptEnded(ctx, m)
+	case *fetched:
+		s.onFetched(ctx, m)
 	case *resume:
 		s.yielded = false
 		s.flush(ctx)
@@ -222,6 +227,7 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.term, s.leader = term, leader
 	s.head = State{} // it would keep records in memory that the replica has replaced
 	s.waiting, s.open, s.bytes, s.closed = queue{}, 0, 0, nil
+	s.fetching.next = nil
 	s.reminders.queued = 0
 	s.entryNeeded = false
 	s.clock = leaderClock{latest: s.clock.latest}
@@ -252,7 +258,7 @@ func (s *server) forgetInFlight() {
 // the leader has committed an entry of its own term.
 func (s *server) begin(ctx actor.Context) {
 	resets := s.resets
-	actors.Ask(ctx, s.group, consensus.NewQuery(&GetInfo{}), barrierTimeout, func(res any, err error) {
+	s.ask(ctx, s.group, consensus.NewQuery(&GetInfo{}), barrierTimeout, func(res any, err error) {
 		if resets != s.resets || !s.leads() {
 			return
 		}

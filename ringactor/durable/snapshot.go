@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -31,23 +32,26 @@ func (s State) WriteTo(w io.Writer) (int64, error) {
 		version = snapshotVersionClock
 	}
 	out := records.NewWriter(w, snapshotMagic, version)
-	for _, k := range s.keys.All() {
-		out.Write(kindKey, k)
+	digest := s.keys.Write(out, kindKey)
+	digest += s.writeSessions(out)
+	digest += s.reminders.Write(out, kindReminder)
+	digest += s.ids.Write(out, kindID)
+	if sound := s.effectState().Write(out) && digest == s.digest; !sound && out.Err() == nil && s.base != nil {
+		s.base.Fail(errors.New("its records don't have the digest of the state"))
 	}
+	return out.Close(s.end())
+}
+
+func (s *State) writeSessions(out *records.Writer) (digest uint64) {
 	for _, x := range s.sessions.All() {
 		out.Write(kindSession, x)
+		digest += records.Hash(kindSession, x)
 	}
 	for _, a := range s.answers.All() {
 		out.Write(kindAnswer, a)
+		digest += records.Hash(kindAnswer, a)
 	}
-	for _, r := range s.reminders.All() {
-		out.Write(kindReminder, r)
-	}
-	for _, r := range s.ids.All() {
-		out.Write(kindID, r)
-	}
-	s.effectState().Write(out)
-	return out.Close(s.end())
+	return digest
 }
 
 func (s State) end() *SnapshotEnd {
@@ -60,6 +64,11 @@ func (s State) end() *SnapshotEnd {
 
 // ReadState reads a snapshot. It checks the checksum, the counts and the digest. Errors wrap records.ErrInvalid, or are the reader's own.
 func ReadState(r io.Reader) (State, error) {
+	return readState(r, func(*State) error { return nil })
+}
+
+// readState calls added after each record but the last.
+func readState(r io.Reader, added func(*State) error) (State, error) {
 	in, err := records.NewReader(r, snapshotMagic, snapshotVersionEffects, maxRecord)
 	if err != nil {
 		return State{}, err
@@ -85,6 +94,9 @@ func ReadState(r io.Reader) (State, error) {
 			return s.finish(payload)
 		default:
 			err = s.effects.Load(kind, payload)
+		}
+		if err == nil {
+			err = added(&s)
 		}
 		if err != nil {
 			return State{}, err

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"iter"
 	"math"
-	"strings"
+	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/tree"
 )
 
@@ -22,15 +26,19 @@ type State struct {
 	clock        *Clock // of the last entry; nil while the rules from before feature level 3 apply
 	failing      int    // reminders on which the handler has failed
 
-	keys      tree.Tree[name, *Key]
-	sessions  tree.Tree[nodeID, *Session]
-	answers   tree.Tree[answerID, *Answer]
-	reminders tree.Tree[due, *Reminder]
-	// remindersOf has the same reminders by key, and idTimes the same ids as ids by time.
-	remindersOf tree.Tree[keyDue, struct{}]
-	ids         tree.Tree[keyID, *RequestID]
-	idTimes     tree.Tree[timeID, struct{}]
-	named       tree.Tree[keyID, *Reminder] // the reminders that have a name, by key and name
+	// These change with almost every entry, are bounded by the routers, and stay in memory.
+	sessions tree.Tree[nodeID, *Session]
+	answers  tree.Tree[answerID, *Answer]
+
+	// keys.go has the keys of these tables.
+	keys        table.Table // of Key
+	reminders   table.Table // of Reminder, by time
+	remindersOf table.Table // an index by key and time
+	named       table.Table // the times of the reminders that have a name, by key and name
+	ids         table.Table // of RequestID
+	idTimes     table.Table // an index by time
+
+	base *stored.Version // the checkpoint below the tables, nil if they are all in memory
 
 	effects *effects.State // nil until there are any; never changed in place
 }
@@ -41,11 +49,6 @@ func (s *State) effectState() *effects.State { return cmp.Or(s.effects, noEffect
 
 // bytes estimates the memory of all records.
 func (s *State) bytes() int64 { return s.memory + s.effectState().Memory() }
-
-type name string
-
-// Compare orders by name.
-func (k name) Compare(o name) int { return strings.Compare(string(k), string(o)) }
 
 type nodeID uint64
 
@@ -58,54 +61,6 @@ type answerID struct{ node, number uint64 }
 // Compare orders by node and number.
 func (k answerID) Compare(o answerID) int {
 	return cmp.Or(cmp.Compare(k.node, o.node), cmp.Compare(k.number, o.number))
-}
-
-// due orders reminders by time. The relative ones, which have another clock, come last.
-type due struct {
-	timeMs   int64
-	number   uint64
-	relative bool
-}
-
-func dueOf(id *ReminderID) due { return due{id.GetDueMs(), id.GetNumber(), id.GetRelative()} }
-
-// Compare orders by time and number.
-func (k due) Compare(o due) int {
-	switch {
-	case k.relative && !o.relative:
-		return 1
-	case o.relative && !k.relative:
-		return -1
-	}
-	return cmp.Or(cmp.Compare(k.timeMs, o.timeMs), cmp.Compare(k.number, o.number))
-}
-
-type keyDue struct {
-	key string
-	due due
-}
-
-// Compare orders by key and time.
-func (k keyDue) Compare(o keyDue) int {
-	return cmp.Or(strings.Compare(k.key, o.key), k.due.Compare(o.due))
-}
-
-// keyID identifies a request with an id.
-type keyID struct{ key, id string }
-
-// Compare orders by key and id.
-func (k keyID) Compare(o keyID) int {
-	return cmp.Or(strings.Compare(k.key, o.key), strings.Compare(k.id, o.id))
-}
-
-type timeID struct {
-	timeMs int64
-	id     keyID
-}
-
-// Compare orders by time, key and id.
-func (k timeID) Compare(o timeID) int {
-	return cmp.Or(cmp.Compare(k.timeMs, o.timeMs), k.id.Compare(o.id))
 }
 
 // Last returns the id of the last entry, 0 before the first.
@@ -122,7 +77,7 @@ func (s State) Digest() uint64 {
 }
 
 // elapsedMs returns the time of the last entry on the clock by which ids and sessions age.
-func (s State) elapsedMs() int64 {
+func (s *State) elapsedMs() int64 {
 	if s.clock == nil {
 		return s.timeMs
 	}
@@ -134,15 +89,29 @@ func (s State) Len() int { return s.keys.Len() }
 
 // Get returns the encoded state of a key, which is empty if it has none.
 func (s State) Get(key string) []byte {
-	k, _ := s.keys.Get(name(key))
-	return k.GetState()
+	encoded, _ := s.keys.Get(key)
+	return stateIn(encoded)
+}
+
+// stateIn returns the state in an encoded Key, without a copy.
+func stateIn(encoded []byte) []byte {
+	const stateField = 2
+	for len(encoded) > 0 {
+		field, _, n := protowire.ConsumeTag(encoded)
+		value, m := protowire.ConsumeBytes(encoded[n:])
+		if field == stateField {
+			return slices.Clip(value)
+		}
+		encoded = encoded[n+m:]
+	}
+	return nil
 }
 
 // Keys iterates over the keys that have a state, in their order, starting at first.
 func (s State) Keys(first string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		for k, v := range s.keys.From(name(first)) {
-			if !yield(string(k), v.GetState()) {
+		for k, v := range s.keys.Range("", first) {
+			if !yield(k, stateIn(v)) {
 				return
 			}
 		}
@@ -156,49 +125,83 @@ func (s State) Reminders() int { return s.reminders.Len() }
 func (s State) Effects() *effects.State { return s.effectState() }
 
 // nextDue returns the first of the relative reminders or of the others, nil if there is none.
-func (s State) nextDue(relative bool) *Reminder {
+func (s *State) nextDue(relative bool) *Reminder {
 	for r := range s.remindersByTime(relative) {
 		return r
 	}
 	return nil
 }
 
-// remindersByTime iterates over the relative reminders, or over the others.
-func (s State) remindersByTime(relative bool) iter.Seq[*Reminder] {
+// reminder returns the reminder that is due at a time, nil if there is none.
+func (s *State) reminder(at due) *Reminder {
+	encoded, ok := s.reminders.Get(at.key())
+	if !ok {
+		return nil
+	}
+	return records.Decode(encoded, &Reminder{})
+}
+
+// namedReminder returns the reminder of a key that has a name, nil if there is none.
+func (s *State) namedReminder(key, name string) *Reminder {
+	at, ok := s.named.Get(keyID{key, name}.key())
+	if !ok {
+		return nil
+	}
+	return s.reminder(parseDue(string(at)))
+}
+
+// remindersFrom iterates over the reminders from a time on.
+func (s *State) remindersFrom(from due) iter.Seq[*Reminder] {
+	all := s.reminders.Range("", from.key())
 	return func(yield func(*Reminder) bool) {
-		for at, r := range s.reminders.From(due{timeMs: math.MinInt64, relative: relative}) {
-			if at.relative != relative || !yield(r) {
-				return
-			}
-		}
+		all(func(_ string, encoded []byte) bool { return yield(records.Decode(encoded, &Reminder{})) })
+	}
+}
+
+// remindersByTime iterates over the relative reminders, or over the others.
+func (s *State) remindersByTime(relative bool) iter.Seq[*Reminder] {
+	all := s.remindersFrom(due{timeMs: math.MinInt64, relative: relative})
+	return func(yield func(*Reminder) bool) {
+		all(func(r *Reminder) bool { return r.GetId().GetRelative() == relative && yield(r) })
+	}
+}
+
+// duesOfKey iterates over the times of a key's reminders, from one on.
+func (s *State) duesOfKey(key string, from due) iter.Seq[due] {
+	prefix := prefixOf(key).String()
+	all := s.remindersOf.Range(prefix, prefix+from.key())
+	return func(yield func(due) bool) {
+		all(func(k string, _ []byte) bool { return yield(parseDue(k[len(prefix):])) })
 	}
 }
 
 // remindersOfKey iterates over the reminders of a key.
-func (s State) remindersOfKey(key string) iter.Seq[*ReminderID] {
+func (s *State) remindersOfKey(key string) iter.Seq[*ReminderID] {
+	all := s.duesOfKey(key, firstDue)
 	return func(yield func(*ReminderID) bool) {
-		for k := range s.remindersOf.From(keyDue{key, due{timeMs: math.MinInt64}}) {
-			if k.key != key || !yield(&ReminderID{DueMs: k.due.timeMs, Number: k.due.number, Relative: k.due.relative}) {
-				return
-			}
-		}
+		all(func(at due) bool {
+			return yield(&ReminderID{DueMs: at.timeMs, Number: at.number, Relative: at.relative})
+		})
 	}
 }
 
 // session returns what is remembered of a router, nil if it is unknown.
-func (s State) session(node uint64) *Session {
+func (s *State) session(node uint64) *Session {
 	session, _ := s.sessions.Get(nodeID(node))
 	return session
 }
 
 // requestID returns what is remembered of a request with an id, nil if nothing is.
-func (s State) requestID(key string, id []byte) *RequestID {
-	r, _ := s.ids.Get(keyID{key, string(id)})
-	return r
+func (s *State) requestID(key string, id []byte) *RequestID {
+	encoded, ok := s.ids.Get(keyID{key, string(id)}.key())
+	if !ok {
+		return nil
+	}
+	return records.Decode(encoded, &RequestID{})
 }
 
 // answer returns the answer to a request of a node's session, nil if there is none.
-func (s State) answer(node, number uint64) *Reply {
+func (s *State) answer(node, number uint64) *Reply {
 	a, _ := s.answers.Get(answerID{node, number})
 	return a.GetReply()
 }
@@ -212,33 +215,58 @@ const (
 	kindID       = 4
 	kindAnswer   = 5
 	kindClock    = 6 // only in digests
+	kindSums     = 7 // only in the heads of checkpoints
 )
 
 // put adds or replaces a record and updates the digest.
 func put[K tree.Key[K], V records.Record](s *State, t *tree.Tree[K, V], kind byte, k K, v V) {
 	if old, ok := t.Get(k); ok {
 		s.digest -= records.Hash(kind, old)
-		s.memory -= memoryOf(kind, old)
+		s.memory -= memoryOf(kind, old.SizeVT())
 	}
 	s.digest += records.Hash(kind, v)
-	s.memory += memoryOf(kind, v)
+	s.memory += memoryOf(kind, v.SizeVT())
 	*t = t.With(k, v)
 }
 
 func remove[K tree.Key[K], V records.Record](s *State, t *tree.Tree[K, V], kind byte, k K) {
 	if old, ok := t.Get(k); ok {
 		s.digest -= records.Hash(kind, old)
-		s.memory -= memoryOf(kind, old)
+		s.memory -= memoryOf(kind, old.SizeVT())
 		*t = t.Without(k)
 	}
 }
 
+// store adds or replaces a record in a table, and updates the digest.
+func (s *State) store(t *table.Table, kind byte, key string, r records.Record) {
+	encoded := records.Encode(r)
+	if old, ok := t.Put(key, encoded); ok {
+		s.forget(kind, old)
+	}
+	s.digest += records.HashEncoded(kind, encoded)
+	s.memory += memoryOf(kind, len(encoded))
+}
+
+// take removes a record from a table and returns it, or false if there is none.
+func (s *State) take(t *table.Table, kind byte, key string) ([]byte, bool) {
+	old, ok := t.Delete(key)
+	if ok {
+		s.forget(kind, old)
+	}
+	return old, ok
+}
+
+func (s *State) forget(kind byte, encoded []byte) {
+	s.digest -= records.HashEncoded(kind, encoded)
+	s.memory -= memoryOf(kind, len(encoded))
+}
+
 func (s *State) putKey(k *Key) {
 	if len(k.GetState()) == 0 {
-		remove(s, &s.keys, kindKey, name(k.GetKey()))
+		s.take(&s.keys, kindKey, k.GetKey())
 		return
 	}
-	put(s, &s.keys, kindKey, name(k.GetKey()), k)
+	s.store(&s.keys, kindKey, k.GetKey(), k)
 }
 
 func (s *State) putSession(x *Session) { put(s, &s.sessions, kindSession, nodeID(x.GetNodeId()), x) }
@@ -256,7 +284,7 @@ func (s *State) removeAnswers(node, upTo uint64) {
 			return
 		}
 		s.digest -= records.Hash(kindAnswer, a)
-		s.memory -= memoryOf(kindAnswer, a)
+		s.memory -= memoryOf(kindAnswer, a.SizeVT())
 	}
 	s.answers = s.answers.Below(first)
 }
@@ -268,42 +296,49 @@ func (s *State) removeSession(node uint64) {
 }
 
 func (s *State) putReminder(r *Reminder) {
-	at := dueOf(r.GetId())
+	at := dueOf(r.GetId()).key()
 	if r.GetFailures() > 0 {
 		s.failing++
 	}
-	put(s, &s.reminders, kindReminder, at, r)
-	s.remindersOf = s.remindersOf.With(keyDue{r.GetKey(), at}, struct{}{})
-	s.nextReminder = max(s.nextReminder, at.number)
+	s.store(&s.reminders, kindReminder, at, r)
+	s.remindersOf.Put(prefixOf(r.GetKey()).With(at), nil)
+	s.nextReminder = max(s.nextReminder, r.GetId().GetNumber())
 	if r.GetName() != "" {
-		s.named = s.named.With(keyID{r.GetKey(), r.GetName()}, r)
+		s.named.Put(keyID{r.GetKey(), r.GetName()}.key(), []byte(at))
 	}
 }
 
 func (s *State) removeReminder(id *ReminderID) {
-	at := dueOf(id)
-	if r, ok := s.reminders.Get(at); ok {
-		s.remindersOf = s.remindersOf.Without(keyDue{r.GetKey(), at})
-		remove(s, &s.reminders, kindReminder, at)
+	at := dueOf(id).key()
+	if encoded, ok := s.take(&s.reminders, kindReminder, at); ok {
+		r := records.Decode(encoded, &Reminder{})
+		s.remindersOf.Delete(prefixOf(r.GetKey()).With(at))
 		if r.GetFailures() > 0 {
 			s.failing--
 		}
 		if r.GetName() != "" {
-			s.named = s.named.Without(keyID{r.GetKey(), r.GetName()})
+			s.named.Delete(keyID{r.GetKey(), r.GetName()}.key())
 		}
 	}
 }
 
 func (s *State) putID(r *RequestID) {
-	k := keyID{r.GetKey(), string(r.GetId())}
+	k := keyID{r.GetKey(), string(r.GetId())}.key()
 	s.removeID(k)
-	put(s, &s.ids, kindID, k, r)
-	s.idTimes = s.idTimes.With(timeID{r.GetTimeMs(), k}, struct{}{})
+	s.store(&s.ids, kindID, k, r)
+	s.idTimes.Put(keyOfTime(r.GetTimeMs(), k), nil)
 }
 
-func (s *State) removeID(k keyID) {
-	if r, ok := s.ids.Get(k); ok {
-		s.idTimes = s.idTimes.Without(timeID{r.GetTimeMs(), k})
-		remove(s, &s.ids, kindID, k)
+// removeID removes the id with a key of the table ids.
+func (s *State) removeID(k string) {
+	if encoded, ok := s.take(&s.ids, kindID, k); ok {
+		s.idTimes.Delete(keyOfTime(records.Decode(encoded, &RequestID{}).GetTimeMs(), k))
+	}
+}
+
+// idsByTime iterates over the times of the ids and their keys in the table ids, the oldest first.
+func (s *State) idsByTime(yield func(timeMs int64, k string) bool) {
+	if s.ids.Len() > 0 {
+		s.idTimes.Range("", "")(func(k string, _ []byte) bool { return yield(table.Int(k), k[timeBytes:]) })
 	}
 }

@@ -71,17 +71,17 @@ func (s *server) tidy(b *batch) {
 
 // queueInbox queues the messages of the inbox whose next attempt is due.
 func (s *server) queueInbox(ctx actor.Context, nowMs int64) {
-	for it := range s.head.effects.Scheduled(effects.InboxLane) {
-		if wait := it.GetDueMs() - nowMs; wait > 0 {
+	for number, dueMs := range s.head.effects.Scheduled(effects.InboxLane) {
+		if wait := dueMs - nowMs; wait > 0 {
 			s.tendIn(ctx, time.Duration(wait)*time.Millisecond)
 			return
 		}
 		if len(s.retried) == retriesAtOnce {
 			return
 		}
-		if number := it.GetNumber(); !s.retried[number] {
+		if !s.retried[number] {
 			s.retried[number] = true
-			s.queueJob(it.GetKey(), &job{
+			s.queueJob(s.head.effects.Item(number).GetKey(), &job{
 				run:  func(b *batch, r *request) { b.retryInbox(r, number) },
 				done: func() { delete(s.retried, number) },
 			})

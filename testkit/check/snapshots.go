@@ -89,11 +89,11 @@ func (g *Raft) checkInstalled(r Replica, ref *logstore.SnapshotRef) {
 
 // checkCompaction checks that the entries after the previous snapshot stay, because the new one may turn out to be damaged. On a full disk a replica has to remove them.
 func (g *Raft) checkCompaction(r Replica, l *replica, write *logstore.GroupWrite) {
-	if l.snapshot != 0 && write.Compact > l.snapshot && !g.smallDisk {
+	if l.snapshot != 0 && write.Compact > l.snapshot && !g.smallDisk && !write.Snapshot.IsCheckpoint() {
 		g.fail("raft: a damaged snapshot can be replaced", "group %s: node %d has a snapshot at index %d and removes the entries up to %d, the snapshot before is at %d",
 			g.name, r.Node, write.Snapshot.Index, write.Compact, l.snapshot)
 	}
-	if l.snapshot = write.Snapshot.Index; write.Snapshot.Size == 0 {
+	if l.snapshot = write.Snapshot.Index; write.Snapshot.Size == 0 || write.Snapshot.IsCheckpoint() {
 		l.snapshot = 0
 	}
 }

@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"io"
+	"maps"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -13,6 +14,7 @@ type Copy struct {
 	identity logstore.Identity
 	groups   []logstore.GroupWrite
 	files    snapshots.Files
+	states   map[string]*stateCommit
 	opened   uint64
 	small    []byte
 }
@@ -20,6 +22,12 @@ type Copy struct {
 // Copy copies what is durable.
 func (d *Disk) Copy() *Copy {
 	c := &Copy{identity: d.durable.Identity(), files: snapshots.NewMemory(), opened: d.opened, small: d.small}
+	c.states = map[string]*stateCommit{}
+	if maps.Copy(c.states, d.states); d.file != nil {
+		if err := d.file.copyStates(c.states); err != nil {
+			d.fail(err)
+		}
+	}
 	for _, group := range d.durable.Groups() {
 		s := d.durable.State(group)
 		w := logstore.GroupWrite{Group: group, Snapshot: s.Snapshot, HardState: s.HardState}
@@ -70,10 +78,11 @@ func (d *Disk) PutBack(c *Copy) {
 
 func (d *Disk) replace(c *Copy) {
 	d.Format()
+	d.Close() // the copy is in memory
 	d.durable = logstore.NewMemory(logstore.Identity{NodeID: c.identity.NodeID, DirectoryID: c.identity.DirectoryID})
 	d.durable.Attach(func(done logstore.Completion) { d.result = done })
 	if err := d.durable.SetIdentity(c.identity, c.groups); err != nil {
 		d.fail(err)
 	}
-	d.files, d.opened, d.small = c.files, c.opened, c.small
+	d.files, d.states, d.opened, d.small = c.files, c.states, c.opened, c.small
 }

@@ -12,6 +12,7 @@ type damage struct {
 	entries   map[string]map[uint64]bool
 	hard      map[string]bool
 	snapshots map[string]map[uint64]bool
+	states    map[string]map[uint64]bool // a state file is damaged as a whole
 }
 
 // DamageEntry damages one entry of a group's log on disk.
@@ -49,7 +50,7 @@ func set(of map[string]map[uint64]bool, group string, index uint64) map[string]m
 	return of
 }
 
-func (m *damage) none() bool { return len(m.entries)+len(m.hard)+len(m.snapshots) == 0 }
+func (m *damage) none() bool { return len(m.entries)+len(m.hard)+len(m.snapshots)+len(m.states) == 0 }
 
 func (m *damage) entry(group string, index uint64) bool    { return m.entries[group][index] }
 func (m *damage) snapshot(group string, index uint64) bool { return m.snapshots[group][index] }

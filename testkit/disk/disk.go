@@ -23,13 +23,17 @@ type Model struct {
 	// Quota bounds the log, in bytes of entries; 0 means no limit. A write with entries beyond it is refused with
 	// logstore.ErrNoSpace until compaction or a larger quota makes room.
 	Quota int64
-	// File keeps the log in the product's store on a real file instead of memory. It costs time, and [Disk.Close] is needed.
+	// File keeps the log and the states in the product's stores on real files instead of memory. It costs time, and [Disk.Close] is needed.
 	File bool
+	// Cache is the memory for the states on the disk, in bytes, unless the node's settings have one.
+	// With a few thousand bytes, checkpoints follow each other and entries wait for them. 0 means
+	// that only the length of the log causes checkpoints.
+	Cache uint64
 	// SyncErr and WriteErr are the chances that a sync or a write fails. Either is final for the life of the node.
 	SyncErr, WriteErr float64
 	// Torn is the chance that a crash which loses unsynced writes leaves the first of them, as [TornTail] does.
 	Torn float64
-	// Damage is the chance that a record (an entry, a hard state, a snapshot) is damaged when it is written. It stays damaged until it is
+	// Damage is the chance that a record (an entry, a hard state, a snapshot, a checkpoint) is damaged when it is written. It stays damaged until it is
 	// written again or removed: reads of it, and opening the disk, fail with *logstore.DamageError.
 	Damage float64
 }
@@ -65,7 +69,8 @@ type Disk struct {
 	durable  logstore.Store
 	file     *fileStore // the same, where it is on a file
 	files    snapshots.Files
-	result   logstore.Completion // of the last batch that went into durable
+	states   map[string]*stateCommit // by group, unless they are in files
+	result   logstore.Completion     // of the last batch that went into durable
 	unsynced []batch
 	failed   []batch // their sync failed: a later life may find them or not
 	used     int64   // with a quota: an upper bound of the entries' bytes
@@ -90,7 +95,7 @@ type Observer struct {
 }
 
 // generators are one for each kind of fault, so that none changes what another one draws.
-type generators struct{ latency, sync, write, torn, damage, snapshot *rand.Rand }
+type generators struct{ latency, sync, write, torn, damage, snapshot, cache *rand.Rand }
 
 // batch is one Submit.
 type batch struct {
@@ -113,6 +118,7 @@ func New(h *world.Host, nodeID uint64, model Model, o Observer) *Disk {
 	}
 	d := &Disk{host: h, nodeID: nodeID, observer: o, rand: generators{
 		latency: stream("latency"), sync: stream("sync"), write: stream("write"), torn: stream("torn"), damage: stream("damage"), snapshot: stream("snapshot"),
+		cache: stream("cache"),
 	}}
 	d.SetModel(model)
 	d.Format()
@@ -139,7 +145,7 @@ func (d *Disk) Format() {
 		d.durable = logstore.NewMemory(logstore.Identity{NodeID: d.nodeID, DirectoryID: id})
 	}
 	d.durable.Attach(func(done logstore.Completion) { d.result = done })
-	d.files = snapshots.NewMemory()
+	d.files, d.states = snapshots.NewMemory(), map[string]*stateCommit{}
 	d.unsynced, d.failed, d.used, d.syncErr = nil, nil, 0, nil
 	d.stalled, d.syncing, d.ended = false, false, false
 	d.damage = damage{}

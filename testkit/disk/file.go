@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 )
@@ -19,6 +20,7 @@ type fileStore struct {
 	opts   logstore.BoltOptions
 	done   chan logstore.Completion
 	notify func(logstore.Completion)
+	states []checkpoint.File // that the present life has opened
 }
 
 // openFile makes a store with small segments and a small cache, so that rolling, cleaning and reading from the file happen all the time.
@@ -42,6 +44,9 @@ func (f *fileStore) open(from string) error {
 	}
 	f.dir = dir
 	if from != "" {
+		if err := copyStateFiles(from, dir); err != nil {
+			return err
+		}
 		for _, name := range []string{logstore.DatabaseFile, logstore.JournalFile} {
 			b, err := os.ReadFile(filepath.Join(from, name)) //nolint:gosec // the store's own
 			if err == nil {
@@ -74,10 +79,14 @@ func (f *fileStore) Submit(writes []logstore.GroupWrite, seq uint64) {
 func (f *fileStore) crash() error {
 	before, dir := f.Store, f.dir
 	err := f.open(dir)
+	f.closeStates()
 	return errors.Join(err, before.Close(), os.RemoveAll(dir))
 }
 
-func (f *fileStore) close() error { return errors.Join(f.Store.Close(), os.RemoveAll(f.dir)) }
+func (f *fileStore) close() error {
+	f.closeStates()
+	return errors.Join(f.Store.Close(), os.RemoveAll(f.dir))
+}
 
 // Install replaces what the disk holds with the real data directory that an offline tool, such as a
 // restore, writes to dir. The node must be down.

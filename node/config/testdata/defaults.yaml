@@ -49,9 +49,15 @@ cluster:
     # MiB of log entries that all groups of the node keep together. Their files take up to three times as much.
     # Default: an eighth of the disk.
     # log_mib: 1024
-    # MiB of memory for the state of all groups of the node. At the budget, writes that grow the state are refused.
+    # MiB of state that all groups of the node keep together. At the budget, writes that grow the state are refused.
+    # Its files take up to three times as much. Default: a fifth of the disk.
+    # state_mib: 16384
+    # The same for the state that is in memory: that of the metadata and of state machines.
     # Default: a quarter of the memory, at most an eighth of the disk.
-    # state_mib: 512
+    # memory_mib: 512
+    # MiB of memory for durable kinds, whose state is on disk.
+    # Default: 64, at most a sixteenth of the memory and a 64th of the disk.
+    # cache_mib: 64
 
   remote:
     # The limit for sending snapshots and other large state to each peer, in KiB per second. Default: none.

@@ -10,8 +10,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
-// verifyRate is the least number of bytes per second at which a node verifies a file that it opens.
-const verifyRate = 8 << 20
+// verifyRate is the least number of bytes per second at which a node verifies a file that it opens,
+// or writes it from a checkpoint while it writes those of other groups.
+const verifyRate = 1 << 20
 
 // download is the position in the snapshot of a group's source.
 type download struct {

@@ -11,13 +11,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 
 // reader reads one snapshot file. It is an actor of its own, because opening verifies the whole
-// file. The open file stays readable when the group replaces it with a newer snapshot.
+// file, or writes it from a checkpoint. The open file stays readable when the group replaces it with a newer snapshot.
 type reader struct {
 	store raftactor.NodeStorage
 	key   transferKey
@@ -79,17 +80,22 @@ func (r *reader) read(m *ReadChunk) ([]byte, error) {
 
 func (r *reader) open(m *ReadChunk) (err error) {
 	r.close()
-	if r.ref = r.store.Reader.State(m.GetGroup()).Snapshot; r.ref == nil {
+	ref := r.store.Reader.State(m.GetGroup()).Snapshot
+	if ref == nil {
 		return errors.New("the node has no snapshot of the group")
 	}
-	if r.snapshot = m.GetSnapshot(); len(r.snapshot) > 0 {
-		r.ref, err = decodeSnapshot(m.GetGroup(), r.snapshot)
-	} else {
-		r.snapshot, err = proto.Marshal(wire.EncodeSnapshot(r.ref))
+	if len(m.GetSnapshot()) > 0 && !ref.IsCheckpoint() { // the collector notices if a checkpoint is another one
+		if ref, err = decodeSnapshot(m.GetGroup(), m.GetSnapshot()); err != nil {
+			return err
+		}
 	}
-	if err == nil && r.ref.Size > 0 {
-		r.file, err = r.store.Files.Open(*r.ref)
+	if ref.Size > 0 {
+		if ref, r.file, err = checkpoint.OpenSnapshot(r.store.Files, ref); err != nil {
+			return err
+		}
 	}
+	r.ref = ref
+	r.snapshot, err = proto.Marshal(wire.EncodeSnapshot(ref))
 	return err
 }
 

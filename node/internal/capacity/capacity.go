@@ -48,11 +48,19 @@ func (c Capacity) Log() uint64 {
 	return max(c.Disk/8, minLog)
 }
 
-// State returns the default budget for state, 0 if nothing is known. With the garbage collector's
-// headroom the state takes half of the memory. So do four snapshots of it on the disk.
-func (c Capacity) State() uint64 {
+// State returns the default budget for all state, 0 if the disk is unknown. Its files take up to
+// three times as much.
+func (c Capacity) State() uint64 { return c.Disk / 5 }
+
+// MemoryState returns the default budget for the states in memory, 0 if nothing is known. With the
+// garbage collector's headroom they take half of the memory. So do four snapshots of them on the disk.
+func (c Capacity) MemoryState() uint64 {
 	return lowest(c.Memory/2*100/(100+max(c.GCPercent, 100)), c.Disk/8)
 }
+
+// Cache returns the default size of the cache for states on disk. A larger one gains little, because
+// the operating system caches the files, too.
+func (c Capacity) Cache() uint64 { return max(lowest(64<<20, c.Memory/16, c.Disk/64), 1<<20) }
 
 // lowest returns the lowest size that is known.
 func lowest(sizes ...uint64) (low uint64) {

@@ -7,15 +7,16 @@ import (
 
 func TestDefaults(t *testing.T) {
 	const mib, gib = 1 << 20, 1 << 30
-	for c, want := range map[Capacity][2]uint64{
-		{Disk: 80 * gib, Memory: 2 * gib, GCPercent: 100}: {10 * gib, 512 * mib},
-		{Disk: 80 * gib, Memory: 2 * gib, GCPercent: 300}: {10 * gib, 256 * mib},
-		{Disk: 200 * mib, Memory: 2 * gib}:                {25 * mib, 25 * mib},
-		{Disk: 32 * mib}:                                  {8 * mib, 4 * mib},
-		{Memory: 2 * gib}:                                 {gib, 512 * mib},
-		{}:                                                {gib, 0},
+	for c, want := range map[Capacity][4]uint64{
+		{Disk: 80 * gib, Memory: 2 * gib, GCPercent: 100}: {10 * gib, 16 * gib, 512 * mib, 64 * mib},
+		{Disk: 80 * gib, Memory: 2 * gib, GCPercent: 300}: {10 * gib, 16 * gib, 256 * mib, 64 * mib},
+		{Disk: 80 * gib, Memory: 256 * mib}:               {10 * gib, 16 * gib, 64 * mib, 16 * mib},
+		{Disk: 320 * mib, Memory: 2 * gib}:                {40 * mib, 64 * mib, 40 * mib, 5 * mib},
+		{Disk: 40 * mib}:                                  {8 * mib, 8 * mib, 5 * mib, mib},
+		{Memory: 2 * gib}:                                 {gib, 0, 512 * mib, 64 * mib},
+		{}:                                                {gib, 0, 0, 64 * mib},
 	} {
-		if got := [2]uint64{c.Log(), c.State()}; got != want {
+		if got := [4]uint64{c.Log(), c.State(), c.MemoryState(), c.Cache()}; got != want {
 			t.Errorf("%+v: got %v, want %v", c, got, want)
 		}
 	}

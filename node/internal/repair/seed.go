@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -57,13 +59,37 @@ func (r *repairer) checkSeed(m *Seed) error {
 	return nil
 }
 
-// copyGroup copies the snapshot of a group, and then its log.
+// opened is the snapshot that a copy begins with.
+type opened struct {
+	base *logstore.SnapshotRef
+	data io.ReadCloser // nil if it has none
+	err  error
+}
+
+// copyGroup opens the snapshot of a group in a child, because that reads all of it, and then copies.
 func (r *repairer) copyGroup(ctx actor.Context, m *Seed, done func(error)) {
-	base, err := r.baseOf(m.GetFrom().GetGroup())
-	if err != nil {
-		done(err)
-		return
-	}
+	child := ctx.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
+		if o, ok := ctx.Message().(*opened); ok {
+			o.base, o.data, o.err = r.openBase(m.GetFrom().GetGroup())
+			ctx.Respond(o)
+			ctx.Stop(ctx.Self())
+		}
+	}))
+	actors.Ask(ctx, child, &opened{}, seedTimeout, func(res any, err error) {
+		o, ok := res.(*opened)
+		if !ok || o.err != nil {
+			if ok {
+				err = o.err
+			}
+			done(err)
+			return
+		}
+		r.copyFrom(ctx, m, o.base, o.data, done)
+	})
+}
+
+// copyFrom copies a snapshot and closes it, and then copies the log.
+func (r *repairer) copyFrom(ctx actor.Context, m *Seed, base *logstore.SnapshotRef, data io.ReadCloser, done func(error)) {
 	sole := members.SoleVoter(base, r.cfg.Self)
 	sole.Group = m.GetGroup()
 	term := max(r.cfg.Store.Reader.State(base.Group).HardState.GetTerm(), m.GetFrom().GetLastTerm())
@@ -74,8 +100,9 @@ func (r *repairer) copyGroup(ctx actor.Context, m *Seed, done func(error)) {
 		r.copyLog(ctx, m.GetFrom(), first, base.Index+1, done)
 		return
 	}
-	save := &snapshots.Save{Ref: *sole, Data: snapshotData{r.cfg.Store.Files, *base}}
+	save := &snapshots.Save{Ref: *sole, Data: bufio.NewReader(data)}
 	actors.Ask(ctx, r.cfg.Store.Snapshots, save, seedTimeout, func(res any, err error) {
+		_ = data.Close() // it was only read
 		if saved, ok := res.(*snapshots.Saved); ok {
 			if err = saved.Err; err == nil && saved.Ref.Checksum != base.Checksum {
 				err = snapshots.ErrChecksum
@@ -119,25 +146,30 @@ func (r *repairer) write(ctx actor.Context, w logstore.GroupWrite, done func(err
 	})
 }
 
-// baseOf returns the newest intact snapshot that the log of a group continues from.
-func (r *repairer) baseOf(group string) (*logstore.SnapshotRef, error) {
-	ref := r.cfg.Store.Reader.State(group).Snapshot
+// openBase opens the newest intact snapshot that the log of a group continues from.
+func (r *repairer) openBase(group string) (*logstore.SnapshotRef, io.ReadCloser, error) {
+	store := r.cfg.Store
+	ref := store.Reader.State(group).Snapshot
 	switch {
 	case ref == nil:
-		return nil, fmt.Errorf("it has no state of group %.140q", group)
+		return nil, nil, fmt.Errorf("it has no state of group %.140q", group)
 	case ref.Size == 0:
-		return ref, nil
+		return ref, nil, nil
 	}
-	if f, err := r.cfg.Store.Files.Open(*ref); err == nil {
-		return ref, f.Close()
+	base, data, err := checkpoint.OpenSnapshot(store.Files, ref)
+	if err == nil || ref.IsCheckpoint() {
+		return base, data, err
 	}
-	return snapshots.Earlier(r.cfg.Store.Files, r.cfg.Store.Reader, ref)
+	if ref, err = snapshots.Earlier(store.Files, store.Reader, ref); err != nil {
+		return nil, nil, err
+	}
+	return checkpoint.OpenSnapshot(store.Files, ref)
 }
 
 // isReadable reads all that copyGroup would.
 func (r *repairer) isReadable(group string) bool {
-	base, err := r.baseOf(group)
-	if err != nil {
+	base, data, err := r.openBase(group)
+	if err != nil || data != nil && data.Close() != nil {
 		return false
 	}
 	for next, last := base.Index+1, r.cfg.Store.Reader.State(group).LastIndex; next <= last; {
@@ -148,19 +180,4 @@ func (r *repairer) isReadable(group string) bool {
 		next += uint64(len(entries))
 	}
 	return true
-}
-
-// snapshotData is the content of a snapshot's file.
-type snapshotData struct {
-	files snapshots.Reader
-	ref   logstore.SnapshotRef
-}
-
-func (d snapshotData) WriteTo(w io.Writer) (int64, error) {
-	f, err := d.files.Open(d.ref)
-	if err != nil {
-		return 0, err
-	}
-	n, err := io.Copy(w, f)
-	return n, errors.Join(err, f.Close())
 }

@@ -12,6 +12,8 @@ import (
 type Account struct {
 	ledger  *Ledger
 	state   atomic.Uint64
+	memory  atomic.Uint64 // state, or 0 if that is on disk
+	onDisk  atomic.Bool
 	failing atomic.Bool
 	waits   atomic.Bool
 
@@ -19,17 +21,19 @@ type Account struct {
 	log        share
 	unmeasured share
 	deleted    share
+	changes    share
 	members    []uint64 // replica ids
 }
 
 // Open adds an account. wake is called, from any goroutine, when the replica is asked for
 // something. It must not block.
 func (l *Ledger) Open(wake func()) *Account {
-	a := &Account{ledger: l, log: share{wake: wake}, unmeasured: share{wake: wake}, deleted: share{wake: wake}}
+	a := &Account{ledger: l, log: share{wake: wake}, unmeasured: share{wake: wake}, deleted: share{wake: wake}, changes: share{wake: wake}}
 	l.update(func() {
 		l.logs.shares = append(l.logs.shares, &a.log)
 		l.unmeasured.shares = append(l.unmeasured.shares, &a.unmeasured)
 		l.deleted.shares = append(l.deleted.shares, &a.deleted)
+		l.changes.shares = append(l.changes.shares, &a.changes)
 	})
 	return a
 }
@@ -41,6 +45,7 @@ func (a *Account) Close() {
 		a.ledger.logs.remove(&a.log)
 		a.ledger.unmeasured.remove(&a.unmeasured)
 		a.ledger.deleted.remove(&a.deleted)
+		a.ledger.changes.remove(&a.changes)
 		a.ledger.waiting = slices.DeleteFunc(a.ledger.waiting, func(o *Account) bool { return o == a })
 	})
 }
@@ -58,13 +63,36 @@ func (a *Account) Compacted(bytes uint64) {
 // MustCompact reports whether the replica is asked to make its log as short as it can.
 func (a *Account) MustCompact() bool { return a.log.asked.Load() }
 
-// SetState sets the memory of the state.
+// SetState sets the size of the state.
 func (a *Account) SetState(bytes uint64) {
-	l, change := a.ledger, bytes-a.state.Swap(bytes)
-	if now := l.state.Add(change); l.levelOf(now) < l.levelOf(now-change) {
+	l, memory := a.ledger, bytes
+	if a.onDisk.Load() {
+		memory = 0
+	}
+	before := l.Level()
+	l.state.Add(bytes - a.state.Swap(bytes))
+	l.memory.Add(memory - a.memory.Swap(memory))
+	if l.Level() < before {
 		l.wakeWaiting()
 	}
 }
+
+// SetChanges says that the state is on disk, and sets the memory of its changes.
+func (a *Account) SetChanges(bytes uint64) {
+	a.onDisk.Store(true)
+	a.ledger.update(func() { a.ledger.changes.set(&a.changes, bytes) })
+}
+
+// Checkpointed is SetChanges after a checkpoint. It ends a request for one.
+func (a *Account) Checkpointed(left uint64) {
+	a.ledger.update(func() { a.ledger.changes.reduced(&a.changes, left) })
+}
+
+// MustCheckpoint reports whether the replica is asked to write its changes.
+func (a *Account) MustCheckpoint() bool { return a.changes.asked.Load() }
+
+// MustWait reports whether the replica may make no further changes before its checkpoint.
+func (a *Account) MustWait() bool { return a.MustCheckpoint() && a.ledger.overfull.Load() }
 
 // WakeBelow wakes the replica once, when the node's level falls from the given one.
 func (a *Account) WakeBelow(level Level) {
@@ -121,7 +149,7 @@ func (a *Account) SetMembers(replicas []uint64) { a.ledger.update(func() { a.mem
 
 // Tight reports whether Admit could refuse anything. It takes no lock.
 func (a *Account) Tight(pending uint64) bool {
-	return a.ledger.levelWith(pending) > Below || a.ledger.PeersFull() || a.failing.Load()
+	return a.ledger.levelWith(pending, !a.onDisk.Load()) > Below || a.ledger.PeersFull() || a.failing.Load()
 }
 
 // Admit implements [consensus.Budget].
@@ -129,12 +157,12 @@ func (a *Account) Admit(pending uint64) error { return a.AdmitBelow(Full, pendin
 
 // AdmitBelow returns an error if a node with a replica has reached a level.
 func (a *Account) AdmitBelow(level Level, pending uint64) error {
-	const state = "node %d is at its budget for state: delete data, or raise budget.state_mib"
+	const state = "node %d is at its budget for state, or its disk is full: delete data, or see its status"
 	l := a.ledger
 	switch {
 	case !a.Tight(pending):
 		return nil
-	case l.levelWith(pending) >= level:
+	case l.levelWith(pending, !a.onDisk.Load()) >= level:
 		return l.refuse(state, l.node)
 	case level == Full && a.failing.Load() && l.LogsFull():
 		return l.refuse("node %d is at its budget for logs and can't take a snapshot: see its status", l.node)

@@ -30,11 +30,17 @@ type Ledger struct {
 	node       uint64
 	logLimit   uint64
 	stateLimit uint64
-	refused    actors.Counter
-	requests   actors.Counter
+	// memoryLimit is for the states that are in memory, changesLimit for the changes of the others.
+	memoryLimit  uint64
+	changesLimit uint64
+	refused      actors.Counter
+	requests     actors.Counter
 
 	// These change under the lock and are read without it, for each message or request.
 	state     atomic.Uint64
+	memory    atomic.Uint64 // the part of state that is in memory
+	diskFull  atomic.Bool
+	overfull  atomic.Bool // the changes have reached twice their limit
 	logsFull  atomic.Bool
 	pressed   atomic.Bool
 	peersFull atomic.Bool // peers is not empty
@@ -43,6 +49,7 @@ type Ledger struct {
 	logs       pool
 	unmeasured pool            // commands since the last snapshot, of machines that don't know their size
 	deleted    pool            // state that was deleted and is still in snapshot files
+	changes    pool            // of states on disk, which no checkpoint has yet
 	cramped    bool            // the log store waits for short logs to make its file smaller
 	noSpace    bool            // the disk was full, and not all logs have been compacted since
 	waiting    []*Account      // for a lower level
@@ -59,12 +66,14 @@ type peer struct {
 // New returns the ledger of a node. The limits are in bytes; 0 is none.
 func New(node, logLimit, stateLimit uint64, m actors.Metrics) *Ledger {
 	return &Ledger{
-		node:       node,
-		logLimit:   min(cmp.Or(logLimit, unlimited), unlimited),
-		stateLimit: min(cmp.Or(stateLimit, unlimited), unlimited),
-		refused:    m.Counter("rivven_budget_refused_total", "Writes that leaders on this node refused because a node is at its budget."),
-		requests:   m.Counter("rivven_budget_compactions_total", "Times that the budgets asked a replica to compact its log."),
-		peers:      map[uint64]peer{},
+		node:         node,
+		logLimit:     min(cmp.Or(logLimit, unlimited), unlimited),
+		stateLimit:   min(cmp.Or(stateLimit, unlimited), unlimited),
+		memoryLimit:  unlimited,
+		changesLimit: unlimited,
+		refused:      m.Counter("rivven_budget_refused_total", "Writes that leaders on this node refused because a node is at its budget."),
+		requests:     m.Counter("rivven_budget_compactions_total", "Times that the budgets asked a replica to compact its log."),
+		peers:        map[uint64]peer{},
 	}
 }
 
@@ -75,16 +84,47 @@ func (l *Ledger) Used() (logs, state uint64) {
 	return l.logs.total, l.state.Load()
 }
 
+// LimitMemory sets the limits for states in memory, and for the changes of states on disk; 0 is
+// none. It must be called before the first account is opened.
+func (l *Ledger) LimitMemory(states, changes uint64) {
+	l.memoryLimit, l.changesLimit = min(cmp.Or(states, unlimited), unlimited), min(cmp.Or(changes, unlimited), unlimited)
+}
+
+// UsedMemory returns the bytes of the states in memory, and of the changes of those on disk.
+func (l *Ledger) UsedMemory() (states, changes uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.memory.Load(), l.changes.total
+}
+
+// SetDiskFull says whether the disk has no room for states to grow, whatever their size.
+func (l *Ledger) SetDiskFull(full bool) {
+	if l.diskFull.Swap(full) && !full {
+		l.wakeWaiting()
+	}
+}
+
 // Level returns the level of this node.
-func (l *Ledger) Level() Level { return l.levelWith(0) }
+func (l *Ledger) Level() Level { return l.levelWith(0, false) }
 
-func (l *Ledger) levelWith(pending uint64) Level { return l.levelOf(l.state.Load() + pending) }
+// levelWith returns the level after a state has grown, in memory or not.
+func (l *Ledger) levelWith(pending uint64, inMemory bool) Level {
+	memory := l.memory.Load()
+	if inMemory {
+		memory += pending
+	}
+	level := max(levelOf(l.state.Load()+pending, l.stateLimit), levelOf(memory, l.memoryLimit))
+	if l.diskFull.Load() {
+		return max(level, Full)
+	}
+	return level
+}
 
-func (l *Ledger) levelOf(used uint64) Level {
+func levelOf(used, limit uint64) Level {
 	switch {
-	case used < l.stateLimit:
+	case used < limit:
 		return Below
-	case used < l.stateLimit+l.stateLimit/8:
+	case used < limit+limit/8:
 		return Full
 	}
 	return Exhausted
@@ -160,11 +200,17 @@ func (l *Ledger) update(change func()) {
 	if was := l.pressed.Swap(pressed); pressed && !was {
 		asked = l.logs.allAsked()
 	}
-	room := l.stateLimit - min(l.state.Load(), l.stateLimit)
-	asked = append(asked, l.unmeasured.limit(max(room/4, l.stateLimit/64))...)
-	asked = append(asked, l.deleted.limit(l.stateLimit/4)...)
+	limit := min(l.stateLimit, l.memoryLimit)
+	room := min(l.stateLimit-min(l.state.Load(), l.stateLimit), l.memoryLimit-min(l.memory.Load(), l.memoryLimit))
+	asked = append(asked, l.unmeasured.limit(max(room/4, limit/64))...)
+	asked = append(asked, l.deleted.limit(limit/4)...)
+	forChanges := l.changes.limit(l.changesLimit)
+	l.overfull.Store(l.changes.total/2 >= l.changesLimit)
 	l.mu.Unlock()
 	l.wake(asked)
+	for _, s := range forChanges {
+		s.wake()
+	}
 }
 
 func (l *Ledger) wake(asked []*share) {

@@ -3,6 +3,8 @@ package effects
 import (
 	"errors"
 	"iter"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
 
 // ReasonCursorLost is the reason of a failed ReadEvents whose position can't be continued.
@@ -24,23 +26,26 @@ func (s *State) putEvent(e *Event) {
 	if n <= s.lastEvent {
 		return // no leader proposes that
 	}
-	put(s, &s.events, kindEvent, number(n), e)
-	s.eventsByKey = s.eventsByKey.With(eventKey{e.GetKey(), n}, e)
+	s.store(&s.events, kindEvent, n, e)
+	s.eventsByKey.Put(keyOfEvent(e.GetKey(), n), nil)
 	s.eventBytes += e.Memory()
 	s.lastEvent, s.last = n, max(s.last, n)
 }
 
 func (s *State) dropEvents(upTo uint64) {
-	for n, e := range s.events.All() {
-		if uint64(n) > upTo {
+	for e := range s.Events("", 0) {
+		n := e.GetNumber()
+		if n > upTo {
 			return
 		}
-		remove(s, &s.events, kindEvent, n)
-		s.eventsByKey = s.eventsByKey.Without(eventKey{e.GetKey(), uint64(n)})
+		s.take(&s.events, kindEvent, n)
+		s.eventsByKey.Delete(keyOfEvent(e.GetKey(), n))
 		s.eventBytes -= e.Memory()
-		s.dropped = uint64(n)
+		s.dropped = n
 	}
 }
+
+func decodeEvent(_ string, encoded []byte) *Event { return records.Decode(encoded, &Event{}) }
 
 // EventBytes estimates the memory of all events.
 func (s *State) EventBytes() int64 { return s.eventBytes }
@@ -48,9 +53,13 @@ func (s *State) EventBytes() int64 { return s.eventBytes }
 // Events iterates over the events of a key with numbers above after. An empty key means all keys.
 func (s *State) Events(key string, after uint64) iter.Seq[*Event] {
 	if key == "" {
-		return values(s.events.From(number(after + 1)))
+		return mapped(s.events.Range("", keyOfNumber(after+1)), decodeEvent)
 	}
-	return while(s.eventsByKey.From(eventKey{key, after + 1}), func(k eventKey) bool { return k.key == key })
+	events := s.events
+	return mapped(s.eventsByKey.Range(prefixOf(key).String(), keyOfEvent(key, after+1)), func(key string, _ []byte) *Event {
+		encoded, _ := events.Get(keyOfNumber(numberAtEnd(key)))
+		return decodeEvent(key, encoded)
+	})
 }
 
 // ReadEvents returns a page of events, or an error if some would be missing from it.

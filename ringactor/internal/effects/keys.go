@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"iter"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
 )
 
 type number uint64
@@ -16,44 +18,34 @@ type name string
 // Compare orders by name.
 func (k name) Compare(o name) int { return strings.Compare(string(k), string(o)) }
 
-type itemKey struct {
-	key       string
-	place     Place
-	otherKind string
-	otherKey  string
-	number    uint64
+// The keys of tables are a stored format.
+
+func keyOfNumber(n uint64) string { return make(table.Key, 0, 8).Uint(n).String() }
+
+// numberAtEnd returns the number with which the key of an index ends.
+func numberAtEnd(key string) uint64 { return table.Uint(key[len(key)-8:]) }
+
+func prefixOf(text string) table.Key { return make(table.Key, 0, 64).Text(text) }
+
+// keyOfPair keeps the items between two keys together.
+func keyOfPair(it *Item, place Place) table.Key {
+	return prefixOf(it.GetKey()).Byte(byte(place)).Text(it.GetOtherKind()).Text(it.GetOtherKey())
 }
 
-func keyOfItem(it *Item) itemKey {
-	return itemKey{it.GetKey(), it.GetPlace(), it.GetOtherKind(), it.GetOtherKey(), it.GetNumber()}
-}
+func keyOfItem(it *Item) string { return keyOfPair(it, it.GetPlace()).Uint(it.GetNumber()).String() }
 
-// Compare keeps the items between two keys together.
-func (k itemKey) Compare(o itemKey) int {
-	return cmp.Or(strings.Compare(k.key, o.key), cmp.Compare(k.place, o.place),
-		strings.Compare(k.otherKind, o.otherKind), strings.Compare(k.otherKey, o.otherKey), cmp.Compare(k.number, o.number))
-}
-
-type dueKey struct {
-	lane   string
-	dueMs  int64
-	number uint64
-}
-
-// dueOf returns an item's place in the schedule, and false if it has none.
-func dueOf(it *Item) (dueKey, bool) {
-	at := dueKey{InboxLane, it.GetDueMs(), it.GetNumber()}
+// dueOf returns an item's key in the schedule, and false if it has none.
+func dueOf(it *Item) (string, bool) {
+	lane := InboxLane
 	if it.GetPlace() == Activities {
-		at.lane = it.GetMessage().GetTypeUrl()
-		return at, true
+		lane = it.GetMessage().GetTypeUrl()
+	} else if it.GetPlace() != Inbox || it.GetWaits() {
+		return "", false
 	}
-	return at, it.GetPlace() == Inbox && !it.GetWaits()
+	return prefixOf(lane).Int(it.GetDueMs()).Uint(it.GetNumber()).String(), true
 }
 
-// Compare orders by lane and time.
-func (k dueKey) Compare(o dueKey) int {
-	return cmp.Or(strings.Compare(k.lane, o.lane), cmp.Compare(k.dueMs, o.dueMs), cmp.Compare(k.number, o.number))
-}
+func keyOfEvent(key string, number uint64) string { return prefixOf(key).Uint(number).String() }
 
 // streamKey has the epoch of a stream that is received, or the receiver of one that is sent.
 type streamKey struct {
@@ -74,29 +66,13 @@ func (k streamKey) Compare(o streamKey) int {
 	return cmp.Or(cmp.Compare(k.epoch, o.epoch), strings.Compare(k.kind, o.kind), cmp.Compare(k.partition, o.partition))
 }
 
-type eventKey struct {
-	key    string
-	number uint64
-}
-
-// Compare orders by key and number.
-func (k eventKey) Compare(o eventKey) int {
-	return cmp.Or(strings.Compare(k.key, o.key), cmp.Compare(k.number, o.number))
+// mapped iterates over what f makes of each pair.
+func mapped[K, V, T any](all iter.Seq2[K, V], f func(K, V) T) iter.Seq[T] {
+	return func(yield func(T) bool) { all(func(k K, v V) bool { return yield(f(k, v)) }) }
 }
 
 func values[K, V any](all iter.Seq2[K, V]) iter.Seq[V] {
-	return while(all, func(K) bool { return true })
-}
-
-// while iterates over the values up to the first key that doesn't match.
-func while[K, V any](all iter.Seq2[K, V], match func(K) bool) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		for k, v := range all {
-			if !match(k) || !yield(v) {
-				return
-			}
-		}
-	}
+	return mapped(all, func(_ K, v V) V { return v })
 }
 
 func first[V any](all iter.Seq[*V]) *V {

@@ -2,6 +2,7 @@ package effects
 
 import (
 	"fmt"
+	"iter"
 
 	"google.golang.org/protobuf/proto"
 
@@ -17,6 +18,8 @@ const (
 	kindEvent    = 19
 	kindHold     = 20
 	kindCounters = 21 // only in digests
+	kindUnbound  = 22 // only in the heads of checkpoints
+	kindSums     = 23 // the last of the effects in such a head
 )
 
 // Counters returns what a snapshot needs beside the records, nil if the state is the zero value.
@@ -35,26 +38,23 @@ func (s *State) Digest() uint64 {
 	return 0
 }
 
-// Write writes all records.
-func (s *State) Write(out *records.Writer) {
-	for _, e := range s.epochs.All() {
-		out.Write(kindEpoch, e)
+// Write writes all records, and reports whether they have the state's digest.
+func (s *State) Write(out *records.Writer) bool {
+	digest := writeAll(out, kindEpoch, values(s.epochs.All()))
+	digest += s.outbox.Write(out, kindItem)
+	digest += s.items.Write(out, kindItem)
+	digest += writeAll(out, kindStream, values(s.streams.All()))
+	digest += s.events.Write(out, kindEvent)
+	digest += writeAll(out, kindHold, s.Holds())
+	return digest == s.digest
+}
+
+func writeAll[R records.Record](out *records.Writer, kind byte, all iter.Seq[R]) (digest uint64) {
+	for r := range all {
+		out.Write(kind, r)
+		digest += records.Hash(kind, r)
 	}
-	for _, it := range s.outbox.All() {
-		out.Write(kindItem, it)
-	}
-	for _, it := range s.items.All() {
-		out.Write(kindItem, it)
-	}
-	for _, x := range s.streams.All() {
-		out.Write(kindStream, x)
-	}
-	for _, e := range s.events.All() {
-		out.Write(kindEvent, e)
-	}
-	for _, h := range s.holds.All() {
-		out.Write(kindHold, h)
-	}
+	return digest
 }
 
 // Load adds a record of a snapshot. Errors wrap records.ErrInvalid.

@@ -2,9 +2,9 @@ package effects
 
 import (
 	"iter"
-	"math"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/tree"
 )
 
@@ -20,7 +20,7 @@ const (
 // maxEpochs is how many epochs a partition remembers. Cursors of earlier ones are lost.
 const maxEpochs = 64
 
-// State is made of persistent trees: a copy is cheap, and doesn't change with its original. Callers
+// State is made of persistent trees and tables: a copy is cheap, and doesn't change with its original. Callers
 // must not change the records that it returns. The zero value is empty.
 type State struct {
 	last       uint64 // the highest number so far
@@ -31,18 +31,21 @@ type State struct {
 	eventBytes int64
 	usage      [places]Usage
 
+	// These are few, and always in memory.
 	epochs  tree.Tree[number, *Epoch] // by floor
-	outbox  tree.Tree[number, *Item]
-	items   tree.Tree[number, *Item] // of the other places
 	streams tree.Tree[streamKey, *Stream]
-	events  tree.Tree[number, *Event]
 	holds   tree.Tree[number, *Hold]
+	unbound tree.Tree[name, int] // counts the outgoing messages without the id of their kind
 
-	// Indexes.
-	itemsByKey  tree.Tree[itemKey, *Item]
-	schedule    tree.Tree[dueKey, *Item]
-	eventsByKey tree.Tree[eventKey, *Event]
-	unbound     tree.Tree[name, int] // counts the outgoing messages without the id of their kind
+	// By number.
+	outbox table.Table
+	items  table.Table // of the other places
+	events table.Table
+
+	// Indexes, whose keys end with a number.
+	itemsByKey  table.Table
+	schedule    table.Table
+	eventsByKey table.Table
 }
 
 // Usage counts the items of one place.
@@ -80,7 +83,7 @@ func put[K tree.Key[K], V records.Record](s *State, t *tree.Tree[K, V], kind byt
 		s.forget(kind, old)
 	}
 	s.digest += records.Hash(kind, v)
-	s.memory += memoryOf(kind, v)
+	s.memory += memoryOf(kind, v.SizeVT())
 	*t = t.With(k, v)
 }
 
@@ -93,26 +96,42 @@ func remove[K tree.Key[K], V records.Record](s *State, t *tree.Tree[K, V], kind 
 
 func (s *State) forget(kind byte, r records.Record) {
 	s.digest -= records.Hash(kind, r)
-	s.memory -= memoryOf(kind, r)
+	s.memory -= memoryOf(kind, r.SizeVT())
 }
 
-// memoryOf estimates what a record takes with its messages and its nodes in the trees.
-func memoryOf(kind byte, r records.Record) int64 {
-	overhead := int64(192)
-	switch kind {
-	case kindItem:
-		overhead = 640
-	case kindEvent:
-		overhead = 352
+// store adds a record whose number is not in the table.
+func (s *State) store(t *table.Table, kind byte, n uint64, r records.Record) {
+	encoded := records.Encode(r)
+	t.Put(keyOfNumber(n), encoded)
+	s.digest += records.HashEncoded(kind, encoded)
+	s.memory += memoryOf(kind, len(encoded))
+}
+
+// take removes a record and returns it, or false if there is none.
+func (s *State) take(t *table.Table, kind byte, n uint64) ([]byte, bool) {
+	encoded, ok := t.Delete(keyOfNumber(n))
+	if ok {
+		s.digest -= records.HashEncoded(kind, encoded)
+		s.memory -= memoryOf(kind, len(encoded))
 	}
-	return overhead + records.HeapBytes(r.SizeVT())
+	return encoded, ok
+}
+
+// memoryOf estimates what a record of a size takes with its keys and those of its indexes.
+// Checkpoints store the sums, so it is a format.
+func memoryOf(kind byte, size int) int64 {
+	overhead := int64(192)
+	if kind == kindItem {
+		overhead = 320
+	}
+	return overhead + records.HeapBytes(size)
 }
 
 // Memory estimates the bytes that the item takes in a state.
-func (x *Item) Memory() int64 { return memoryOf(kindItem, x) }
+func (x *Item) Memory() int64 { return memoryOf(kindItem, x.SizeVT()) }
 
 // Memory estimates the bytes that the event takes in a state.
-func (x *Event) Memory() int64 { return memoryOf(kindEvent, x) }
+func (x *Event) Memory() int64 { return memoryOf(kindEvent, x.SizeVT()) }
 
 func (s *State) putEpoch(e *Epoch) {
 	put(s, &s.epochs, kindEpoch, number(e.GetFloor()), e)
@@ -123,37 +142,40 @@ func (s *State) putEpoch(e *Epoch) {
 }
 
 func (s *State) putItem(it *Item) {
-	s.removeItem(it.GetNumber())
+	if it.GetNumber() <= s.last {
+		s.removeItem(it.GetNumber())
+	}
 	s.last = max(s.last, it.GetNumber())
 	s.count(it, 1)
 	if it.GetPlace() == Outbox {
-		put(s, &s.outbox, kindItem, number(it.GetNumber()), it)
+		s.store(&s.outbox, kindItem, it.GetNumber(), it)
 		return
 	}
-	put(s, &s.items, kindItem, number(it.GetNumber()), it)
-	s.itemsByKey = s.itemsByKey.With(keyOfItem(it), it)
+	s.store(&s.items, kindItem, it.GetNumber(), it)
+	s.itemsByKey.Put(keyOfItem(it), nil)
 	if at, ok := dueOf(it); ok {
-		s.schedule = s.schedule.With(at, it)
+		s.schedule.Put(at, nil)
 	}
 }
 
 func (s *State) removeItem(n uint64) {
-	it := s.Item(n)
-	if it == nil {
+	encoded, ok := s.take(&s.outbox, kindItem, n)
+	if !ok {
+		if encoded, ok = s.take(&s.items, kindItem, n); !ok {
+			return
+		}
+	}
+	it := decodeItem("", encoded)
+	if s.count(it, -1); it.GetPlace() == Outbox {
 		return
 	}
-	s.count(it, -1)
-	s.forget(kindItem, it)
-	if it.GetPlace() == Outbox {
-		s.outbox = s.outbox.Without(number(n))
-		return
-	}
-	s.items = s.items.Without(number(n))
-	s.itemsByKey = s.itemsByKey.Without(keyOfItem(it))
+	s.itemsByKey.Delete(keyOfItem(it))
 	if at, ok := dueOf(it); ok {
-		s.schedule = s.schedule.Without(at)
+		s.schedule.Delete(at)
 	}
 }
+
+func decodeItem(_ string, encoded []byte) *Item { return records.Decode(encoded, &Item{}) }
 
 func (s *State) count(it *Item, sign int) {
 	if !it.GetPlace().valid() {
@@ -207,24 +229,32 @@ func (s *State) EpochByID(id uint64) *Epoch {
 
 // Item returns the item with a number, nil if there is none.
 func (s *State) Item(n uint64) *Item {
-	it, ok := s.outbox.Get(number(n))
+	key := keyOfNumber(n)
+	encoded, ok := s.outbox.Get(key)
 	if !ok {
-		it, _ = s.items.Get(number(n))
+		if encoded, ok = s.items.Get(key); !ok {
+			return nil
+		}
 	}
-	return it
+	return decodeItem(key, encoded)
 }
 
 // Outgoing iterates over the messages in the outbox with numbers above after.
 func (s *State) Outgoing(after uint64) iter.Seq[*Item] {
-	return values(s.outbox.From(number(after + 1)))
+	return mapped(s.outbox.Range("", keyOfNumber(after+1)), decodeItem)
 }
 
 // Items iterates over the items outside of the outbox with numbers above after.
-func (s *State) Items(after uint64) iter.Seq[*Item] { return values(s.items.From(number(after + 1))) }
+func (s *State) Items(after uint64) iter.Seq[*Item] {
+	return mapped(s.items.Range("", keyOfNumber(after+1)), decodeItem)
+}
 
 // ItemsOf iterates over the items of a key outside of the outbox.
-func (s *State) ItemsOf(key string) iter.Seq[*Item] {
-	return while(s.itemsByKey.From(itemKey{key: key}), func(k itemKey) bool { return k.key == key })
+func (s *State) ItemsOf(key string) iter.Seq[*Item] { return s.itemsWith(prefixOf(key)) }
+
+func (s *State) itemsWith(prefix table.Key) iter.Seq[*Item] {
+	was := *s
+	return mapped(s.itemsByKey.Range(prefix.String(), ""), func(key string, _ []byte) *Item { return was.Item(numberAtEnd(key)) })
 }
 
 // FirstInInbox returns the oldest message in the inbox between the same two keys as it, or nil.
@@ -232,11 +262,7 @@ func (s *State) FirstInInbox(it *Item) *Item {
 	if s.usage[Inbox].Count == 0 {
 		return nil
 	}
-	pair := itemKey{key: it.GetKey(), place: Inbox, otherKind: it.GetOtherKind(), otherKey: it.GetOtherKey()}
-	return first(while(s.itemsByKey.From(pair), func(k itemKey) bool {
-		k.number = 0
-		return k == pair
-	}))
+	return first(s.itemsWith(keyOfPair(it, Inbox)))
 }
 
 // HasUnbound reports whether the outbox has messages to a kind that lack its id.
@@ -248,22 +274,31 @@ func (s *State) HasUnbound(kind string) bool {
 // InboxLane is the lane of the messages in the inbox that wait for no other.
 const InboxLane = ""
 
-// Scheduled iterates over the items of a lane, the one that is due first at the start. The lane of
-// an activity is the URL of its message's type.
-func (s *State) Scheduled(lane string) iter.Seq[*Item] {
-	return while(s.schedule.From(dueKey{lane: lane, dueMs: math.MinInt64}), func(k dueKey) bool { return k.lane == lane })
+// Scheduled iterates over the numbers of a lane's items and the times at which they are due, the
+// earliest first. The lane of an activity is the URL of its message's type.
+func (s *State) Scheduled(lane string) iter.Seq2[uint64, int64] {
+	return func(yield func(number uint64, dueMs int64) bool) {
+		if s.schedule.Len() == 0 {
+			return
+		}
+		prefix := prefixOf(lane).String()
+		for key := range s.schedule.Range(prefix, "") {
+			if !yield(numberAtEnd(key), table.Int(key[len(prefix):])) {
+				return
+			}
+		}
+	}
 }
 
 // ActivityLanes iterates over the lanes that have activities.
 func (s *State) ActivityLanes() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for lane := InboxLane; ; {
-			next := first(values(s.schedule.From(dueKey{lane: lane + "\x00", dueMs: math.MinInt64})))
-			if next == nil {
+		for lane := InboxLane; s.usage[Activities].Count > 0; {
+			key, _, ok := s.schedule.From(prefixOf(lane + "\x00").String())
+			if !ok {
 				return
 			}
-			at, _ := dueOf(next)
-			if lane = at.lane; !yield(lane) {
+			if lane = table.Text(key); !yield(lane) {
 				return
 			}
 		}

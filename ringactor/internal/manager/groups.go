@@ -51,7 +51,8 @@ type reportDue struct{}
 // update sends the wanted groups to the hosting actor and to the router if they have changed. With again it sends them in any case, because a receiver may have restarted.
 func (g *kindGroups) update(ctx actor.Context, again bool) {
 	cache := &g.m.cache
-	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState)
+	onDisk := cache.state.MinFeatureLevel() >= metadata.LevelRepair
+	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState) || onDisk != g.sentGroups.OnDisk
 	if !g.m.freshness.confirmed {
 		return
 	}
@@ -68,7 +69,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 				wanted.leaders[k.Name] = preferredLeaders(state, k)
 			}
 		}
-		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate}
+		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate, OnDisk: onDisk}
 		g.compareSettings()
 		g.syncServers(ctx)
 	}

@@ -18,6 +18,23 @@ type Record interface {
 	MarshalToSizedBufferVT(b []byte) (int, error)
 }
 
+// Encode returns the bytes of a record.
+func Encode(r Record) []byte {
+	encoded := make([]byte, r.SizeVT())
+	if n, err := r.MarshalToSizedBufferVT(encoded); err != nil || n != len(encoded) {
+		panic(fmt.Sprintf("durable: a record of %d bytes can't be marshalled: %d bytes, %v", len(encoded), n, err))
+	}
+	return encoded
+}
+
+// Decode reads what Encode has returned into r, and returns r.
+func Decode[R interface{ UnmarshalVT([]byte) error }](encoded []byte, r R) R {
+	if err := r.UnmarshalVT(encoded); err != nil {
+		panic(fmt.Sprintf("durable: a record of %d bytes can't be unmarshalled: %v", len(encoded), err))
+	}
+	return r
+}
+
 var hashBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Hash returns what a record adds to the digest of a state. It is a format.
@@ -30,10 +47,43 @@ func Hash(kind byte, r Record) uint64 {
 	if n, err := r.MarshalToSizedBufferVT(buf[1:]); err != nil || n != len(buf)-1 {
 		panic(fmt.Sprintf("durable: a record of %d bytes can't be marshalled: %d bytes, %v", len(buf)-1, n, err))
 	}
-	h := xxhash.Sum64(buf)
-	var mixed [8]byte // the sum of hashes must not be linear in them
-	binary.LittleEndian.PutUint64(mixed[:], h)
-	return xxhash.Sum64(mixed[:])
+	return mix(xxhash.Sum64(buf))
+}
+
+// HashEncoded is [Hash] for the bytes of a record.
+func HashEncoded(kind byte, encoded []byte) uint64 {
+	var d xxhash.Digest
+	d.Reset()
+	d.Write([]byte{kind})
+	d.Write(encoded)
+	return mix(d.Sum64())
+}
+
+// mix keeps the sum of hashes from being linear in them.
+func mix(hash uint64) uint64 {
+	var b [8]byte
+	binary.LittleEndian.PutUint64(b[:], hash)
+	return xxhash.Sum64(b[:])
+}
+
+// AppendNumbers appends numbers as varints.
+func AppendNumbers(encoded []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		encoded = binary.AppendUvarint(encoded, n)
+	}
+	return encoded
+}
+
+// Numbers reads varints, and returns what follows them. Errors wrap [ErrInvalid].
+func Numbers(encoded []byte, numbers ...*uint64) (rest []byte, err error) {
+	for _, to := range numbers {
+		var n int
+		if *to, n = binary.Uvarint(encoded); n <= 0 {
+			return nil, fmt.Errorf("%w: a number is missing", ErrInvalid)
+		}
+		encoded = encoded[n:]
+	}
+	return encoded, nil
 }
 
 // Load decodes the payload of a record into m, and gives that to put. Errors wrap [ErrInvalid].

@@ -73,6 +73,17 @@ func (o *Writer) Write(kind byte, m proto.Message) {
 	o.write(o.buf)
 }
 
+// WriteEncoded adds the bytes of a record, and reports whether all is well so far.
+func (o *Writer) WriteEncoded(kind byte, encoded []byte) bool {
+	o.buf = binary.AppendUvarint(append(o.buf[:0], kind), uint64(len(encoded)))
+	o.write(o.buf)
+	o.write(encoded)
+	return o.err == nil
+}
+
+// Err returns the first error.
+func (o *Writer) Err() error { return o.err }
+
 // Close writes the last record and the checksum. It returns the number of bytes that were written.
 func (o *Writer) Close(end proto.Message) (int64, error) {
 	o.Write(KindEnd, end)

@@ -56,6 +56,30 @@ func (t Tree[K, V]) Rank(k K) int {
 	return rank
 }
 
+// Ceiling returns the first entry with a key of k or above, and false if there is none.
+func (t Tree[K, V]) Ceiling(k K) (key K, value V, ok bool) {
+	for b := t.root; b != nil; {
+		if k.Compare(b.key) > 0 {
+			b = b.right
+		} else {
+			key, value, ok, b = b.key, b.value, true, b.left
+		}
+	}
+	return key, value, ok
+}
+
+// Before returns the last entry with a key below k, and false if there is none.
+func (t Tree[K, V]) Before(k K) (key K, value V, ok bool) {
+	for b := t.root; b != nil; {
+		if k.Compare(b.key) > 0 {
+			key, value, ok, b = b.key, b.value, true, b.right
+		} else {
+			b = b.left
+		}
+	}
+	return key, value, ok
+}
+
 // With returns a tree in which a key has a value.
 func (t Tree[K, V]) With(k K, v V) Tree[K, V] { return Tree[K, V]{t.root.insert(k, v)} }
 

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
@@ -114,6 +116,7 @@ type partitionMachine interface {
 	consensus.Digester
 	consensus.Sizer
 	consensus.Budgeted
+	stored.Machine
 }
 
 // observedMachine shows the bank each entry as it is applied. The group's event would come too
@@ -141,12 +144,27 @@ func (b *Bank) observed(k ringactor.Kind) ringactor.Kind {
 func (m observedMachine) Apply(e consensus.Entry) (proto.Message, error) {
 	result, err := m.partitionMachine.Apply(e)
 	if entry, ok := e.Command.(*durable.Entry); ok && err == nil && !m.bank.entries[entry.GetId()] {
-		state, _ := m.Snapshot() // it can't fail
+		m.bank.states[m.partition] = m.inMemory(e.Term, entry)
 		m.bank.entries[entry.GetId()], m.bank.indexes[e.Group] = true, e.Index
-		m.bank.states[m.partition] = state.(durable.State)
 		m.bank.observe(m.partition, entry)
 	}
 	return result, err
+}
+
+// inMemory returns the machine's state after an entry, as one that outlives the replica's disk.
+func (m observedMachine) inMemory(term uint64, entry *durable.Entry) durable.State {
+	state, err := m.bank.states[m.partition].Apply(term, entry)
+	if err != nil { // after a hold, a restore or a repair
+		var snapshot bytes.Buffer
+		onDisk, _ := m.Snapshot() // it can't fail
+		if _, err = onDisk.WriteTo(&snapshot); err == nil {
+			state, err = durable.ReadState(&snapshot)
+		}
+	}
+	if err != nil || state.Digest() != m.Digest() {
+		m.bank.world.Fail(bankExact, "partition %v has another state on disk than in memory: %v", m.partition, err)
+	}
+	return state
 }
 
 // Applied returns the index of the last entry that a replica of a group has applied.

@@ -1,0 +1,165 @@
+package statefile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"flag"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+)
+
+var damagedFiles = flag.Int("statefile.damaged", 1000, "how many damaged files TestDamagedFilesGiveNoWrongAnswer reads")
+
+const damageKeys = 150
+
+// soundFile returns a file with a history, whose free pages hold old copies of its pages.
+func soundFile(t testing.TB, seed uint64) ([]byte, model) {
+	r := rand.New(rand.NewPCG(seed, 4))
+	f, m := newFile(t, quickDir(t)), model{}
+	for round := range 6 {
+		next, changes := m.change(r, 200>>round, damageKeys, 0.2)
+		check(t, f.Write(changes, []byte("head")))
+		m = next
+	}
+	if height := f.(*file).tree.height; height < 1 {
+		t.Fatalf("the tree has the height %d", height)
+	}
+	image, err := os.ReadFile(f.(*file).path)
+	check(t, err)
+	check(t, f.Close())
+	return image, m
+}
+
+// damage changes a file. Most damage is aimed at the heads of pages and elements, where a byte
+// decides more than in a value.
+func damage(r *rand.Rand, image []byte) []byte {
+	pages := len(image) / boltfile.PageSize
+	page := func() []byte { return image[r.IntN(pages)*boltfile.PageSize:][:boltfile.PageSize] }
+	withFlags := func(flags byte) []byte {
+		for {
+			if p := page(); binary.NativeEndian.Uint16(p[8:]) == uint16(flags) {
+				return p
+			}
+		}
+	}
+	const branch, leaf, freelist = 0x01, 0x02, 0x10
+	switch r.IntN(10) {
+	case 0:
+		page()[r.IntN(boltfile.PageSize)] ^= 1 << r.IntN(8)
+	case 1, 2:
+		withFlags(leaf)[r.IntN(80)] ^= 1 << r.IntN(8)
+	case 3:
+		withFlags(branch)[r.IntN(1000)] ^= 1 << r.IntN(8)
+	case 4: // a child is another page: an old copy, a grandchild, or the branch itself
+		p := withFlags(branch)
+		binary.NativeEndian.PutUint64(p[24+16*r.IntN(int(binary.NativeEndian.Uint16(p[10:]))):], uint64(r.IntN(pages)))
+	case 5:
+		withFlags(freelist)[r.IntN(120)] ^= 1 << r.IntN(8)
+	case 6:
+		clear(page()[r.IntN(8)*512:][:512])
+	case 7:
+		copy(page(), page())
+	case 8:
+		image[r.IntN(2)*boltfile.PageSize+r.IntN(80)] ^= 1 << r.IntN(8)
+	default:
+		return image[:r.IntN(len(image))]
+	}
+	return image
+}
+
+// useDamaged reads a file, writes to it, and reads it again. It reports whether damage was found.
+// With late, the file is damaged while it is open.
+func useDamaged(t testing.TB, dir string, sound, damaged []byte, m model, r *rand.Rand, late bool) (found bool) {
+	path := filepath.Join(dir, group+".1.db")
+	first := damaged
+	if late {
+		first = sound
+	}
+	check(t, os.WriteFile(path, first, 0o600))
+	f, err := openDisk(t, dir).Open(group)
+	if err != nil {
+		return true
+	}
+	defer f.Close()
+	if late {
+		check(t, os.WriteFile(path, damaged, 0o600))
+	}
+	if string(f.Head()) != "head" {
+		t.Fatalf("the head is %q", f.Head())
+	}
+	unread := m.compare(t, f.Tree(), r, damageKeys)
+	if found = scrub(f) != nil; unread != nil && !found {
+		t.Fatalf("the scrub finds nothing, but a read does: %v", unread)
+	}
+	for range 2 {
+		next, changes := m.change(r, 20, damageKeys, 0.7)
+		if f.Write(changes, nil) != nil {
+			return true
+		}
+		m = next
+	}
+	return m.compare(t, f.Tree(), r, damageKeys) != nil || found
+}
+
+func TestDamagedFilesGiveNoWrongAnswer(t *testing.T) {
+	dir, found := quickDir(t), 0
+	var sound []byte
+	var m model
+	for seed := range uint64(*damagedFiles) {
+		if seed%100 == 0 {
+			sound, m = soundFile(t, seed)
+		}
+		r := rand.New(rand.NewPCG(seed, 5))
+		damaged := sound
+		for bytes.Equal(damaged, sound) {
+			damaged = damage(r, slices.Clone(sound))
+		}
+		if useDamaged(t, dir, sound, damaged, m, r, seed%2 == 0) {
+			found++
+		}
+	}
+	t.Logf("damage was found in %d of %d files; the others had it in bytes that are not used", found, *damagedFiles)
+	if found < *damagedFiles/4 {
+		t.Error("the test hardly hits anything")
+	}
+}
+
+// A disk that drops a write and reports it as synced leaves a valid page. Only the sums show that.
+func TestScrubFindsALostWrite(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 6))
+	f := newFile(t, quickDir(t))
+	defer f.Close()
+	_, changes := model{}.change(r, 50, 50, 0)
+	check(t, f.Write(changes, nil))
+	path := f.(*file).path
+	image, err := os.ReadFile(path)
+	check(t, err)
+	for c := range changes {
+		if len(c.Value) > 0 {
+			key, other := []byte(c.Key), bytes.Repeat([]byte{'x'}, len(c.Value))
+			image = bytes.ReplaceAll(image, seal(key, c.Value), seal(key, other))
+			break
+		}
+	}
+	check(t, os.WriteFile(path, image, 0o600))
+	if scrub(f) == nil {
+		t.Error("the scrub finds nothing")
+	}
+}
+
+func FuzzDamagedFile(f *testing.F) {
+	sound, m := soundFile(f, 1)
+	f.Add(uint32(2*boltfile.PageSize+10), []byte{0xff})
+	f.Fuzz(func(t *testing.T, at uint32, flipped []byte) {
+		damaged := slices.Clone(sound)
+		for i, b := range flipped[:min(len(flipped), 3)] { // a longer burst may keep a checksum
+			damaged[(int(at%uint32(len(sound)))+i)%len(sound)] ^= b
+		}
+		useDamaged(t, quickDir(t), sound, damaged, m, rand.New(rand.NewPCG(uint64(at), 7)), false)
+	})
+}

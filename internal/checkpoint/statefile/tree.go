@@ -1,0 +1,209 @@
+package statefile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+)
+
+// maxHeight is more than any tree has: a branch has at least two children.
+const maxHeight = 48
+
+// tree is the [stored.Tree] of one commit.
+//
+// No search can miss a record or return another one, whichever bytes are damaged. Each page is laid
+// out without gaps and is not free. It begins with the key that its parent names, and is a leaf
+// exactly at the tree's height. A key is absent only if the next record was read.
+type tree struct {
+	file   *file
+	commit *boltfile.Commit
+	rootID uint64
+	root   boltfile.Page // nil if it is large, and left to the cache
+	height int           // 0 if the root is a leaf
+}
+
+// access says how pages are read that the cache doesn't have.
+type access struct {
+	from  io.ReaderAt
+	keep  bool // they are added to the cache
+	again bool // those that it has are read, too
+}
+
+var errCold = errors.New("the page is not in memory")
+
+// cachedOnly reads a file without waiting for the disk.
+type cachedOnly struct{ file *os.File }
+
+func (c cachedOnly) ReadAt(p []byte, at int64) (int, error) {
+	if !filesystem.ReadCached(c.file, p, at) {
+		return 0, errCold
+	}
+	return len(p), nil
+}
+
+func newTree(f *file, commit *boltfile.Commit) (*tree, error) {
+	id, root, err := bucketRoot(f.data, commit, recordsBucket)
+	if err == nil && root.Leaf() {
+		err = checkRecords(root)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t := &tree{file: f, commit: commit, rootID: id, root: root}
+	for page := root; !page.Leaf(); t.height++ {
+		if t.height == maxHeight {
+			return nil, errors.New("the branches form a cycle")
+		}
+		if page, err = commit.Load(f.data, page.Child(0)); err != nil {
+			return nil, err
+		}
+	}
+	if string(root.Key(0)) != stored.Lowest {
+		return nil, errors.New("the first record is missing")
+	}
+	_, _, err = t.seek(stored.Highest, access{from: f.data, again: true}) // it checks the height on another path
+	if len(root) > boltfile.PageSize {
+		t.root = nil
+	}
+	return t, err
+}
+
+func bucketRoot(file io.ReaderAt, commit *boltfile.Commit, name string) (id uint64, root boltfile.Page, err error) {
+	if id, root, err = commit.Bucket(file, name); err == nil && root == nil {
+		root, err = commit.Load(file, id)
+	}
+	return id, root, err
+}
+
+func (t *tree) page(id uint64, how access) (boltfile.Page, error) {
+	cache := t.file.disk.cache
+	if !how.again {
+		if page := cache.get(t.file, id); page != nil {
+			return page, t.commit.CheckInUse(id, 1) // a reader of the commit before may have added it
+		}
+	}
+	page, err := t.commit.Load(how.from, id)
+	if err == nil && page.Leaf() {
+		err = checkRecords(page)
+	}
+	if err == nil && how.keep {
+		cache.add(t.file, id, page)
+	}
+	return page, err
+}
+
+func (t *tree) top(how access) (boltfile.Page, error) {
+	if t.root != nil {
+		return t.root, nil
+	}
+	return t.page(t.rootID, how)
+}
+
+// child returns a child of a branch. height is that of the child.
+func (t *tree) child(branch boltfile.Page, i, height int, how access) (boltfile.Page, error) {
+	id := branch.Child(i)
+	page, err := t.page(id, how)
+	if err != nil {
+		return nil, err
+	}
+	if page.Leaf() != (height == 0) || !bytes.Equal(page.Key(0), branch.Key(i)) {
+		return nil, fmt.Errorf("page %d doesn't fit its place in the tree", id)
+	}
+	return page, nil
+}
+
+// walk visits the records below a page from a key on, and reports whether visit wants more.
+func (t *tree) walk(page boltfile.Page, height int, from string, how access, visit func(k, v []byte) bool) (bool, error) {
+	first := page.Search(from)
+	if height == 0 {
+		for i := first; i < page.Len(); i++ {
+			if !visit(page.Key(i), page.Value(i)) {
+				return false, nil
+			}
+		}
+		return true, nil
+	}
+	if first == page.Len() || first > 0 && string(page.Key(first)) != from {
+		first--
+	}
+	for i := first; i < page.Len(); i++ {
+		child, err := t.child(page, i, height-1, how)
+		if err != nil {
+			return false, err
+		}
+		if more, err := t.walk(child, height-1, from, how, visit); !more {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// walkAll visits keys and stored values until visit ends that, at stored.Highest at the latest.
+func (t *tree) walkAll(from string, how access, visit func(k, v []byte) bool) error {
+	root, err := t.top(how)
+	if err != nil {
+		return err
+	}
+	more, err := t.walk(root, t.height, from, how, visit)
+	if more {
+		return errors.New("the last record is missing")
+	}
+	return err
+}
+
+// seek returns the first key that is not below key, and its stored value.
+func (t *tree) seek(key string, how access) (k, v []byte, err error) {
+	err = t.walkAll(key, how, func(key, value []byte) bool {
+		k, v = key, value
+		return false
+	})
+	return k, v, err
+}
+
+// scan visits keys and stored values, without the two that mark the ends.
+func (t *tree) scan(from string, visit func(k, v []byte) bool) error {
+	return t.walkAll(max(from, stored.Lowest+"\x00"), access{from: t.file.data, again: true}, func(k, v []byte) bool {
+		return string(k) != stored.Highest && visit(k, v)
+	})
+}
+
+func (t *tree) From(key string) (k, v []byte, err error) {
+	if k, v, err = t.seek(key, access{from: t.file.data, keep: true}); err != nil || string(k) == stored.Highest {
+		return nil, nil, err
+	}
+	return k, v[checksumBytes:], nil
+}
+
+func (t *tree) Before(key string) (k, v []byte, err error) {
+	how := access{from: t.file.data, keep: true}
+	if _, _, err := t.seek(key, how); err != nil { // a branch's key that is too high would hide a child
+		return nil, nil, err
+	}
+	page, err := t.top(how)
+	for height := t.height; height > 0 && err == nil; height-- {
+		page, err = t.child(page, max(page.Search(key)-1, 0), height-1, how)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	i := page.Search(key) - 1
+	if i < 0 || string(page.Key(i)) == stored.Lowest {
+		return nil, nil, nil
+	}
+	return page.Key(i), page.Value(i)[checksumBytes:], nil
+}
+
+func (t *tree) Scan(from string, visit func(k, v []byte) bool) error {
+	return t.scan(from, func(k, v []byte) bool { return visit(k, v[checksumBytes:]) })
+}
+
+func (t *tree) Warm(key string) bool {
+	_, _, err := t.seek(key, access{from: cachedOnly{t.file.data}, keep: true})
+	return !errors.Is(err, errCold)
+}

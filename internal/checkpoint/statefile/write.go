@@ -1,0 +1,247 @@
+package statefile
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+)
+
+const (
+	// fill is how full bbolt leaves a page that it splits. Many keys ascend, and with bbolt's
+	// default their pages would stay half empty.
+	fill = 0.8
+	// pinnedGrowth is by how much a pinned file can grow beyond three times its size.
+	pinnedGrowth = 256 << 20
+	// unsyncedBytes is by how much an unpublished file grows between two syncs.
+	unsyncedBytes = 16 << 20
+)
+
+// guarded runs bbolt. It panics or faults on a damaged page that was not verified, which is the
+// neighbour of one that it merges.
+func guarded(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case *stored.Fault:
+			err = p.Err
+		default:
+			err = fmt.Errorf("bbolt can't use the file: %v", p)
+		}
+	}()
+	return f()
+}
+
+// openDB opens the file for writing, with a memory map of at least so many bytes.
+func (f *file) openDB(mapped int64) error {
+	if f.tree != nil {
+		if err := f.checkTop(); err != nil {
+			return err
+		}
+	}
+	if f.db != nil {
+		return nil
+	}
+	return guarded(func() (err error) {
+		f.db, err = bbolt.Open(f.path, 0o600, &bbolt.Options{
+			PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType, InitialMmapSize: int(mapped),
+			NoSync: !f.mustSync(), NoGrowSync: true, NoStatistics: true, Timeout: time.Minute,
+		})
+		if err == nil {
+			f.db.AllocSize = 0
+		}
+		return err
+	})
+}
+
+// mustSync reports whether the next commit is synced. A large file is synced in parts before it is
+// published, because the log's syncs would wait behind all of it.
+func (f *file) mustSync() bool {
+	if f.number == 0 && (f.tree == nil || f.tree.commit.Bytes() < f.synced+unsyncedBytes) {
+		return false
+	}
+	f.synced = f.tree.commit.Bytes()
+	return true
+}
+
+func (f *file) closeDB() error {
+	db := f.db
+	if f.db = nil; db == nil {
+		return nil
+	}
+	return guarded(db.Close)
+}
+
+// update runs a transaction.
+func (f *file) update(change func(*bbolt.Tx) error) error {
+	err := f.openDB(0)
+	if err == nil {
+		err = guarded(func() error {
+			if f.db.MaxSize = 0; f.pins > 0 { // bbolt would wait for the pins before it maps more
+				f.db.MaxSize = int(f.room)
+			}
+			tx, err := f.db.Begin(true)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = tx.Rollback() }() // unlike that of Update, it reads no page
+			if err := change(tx); err != nil {
+				return err
+			}
+			return tx.Commit()
+		})
+	}
+	if f.pins == 0 {
+		err = errors.Join(err, f.closeDB())
+	}
+	if filesystem.IsNoSpace(err) || errors.Is(err, bolterrors.ErrMaxSizeReached) {
+		if f.tree == nil || f.checkTop() == nil { // a sync may fail after the meta page was written
+			return fmt.Errorf("%w: %w", checkpoint.ErrPostponed, err)
+		}
+	}
+	return err
+}
+
+func (f *file) create() error {
+	err := f.update(func(tx *bbolt.Tx) error {
+		records, err := tx.CreateBucket([]byte(recordsBucket))
+		if err != nil {
+			return err
+		}
+		head, err := tx.CreateBucket([]byte(headBucket))
+		if err != nil {
+			return err
+		}
+		lowest, highest := []byte(stored.Lowest), []byte(stored.Highest)
+		return errors.Join(
+			records.Put(lowest, seal(lowest, nil)),
+			records.Put(highest, seal(highest, nil)),
+			head.Put([]byte(headKey), encodeHead(totals{}, nil)),
+		)
+	})
+	if err != nil {
+		return err
+	}
+	return f.open()
+}
+
+func (f *file) Write(changes stored.Changes, head []byte) error {
+	all, scrubbed := f.totals, f.scrubbed
+	err := f.update(func(tx *bbolt.Tx) error {
+		records := tx.Bucket([]byte(recordsBucket))
+		records.FillPercent = fill
+		root, err := f.tree.top(access{from: f.data, again: true})
+		if err != nil {
+			return err
+		}
+		path := verifiedPath{tree: f.tree, root: root}
+		for c := range changes {
+			difference, err := path.change(records, c)
+			if err != nil {
+				return err
+			}
+			if all = all.plus(difference); c.Key < f.scrubbedTo {
+				scrubbed = scrubbed.plus(difference)
+			}
+		}
+		return tx.Bucket([]byte(headBucket)).Put([]byte(headKey), encodeHead(all, head))
+	})
+	if err != nil {
+		return err
+	}
+	f.scrubbed = scrubbed
+	return f.readCommit()
+}
+
+// verifiedPath reads from the file the pages that bbolt is about to follow. The cache won't do,
+// because the damage may be newer. It keeps the last path, as keys mostly ascend.
+type verifiedPath struct {
+	tree  *tree
+	root  boltfile.Page
+	ids   [maxHeight]uint64 // by height
+	pages [maxHeight]boltfile.Page
+}
+
+// find returns the stored value of a key, nil if it has none.
+func (p *verifiedPath) find(key string) ([]byte, error) {
+	page := p.root
+	for height := p.tree.height - 1; height >= 0; height-- {
+		i := page.Search(key)
+		if i == page.Len() || string(page.Key(i)) != key {
+			i--
+		}
+		if id := page.Child(i); p.ids[height] != id || id == 0 {
+			child, err := p.tree.child(page, i, height, access{from: p.tree.file.data, again: true})
+			if err != nil {
+				return nil, err
+			}
+			p.ids[height], p.pages[height] = id, child
+		}
+		page = p.pages[height]
+	}
+	switch i := page.Search(key); {
+	case i == page.Len(): // it belongs here only if the next leaf begins above it
+		next, _, err := p.tree.seek(key, access{from: p.tree.file.data, keep: true})
+		if err == nil && string(next) == key {
+			err = errors.New("a record is not where the branches lead")
+		}
+		return nil, err
+	case string(page.Key(i)) == key:
+		return page.Value(i), nil
+	}
+	return nil, nil
+}
+
+// change makes a change, and returns by how much it changes the totals.
+func (p *verifiedPath) change(records *bbolt.Bucket, c stored.Change) (difference totals, err error) {
+	if c.Key <= stored.Lowest || c.Key >= stored.Highest {
+		return difference, fmt.Errorf("the key %.20q is out of range", c.Key)
+	}
+	old, err := p.find(c.Key)
+	if err != nil {
+		return difference, err
+	}
+	key := []byte(c.Key)
+	if old != nil {
+		difference = difference.minus(ofRecord(key, old))
+	}
+	if c.Deleted {
+		return difference, records.Delete(key)
+	}
+	value := seal(key, c.Value)
+	return difference.plus(ofRecord(key, value)), records.Put(key, value)
+}
+
+func (f *file) Pin() (release func(), err error) {
+	if f.db == nil {
+		// The map is only address space, but on Windows the file grows to its size.
+		if f.room = f.tree.commit.Bytes(); runtime.GOOS != "windows" && math.MaxInt > math.MaxInt32 {
+			f.room = 3*f.room + pinnedGrowth
+		}
+		if err := f.openDB(f.room + boltfile.PageSize); err != nil {
+			return nil, err
+		}
+	}
+	tx, err := f.db.Begin(false)
+	if err != nil {
+		return nil, err
+	}
+	f.pins++
+	return func() {
+		_ = tx.Rollback() // it was only open
+		if f.pins--; f.pins == 0 {
+			_ = f.closeDB() // all that was written is synced
+		}
+	}, nil
+}

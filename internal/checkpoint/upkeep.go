@@ -1,0 +1,213 @@
+package checkpoint
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+)
+
+const (
+	// tendInterval is the time between two looks at all files.
+	tendInterval = time.Second
+
+	// A file is replaced with a copy when it has more than wasteFactor times what its records need.
+	// bbolt fills its pages by a half to three quarters.
+	wasteFactor = 2.25
+	wasteBytes  = 256 << 10
+	// busyFor is for how long after a checkpoint the free pages for the next one are no waste.
+	busyFor = 30 * time.Second
+	// copyPause is the time between two parts of a copy, and copyRetry that after a failure.
+	copyPause = 10 * time.Millisecond
+	copyRetry = time.Minute
+
+	// A file is scrubbed firstScrub after it was opened, and then every scrubInterval, in parts.
+	firstScrub    = 10 * time.Minute
+	scrubInterval = 24 * time.Hour
+	scrubBytes    = 1 << 20
+	scrubPause    = 100 * time.Millisecond
+)
+
+// tending is the state of [Store.Tend].
+type tending struct {
+	lookAt    time.Duration
+	copying   *group
+	scrubbing *group
+}
+
+// upkeep is what is done for an open file in the background.
+type upkeep struct {
+	written   bool          // since the last look
+	busyUntil time.Duration // see busyFor
+	copyAt    time.Duration // the earliest time of the next copy
+	scrubAt   time.Duration // 0 before the first look
+
+	copy     File   // nil unless a copy is being made
+	copiedTo string // it has the records below this key
+}
+
+// Tend does the next bounded step of copying or scrubbing a file, and returns the time until it is
+// to be called again. now is that of a monotonic clock. Only one goroutine may call it at a time.
+func (s *Store) Tend(now time.Duration) time.Duration {
+	t := &s.tending
+	if now >= t.lookAt {
+		t.lookAt = now + tendInterval
+		s.look(now)
+	}
+	switch {
+	case t.copying != nil:
+		if t.copying.step(now, (*group).copyPart) {
+			t.copying, t.lookAt = nil, now
+		}
+		return copyPause
+	case t.scrubbing != nil:
+		if t.scrubbing.step(now, (*group).scrubPart) {
+			t.scrubbing, t.lookAt = nil, now
+		}
+		return scrubPause
+	}
+	return t.lookAt - now
+}
+
+// look measures all files, and chooses the next one to copy and the next one to scrub.
+func (s *Store) look(now time.Duration) {
+	var total, largest uint64
+	t := &s.tending
+	for _, g := range s.all() {
+		g.step(now, func(g *group, _ time.Duration) bool {
+			size, u := g.file.Size(), &g.upkeep
+			total, largest = total+size.File, max(largest, size.Records)
+			if u.written {
+				u.written, u.busyUntil = false, now+busyFor
+			}
+			if u.scrubAt == 0 {
+				u.scrubAt = now + firstScrub
+			}
+			if t.copying == nil && now >= u.copyAt && isWasteful(size, now < u.busyUntil) {
+				t.copying = g
+			}
+			if t.scrubbing == nil && now >= u.scrubAt {
+				t.scrubbing = g
+			}
+			return true
+		})
+	}
+	s.largest.Store(largest)
+	s.meter.fileBytes.Set(float64(total))
+}
+
+func isWasteful(size Size, busy bool) bool {
+	allowed := uint64(wasteFactor*float64(size.Records)) + wasteBytes
+	if busy {
+		allowed += 2 * min(size.Written, size.Records)
+	}
+	return size.File > allowed
+}
+
+// step calls f if the group has a sound, open file. It reports whether the work on it has ended.
+func (g *group) step(now time.Duration, f func(*group, time.Duration) bool) (done bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.file == nil || g.err() != nil {
+		g.abandonCopy()
+		return true
+	}
+	return f(g, now)
+}
+
+func (g *group) scrubPart(now time.Duration) (done bool) {
+	done, err := g.file.Scrub(scrubBytes)
+	if err != nil {
+		_ = g.damaged(err) // the owner is told
+		return true
+	}
+	g.store.meter.scrubbed.Add(min(scrubBytes, g.file.Size().Records))
+	if done {
+		g.upkeep.scrubAt = now + scrubInterval
+	}
+	return done
+}
+
+// copyPart copies further records to a new file, which replaces the old one once it has all.
+// Checkpoints go on meanwhile, and are written to both.
+func (g *group) copyPart(now time.Duration) (done bool) {
+	u := &g.upkeep
+	u.copyAt = now + copyRetry
+	if u.copy == nil {
+		if free, known := g.store.disk.Free(); known && free < roomForCopy(g.file.Size().Records) {
+			return true
+		}
+		file, err := g.store.disk.Create(g.name)
+		if err != nil {
+			return true
+		}
+		u.copy, u.copiedTo = file, ""
+	}
+	var next part
+	from, complete := u.copiedTo, true
+	if stored.Catch(func() {
+		g.last.Records.Scan(from, func(k, v []byte) bool {
+			complete = next.add(stored.Change{Key: string(k), Value: v})
+			u.copiedTo = string(k) + "\x00"
+			return complete
+		})
+	}) != nil {
+		g.abandonCopy()
+		return true
+	}
+	g.store.meter.compacted.Add(uint64(next.bytes))
+	switch {
+	case next.bytes > 0 && next.writeTo(u.copy) != nil:
+		g.abandonCopy()
+	case !complete || len(g.pins) > 0:
+		return false
+	default:
+		g.switchToCopy(now)
+	}
+	return true
+}
+
+// extendCopy makes the changes of a checkpoint in the part that is copied already.
+func (g *group) extendCopy(changes stored.Changes) {
+	u := &g.upkeep
+	if u.copy == nil {
+		return
+	}
+	copied := func(yield func(stored.Change) bool) {
+		for c := range changes {
+			if c.Key < u.copiedTo && !yield(c) {
+				return
+			}
+		}
+	}
+	var err error
+	if fault := stored.Catch(func() { err = u.copy.Write(copied, nil) }); fault != nil || err != nil {
+		g.abandonCopy()
+	}
+}
+
+// switchToCopy replaces the file. Both have the same checkpoint, so a crash may leave either.
+func (g *group) switchToCopy(now time.Duration) {
+	u := &g.upkeep
+	if u.copy.Write(slices.Values([]stored.Change{}), g.file.Head()) != nil {
+		g.abandonCopy()
+		return
+	}
+	if err := u.copy.Publish(); err != nil {
+		g.abandonCopy()
+		_ = g.damaged(err) // it is unknown which file the next start finds
+		return
+	}
+	g.previous.Retire()
+	g.last.Records.Replace(u.copy.Tree())
+	_ = g.file.Close() // the next start removes it otherwise
+	g.file, u.copy, u.copyAt = u.copy, nil, now
+	g.store.meter.compactions.Add(1)
+}
+
+func (g *group) abandonCopy() {
+	if u := &g.upkeep; u.copy != nil {
+		_ = u.copy.Close() // the next start removes it otherwise
+		u.copy = nil
+	}
+}

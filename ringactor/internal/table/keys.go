@@ -1,0 +1,49 @@
+package table
+
+import "encoding/binary"
+
+// A Key is being built from parts. Keys are ordered as their parts are. The encoding is a stored
+// format.
+type Key []byte
+
+// Text adds a string that is not the last part. No such part is the beginning of another.
+func (k Key) Text(s string) Key {
+	for i := range len(s) {
+		if k = append(k, s[i]); s[i] == 0 {
+			k = append(k, 0xff)
+		}
+	}
+	return append(k, 0, 1)
+}
+
+// Byte adds a byte.
+func (k Key) Byte(b byte) Key { return append(k, b) }
+
+// Uint adds 8 bytes.
+func (k Key) Uint(n uint64) Key { return binary.BigEndian.AppendUint64(k, n) }
+
+// Int adds 8 bytes.
+func (k Key) Int(n int64) Key { return k.Uint(uint64(n) ^ 1<<63) }
+
+// With returns the key with a last part.
+func (k Key) With(last string) string { return string(k) + last }
+
+// String returns the key.
+func (k Key) String() string { return string(k) }
+
+// Uint decodes the number at the start of s.
+func Uint(s string) uint64 { return binary.BigEndian.Uint64([]byte(s[:8])) }
+
+// Int decodes the number at the start of s.
+func Int(s string) int64 { return int64(Uint(s) ^ 1<<63) }
+
+// Text decodes the string at the start of s.
+func Text(s string) string {
+	var text []byte
+	for i := 0; s[i] != 0 || s[i+1] != 1; i++ {
+		if text = append(text, s[i]); s[i] == 0 {
+			i++
+		}
+	}
+	return string(text)
+}

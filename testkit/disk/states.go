@@ -1,0 +1,212 @@
+package disk
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+)
+
+// stateCommit is one commit of a state file. It never changes.
+type stateCommit struct {
+	records []stored.Change // in order
+	head    []byte
+	size    checkpoint.Size
+}
+
+// stateDisk is the disk's state files as one life sees them. It is the model of package statefile:
+// a commit is atomic, and durable when it returns.
+type stateDisk struct {
+	disk *Disk
+	life int
+}
+
+// StateDisk lets a node keep the states of durable kinds on the disk, with a cache of a size.
+func (f files) StateDisk() (disk checkpoint.Disk, cacheBytes uint64) {
+	if f.disk.file != nil {
+		return f.disk.file.stateDisk(f.disk), f.disk.model.Cache
+	}
+	return stateDisk{f.disk, f.disk.host.Life()}, f.disk.model.Cache
+}
+
+var errStateDamaged = errors.New("checksum does not match")
+
+// DamageState damages all records in the state file of a group, if it has one.
+func (d *Disk) DamageState(group string) {
+	if d.states[group] != nil {
+		d.host.World().Count("damage")
+		d.damage.states = set(d.damage.states, group, 0)
+	}
+}
+
+func (s stateDisk) alive() bool { return s.disk.host.Life() == s.life }
+
+func (s stateDisk) Open(group string) (checkpoint.File, error) {
+	if last := s.disk.states[group]; last != nil {
+		return &stateFile{stateDisk: s, group: group, published: true, last: last}, nil
+	}
+	return nil, nil
+}
+
+func (s stateDisk) Create(group string) (checkpoint.File, error) {
+	return &stateFile{stateDisk: s, group: group, last: &stateCommit{}}, nil
+}
+
+func (s stateDisk) Remove(group string) error {
+	if s.alive() {
+		delete(s.disk.states, group)
+		delete(s.disk.damage.states, group)
+	}
+	return nil
+}
+
+func (stateDisk) Temp() (checkpoint.Temp, error) { return &tempFile{}, nil }
+
+func (stateDisk) Free() (uint64, bool) { return 0, false }
+
+// tempFile is written to its end, and then read.
+type tempFile struct {
+	bytes.Reader
+	data []byte
+}
+
+func (t *tempFile) Write(p []byte) (int, error) {
+	t.data = append(t.data, p...)
+	t.Reset(t.data)
+	return len(p), nil
+}
+
+func (*tempFile) Close() error { return nil }
+
+type stateFile struct {
+	stateDisk
+	group     string
+	published bool
+	last      *stateCommit
+}
+
+func (f *stateFile) Tree() stored.Tree     { return stateTree{f, f.last.records} }
+func (f *stateFile) Head() []byte          { return f.last.head }
+func (f *stateFile) Size() checkpoint.Size { return f.last.size }
+func (f *stateFile) Pin() (func(), error)  { return func() {}, nil }
+func (f *stateFile) Close() error          { return nil }
+
+func (f *stateFile) Scrub(int) (bool, error) { return true, f.check() }
+
+func (f *stateFile) check() error {
+	if d := f.disk; f.published && f.alive() && d.damage.states[f.group] != nil {
+		d.host.World().Count("damage found")
+		return errStateDamaged
+	}
+	return nil
+}
+
+// stateWaste is what each commit adds to the size of a file, so that files are often copied.
+const stateWaste = 32 << 10
+
+func (f *stateFile) Write(changes stored.Changes, head []byte) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	d := f.disk
+	if d.model.WriteErr > 0 && d.rand.snapshot.Float64() < d.model.WriteErr {
+		d.host.World().Count("checkpoint failed")
+		return fmt.Errorf("%w: no space left", checkpoint.ErrPostponed)
+	}
+	next := &stateCommit{records: merge(f.last.records, changes), head: head}
+	for _, r := range next.records {
+		next.size.Records += uint64(len(r.Key) + len(r.Value))
+	}
+	next.size.File = max(f.last.size.File, next.size.Records) + stateWaste
+	if f.last = next; f.published {
+		return f.store()
+	}
+	return nil
+}
+
+func merge(old []stored.Change, changes stored.Changes) []stored.Change {
+	byKey := map[string]stored.Change{}
+	for c := range changes {
+		if _, twice := byKey[c.Key]; twice {
+			panic(fmt.Sprintf("a checkpoint changes the key %q twice", c.Key))
+		}
+		byKey[c.Key] = c
+	}
+	merged := make([]stored.Change, 0, len(old)+len(byKey))
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		i, found := search(old, key)
+		if merged = append(merged, old[:i]...); found {
+			i++
+		}
+		if old = old[i:]; !byKey[key].Deleted {
+			merged = append(merged, byKey[key])
+		}
+	}
+	return append(merged, old...)
+}
+
+func search(records []stored.Change, key string) (int, bool) {
+	return slices.BinarySearchFunc(records, key, func(r stored.Change, key string) int { return strings.Compare(r.Key, key) })
+}
+
+func (f *stateFile) Publish() error {
+	f.published = true
+	return f.store()
+}
+
+// store passes the point "snapshot" before the commit is durable.
+func (f *stateFile) store() error {
+	d := f.disk
+	if f.alive() {
+		d.point("snapshot")
+	}
+	if !f.alive() {
+		return fmt.Errorf("%w: the process has ended", checkpoint.ErrPostponed)
+	}
+	d.states[f.group] = f.last
+	d.host.World().Count("checkpoint")
+	if d.drawDamage() {
+		d.DamageState(f.group)
+	}
+	return nil
+}
+
+type stateTree struct {
+	file    *stateFile
+	records []stored.Change
+}
+
+func (t stateTree) at(i int) (k, v []byte, err error) {
+	if err := t.file.check(); err != nil || i < 0 || i >= len(t.records) {
+		return nil, nil, err
+	}
+	return []byte(t.records[i].Key), t.records[i].Value, nil
+}
+
+func (t stateTree) From(key string) (k, v []byte, err error) {
+	i, _ := search(t.records, key)
+	return t.at(i)
+}
+
+func (t stateTree) Before(key string) (k, v []byte, err error) {
+	i, _ := search(t.records, key)
+	return t.at(i - 1)
+}
+
+func (t stateTree) Scan(from string, visit func(k, v []byte) bool) error {
+	for i, _ := search(t.records, from); ; i++ {
+		if k, v, err := t.at(i); k == nil || !visit(k, v) {
+			return err
+		}
+	}
+}
+
+func (t stateTree) Warm(string) bool { return t.file.disk.drawWarm() }
+
+// drawWarm says no to half of all reads, as a tiny cache would.
+func (d *Disk) drawWarm() bool { return d.rand.cache.IntN(2) == 0 }
