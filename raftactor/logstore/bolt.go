@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -46,7 +47,8 @@ type BoltOptions struct {
 	WriteBackLag int
 
 	openJournalFile func(path string) (journal.File, error)
-	opened          func(*bolt) // called by tests before the first write
+	opened          func(*bolt)   // called by tests before the first write
+	shrinkInterval  time.Duration // shortened by a test
 }
 
 func (o BoltOptions) withDefaults() BoltOptions {

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -44,6 +45,7 @@ type boltWriter struct {
 	room      int64        // bytes that the database has for records of the journal
 	full      bool         // see boltfile.Preallocation
 	shrinks   atomic.Int32 // attempts that are left to make the file smaller; others read it
+	shrinking shrinking
 
 	// commit ends a transaction; a test makes it fail.
 	commit func(*bbolt.Tx) error
@@ -139,6 +141,8 @@ func (s *bolt) run() {
 	delay := time.NewTimer(writeBackDelay)
 	defer delay.Stop()
 	waiting := true // for delay
+	sizeCheck := time.NewTicker(cmp.Or(s.opts.shrinkInterval, shrinkInterval))
+	defer sizeCheck.Stop()
 	for open := true; open; {
 		var moved chan struct{}
 		if s.w.writeBack != nil && !s.opts.Synchronous {
@@ -149,6 +153,10 @@ func (s *bolt) run() {
 		case <-moved:
 			waiting = false
 			s.w.fail(s.finishWriteBack())
+		case <-sizeCheck.C:
+			if s.w.failed == nil && !s.opts.Synchronous && !s.Oversized() {
+				s.w.fail(recoverDamage(s.shrinkIfWasteful))
+			}
 		case <-delay.C:
 			if waiting = false; s.w.failed == nil && !s.opts.Synchronous {
 				s.startWriteBack(len(s.pending.records))

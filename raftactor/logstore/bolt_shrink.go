@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"go.etcd.io/bbolt"
 
@@ -19,6 +20,10 @@ const (
 	filePerBudget = 3
 	// maxShrinkCopy bounds the records that are copied, because writes wait meanwhile.
 	maxShrinkCopy = 256 << 20
+	// A running store looks at its file every shrinkInterval, and makes it smaller from the
+	// shrinkChecks-th time on.
+	shrinkInterval = 2 * time.Second
+	shrinkChecks   = 10
 )
 
 // fitBudget lowers the sizes that are not set, so that the files take at most filePerBudget times
@@ -54,10 +59,46 @@ func (s *bolt) shrinkIfDue() error {
 	if stored, _ := s.index.sizes(); stored > min(s.opts.BudgetBytes, maxShrinkCopy) || !s.hasRoomForCopy(stored) {
 		return nil
 	}
+	s.w.shrinks.Add(-1)
+	return s.shrink()
+}
+
+// shrinking decides from time to time whether a running store makes its file smaller.
+type shrinking struct {
+	peak   uint64 // the most live bytes at the last checks
+	checks int    // in a row at which the file was too large
+}
+
+// shrinkIfWasteful returns the space of logs that were long, or whose groups were removed. The file
+// must have been too large for some checks, because logs grow and shrink all the time. An error is
+// final.
+func (s *bolt) shrinkIfWasteful() error {
+	size, w := s.Size(), &s.w.shrinking
+	w.peak = max(w.peak, size.Live)
+	reserved := uint64(s.journalPages()*boltfile.PageSize + s.opts.PreallocateBytes)
+	if size.File <= reserved+2*(w.peak+s.opts.SegmentBytes) || w.peak > maxShrinkCopy/2 {
+		*w = shrinking{}
+		return nil
+	}
+	if w.checks++; w.checks < shrinkChecks {
+		return nil
+	}
+	if err := s.freeSegments(); err != nil {
+		return err
+	}
+	stored, live := s.index.sizes()
+	if stored > 2*live+s.opts.SegmentBytes*3/2 || !s.hasRoomForCopy(stored) {
+		return nil // the next check frees further segments
+	}
+	*w = shrinking{}
+	return s.shrink()
+}
+
+// shrink replaces the database with a copy, if there is space for one.
+func (s *bolt) shrink() error {
 	if err := s.writeBackAll(); err != nil {
 		return err
 	}
-	s.w.shrinks.Add(-1)
 	temp := filepath.Join(s.dir, shrinkingFile)
 	if copied := copyDatabase(temp, s.db) == nil; !copied { // a snapshot may have taken the space
 		_ = os.Remove(temp)
@@ -96,7 +137,7 @@ func (s *bolt) keptFree(shrinks bool) func() int64 {
 
 // cleaningUnit is the size of a segment by which cleaning decides how much may be dead.
 func (s *bolt) cleaningUnit() uint64 {
-	if s.Oversized() {
+	if s.Oversized() || s.w.shrinking.checks >= shrinkChecks {
 		return s.opts.SegmentBytes / fullDiskDivisor
 	}
 	return s.opts.SegmentBytes

@@ -6,6 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const interleavedGroups = 8
@@ -77,6 +80,32 @@ func TestBoltShrinksAFileThatExceedsItsBudget(t *testing.T) {
 			if entries, err := store.Entries(fmt.Sprint(g), last, last+2, 1<<20); err != nil || len(entries) != 2 {
 				t.Errorf("group %d has %d of its last 2 entries: %v", g, len(entries), err)
 			}
+		}
+	}
+}
+
+func TestBoltReturnsTheSpaceOfRemovedGroupsWhileItRuns(t *testing.T) {
+	const last = 60
+	opts := testOptions()
+	opts.Synchronous, opts.SegmentBytes, opts.shrinkInterval = false, 1<<20, time.Millisecond
+	replaced := make(chan struct{}, 100)
+	opts.opened = func(*bolt) { replaced <- struct{}{} }
+	r := openRig(t, opts)
+	for i := range uint64(last) {
+		interleave(r, i+1)
+	}
+	full := r.Size()
+	for g := 1; g < interleavedGroups; g++ {
+		r.write(GroupWrite{Group: fmt.Sprint(g), Remove: true})
+	}
+	for r.Size().File >= full.File-full.Live/2 {
+		await.Value(t, replaced)
+	}
+	r.write(GroupWrite{Group: "0", Entries: sizedEntries(last+1, 1, 1, 100)})
+	r.reopen()
+	for i := range uint64(last + 1) {
+		if entries, err := r.Entries("0", i+1, i+2, 1<<20); err != nil || len(entries) != 1 {
+			t.Fatalf("entry %d is lost: %v", i+1, err)
 		}
 	}
 }
