@@ -135,11 +135,13 @@ var laws = []law{
 
 // testsOf is what the tests of single packages import beside that.
 var testsOf = map[string][]string{
+	// They cut the power of a whole replica.
+	"raftactor/logstore":   {"internal/checkpoint", "internal/checkpoint/statefile", "internal/stored", "raftactor", "raftactor/snapshots", "raftactor/ticker", "ringactor/durable"},
+	"ringactor/durable":    {"internal/checkpoint", "internal/checkpoint/statefile", "raftactor/logstore"}, // they keep states in real files
 	"node/internal/survey": {"node"},                                                                       // they survey whole clusters
 	"node/coord":           {"node"},                                                                       // its example runs an app
 	"testkit/world":        {"actors/live"},                                                                // their tasks wait in it
 	"ringactor/observer":   {"node"},                                                                       // they observe whole clusters that the test kit simulates
-	"ringactor/durable":    {"internal/checkpoint", "internal/checkpoint/statefile", "raftactor/logstore"}, // they keep states in real files
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.

@@ -132,7 +132,7 @@ func (s *snapshotter) holdsEntries() bool {
 // trailingForCheckpoint returns how many entries stay before a checkpoint. A leader keeps those
 // that a member lacks while they cost less than a snapshot for it would.
 func (s *snapshotter) trailingForCheckpoint(index uint64) uint64 {
-	entry := max(s.budget.logBytes/max(s.storage.Last+1-s.storage.First, 1), 1)
+	entry := max(s.entryBytes, 1)
 	trailing := min(s.cfg.SnapshotTrailing, trailingBytes/entry)
 	if !s.isLeader() {
 		return trailing

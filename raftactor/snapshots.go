@@ -1,6 +1,7 @@
 package raftactor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -28,14 +29,15 @@ type snapshotter struct {
 	proposals *proposals
 	senders   *senders
 
-	taking  bool
-	waiters []*actor.PID  // clients that asked for a snapshot
-	failed  uint64        // the applied index at the last failure; the next attempt comes a threshold later
-	failure string        // why the machine or the disk failed in the last attempt
-	bytes   uint64        // of the entries that were applied since the last attempt
-	large   bool          // the snapshot in progress is taken because of these bytes
-	freeing bool          // the log before the last snapshot is being removed, because the disk is full
-	last    time.Duration // when the last one became durable; 0: before this instance
+	taking     bool
+	waiters    []*actor.PID  // clients that asked for a snapshot
+	failed     uint64        // the applied index at the last failure; the next attempt comes a threshold later
+	failure    string        // why the machine or the disk failed in the last attempt
+	bytes      uint64        // of the entries that were applied since the last attempt
+	entryBytes uint64        // the mean size of the entries before the last snapshot
+	large      bool          // the snapshot in progress is taken because of these bytes
+	freeing    bool          // the log before the last snapshot is being removed, because the disk is full
+	last       time.Duration // when the last one became durable; 0: before this instance
 
 	forBudget budgetSnapshots
 	settling  bool // the applier has not freed the changes of the last checkpoint yet
@@ -107,6 +109,7 @@ func (s *snapshotter) take(ctx actor.Context) {
 // captured saves a snapshot of the state machine. The results of all entries up to its index have arrived, and none of a later entry. So
 // configuration and address book belong to that index, unless a leader's snapshot has replaced them.
 func (s *snapshotter) captured(ctx actor.Context, m *applier.Captured) {
+	s.entryBytes = cmp.Or(s.bytes/max(s.applied-min(s.applied, s.snapshotIndex()), 1), s.entryBytes)
 	s.bytes = 0
 	switch {
 	case m.Err != nil:

@@ -195,8 +195,10 @@ func TestBudgetFreesSnapshotsOfDeletedState(t *testing.T) {
 			w.expect("a key is deleted", errors.Join(err, w.blob(key, deleteBlob).err), nil)
 		}
 		w.RunFor(15 * time.Second)
-		files, err := w.Node(1).Running().Store().Files.List(w.firstGroup())
-		w.Require("one small snapshot is left", err == nil && len(files) == 1 && files[0].Size < blobBytes, "%v, %v", files, err)
+		store := w.Node(1).Running().Store()
+		files, err := store.Files.List(w.firstGroup())
+		last := store.Reader.State(w.firstGroup()).Snapshot
+		w.Require("only a small checkpoint is left", err == nil && len(files) == 0 && last.IsCheckpoint() && last.Size < blobBytes, "%v, %v, %v", files, last, err)
 	})
 }
 

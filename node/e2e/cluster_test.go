@@ -61,7 +61,7 @@ func TestMain(m *testing.M) {
 
 // cluster is a set of processes with their certificates and files.
 type cluster struct {
-	t       *testing.T
+	t       testing.TB
 	dir     string
 	ca      *certs.CA
 	members []*member
@@ -88,7 +88,7 @@ type member struct {
 	log     *output
 }
 
-func newCluster(t *testing.T, count int) *cluster {
+func newCluster(t testing.TB, count int) *cluster {
 	t.Helper()
 	await.Long(t)
 	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
@@ -124,7 +124,7 @@ func (c *cluster) certify(ca *certs.CA, id uint64, dataDir string) {
 	writeCertificate(c.t, filepath.Join(dataDir, "tls"), ca, certificate)
 }
 
-func writeCertificate(t *testing.T, dir string, ca *certs.CA, certificate *tls.Certificate) {
+func writeCertificate(t testing.TB, dir string, ca *certs.CA, certificate *tls.Certificate) {
 	t.Helper()
 	cert, key, err := certs.EncodeNode(certificate)
 	if err != nil {
@@ -135,7 +135,7 @@ func writeCertificate(t *testing.T, dir string, ca *certs.CA, certificate *tls.C
 	}
 }
 
-func writeFile(t *testing.T, path string, b []byte) {
+func writeFile(t testing.TB, path string, b []byte) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		t.Fatal(err)
@@ -369,7 +369,7 @@ var nextPort atomic.Uint32
 func init() { nextPort.Store(rand.Uint32N(8_000)) }
 
 // freePorts returns ports that are free for UDP and TCP and that other programs are unlikely to use before the test does.
-func freePorts(t *testing.T, count int) []int {
+func freePorts(t testing.TB, count int) []int {
 	t.Helper()
 	var ports []int
 	for range 1_000 {

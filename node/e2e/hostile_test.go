@@ -69,7 +69,7 @@ func (c *cluster) intrude(id remote.Identity, dataDir, address string) *intruder
 	return i
 }
 
-func portOf(t *testing.T, address string) int {
+func portOf(t testing.TB, address string) int {
 	t.Helper()
 	var port int
 	if _, err := fmt.Sscanf(address, "127.0.0.1:%d", &port); err != nil {

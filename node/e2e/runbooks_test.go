@@ -112,7 +112,7 @@ func TestRunbooks(t *testing.T) {
 	}
 }
 
-func mustProgram(t *testing.T) string {
+func mustProgram(t testing.TB) string {
 	t.Helper()
 	path, err := program()
 	if err != nil {

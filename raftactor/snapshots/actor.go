@@ -223,6 +223,9 @@ func (s *manager) runTask(ctx actor.Context, do func(self *actor.PID) any) *acto
 
 type childStopped struct{ who *actor.PID }
 
+// IgnoreDeadLetterLogging keeps protoactor quiet about the children that stop with this actor.
+func (*childStopped) IgnoreDeadLetterLogging() {}
+
 // childStopped fails the request whose child stopped without a result.
 func (s *manager) childStopped(ctx actor.Context, who *actor.PID) {
 	if who.Equal(s.tender) {

@@ -1,0 +1,172 @@
+// Large is the application of the benchmark of states that are larger than memory. It runs a node
+// with a kind of values of 1 KiB, and makes the requests that its routes ask for.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"net/http"
+	_ "net/http/pprof" //nolint:gosec // it listens on loopback, for those who tune
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+const valueBytes = 1024
+
+var values = ringactor.Durable("value", handle)
+
+// handle makes a value from a seed, or only reads. It answers with the size of the value before.
+func handle(_ *ringactor.Turn, value *wrapperspb.BytesValue, message proto.Message) (proto.Message, error) {
+	before := wrapperspb.Int64(int64(len(value.GetValue())))
+	switch m := message.(type) {
+	case *wrapperspb.UInt64Value:
+		value.Value = noise(m.GetValue(), valueBytes)
+	case *emptypb.Empty:
+	default:
+		return nil, ringactor.Unhandled(message)
+	}
+	return before, nil
+}
+
+func noise(seed uint64, size int) []byte {
+	data, source := make([]byte, 0, size+8), rand.NewPCG(seed, 0)
+	for len(data) < size {
+		n := source.Uint64()
+		data = append(data, byte(n), byte(n>>8), byte(n>>16), byte(n>>24), byte(n>>32), byte(n>>40), byte(n>>48), byte(n>>56))
+	}
+	return data[:size]
+}
+
+// job is the body of every route: so many requests, by so many callers.
+type job struct {
+	First   int // the lowest key
+	Keys    int
+	Count   int
+	Callers int
+}
+
+// A request is number i of a job. It returns an error for a wrong answer, too.
+type request func(ctx context.Context, n *node.Node, j job, i int) error
+
+func ask(ctx context.Context, n *node.Node, key int, message proto.Message) (int64, error) {
+	size, err := ringactor.Request[*wrapperspb.Int64Value](ctx, n, values, fmt.Sprintf("key-%08d", key), message)
+	return size.GetValue(), err
+}
+
+func toRandomKey(message func() proto.Message) request {
+	return func(ctx context.Context, n *node.Node, j job, _ int) error {
+		key := j.First + rand.IntN(j.Keys)
+		size, err := ask(ctx, n, key, message())
+		if err == nil && size != valueBytes {
+			err = fmt.Errorf("key %d has %d bytes", key, size)
+		}
+		return err
+	}
+}
+
+var routes = map[string]request{
+	"fill": func(ctx context.Context, n *node.Node, j job, i int) error {
+		_, err := ask(ctx, n, j.First+i, wrapperspb.UInt64(rand.Uint64()))
+		return err
+	},
+	"update": toRandomKey(func() proto.Message { return wrapperspb.UInt64(rand.Uint64()) }),
+	"read":   toRandomKey(func() proto.Message { return &emptypb.Empty{} }),
+}
+
+// run returns the median and the 99th percentile of a sample of the requests' times.
+func (j job) run(ctx context.Context, n *node.Node, do request) ([2]time.Duration, error) {
+	const samples = 100_000
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	times := make([]time.Duration, min(j.Count, samples))
+	var next atomic.Int64
+	var callers sync.WaitGroup
+	for range j.Callers {
+		callers.Go(func() {
+			for i := int(next.Add(1)) - 1; i < j.Count && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				began := time.Now()
+				if err := do(ctx, n, j, i); err != nil {
+					cancel(err)
+				} else if i < len(times) {
+					times[i] = time.Since(began)
+				}
+			}
+		})
+	}
+	callers.Wait()
+	slices.Sort(times)
+	return [2]time.Duration{times[len(times)/2], times[len(times)*99/100]}, context.Cause(ctx)
+}
+
+func serve(n *node.Node) {
+	for name, do := range routes {
+		http.HandleFunc("POST /"+name, func(w http.ResponseWriter, in *http.Request) {
+			var j job
+			var times [2]time.Duration
+			err := json.NewDecoder(in.Body).Decode(&j)
+			if err == nil {
+				times, err = j.run(in.Context(), n, do)
+			}
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+				return
+			}
+			_ = json.NewEncoder(w).Encode(times)
+		})
+	}
+}
+
+func main() {
+	if err := run(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run() error {
+	file := flag.String("config", "", "the node's configuration")
+	listen := flag.String("listen", "", "address of the routes")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	defer stop()
+	cfg, err := config.Load(*file)
+	logger, logErr := zap.NewProduction()
+	if err = errors.Join(err, logErr); err != nil {
+		return err
+	}
+	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(values), node.WithLogger(logger))
+	if err != nil {
+		return err
+	}
+	serve(n)
+	server := &http.Server{Addr: *listen, ReadHeaderTimeout: time.Minute}
+	failed := make(chan error, 1)
+	go func() { failed <- server.ListenAndServe() }()
+	select {
+	case err := <-failed:
+		return err
+	case <-n.Done():
+		return n.Err()
+	case <-ctx.Done():
+		return errors.Join(server.Close(), n.Shutdown(context.Background()))
+	}
+}
