@@ -209,9 +209,10 @@ func (s *snapshotter) send(ctx actor.Context, m *raftpb.Message) {
 		return
 	}
 	s.tokens++
-	s.sends.Begin(&snapshots.Sending{Token: s.tokens ^ s.instance, Term: s.view.Term, Ref: ref, Message: m})
+	sending := &snapshots.Sending{Token: s.tokens ^ s.instance, Term: s.view.Term, Ref: ref, Message: m}
+	s.sends.Begin(sending)
 	s.log.Info("sending snapshot", zap.Uint64("to", to), zap.Uint64("index", ref.Index), zap.Uint64("bytes", ref.Size))
-	ctx.Request(s.cfg.Store.Snapshots, &snapshots.Send{Ref: *ref, To: receiver, Token: s.tokens ^ s.instance})
+	ctx.Request(s.cfg.Store.Snapshots, &snapshots.Send{Ref: *ref, To: receiver, Token: sending.Token, Percent: &sending.Percent})
 }
 
 // sent sends the Raft message of a snapshot whose data has arrived.

@@ -99,7 +99,7 @@ func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 			Peer: g.peer(id), Match: pr.Match, Next: pr.Next, Learner: pr.IsLearner,
 			RecentActive: pr.RecentActive || id == g.cfg.Replica, Snapshotting: pr.State == tracker.StateSnapshot,
 			LagEntries: g.view.Last - min(pr.Match, g.view.Last), LagMs: g.writes.appended.Of(pr.Match, g.view.Last, g.env.Boot()).Milliseconds(),
-			SilentMs: g.network.silence(id).Milliseconds(),
+			SilentMs: g.network.silence(id).Milliseconds(), SnapshotPercent: g.snapshots.sends.Percent(id),
 		})
 	}
 	if g.notMember != "" && g.senders.roster.Empty() {

@@ -860,9 +860,11 @@ type Progress struct {
 	// Time since the leader appended the oldest of these entries.
 	LagMs int64 `protobuf:"varint,8,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
 	// Time since the last message of the replica. 0 while the group is quiesced, -1 if there was none.
-	SilentMs      int64 `protobuf:"varint,9,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SilentMs int64 `protobuf:"varint,9,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
+	// How much of the snapshot that is being sent the replica has, from 0 to 100.
+	SnapshotPercent uint32 `protobuf:"varint,10,opt,name=snapshot_percent,json=snapshotPercent,proto3" json:"snapshot_percent,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Progress) Reset() {
@@ -954,6 +956,13 @@ func (x *Progress) GetLagMs() int64 {
 func (x *Progress) GetSilentMs() int64 {
 	if x != nil {
 		return x.SilentMs
+	}
+	return 0
+}
+
+func (x *Progress) GetSnapshotPercent() uint32 {
+	if x != nil {
+		return x.SnapshotPercent
 	}
 	return 0
 }
@@ -1805,7 +1814,7 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\",\n" +
 	"\tGetStatus\x12\x1f\n" +
 	"\ventry_index\x18\x01 \x01(\x04R\n" +
-	"entryIndex\"\x9b\x02\n" +
+	"entryIndex\"\xc6\x02\n" +
 	"\bProgress\x12-\n" +
 	"\x04peer\x18\x01 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04peer\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12\x12\n" +
@@ -1816,7 +1825,9 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\vlag_entries\x18\a \x01(\x04R\n" +
 	"lagEntries\x12\x15\n" +
 	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12\x1b\n" +
-	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\"\xad\b\n" +
+	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\x12)\n" +
+	"\x10snapshot_percent\x18\n" +
+	" \x01(\rR\x0fsnapshotPercent\"\xad\b\n" +
 	"\x06Status\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12-\n" +
 	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\x12-\n" +

@@ -617,6 +617,11 @@ func (m *Progress) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SnapshotPercent != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SnapshotPercent))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.SilentMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SilentMs))
 		i--
@@ -1696,6 +1701,9 @@ func (m *Progress) SizeVT() (n int) {
 	}
 	if m.SilentMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.SilentMs))
+	}
+	if m.SnapshotPercent != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.SnapshotPercent))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3404,6 +3412,25 @@ func (m *Progress) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.SilentMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SnapshotPercent", wireType)
+			}
+			m.SnapshotPercent = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SnapshotPercent |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

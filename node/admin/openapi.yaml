@@ -1376,6 +1376,7 @@ components:
         ms: {type: integer, description: Age of the oldest entry that it may be missing.}
         active: {type: boolean, description: Whether it has answered recently.}
         snapshotting: {type: boolean}
+        snapshot_percent: {type: integer, description: How much of the snapshot that is being sent it has.}
     Blocked:
       type: object
       required: [nodes]

@@ -89,6 +89,7 @@ func groupOf(group string, statuses map[uint64]*consensus.Status) client.RaftGro
 		if p.GetPeer().GetReplica() != leader.GetSelf().GetReplica() {
 			out.Replicas[i].Lag = &client.RaftLag{
 				Match: p.GetMatch(), Entries: p.GetLagEntries(), Ms: p.GetLagMs(), Active: p.GetRecentActive(), Snapshotting: p.GetSnapshotting(),
+				SnapshotPercent: p.GetSnapshotPercent(),
 			}
 		}
 	}

@@ -142,7 +142,7 @@ func newStandIn() *standIn {
 			SnapshotIndex: 1, SnapshotAgeMs: -1, WriteMs: 250, Lag: &client.RaftLag{Match: 41, Entries: 1, Ms: 250, Active: true}},
 		{NodeID: 2, Replica: "22", Role: client.RoleLeader, Voter: true, Term: 7, Commit: 42, Applied: 42, FirstIndex: 2, LastIndex: 42, LogBytes: 900,
 			SnapshotIndex: 30, SnapshotBytes: 70, SnapshotAgeMs: 61_000},
-		{NodeID: 3, Replica: "33", Role: client.RoleUnknown, Voter: true, SnapshotAgeMs: -1, Lag: &client.RaftLag{Match: 1, Entries: 41, Ms: 90_000, Snapshotting: true}},
+		{NodeID: 3, Replica: "33", Role: client.RoleUnknown, Voter: true, SnapshotAgeMs: -1, Lag: &client.RaftLag{Match: 1, Entries: 41, Ms: 90_000, Snapshotting: true, SnapshotPercent: 37}},
 	}})
 	s.answer("POST /v1/raft/meta/transfer", 200, client.RaftTransferred{Leader: 1, Term: 8})
 	s.answer("POST /v1/raft/meta/members", 200, client.RaftMembers{Index: 43, Voters: []uint64{1, 2}, Learners: []uint64{3}})

@@ -66,6 +66,8 @@ type RaftLag struct {
 	Ms           int64  `json:"ms"`      // age of the oldest of them
 	Active       bool   `json:"active"`  // has answered recently
 	Snapshotting bool   `json:"snapshotting"`
+	// SnapshotPercent is how much of the snapshot that is being sent it has, from 0 to 100.
+	SnapshotPercent uint32 `json:"snapshot_percent,omitempty"`
 }
 
 // RaftTransferred is the answer to a transfer of leadership.

@@ -27,7 +27,7 @@ var largeKeys = flag.String("e2e.keys", "500000,5000000", "the sizes at which Be
 
 const (
 	largeValueBytes = 1024
-	largeUpdates    = 150_000
+	largeUpdates    = 90_000
 	largeLimit      = 30 * time.Minute
 )
 
@@ -158,7 +158,7 @@ func (c *largeCluster) underLoad(keys int, f func()) {
 
 // restart kills all nodes, and returns the time from their start to the first answer.
 func (c *largeCluster) restart(keys int) time.Duration {
-	c.do("update", largeJob{Keys: keys, Count: largeUpdates / 15, Callers: 64})
+	c.do("update", largeJob{Keys: keys, Count: largeUpdates / 10, Callers: 64})
 	for _, m := range c.members {
 		m.kill()
 	}
@@ -222,7 +222,7 @@ func (c *largeCluster) measure(b *testing.B, filled, keys int) {
 		})
 	})
 	phase("catching up", func() { c.underLoad(keys, c.replaceDisk) })
-	c.do("read", largeJob{Keys: keys, Count: largeUpdates / 15, Callers: 64})
+	c.do("read", largeJob{Keys: keys, Count: largeUpdates / 10, Callers: 64})
 }
 
 // BenchmarkLargeState grows one cluster to each size of -e2e.keys. Run it with -v -benchtime 1x.

@@ -74,14 +74,14 @@ func TestSessionForgetsTheLowestNumbersAndSaysSo(t *testing.T) {
 	}
 }
 
-// stored gives every reference the same bytes.
-type stored []byte
+// fixedFiles gives every reference the same bytes.
+type fixedFiles []byte
 
-func (s stored) Open(logstore.SnapshotRef) (io.ReadCloser, error) {
+func (s fixedFiles) Open(logstore.SnapshotRef) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(s)), nil
 }
 
-func (s stored) List(string) ([]logstore.SnapshotRef, error) { return nil, nil }
+func (s fixedFiles) List(string) ([]logstore.SnapshotRef, error) { return nil, nil }
 
 func TestDamagedSnapshotFilesAreRefused(t *testing.T) {
 	m := &memo{state: `"1"`}
@@ -97,12 +97,12 @@ func TestDamagedSnapshotFilesAreRefused(t *testing.T) {
 		"table beyond the file": table(1 << 31), "short table": table(4, 1), "garbage table": table(2, 255, 255),
 		"no machine": good.Bytes()[:12], "garbage machine": append(good.Bytes()[:12:12], "{{{"...),
 	} {
-		a := &applier{files: stored(file), machine: &memo{}, sessions: newSessions()}
+		a := &applier{files: fixedFiles(file), machine: &memo{}, sessions: newSessions()}
 		if err := a.read(&logstore.SnapshotRef{Size: uint64(len(file))}); err == nil {
 			t.Errorf("%s: restored", name)
 		}
 	}
-	a := &applier{files: stored(good.Bytes()), machine: &memo{}, sessions: newSessions()}
+	a := &applier{files: fixedFiles(good.Bytes()), machine: &memo{}, sessions: newSessions()}
 	if err := a.read(&logstore.SnapshotRef{Size: uint64(good.Len())}); err != nil || a.machine.(*memo).state != m.state {
 		t.Fatal(err)
 	}

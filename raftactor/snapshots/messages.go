@@ -3,6 +3,7 @@ package snapshots
 import (
 	"errors"
 	"io"
+	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -32,6 +33,8 @@ type Send struct {
 	Ref   logstore.SnapshotRef
 	To    *actor.PID // the actor "snapshots" at the receiver's address
 	Token uint64     // returned in Sent
+	// Percent, if not nil, is kept at the share of the data that the receiver has, from 0 to 100.
+	Percent *atomic.Uint32
 }
 
 // Sent answers Send.

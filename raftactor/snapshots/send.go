@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -35,11 +36,13 @@ type sendJob struct {
 	child    *actor.PID
 	peer     uint64 // node id of the receiver, 0 until its first answer
 	waiters  []sendWaiter
+	size     *atomic.Uint64 // of the data, once the child has opened it
 }
 
 type sendWaiter struct {
-	sender *actor.PID
-	token  uint64
+	sender  *actor.PID
+	token   uint64
+	percent *atomic.Uint32
 }
 
 func (j *sendJob) answer(ctx actor.Context, err error) {
@@ -48,9 +51,18 @@ func (j *sendJob) answer(ctx actor.Context, err error) {
 	}
 }
 
+func (j *sendJob) acknowledged(bytes uint64) {
+	size := max(j.size.Load(), 1)
+	for _, w := range j.waiters {
+		if w.percent != nil {
+			w.percent.Store(uint32(100 * min(bytes, size) / size))
+		}
+	}
+}
+
 func (s *manager) send(ctx actor.Context, msg *Send) {
-	waiter := sendWaiter{sender: ctx.Sender(), token: msg.Token}
-	job := &sendJob{ref: msg.Ref, to: msg.To, waiters: []sendWaiter{waiter}}
+	waiter := sendWaiter{sender: ctx.Sender(), token: msg.Token, percent: msg.Percent}
+	job := &sendJob{ref: msg.Ref, to: msg.To, waiters: []sendWaiter{waiter}, size: new(atomic.Uint64)}
 	if msg.Ref.Size == 0 {
 		job.answer(ctx, nil)
 		return
@@ -95,7 +107,7 @@ func (s *manager) startSends(ctx actor.Context) {
 		}
 		parent := ctx.Self()
 		job.child = ctx.Spawn(actor.PropsFromProducer(func() actor.Actor {
-			return &sender{files: s.files, cfg: s.cfg, parent: parent, transfer: job.transfer, ref: job.ref, to: job.to}
+			return &sender{files: s.files, cfg: s.cfg, parent: parent, transfer: job.transfer, ref: job.ref, size: job.size, to: job.to}
 		}))
 		ctx.Watch(job.child)
 		s.sends[job.transfer] = job
@@ -127,6 +139,9 @@ func (s *manager) forwardToSender(ctx actor.Context, peer *actors.PeerInfo, tran
 		return
 	}
 	job.peer = peer.NodeID
+	if ack, ok := msg.(*snapshotpb.Ack); ok {
+		job.acknowledged(ack.GetOffset())
+	}
 	ctx.Send(job.child, msg)
 }
 
@@ -144,6 +159,7 @@ type sender struct {
 	parent   *actor.PID
 	transfer uint64
 	ref      logstore.SnapshotRef
+	size     *atomic.Uint64
 	to       *actor.PID
 	env      actors.Env
 
@@ -200,6 +216,7 @@ func (s *sender) reopen() error {
 		return err
 	}
 	s.ref, s.file, s.offset = *ref, file, 0
+	s.size.Store(ref.Size)
 	return nil
 }
 

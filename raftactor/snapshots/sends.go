@@ -3,6 +3,7 @@ package snapshots
 import (
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -25,6 +26,7 @@ type Sending struct {
 	Term    uint64 // of the leader
 	Ref     *logstore.SnapshotRef
 	Message *raftpb.Message // follows the data
+	Percent atomic.Uint32   // see Send
 }
 
 // sendEnd says that a follower has received a snapshot and may still need the entries after it.
@@ -38,6 +40,14 @@ func (s *Sends) Idle() bool { return len(s.open) == 0 }
 
 // InProgress reports whether a snapshot is being sent to a follower.
 func (s *Sends) InProgress(to uint64) bool { return s.open[to] != nil }
+
+// Percent returns how much of the snapshot that is being sent to it a follower has, from 0 to 100.
+func (s *Sends) Percent(to uint64) uint32 {
+	if sending := s.open[to]; sending != nil {
+		return sending.Percent.Load()
+	}
+	return 0
+}
 
 // Begin notes a snapshot that is being sent. It replaces the one that its receiver was sent before.
 func (s *Sends) Begin(sending *Sending) {

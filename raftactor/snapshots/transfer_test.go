@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -206,6 +207,24 @@ func TestTransferStaysWithinTheWindow(t *testing.T) {
 	net.advance(time.Millisecond)
 	if got := a.sent(t); got.Err != nil || got.Token != 8 {
 		t.Fatalf("got %+v", got)
+	}
+}
+
+func TestTransferShowsItsProgress(t *testing.T) {
+	net := newTestNetwork(t, Config{ChunkBytes: 1000, WindowChunks: 1}, "a", "b")
+	a := net.nodes["a"]
+	var percent atomic.Uint32
+	var seen []uint32
+	net.onWire = func(_, _ string, msg proto.Message) proto.Message {
+		if _, ok := msg.(*snapshotpb.Chunk); ok {
+			seen = append(seen, percent.Load())
+		}
+		return msg
+	}
+	a.probe.Request(a.pid, &Send{Ref: a.save(t, 10, testData(4000)), To: actor.NewPID("b", actors.NameSnapshots), Percent: &percent})
+	net.advance(time.Millisecond)
+	if want := []uint32{0, 25, 50, 75}; !slices.Equal(seen, want) {
+		t.Fatalf("got %v, want %v", seen, want)
 	}
 }
 

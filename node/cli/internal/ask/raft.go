@@ -67,7 +67,7 @@ func (a raftCommands) tables(b *bytes.Buffer, n *client.RaftNode, g *client.Raft
 		if r.Lag != nil {
 			lag, behind = fmt.Sprint(r.Lag.Entries), millis(r.Lag.Ms)
 			if r.Lag.Snapshotting {
-				lag += " (snapshot)"
+				lag += fmt.Sprintf(" (snapshot, %d %%)", r.Lag.SnapshotPercent)
 			}
 		}
 		t.Row(r.NodeID, command.RoleCell(r.Role), r.Commit, r.Applied, fmt.Sprintf("%d-%d", r.FirstIndex, r.LastIndex),

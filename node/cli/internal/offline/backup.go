@@ -132,7 +132,11 @@ func (a program) backupRestore() *cobra.Command {
 			if err != nil {
 				return command.Usage("%w", err)
 			}
-			created, err := recovery.Restore(f, target)
+			var in io.Reader = f
+			if a.Output != command.FormatJSON {
+				in = io.TeeReader(f, &backupProgress{out: a.Err, now: time.Now, last: time.Now()})
+			}
+			created, err := recovery.Restore(in, target)
 			if err := errors.Join(err, f.Close()); err != nil {
 				return err
 			}
