@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -58,7 +59,7 @@ func TestStartRemovesSnapshotsOfUnknownGroups(t *testing.T) {
 	if err := errors.Join(writeErr, commitErr); err != nil {
 		t.Fatal(err)
 	}
-	storage, err := openFiles(cfg, system.Env())
+	storage, err := openFiles(cfg, system.Env(), actors.NoMetrics)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -115,6 +115,7 @@ func (a *accounting) recount(unsnapshotted uint64) {
 // snapshotChanged notes the snapshot that the log starts at.
 func (a *accounting) snapshotChanged(ref *logstore.SnapshotRef, unsnapshotted uint64) {
 	a.account.SetFailing(false)
+	a.account.SetNoRoom(false)
 	if a.files = [...]uint64{ref.Size, a.files[0], a.files[1]}; ref.IsCheckpoint() {
 		clear(a.files[1:])
 	}

@@ -85,7 +85,8 @@ func (s *snapshotter) replacesFile(index uint64) bool {
 
 func (s *snapshotter) checkpointIfDue(ctx actor.Context) {
 	u := s.budget.usage
-	due := s.budget.account.MustCheckpoint() || u.Changes >= checkpointChanges || s.bytes >= checkpointLogBytes+checkpointLogFactor*u.Unwritten
+	due := s.budget.account.MustCheckpoint() || s.budget.account.NoRoom() ||
+		u.Changes >= checkpointChanges || s.bytes >= checkpointLogBytes+checkpointLogFactor*u.Unwritten
 	switch {
 	case !due || s.taking || s.settling || s.writes.movesSnapshot():
 	case s.applied <= s.snapshotIndex() && !s.replacesFile(s.applied): // the log is being replayed
@@ -124,8 +125,11 @@ func (g *group) settled(ctx actor.Context, m *applier.Settled) {
 // meanwhile, and a leader's callers wait until it answers that it is busy. A leader's snapshot
 // must not overtake them.
 func (s *snapshotter) holdsEntries() bool {
-	u := s.budget.usage
-	return u.OnDisk && (s.budget.account.MustWait() || u.Changes >= 2*checkpointChanges) &&
+	u, factor := s.budget.usage, 2
+	if s.budget.account.NoRoom() { // deletes must get through
+		factor = 8
+	}
+	return u.OnDisk && (s.budget.account.MustWait() || int(u.Changes) >= factor*checkpointChanges) &&
 		(s.applied > s.snapshotIndex() || s.taking || s.settling) && s.writes.installing() == 0
 }
 

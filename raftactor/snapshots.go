@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -133,6 +134,7 @@ func (s *snapshotter) saved(ctx actor.Context, m *snapshots.Saved) {
 	}
 	if m.Err != nil {
 		s.failure = m.Err.Error()
+		s.budget.account.SetNoRoom(errors.Is(m.Err, checkpoint.ErrPostponed))
 		s.takeFailed(ctx, m.Err)
 		return
 	}

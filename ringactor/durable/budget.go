@@ -1,6 +1,8 @@
 package durable
 
 import (
+	"bytes"
+
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -53,6 +55,12 @@ func (r *Replica) allowance(head State) allowance {
 	return allowance{budget: *budget, pending: head.bytes() - applied.bytes()}
 }
 
+// onlyDeletes reports whether a turn changes a state while the disk has no room for any change.
+func (a allowance) onlyDeletes(e effect) bool {
+	disk, ok := a.budget.(interface{ NoRoom() bool })
+	return ok && disk.NoRoom() && !bytes.Equal(e.before, e.after)
+}
+
 // effect is what one turn is about to change.
 type effect struct {
 	before    []byte // the state of the key
@@ -82,7 +90,7 @@ func (b *batch) admit(r *request, e effect) error {
 		reply := &Reply{Number: r.number, Message: e.answer}
 		growth += memoryOf(kindID, (&RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply}).SizeVT())
 	}
-	if a := b.allowance; growth > 0 && !deletes && a.budget != nil {
+	if a := b.allowance; a.budget != nil && !deletes && (growth > 0 || a.onlyDeletes(e)) {
 		if err := a.budget.Admit(uint64(max(a.pending, 0))); err != nil {
 			return &partition.Error{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget, Message: err.Error()}
 		}

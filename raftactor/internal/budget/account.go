@@ -15,6 +15,7 @@ type Account struct {
 	memory  atomic.Uint64 // state, or 0 if that is on disk
 	onDisk  atomic.Bool
 	failing atomic.Bool
+	noRoom  atomic.Bool // for the last checkpoint
 	waits   atomic.Bool
 
 	// The ledger's lock guards these.
@@ -92,7 +93,19 @@ func (a *Account) Checkpointed(left uint64) {
 func (a *Account) MustCheckpoint() bool { return a.changes.asked.Load() }
 
 // MustWait reports whether the replica may make no further changes before its checkpoint.
-func (a *Account) MustWait() bool { return a.MustCheckpoint() && a.ledger.overfull.Load() }
+func (a *Account) MustWait() bool {
+	if a.NoRoom() {
+		return a.ledger.overflown.Load()
+	}
+	return a.MustCheckpoint() && a.ledger.overfull.Load()
+}
+
+// SetNoRoom notes whether the disk had no room for the last checkpoint. The changes then stay in
+// memory, so only deletes are admitted, and these need not wait as soon.
+func (a *Account) SetNoRoom(noRoom bool) { a.noRoom.Store(noRoom) }
+
+// NoRoom returns what SetNoRoom has noted.
+func (a *Account) NoRoom() bool { return a.noRoom.Load() }
 
 // WakeBelow wakes the replica once, when the node's level falls from the given one.
 func (a *Account) WakeBelow(level Level) {
@@ -149,7 +162,7 @@ func (a *Account) SetMembers(replicas []uint64) { a.ledger.update(func() { a.mem
 
 // Tight reports whether Admit could refuse anything. It takes no lock.
 func (a *Account) Tight(pending uint64) bool {
-	return a.ledger.levelWith(pending, !a.onDisk.Load()) > Below || a.ledger.PeersFull() || a.failing.Load()
+	return a.ledger.levelWith(pending, !a.onDisk.Load()) > Below || a.ledger.PeersFull() || a.failing.Load() || a.NoRoom()
 }
 
 // Admit implements [consensus.Budget].
@@ -162,7 +175,7 @@ func (a *Account) AdmitBelow(level Level, pending uint64) error {
 	switch {
 	case !a.Tight(pending):
 		return nil
-	case l.levelWith(pending, !a.onDisk.Load()) >= level:
+	case l.levelWith(pending, !a.onDisk.Load()) >= level || a.NoRoom():
 		return l.refuse(state, l.node)
 	case level == Full && a.failing.Load() && l.LogsFull():
 		return l.refuse("node %d is at its budget for logs and can't take a snapshot: see its status", l.node)

@@ -41,6 +41,7 @@ type Ledger struct {
 	memory    atomic.Uint64 // the part of state that is in memory
 	diskFull  atomic.Bool
 	overfull  atomic.Bool // the changes have reached twice their limit
+	overflown atomic.Bool // four times
 	logsFull  atomic.Bool
 	pressed   atomic.Bool
 	peersFull atomic.Bool // peers is not empty
@@ -206,6 +207,7 @@ func (l *Ledger) update(change func()) {
 	asked = append(asked, l.deleted.limit(limit/4)...)
 	forChanges := l.changes.limit(l.changesLimit)
 	l.overfull.Store(l.changes.total/2 >= l.changesLimit)
+	l.overflown.Store(l.changes.total/4 >= l.changesLimit)
 	l.mu.Unlock()
 	l.wake(asked)
 	for _, s := range forChanges {
