@@ -27,6 +27,11 @@
 //	t.Remind("late", time.Hour, &pb.Late{})
 //	t.Publish(&pb.Paid{})
 //
+// What grows with a key belongs into its [Items], of which a turn reads and writes only those that
+// it touches:
+//
+//	lines.Put(t, room.Count, &pb.Line{Text: m.Text})
+//
 // A test runs kinds in a [Harness], or calls a handler with [NewTurn].
 //
 // # Requests

@@ -22,7 +22,7 @@ import (
 //
 //	Key() string                 the key that the request is for
 //	Time() time.Time             the time of the request, the same on every replica
-//	Delete()                     removes the state of the key and its reminders
+//	Delete()                     removes the state of the key, its items and its reminders
 //
 // What a turn asks for is committed with its state, and happens after the commit:
 //
@@ -40,6 +40,8 @@ import (
 //	                             Cron(name, expression, message)
 //	CancelReminders()            Cancel(name)
 //
+// The methods of a [Collection] take the turn, to read and change the items of its key.
+//
 // A test sees what a turn has done with Reminders, Sent, Started, Published and Deleted.
 type Turn = durable.Turn
 
@@ -49,7 +51,8 @@ type Reminder = durable.TurnReminder
 // SentMessage is a Message that a turn has sent to a Key of a Kind.
 type SentMessage = durable.TurnMessage
 
-// NewTurn returns a turn for a unit test that calls a handler.
+// NewTurn returns a turn for a unit test that calls a handler. Its key has no items at first: the test
+// puts and reads them with the same turn.
 func NewTurn(key string, now time.Time) *Turn { return durable.NewTurn(key, now) }
 
 // KindOption configures a kind.
@@ -67,9 +70,9 @@ func Replicas(n uint32) KindOption { return func(k *Kind) { k.ReplicationFactor 
 func RequestIDRetention(d time.Duration) KindOption { return func(k *Kind) { k.idRetention = d } }
 
 // Renamed says that a proto package or a message has a new name, such as "shop" and "shop.v2".
-// Reminders, messages, activities, events and the answers of request ids store the name of their
-// type; a durable kind then reads them under the new one. Callers that still use the old name get
-// their answers under it. After several changes, give each old name with the latest one.
+// Items, reminders, messages, activities, events and the answers of request ids store the name of
+// their type; a durable kind then reads them under the new one. Callers that still use the old name
+// get their answers under it. After several changes, give each old name with the latest one.
 func Renamed(from, to string) KindOption {
 	rename := effects.Rename{Old: protoreflect.FullName(from), New: protoreflect.FullName(to)}
 	return func(k *Kind) { k.settings.Renames = append(slices.Clip(k.settings.Renames), rename) }
@@ -108,7 +111,8 @@ func Renamed(from, to string) KindOption {
 // The handler may be called more than once for a request, for example if the node loses its leadership, but only one call takes effect. So it must not block, start goroutines or
 // have effects but through its turn, from which it also takes the time. It runs on one node only, and its result is replicated: it may be changed at any time, even while nodes run different versions.
 //
-// The encoded state of a key is at most 1 MiB, and is written as a whole with each change.
+// The encoded state of a key is at most 1 MiB, and is written as a whole with each change. Keep
+// what grows in [Items].
 // The state, the answer and all that one turn asks for have at most 3 MiB together. A handler that
 // blocks stops all keys of its partition; the log and the status then name its key and its stack.
 func Durable[S proto.Message](name string, handler func(turn *Turn, state S, message proto.Message) (proto.Message, error), options ...KindOption) Kind {

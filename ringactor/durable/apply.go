@@ -74,6 +74,7 @@ func (s State) Apply(term uint64, e *Entry) (State, error) {
 		}
 		next.effects = &changed
 	}
+	next.collections.Apply(e.GetItems())
 	next.forgetIDs()
 	return next, nil
 }
@@ -156,6 +157,11 @@ func Check(command proto.Message) error {
 	for i, c := range e.GetEffects() {
 		if !c.Valid() {
 			return invalid("effect %d of the entry is invalid", i)
+		}
+	}
+	for _, c := range e.GetItems() {
+		if !c.Valid() || c.GetKey() == "" || len(c.GetKey()) > MaxKey {
+			return invalid("the entry has invalid items for key %.100q", c.GetKey())
 		}
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -23,7 +24,7 @@ const (
 	batchBytes    = 512 << 10 // size after which an entry gets no further request
 	batchRequests = 1024
 	// maxTurnBytes bounds what one turn adds to an entry. It is the largest command of a group.
-	maxTurnBytes = 3 << 20
+	maxTurnBytes = collections.MaxWritten
 	// recordBytes is about what a record adds to an entry beside the application's data.
 	recordBytes = 32
 	// maxFailureText and maxFailureReason bound the texts of a handler's error, in bytes.
@@ -80,6 +81,8 @@ type batch struct {
 	published int  // events
 	tidied    bool // the entry began with changes of the server
 
+	collections collections.State // with the changes so far
+
 	allowance allowance
 	retention time.Duration // of ids
 
@@ -91,7 +94,7 @@ type batch struct {
 
 func newBatch(base State, handler Handler, now time.Time) *batch {
 	return &batch{
-		base: base, handler: handler, retention: IDRetention, around: noSurroundings, effects: *base.effectState(),
+		base: base, handler: handler, retention: IDRetention, around: noSurroundings, effects: *base.effectState(), collections: base.collections,
 		entry: &Entry{Base: base.last, TimeMs: max(now.UnixMilli(), base.timeMs)}, keys: map[string]*Key{}, removed: map[uint64]bool{},
 	}
 }
@@ -111,7 +114,7 @@ func (b *batch) full() bool { return b.size >= batchBytes || len(b.requests) >= 
 // changes reports whether the entry has an effect. Otherwise all requests were reads.
 func (b *batch) changes() bool {
 	e := b.entry
-	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+len(e.Cancelled)+len(e.Effects) > 0
+	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+len(e.Cancelled)+len(e.Effects)+len(e.Items) > 0
 }
 
 func (b *batch) state(key string) []byte {
@@ -202,28 +205,40 @@ func (b *batch) call(r *request) (*anypb.Any, *partition.Failed) {
 	if err := b.admit(r, e); err != nil {
 		return nil, failure(r.key, err)
 	}
+	b.addTurn(r.key, e)
+	return e.answer, nil
+}
+
+// addTurn adds all that a turn changes to the entry.
+func (b *batch) addTurn(key string, e effect) {
 	if !bytes.Equal(e.before, e.after) {
-		b.setKey(&Key{Key: r.key, State: e.after})
+		b.setKey(&Key{Key: key, State: e.after})
 	}
+	b.addItems(e.draft)
 	if e.cancelled {
-		b.cancelReminders(r.key)
+		b.cancelReminders(key)
 	}
-	b.cancelNamed(r.key, e.names)
+	b.cancelNamed(key, e.names)
 	for _, reminder := range e.added {
 		b.addReminder(reminder)
 	}
 	b.addEffects(e)
-	return e.answer, nil
 }
 
 // guarded runs all code of the application, which includes the methods of its messages and errors,
 // and turns a panic into a failure.
 func (b *batch) guarded(r *request) (e effect, failed *partition.Failed) {
 	var message proto.Message
+	turn := NewTurn(r.key, time.UnixMilli(b.entry.TimeMs))
+	turn.batch = b
 	defer func() {
 		if fault := recover(); fault != nil {
 			if unread, ok := fault.(*stored.Fault); ok {
 				panic(unread) // it is no failure of the handler
+			}
+			if err := turn.end(); err != nil {
+				failed = failure(r.key, err)
+				return
 			}
 			r.stack = zap.StackSkip("", 1).String
 			failed = failedf(partition.CodePanicked, "the handler panicked on %T: %v", message, fault)
@@ -233,7 +248,7 @@ func (b *batch) guarded(r *request) (e effect, failed *partition.Failed) {
 	if err != nil {
 		return e, failedf(partition.CodeInvalid, "the message is of type %q, which the leader's program does not know: %v", r.message.GetTypeUrl(), err)
 	}
-	if e, err = b.takeTurn(r, message); err != nil {
+	if e, err = b.takeTurn(r, turn, message); err != nil {
 		r.final = isRefusal(err)
 		return e, failure(r.key, err)
 	}
@@ -241,16 +256,22 @@ func (b *batch) guarded(r *request) (e effect, failed *partition.Failed) {
 }
 
 // takeTurn calls the handler and encodes all that it asks for. It doesn't change the batch.
-func (b *batch) takeTurn(r *request, message proto.Message) (effect, error) {
-	turn := NewTurn(r.key, time.UnixMilli(b.entry.TimeMs))
+func (b *batch) takeTurn(r *request, turn *Turn, message proto.Message) (effect, error) {
 	if isFromKey(r.item) {
 		turn.senderKind, turn.senderKey = r.item.GetOtherKind(), r.item.GetOtherKey()
 	}
 	e := effect{before: b.state(r.key)}
 	next, answer, err := b.handler(turn, e.before, message)
+	if failed := turn.end(); failed != nil {
+		return e, failed
+	}
+	if err == nil {
+		err = b.checkItemLevel(turn.draft)
+	}
 	if err != nil {
 		return e, err
 	}
+	e.draft = turn.draft
 	if !turn.deleted {
 		e.after = next
 	}
@@ -271,7 +292,7 @@ func (b *batch) checkLimits(r *request, e effect) error {
 	if len(e.after) > MaxState || size > MaxMessage {
 		return tooLarge("the new state has %d bytes and the answer %d, allowed are %d and %d", len(e.after), size, MaxState, MaxMessage)
 	}
-	if len(e.added)+len(e.items)+len(e.events) == 0 {
+	if len(e.added)+len(e.items)+len(e.events)+e.draft.Written() == 0 {
 		return nil
 	}
 	if !bytes.Equal(e.before, e.after) {
@@ -280,9 +301,9 @@ func (b *batch) checkLimits(r *request, e effect) error {
 	for _, reminder := range e.added {
 		size += reminder.SizeVT()
 	}
-	size += e.effectBytes()
+	size += e.effectBytes() + e.draft.Written()
 	if size > maxTurnBytes {
-		return tooLarge("the new state, the answer, %d reminders and %d messages, activities and events have %d bytes together, allowed are %d",
+		return tooLarge("the new state, the answer, the items, %d reminders and %d messages, activities and events have %d bytes together, allowed are %d",
 			len(e.added), len(e.items)+len(e.events), size, maxTurnBytes)
 	}
 	return b.checkReminderCount(r.key, e)

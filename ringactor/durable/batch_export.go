@@ -1,7 +1,7 @@
 package durable
 
 import (
-	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"time"
@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxExportRecord is the size beyond which a key's reminders continue in another record. So
-	// each record fits a request and a turn.
+	// maxExportRecord is the size beyond which a key's reminders and items continue in another
+	// record. So each record fits a request and a turn.
 	maxExportRecord = 512 << 10
 	// reminderRecordBytes is about what a reminder adds to a line beside the application's data.
 	reminderRecordBytes = 128
@@ -21,23 +21,23 @@ const (
 
 func (b *batch) exportKeys(m *effects.ExportKeys) *effects.ExportPage {
 	page, size, from := &effects.ExportPage{}, 0, m.GetFrom()
-	add := func(key string, after *effects.Ref) {
-		record, rest := b.recordOf(key, after)
-		if record.State != nil || len(record.Reminders) > 0 {
+	add := func(from *effects.Bookmark) {
+		record, next := b.recordOf(from)
+		if record.State != nil || len(record.Reminders)+len(record.Collections) > 0 {
 			page.Records = append(page.Records, record)
 		}
 		size += record.SizeVT()
-		page.Next = &effects.Bookmark{Key: key, After: rest}
+		page.Next = cmp.Or(next, &effects.Bookmark{Key: from.GetKey()})
 	}
 	if from.GetAfter() != nil {
-		add(from.GetKey(), from.GetAfter())
+		add(from)
 		return page
 	}
 	for key := range b.base.usedKeys(m.GetPrefix(), from.GetKey()) {
 		if len(page.Records) == maxPageKeys || size > shownPageBytes {
 			return page
 		}
-		if add(key, nil); page.Next.After != nil {
+		if add(&effects.Bookmark{Key: key}); page.Next.After != nil {
 			return page
 		}
 	}
@@ -45,10 +45,14 @@ func (b *batch) exportKeys(m *effects.ExportKeys) *effects.ExportPage {
 	return page
 }
 
-// recordOf returns the first record of a key, or the one that continues after a reminder. If
-// reminders are left, rest is where they continue.
-func (b *batch) recordOf(key string, after *effects.Ref) (record *effects.KeyRecord, rest *effects.Ref) {
-	record, rest = &effects.KeyRecord{Key: key, Continues: after != nil}, &effects.Ref{}
+// recordOf returns the first record of a bookmark's key, or the one that continues there. next is
+// where the key continues, and nil if nothing is left of it.
+func (b *batch) recordOf(from *effects.Bookmark) (record *effects.KeyRecord, next *effects.Bookmark) {
+	key, after := from.GetKey(), from.GetAfter()
+	record, rest := &effects.KeyRecord{Key: key, Continues: after != nil}, &effects.Ref{}
+	if from.GetCollection() != "" {
+		return record, b.exportItems(record, 0, from)
+	}
 	size := 0
 	if state := b.base.Get(key); len(state) > 0 && after == nil {
 		record.State = exactly(b.showState(state))
@@ -61,12 +65,12 @@ func (b *batch) recordOf(key string, after *effects.Ref) (record *effects.KeyRec
 		}
 		grown := size + max(added.SizeVT(), r.SizeVT()) + reminderRecordBytes
 		if size > 0 && grown > maxExportRecord {
-			return record, rest
+			return record, &effects.Bookmark{Key: key, After: rest}
 		}
 		record.Reminders = append(record.Reminders, added)
 		size, rest = grown, pending{reminder: r}.ref()
 	}
-	return record, nil
+	return record, b.exportItems(record, size, nil)
 }
 
 func (b *batch) importKeys(m *effects.ImportKeys) *effects.ImportedKeys {
@@ -74,6 +78,9 @@ func (b *batch) importKeys(m *effects.ImportKeys) *effects.ImportedKeys {
 	for _, record := range m.GetRecords() {
 		key := record.GetKey()
 		e, err := b.effectOf(record)
+		if err == nil {
+			e.draft, err = b.importItems(record, m.GetCheck())
+		}
 		switch e.cancelled = !record.GetContinues() && b.isUsed(key); {
 		case err != nil:
 		case e.cancelled && m.GetExisting() == effects.ImportKeys_EXISTING_SKIP:
@@ -156,7 +163,7 @@ func (b *batch) reminderOf(key string, r *effects.ReminderRecord) (*Reminder, er
 	return added, nil
 }
 
-// store changes the state and the reminders of a key for an operator, within the limits of a turn.
+// store changes the state, items and reminders of a key for an operator, within the limits of a turn.
 func (b *batch) store(key string, e effect) error {
 	r := &request{key: key}
 	if err := b.checkLimits(r, e); err != nil {
@@ -165,15 +172,6 @@ func (b *batch) store(key string, e effect) error {
 	if err := b.admit(r, e); err != nil {
 		return err
 	}
-	if !bytes.Equal(e.before, e.after) {
-		b.setKey(&Key{Key: key, State: e.after})
-	}
-	if e.cancelled {
-		b.cancelReminders(key)
-	}
-	b.cancelNamed(key, e.names)
-	for _, reminder := range e.added {
-		b.addReminder(reminder)
-	}
+	b.addTurn(key, e)
 	return nil
 }

@@ -29,6 +29,12 @@ func (b *batch) inspect(reply *Reply, request proto.Message) *Reply {
 		if state := b.base.Get(m.GetKey()); len(state) > 0 {
 			answer = b.showState(state)
 		}
+	case *effects.ShowCollections:
+		answer = b.showCollections(m.GetKey())
+	case *effects.ReadCollection:
+		if answer, reply.Failed = b.readCollection(m); reply.Failed != nil {
+			return reply
+		}
 	case *effects.ListItems:
 		answer = b.listItems(m)
 	case *effects.ExportKeys:
@@ -67,7 +73,7 @@ func (b *batch) intervene(r *request, request proto.Message) (*anypb.Any, *parti
 	return consensus.Pack(answer), nil
 }
 
-// usedKeys iterates in order over the keys that have a state or reminders.
+// usedKeys iterates in order over the keys that have a state, items or reminders.
 func (s State) usedKeys(prefix, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for from := max(prefix, after+"\x00"); ; {
@@ -78,6 +84,9 @@ func (s State) usedKeys(prefix, after string) iter.Seq[string] {
 			}
 			if k, _, ok := s.remindersOf.From(prefixOf(from).String()); ok && (next == "" || table.Text(k) < next) {
 				next = table.Text(k)
+			}
+			if k := s.collections.NextKey(from); k != "" && (next == "" || k < next) {
+				next = k
 			}
 			if next == "" || !strings.HasPrefix(next, prefix) || !yield(next) {
 				return
@@ -93,7 +102,11 @@ func (s State) listKeys(m *effects.ListKeys) *effects.KeyList {
 		if list.More = len(list.Keys) >= pageLimit(m.GetLimit()) || size > shownPageBytes; list.More {
 			break
 		}
-		list.Keys = append(list.Keys, &effects.KeySize{Key: key, Bytes: uint32(len(s.Get(key)))})
+		listed := &effects.KeySize{Key: key, Bytes: uint32(len(s.Get(key)))}
+		for _, c := range s.collections.Of(key) {
+			listed.Items += c.GetCount()
+		}
+		list.Keys = append(list.Keys, listed)
 		size += len(key)
 	}
 	return list
@@ -101,9 +114,9 @@ func (s State) listKeys(m *effects.ListKeys) *effects.KeyList {
 
 func pageLimit(asked uint32) int { return int(min(max(asked, 1), maxPageKeys)) }
 
-// isUsed reports whether a key has a state or reminders after the changes so far.
+// isUsed reports whether a key has a state, items or reminders after the changes so far.
 func (b *batch) isUsed(key string) bool {
-	if len(b.state(key)) > 0 {
+	if len(b.state(key)) > 0 || len(b.collections.Of(key)) > 0 {
 		return true
 	}
 	for id := range b.base.remindersOfKey(key) {
@@ -121,13 +134,17 @@ func (b *batch) isUsed(key string) bool {
 
 func (b *batch) deleteKey(key string) error {
 	if !b.isUsed(key) {
-		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state and no reminders", key)}
+		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state, items or reminders", key)}
 	}
-	return b.store(key, effect{before: b.state(key), cancelled: true})
+	draft := b.newDraft(key)
+	if err := draft.Try(draft.ClearAll); err != nil {
+		return err
+	}
+	return b.store(key, effect{before: b.state(key), cancelled: true, draft: draft})
 }
 
 func (b *batch) stats() *effects.Stats {
-	stats := &effects.Stats{Keys: uint64(b.base.Len()), Bytes: uint64(b.base.bytes())}
+	stats := &effects.Stats{Keys: uint64(b.base.Len()), Bytes: uint64(b.base.bytes()), StoredItems: uint64(b.base.collections.Len())}
 	for _, place := range allPlaces {
 		stats.Items = append(stats.Items, uint64(b.base.effectState().Usage(place).Count))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
@@ -33,7 +34,7 @@ func memoryOfKey(key string, state []byte) int64 {
 	return memoryOf(kindKey, k.SizeVT())
 }
 
-// StateBytes counts keys, reminders, request ids, sessions, messages, activities and events.
+// StateBytes counts keys, items, reminders, request ids, sessions, messages, activities and events.
 func (m *machine) StateBytes() uint64 { return uint64(m.state.bytes()) }
 
 // UseBudget passes the budget on to the server.
@@ -71,21 +72,23 @@ type effect struct {
 	names     []string        // of the reminders that are removed
 	items     []*effects.Item // messages and activities, without numbers
 	events    []*effects.Event
+	draft     *collections.Draft // nil if it has not used the items of its key
 }
 
-// deleteAllowance is what the messages and events of a turn that deletes its key may add at the
-// budget, in bytes. They end by themselves.
+// deleteAllowance is what the messages and events of a turn that deletes its key or items may add
+// at the budget, in bytes. They end by themselves.
 const deleteAllowance = 4 << 10
 
 // admit refuses a turn that grows the state while a node is at its budget. The answer in the
 // router's session is no growth, because the router's next request removes it.
 func (b *batch) admit(r *request, e effect) error {
-	growth := memoryOfKey(r.key, e.after) - memoryOfKey(r.key, e.before) + b.reminderGrowth(r, e) + e.effectGrowth()
+	growth := memoryOfKey(r.key, e.after) - memoryOfKey(r.key, e.before) + b.reminderGrowth(r, e) + e.effectGrowth() + e.draft.Growth()
 	if r.item.GetNumber() != 0 { // it leaves the inbox
 		growth -= r.item.Memory()
 	}
 	// A delete works with an id, too, and if it tells others.
-	deletes := len(e.after) == 0 && (growth < 0 || len(e.before) > 0 && growth < e.effectGrowth() && growth < deleteAllowance)
+	frees := len(e.after) == 0 && len(e.before) > 0 || e.draft.Growth() < 0
+	deletes := len(e.after) == 0 && growth < 0 || frees && growth < e.effectGrowth() && growth < deleteAllowance
 	if len(r.id) > 0 {
 		reply := &Reply{Number: r.number, Message: e.answer}
 		growth += memoryOf(kindID, (&RequestID{Key: r.key, Id: r.id, TimeMs: b.entry.TimeMs, Reply: reply}).SizeVT())

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
@@ -29,14 +30,14 @@ var (
 // tables returns what a checkpoint keeps on disk. The ids are a format. States share their effects,
 // so see changeTables.
 func (s *State) tables() table.Set {
-	return append(table.Set{
+	return slices.Concat(table.Set{
 		{ID: 1, Table: &s.keys},
 		{ID: 2, Table: &s.reminders},
 		{ID: 3, Table: &s.remindersOf},
 		{ID: 4, Table: &s.named},
 		{ID: 5, Table: &s.ids},
 		{ID: 6, Table: &s.idTimes},
-	}, s.effectState().Tables()...)
+	}, s.effectState().Tables(), s.collections.Tables())
 }
 
 // changeTables changes the tables of the state, and of no copy of it.
@@ -63,6 +64,7 @@ func (s *State) head() []byte {
 	out := records.NewWriter(&head, headMagic, headVersion)
 	s.writeSessions(out)
 	s.effectState().WriteHead(out)
+	s.collections.WriteHead(out)
 	out.WriteEncoded(kindSums, append(records.AppendNumbers(nil, s.digest, uint64(s.memory), uint64(s.failing)), s.tables().Counts()...))
 	_, _ = out.Close(s.end()) // a buffer takes all
 	return head.Bytes()
@@ -94,7 +96,10 @@ func openState(base *stored.Version, head []byte) (State, error) {
 		case kindEnd:
 			return s.finish(payload)
 		default:
-			err = s.effects.LoadHead(kind, payload)
+			var known bool
+			if known, err = s.collections.LoadHead(kind, payload); !known {
+				err = s.effects.LoadHead(kind, payload)
+			}
 		}
 		if err != nil {
 			return State{}, err

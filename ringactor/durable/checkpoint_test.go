@@ -22,7 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
-var addGolden = flag.Bool("durable.golden", false, "write the golden state files that are missing")
+var addGolden = flag.Bool("durable.golden", false, "write the golden snapshots and state files that are missing")
 
 const storedGroup = "g"
 
@@ -242,7 +242,7 @@ func TestOldStateCanBeReadUntilTheSecondCheckpoint(t *testing.T) {
 // Each golden state file was written from the golden snapshot of the same number.
 func TestGoldenStateFilesOpen(t *testing.T) {
 	snapshots, _ := filepath.Glob("testdata/snapshot-v*")
-	if len(snapshots) < 3 {
+	if len(snapshots) < 4 {
 		t.Fatalf("there are only %q", snapshots)
 	}
 	for _, path := range snapshots {

@@ -9,6 +9,7 @@ package durable
 import (
 	consensus "github.com/hupe1980/rivven-cluster/actors/consensus"
 	partition "github.com/hupe1980/rivven-cluster/actors/partition"
+	collections "github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	effects "github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -487,6 +488,8 @@ type Entry struct {
 	Closed []uint64 `protobuf:"varint,10,rep,packed,name=closed,proto3" json:"closed,omitempty"`
 	// Feature level 3. Messages, activities and events, in the order in which they change.
 	Effects []*effects.Change `protobuf:"bytes,11,rep,name=effects,proto3" json:"effects,omitempty"`
+	// Feature level 3. The changes of items, in the order of their turns.
+	Items []*collections.Change `protobuf:"bytes,12,rep,name=items,proto3" json:"items,omitempty"`
 	// Feature level 3. From the first entry with a clock on, ids and sessions go by its elapsed
 	// time, and no id is forgotten early.
 	Clock *Clock `protobuf:"bytes,19,opt,name=clock,proto3" json:"clock,omitempty"`
@@ -599,6 +602,13 @@ func (x *Entry) GetClosed() []uint64 {
 func (x *Entry) GetEffects() []*effects.Change {
 	if x != nil {
 		return x.Effects
+	}
+	return nil
+}
+
+func (x *Entry) GetItems() []*collections.Change {
+	if x != nil {
+		return x.Items
 	}
 	return nil
 }
@@ -1198,8 +1208,10 @@ type SnapshotEnd struct {
 	Digest       uint64                 `protobuf:"varint,9,opt,name=digest,proto3" json:"digest,omitempty"`
 	// Set from format 2 on.
 	Clock *Clock `protobuf:"bytes,10,opt,name=clock,proto3" json:"clock,omitempty"`
-	// Only in format 3.
-	Effects       *effects.Counters `protobuf:"bytes,11,opt,name=effects,proto3" json:"effects,omitempty"`
+	// From format 3 on.
+	Effects *effects.Counters `protobuf:"bytes,11,opt,name=effects,proto3" json:"effects,omitempty"`
+	// Only in format 4.
+	Items         *collections.Totals `protobuf:"bytes,12,opt,name=items,proto3" json:"items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1307,6 +1319,13 @@ func (x *SnapshotEnd) GetClock() *Clock {
 func (x *SnapshotEnd) GetEffects() *effects.Counters {
 	if x != nil {
 		return x.Effects
+	}
+	return nil
+}
+
+func (x *SnapshotEnd) GetItems() *collections.Totals {
+	if x != nil {
+		return x.Items
 	}
 	return nil
 }
@@ -1547,7 +1566,7 @@ var File_ringactor_durable_durable_proto protoreflect.FileDescriptor
 
 const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\n" +
-	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\x1a(ringactor/internal/effects/effects.proto\"\xc8\x01\n" +
+	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\x1a0ringactor/internal/collections/collections.proto\x1a(ringactor/internal/effects/effects.proto\"\xc8\x01\n" +
 	"\bRequests\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -1577,7 +1596,7 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x121\n" +
 	"\x06leader\x18\x04 \x01(\v2\x19.rivven.consensus.v1.PeerR\x06leader\x12\x17\n" +
-	"\awall_ms\x18\x0f \x01(\x03R\x06wallMs\"\xfa\x03\n" +
+	"\awall_ms\x18\x0f \x01(\x03R\x06wallMs\"\xaf\x04\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +
@@ -1590,9 +1609,10 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\aremoved\x18\t \x03(\v2\x1d.rivven.durable.v1.ReminderIDR\aremoved\x12\x16\n" +
 	"\x06closed\x18\n" +
 	" \x03(\x04R\x06closed\x123\n" +
-	"\aeffects\x18\v \x03(\v2\x19.rivven.effects.v1.ChangeR\aeffects\x12.\n" +
+	"\aeffects\x18\v \x03(\v2\x19.rivven.effects.v1.ChangeR\aeffects\x123\n" +
+	"\x05items\x18\f \x03(\v2\x1d.rivven.collections.v1.ChangeR\x05items\x12.\n" +
 	"\x05clock\x18\x13 \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\x12\x1c\n" +
-	"\tcancelled\x18\x14 \x03(\tR\tcancelledJ\x04\b\f\x10\x13\"\\\n" +
+	"\tcancelled\x18\x14 \x03(\tR\tcancelledJ\x04\b\r\x10\x13\"\\\n" +
 	"\x05Clock\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\x03R\telapsedMs\x12\x1b\n" +
@@ -1636,7 +1656,7 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"ReminderID\x12\x15\n" +
 	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
-	"\brelative\x18\x03 \x01(\bR\brelative\"\xd8\x02\n" +
+	"\brelative\x18\x03 \x01(\bR\brelative\"\x8d\x03\n" +
 	"\vSnapshotEnd\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12#\n" +
@@ -1649,7 +1669,8 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x06digest\x18\t \x01(\x04R\x06digest\x12.\n" +
 	"\x05clock\x18\n" +
 	" \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\x125\n" +
-	"\aeffects\x18\v \x01(\v2\x1b.rivven.effects.v1.CountersR\aeffects\"\t\n" +
+	"\aeffects\x18\v \x01(\v2\x1b.rivven.effects.v1.CountersR\aeffects\x123\n" +
+	"\x05items\x18\f \x01(\v2\x1d.rivven.collections.v1.TotalsR\x05items\"\t\n" +
 	"\aGetInfo\"\x80\x01\n" +
 	"\x04Info\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x12\n" +
@@ -1687,31 +1708,33 @@ func file_ringactor_durable_durable_proto_rawDescGZIP() []byte {
 var file_ringactor_durable_durable_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_ringactor_durable_durable_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_ringactor_durable_durable_proto_goTypes = []any{
-	(Hold_Step)(0),           // 0: rivven.durable.v1.Hold.Step
-	(*Requests)(nil),         // 1: rivven.durable.v1.Requests
-	(*Request)(nil),          // 2: rivven.durable.v1.Request
-	(*Replies)(nil),          // 3: rivven.durable.v1.Replies
-	(*Reply)(nil),            // 4: rivven.durable.v1.Reply
-	(*Redirect)(nil),         // 5: rivven.durable.v1.Redirect
-	(*Entry)(nil),            // 6: rivven.durable.v1.Entry
-	(*Clock)(nil),            // 7: rivven.durable.v1.Clock
-	(*Key)(nil),              // 8: rivven.durable.v1.Key
-	(*RequestID)(nil),        // 9: rivven.durable.v1.RequestID
-	(*Answered)(nil),         // 10: rivven.durable.v1.Answered
-	(*Session)(nil),          // 11: rivven.durable.v1.Session
-	(*Answer)(nil),           // 12: rivven.durable.v1.Answer
-	(*Reminder)(nil),         // 13: rivven.durable.v1.Reminder
-	(*ReminderID)(nil),       // 14: rivven.durable.v1.ReminderID
-	(*SnapshotEnd)(nil),      // 15: rivven.durable.v1.SnapshotEnd
-	(*GetInfo)(nil),          // 16: rivven.durable.v1.GetInfo
-	(*Info)(nil),             // 17: rivven.durable.v1.Info
-	(*Hold)(nil),             // 18: rivven.durable.v1.Hold
-	(*Held)(nil),             // 19: rivven.durable.v1.Held
-	(*anypb.Any)(nil),        // 20: google.protobuf.Any
-	(*partition.Failed)(nil), // 21: rivven.partition.v1.Failed
-	(*consensus.Peer)(nil),   // 22: rivven.consensus.v1.Peer
-	(*effects.Change)(nil),   // 23: rivven.effects.v1.Change
-	(*effects.Counters)(nil), // 24: rivven.effects.v1.Counters
+	(Hold_Step)(0),             // 0: rivven.durable.v1.Hold.Step
+	(*Requests)(nil),           // 1: rivven.durable.v1.Requests
+	(*Request)(nil),            // 2: rivven.durable.v1.Request
+	(*Replies)(nil),            // 3: rivven.durable.v1.Replies
+	(*Reply)(nil),              // 4: rivven.durable.v1.Reply
+	(*Redirect)(nil),           // 5: rivven.durable.v1.Redirect
+	(*Entry)(nil),              // 6: rivven.durable.v1.Entry
+	(*Clock)(nil),              // 7: rivven.durable.v1.Clock
+	(*Key)(nil),                // 8: rivven.durable.v1.Key
+	(*RequestID)(nil),          // 9: rivven.durable.v1.RequestID
+	(*Answered)(nil),           // 10: rivven.durable.v1.Answered
+	(*Session)(nil),            // 11: rivven.durable.v1.Session
+	(*Answer)(nil),             // 12: rivven.durable.v1.Answer
+	(*Reminder)(nil),           // 13: rivven.durable.v1.Reminder
+	(*ReminderID)(nil),         // 14: rivven.durable.v1.ReminderID
+	(*SnapshotEnd)(nil),        // 15: rivven.durable.v1.SnapshotEnd
+	(*GetInfo)(nil),            // 16: rivven.durable.v1.GetInfo
+	(*Info)(nil),               // 17: rivven.durable.v1.Info
+	(*Hold)(nil),               // 18: rivven.durable.v1.Hold
+	(*Held)(nil),               // 19: rivven.durable.v1.Held
+	(*anypb.Any)(nil),          // 20: google.protobuf.Any
+	(*partition.Failed)(nil),   // 21: rivven.partition.v1.Failed
+	(*consensus.Peer)(nil),     // 22: rivven.consensus.v1.Peer
+	(*effects.Change)(nil),     // 23: rivven.effects.v1.Change
+	(*collections.Change)(nil), // 24: rivven.collections.v1.Change
+	(*effects.Counters)(nil),   // 25: rivven.effects.v1.Counters
+	(*collections.Totals)(nil), // 26: rivven.collections.v1.Totals
 }
 var file_ringactor_durable_durable_proto_depIdxs = []int32{
 	2,  // 0: rivven.durable.v1.Requests.requests:type_name -> rivven.durable.v1.Request
@@ -1726,20 +1749,22 @@ var file_ringactor_durable_durable_proto_depIdxs = []int32{
 	13, // 9: rivven.durable.v1.Entry.added:type_name -> rivven.durable.v1.Reminder
 	14, // 10: rivven.durable.v1.Entry.removed:type_name -> rivven.durable.v1.ReminderID
 	23, // 11: rivven.durable.v1.Entry.effects:type_name -> rivven.effects.v1.Change
-	7,  // 12: rivven.durable.v1.Entry.clock:type_name -> rivven.durable.v1.Clock
-	4,  // 13: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
-	4,  // 14: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
-	4,  // 15: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
-	14, // 16: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
-	20, // 17: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
-	7,  // 18: rivven.durable.v1.SnapshotEnd.clock:type_name -> rivven.durable.v1.Clock
-	24, // 19: rivven.durable.v1.SnapshotEnd.effects:type_name -> rivven.effects.v1.Counters
-	0,  // 20: rivven.durable.v1.Hold.step:type_name -> rivven.durable.v1.Hold.Step
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	24, // 12: rivven.durable.v1.Entry.items:type_name -> rivven.collections.v1.Change
+	7,  // 13: rivven.durable.v1.Entry.clock:type_name -> rivven.durable.v1.Clock
+	4,  // 14: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
+	4,  // 15: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
+	4,  // 16: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
+	14, // 17: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
+	20, // 18: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
+	7,  // 19: rivven.durable.v1.SnapshotEnd.clock:type_name -> rivven.durable.v1.Clock
+	25, // 20: rivven.durable.v1.SnapshotEnd.effects:type_name -> rivven.effects.v1.Counters
+	26, // 21: rivven.durable.v1.SnapshotEnd.items:type_name -> rivven.collections.v1.Totals
+	0,  // 22: rivven.durable.v1.Hold.step:type_name -> rivven.durable.v1.Hold.Step
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_durable_durable_proto_init() }

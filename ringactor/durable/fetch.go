@@ -39,7 +39,7 @@ func (s *server) enqueue(r *request) {
 }
 
 func (s *State) isWarm(key string, id []byte) bool {
-	return s.keys.Warm(key) && (len(id) == 0 || s.ids.Warm(keyID{key, string(id)}.key()))
+	return s.keys.Warm(key) && s.collections.Warm(key) && (len(id) == 0 || s.ids.Warm(keyID{key, string(id)}.key()))
 }
 
 // fetch starts children for the parked keys.
@@ -56,6 +56,7 @@ func (s *server) fetch(ctx actor.Context) {
 				return
 			}
 			_ = stored.Catch(func() { // the turn meets the fault again
+				state.collections.Fetch(key)
 				if state.Get(key); len(id) > 0 {
 					state.requestID(key, id)
 				}

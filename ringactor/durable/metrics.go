@@ -16,6 +16,8 @@ type instruments struct {
 	blocked actors.Counter
 	fetches actors.Counter
 
+	itemWrites actors.Counter
+
 	sent       actors.Counter
 	messages   outcomes
 	activities outcomes
@@ -49,6 +51,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		expired:         counter("expired_total", "Requests that were not handled because their time had run out."),
 		blocked:         counter("blocked_total", "Calls of the handler that were reported because they did not return."),
 		fetches:         counter("fetches_total", "Times that a key waited until its state was read from the disk."),
+		itemWrites:      counter("item_writes_total", "Items that were put or deleted one by one."),
 		panics:          counter("panics_total", "Requests and reminders on which the handler panicked."),
 		reminders:       counter("reminders_total", "Reminders that were delivered."),
 		remindersFailed: counter("reminders_failed_total", "Reminders on which the handler failed."),

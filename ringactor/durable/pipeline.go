@@ -26,6 +26,7 @@ var timeRanOut = &partition.Failed{Code: partition.CodeUnavailable, Message: "th
 func (s *server) advance(ctx actor.Context) {
 	s.setAlarm(ctx)
 	s.expireIDs()
+	s.sweepItems()
 	s.tend(ctx)
 	s.flush(ctx)
 }
@@ -151,6 +152,7 @@ func (s *server) committed(ctx actor.Context, b *batch) {
 	i := slices.Index(s.inFlight, b)
 	for _, done := range s.inFlight[:i+1] { // entries apply in order, so those before it were applied, too
 		done.applied = true
+		s.countWrites(done.entry)
 		s.answer(ctx, done)
 	}
 	s.inFlight = slices.Delete(s.inFlight, 0, i+1)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"pgregory.net/rapid"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -55,7 +56,7 @@ func derivedFrom(s State) string {
 	for _, place := range allPlaces {
 		derived += fmt.Sprint(x.Usage(place))
 	}
-	return derived
+	return derived + fmt.Sprint(s.collections.Totals()) + itemsIn(s)
 }
 
 func drawEntry(t *rapid.T, s State) *Entry {
@@ -70,7 +71,7 @@ func drawEntry(t *rapid.T, s State) *Entry {
 	for i := range small("changes") {
 		key := fmt.Sprint("k", small("key"))
 		reply := &Reply{Number: small("number")}
-		switch rapid.IntRange(0, 12).Draw(t, "change") {
+		switch rapid.IntRange(0, 16).Draw(t, "change") {
 		case 0:
 			id := &ReminderID{DueMs: step() - step(), Number: s.nextReminder + i + 1, Relative: e.Clock != nil && small("relative") > 2}
 			e.Added = append(e.Added, &Reminder{Id: id, Key: key, Failures: rapid.Uint32Range(0, 1).Draw(t, "failures")})
@@ -100,7 +101,23 @@ func drawEntry(t *rapid.T, s State) *Entry {
 				effects.Begin(&effects.Epoch{Id: small("epoch"), Floor: small("floor")}))
 		case 12:
 			e.Added = append(e.Added, &Reminder{Id: &ReminderID{Number: s.nextReminder + i + 1}, Key: key, Name: fmt.Sprint(s.last, i)})
+		default:
+			e.Items = append(e.Items, drawChange(t, key))
 		}
 	}
 	return e
+}
+
+// drawChange sometimes writes more than one entry removes after a clear.
+func drawChange(t *rapid.T, key string) *collections.Change {
+	c := &collections.Change{Key: key, Collection: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "collection"), Clear: rapid.IntRange(0, 3).Draw(t, "clear") == 3}
+	for _, n := range rapid.SliceOfN(rapid.IntRange(0, 29), 0, 4).Draw(t, "writes") {
+		c.Writes = append(c.Writes, &collections.Write{Name: fmt.Append(nil, n%5), Value: make([]byte, n%2), Deleted: n%3 == 0})
+	}
+	if rapid.IntRange(0, 199).Draw(t, "many") == 111 {
+		for n := range 600 {
+			c.Writes = append(c.Writes, &collections.Write{Name: fmt.Append(nil, n)})
+		}
+	}
+	return c
 }

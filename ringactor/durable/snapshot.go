@@ -18,6 +18,8 @@ const (
 	snapshotVersionClock = 2
 	// Format 3 has effects, or reminders with names.
 	snapshotVersionEffects = 3
+	// Format 4 has items.
+	snapshotVersionItems = 4
 	// maxRecord allows for a message within a Failure, with its text.
 	maxRecord = max(MaxState, MaxMessage) + 64<<10
 )
@@ -26,6 +28,8 @@ const (
 func (s State) WriteTo(w io.Writer) (int64, error) {
 	version := uint32(snapshotVersion)
 	switch {
+	case s.collections.Totals() != nil:
+		version = snapshotVersionItems
 	case s.effectState().Counters() != nil || s.named.Len() > 0:
 		version = snapshotVersionEffects
 	case s.clock != nil:
@@ -36,7 +40,7 @@ func (s State) WriteTo(w io.Writer) (int64, error) {
 	digest += s.writeSessions(out)
 	digest += s.reminders.Write(out, kindReminder)
 	digest += s.ids.Write(out, kindID)
-	if sound := s.effectState().Write(out) && digest == s.digest; !sound && out.Err() == nil && s.base != nil {
+	if sound := s.effectState().Write(out) && s.collections.Write(out) && digest == s.digest; !sound && out.Err() == nil && s.base != nil {
 		s.base.Fail(errors.New("its records don't have the digest of the state"))
 	}
 	return out.Close(s.end())
@@ -58,7 +62,7 @@ func (s State) end() *SnapshotEnd {
 	return &SnapshotEnd{
 		Last: s.last, TimeMs: s.timeMs, NextReminder: s.nextReminder, Keys: uint64(s.keys.Len()), Sessions: uint64(s.sessions.Len()),
 		Answers: uint64(s.answers.Len()), Reminders: uint64(s.reminders.Len()), Ids: uint64(s.ids.Len()), Digest: s.digest,
-		Clock: s.clock, Effects: s.effectState().Counters(),
+		Clock: s.clock, Effects: s.effectState().Counters(), Items: s.collections.Totals(),
 	}
 }
 
@@ -69,7 +73,7 @@ func ReadState(r io.Reader) (State, error) {
 
 // readState calls added after each record but the last.
 func readState(r io.Reader, added func(*State) error) (State, error) {
-	in, err := records.NewReader(r, snapshotMagic, snapshotVersionEffects, maxRecord)
+	in, err := records.NewReader(r, snapshotMagic, snapshotVersionItems, maxRecord)
 	if err != nil {
 		return State{}, err
 	}
@@ -93,7 +97,10 @@ func readState(r io.Reader, added func(*State) error) (State, error) {
 		case kindEnd:
 			return s.finish(payload)
 		default:
-			err = s.effects.Load(kind, payload)
+			var known bool
+			if known, err = s.collections.Load(kind, payload); !known {
+				err = s.effects.Load(kind, payload)
+			}
 		}
 		if err == nil {
 			err = added(&s)

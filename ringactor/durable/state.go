@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"iter"
 	"math"
-	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
@@ -41,6 +39,8 @@ type State struct {
 	base *stored.Version // the checkpoint below the tables, nil if they are all in memory
 
 	effects *effects.State // nil until there are any; never changed in place
+
+	collections collections.State
 }
 
 var noEffects = &effects.State{}
@@ -48,7 +48,7 @@ var noEffects = &effects.State{}
 func (s *State) effectState() *effects.State { return cmp.Or(s.effects, noEffects) }
 
 // bytes estimates the memory of all records.
-func (s *State) bytes() int64 { return s.memory + s.effectState().Memory() }
+func (s *State) bytes() int64 { return s.memory + s.effectState().Memory() + s.collections.Memory() }
 
 type nodeID uint64
 
@@ -69,7 +69,7 @@ func (s State) Last() uint64 { return s.last }
 // Digest is the sum of the hashes of all records. Replicas that applied the same entries have the same digest.
 func (s State) Digest() uint64 {
 	const multiplier = 0x9e3779b97f4a7c15 // any large odd number
-	digest := s.digest + s.last*multiplier + s.effectState().Digest()
+	digest := s.digest + s.last*multiplier + s.effectState().Digest() + s.collections.Digest()
 	if s.clock != nil {
 		digest += records.Hash(kindClock, s.clock)
 	}
@@ -96,15 +96,7 @@ func (s State) Get(key string) []byte {
 // stateIn returns the state in an encoded Key, without a copy.
 func stateIn(encoded []byte) []byte {
 	const stateField = 2
-	for len(encoded) > 0 {
-		field, _, n := protowire.ConsumeTag(encoded)
-		value, m := protowire.ConsumeBytes(encoded[n:])
-		if field == stateField {
-			return slices.Clip(value)
-		}
-		encoded = encoded[n+m:]
-	}
-	return nil
+	return records.BytesField(encoded, stateField)
 }
 
 // Keys iterates over the keys that have a state, in their order, starting at first.

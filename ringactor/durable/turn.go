@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 )
 
 // Handler runs one request. state is the encoded state of the key, empty if it has none; next is the new one. After an error nothing changes. The server may call it
@@ -27,6 +29,10 @@ type Turn struct {
 	senderKind string
 	senderKey  string
 	fault      string // why the turn fails, whatever the handler returns
+
+	batch *batch             // nil for a turn of NewTurn, and once the handler has returned
+	draft *collections.Draft // nil until the handler uses items
+	ended bool               // the handler has returned
 }
 
 // TurnReminder is a reminder that a handler has set.
@@ -39,7 +45,7 @@ type TurnReminder struct {
 	Cron  string
 }
 
-// NewTurn returns a turn, for tests that call a handler.
+// NewTurn returns a turn, for tests that call a handler. Its key has no items.
 func NewTurn(key string, now time.Time) *Turn { return &Turn{key: key, now: now} }
 
 // Key returns the key that the request is for.
@@ -54,11 +60,13 @@ func (t *Turn) Key() string { return t.key }
 // by as much as their clocks differ.
 func (t *Turn) Time() time.Time { return t.now }
 
-// Delete removes the key's state and its reminders. A later request finds the key as if it had never been used.
-// Its messages and activities go on, and its events stay for their time.
+// Delete removes the key's state, its items and its reminders. A later request finds the key as if it
+// had never been used, unless this turn goes on to put items or set reminders. Its messages and
+// activities go on, and its events stay for their time.
 func (t *Turn) Delete() {
 	t.deleted = true
 	t.CancelReminders()
+	t.clearItems()
 }
 
 // Deleted reports whether the handler called Delete.

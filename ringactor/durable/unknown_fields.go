@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -13,6 +14,7 @@ func (x *Entry) HasUnknownFields() bool {
 		x.Clock != nil && len(x.Clock.unknownFields) > 0 ||
 		slices.ContainsFunc(x.Keys, func(k *Key) bool { return k != nil && len(k.unknownFields) > 0 }) ||
 		slices.ContainsFunc(x.Effects, (*effects.Change).HasUnknownFields) ||
+		slices.ContainsFunc(x.Items, (*collections.Change).HasUnknownFields) ||
 		slices.ContainsFunc(x.Answered, (*Answered).hasUnknownFields) ||
 		slices.ContainsFunc(x.Ids, func(r *RequestID) bool { return r != nil && (len(r.unknownFields) > 0 || r.Reply.hasUnknownFields()) }) ||
 		slices.ContainsFunc(x.Added, func(r *Reminder) bool { return consensus.HasUnknownFields(r) }) ||

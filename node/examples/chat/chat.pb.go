@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Room is the state of a room. What was said is in its events.
+// Room is the state of a room. What was said is in its items.
 type Room struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lines         uint64                 `protobuf:"varint,1,opt,name=lines,proto3" json:"lines,omitempty"`
@@ -118,12 +118,13 @@ func (x *Say) GetText() string {
 	return ""
 }
 
-// Said is the answer to Say, and its event.
+// Said is the answer to Say, its event, and its item.
 type Said struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Line          uint64                 `protobuf:"varint,1,opt,name=line,proto3" json:"line,omitempty"` // from 1
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // Unix
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +180,102 @@ func (x *Said) GetText() string {
 	return ""
 }
 
+func (x *Said) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+// GetHistory asks for the last lines before a line, or with 0 for the last ones of all.
+type GetHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Before        uint64                 `protobuf:"varint,1,opt,name=before,proto3" json:"before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetHistory) Reset() {
+	*x = GetHistory{}
+	mi := &file_node_examples_chat_chat_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetHistory) ProtoMessage() {}
+
+func (x *GetHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_node_examples_chat_chat_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetHistory.ProtoReflect.Descriptor instead.
+func (*GetHistory) Descriptor() ([]byte, []int) {
+	return file_node_examples_chat_chat_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *GetHistory) GetBefore() uint64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+type History struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lines         []*Said                `protobuf:"bytes,1,rep,name=lines,proto3" json:"lines,omitempty"` // the newest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *History) Reset() {
+	*x = History{}
+	mi := &file_node_examples_chat_chat_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *History) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*History) ProtoMessage() {}
+
+func (x *History) ProtoReflect() protoreflect.Message {
+	mi := &file_node_examples_chat_chat_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use History.ProtoReflect.Descriptor instead.
+func (*History) Descriptor() ([]byte, []int) {
+	return file_node_examples_chat_chat_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *History) GetLines() []*Said {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
 var File_node_examples_chat_chat_proto protoreflect.FileDescriptor
 
 const file_node_examples_chat_chat_proto_rawDesc = "" +
@@ -188,11 +285,18 @@ const file_node_examples_chat_chat_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x01(\x04R\x05lines\"-\n" +
 	"\x03Say\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"B\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"[\n" +
 	"\x04Said\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\x04R\x04line\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04textB<Z:github.com/hupe1980/rivven-cluster/node/examples/chat;mainb\x06proto3"
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x17\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"$\n" +
+	"\n" +
+	"GetHistory\x12\x16\n" +
+	"\x06before\x18\x01 \x01(\x04R\x06before\"+\n" +
+	"\aHistory\x12 \n" +
+	"\x05lines\x18\x01 \x03(\v2\n" +
+	".chat.SaidR\x05linesB<Z:github.com/hupe1980/rivven-cluster/node/examples/chat;mainb\x06proto3"
 
 var (
 	file_node_examples_chat_chat_proto_rawDescOnce sync.Once
@@ -206,18 +310,21 @@ func file_node_examples_chat_chat_proto_rawDescGZIP() []byte {
 	return file_node_examples_chat_chat_proto_rawDescData
 }
 
-var file_node_examples_chat_chat_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_node_examples_chat_chat_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_node_examples_chat_chat_proto_goTypes = []any{
-	(*Room)(nil), // 0: chat.Room
-	(*Say)(nil),  // 1: chat.Say
-	(*Said)(nil), // 2: chat.Said
+	(*Room)(nil),       // 0: chat.Room
+	(*Say)(nil),        // 1: chat.Say
+	(*Said)(nil),       // 2: chat.Said
+	(*GetHistory)(nil), // 3: chat.GetHistory
+	(*History)(nil),    // 4: chat.History
 }
 var file_node_examples_chat_chat_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	2, // 0: chat.History.lines:type_name -> chat.Said
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_node_examples_chat_chat_proto_init() }
@@ -231,7 +338,7 @@ func file_node_examples_chat_chat_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_examples_chat_chat_proto_rawDesc), len(file_node_examples_chat_chat_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -73,7 +73,7 @@ func (Ref_List) EnumDescriptor() ([]byte, []int) {
 	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{1, 0}
 }
 
-// Existing says what becomes of a record whose key has a state or reminders.
+// Existing says what becomes of a record whose key has a state, items or reminders.
 type ImportKeys_Existing int32
 
 const (
@@ -120,7 +120,7 @@ func (x ImportKeys_Existing) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportKeys_Existing.Descriptor instead.
 func (ImportKeys_Existing) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{19, 0}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{24, 0}
 }
 
 // Payload is a state or a message of the app.
@@ -259,8 +259,12 @@ type Bookmark struct {
 	Key string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	// With ResolveItems: the highest numbers when the first page began. What a retry or a drop adds
 	// is above them, so the pages end.
-	LastItem      uint64 `protobuf:"varint,4,opt,name=last_item,json=lastItem,proto3" json:"last_item,omitempty"`
-	LastReminder  uint64 `protobuf:"varint,5,opt,name=last_reminder,json=lastReminder,proto3" json:"last_reminder,omitempty"`
+	LastItem     uint64 `protobuf:"varint,4,opt,name=last_item,json=lastItem,proto3" json:"last_item,omitempty"`
+	LastReminder uint64 `protobuf:"varint,5,opt,name=last_reminder,json=lastReminder,proto3" json:"last_reminder,omitempty"`
+	// In an export, if after is set and the key's reminders are done: the collection that continues,
+	// and the stored name of its last item so far.
+	Collection    string `protobuf:"bytes,6,opt,name=collection,proto3" json:"collection,omitempty"`
+	Item          []byte `protobuf:"bytes,7,opt,name=item,proto3" json:"item,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,7 +334,21 @@ func (x *Bookmark) GetLastReminder() uint64 {
 	return 0
 }
 
-// ListKeys asks for the next keys that have a state or reminders. The answer is KeyList.
+func (x *Bookmark) GetCollection() string {
+	if x != nil {
+		return x.Collection
+	}
+	return ""
+}
+
+func (x *Bookmark) GetItem() []byte {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
+// ListKeys asks for the next keys that have a state, items or reminders. The answer is KeyList.
 type ListKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -444,9 +462,11 @@ func (x *KeyList) GetMore() bool {
 }
 
 type KeySize struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Bytes         uint32                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Bytes uint32                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// In all its collections.
+	Items         uint64 `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -491,6 +511,13 @@ func (x *KeySize) GetKey() string {
 func (x *KeySize) GetBytes() uint32 {
 	if x != nil {
 		return x.Bytes
+	}
+	return 0
+}
+
+func (x *KeySize) GetItems() uint64 {
+	if x != nil {
+		return x.Items
 	}
 	return 0
 }
@@ -540,6 +567,312 @@ func (x *ShowState) GetKey() string {
 	return ""
 }
 
+// ShowCollections asks for the collections of a key, without items. The answer is CollectionList.
+type ShowCollections struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShowCollections) Reset() {
+	*x = ShowCollections{}
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShowCollections) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShowCollections) ProtoMessage() {}
+
+func (x *ShowCollections) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShowCollections.ProtoReflect.Descriptor instead.
+func (*ShowCollections) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ShowCollections) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+type CollectionList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Collections   []*CollectionView      `protobuf:"bytes,1,rep,name=collections,proto3" json:"collections,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CollectionList) Reset() {
+	*x = CollectionList{}
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CollectionList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CollectionList) ProtoMessage() {}
+
+func (x *CollectionList) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CollectionList.ProtoReflect.Descriptor instead.
+func (*CollectionList) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CollectionList) GetCollections() []*CollectionView {
+	if x != nil {
+		return x.Collections
+	}
+	return nil
+}
+
+// ReadCollection asks for the next items of a collection. The answer is CollectionView.
+type ReadCollection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Collection    string                 `protobuf:"bytes,2,opt,name=collection,proto3" json:"collection,omitempty"`
+	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadCollection) Reset() {
+	*x = ReadCollection{}
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadCollection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadCollection) ProtoMessage() {}
+
+func (x *ReadCollection) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadCollection.ProtoReflect.Descriptor instead.
+func (*ReadCollection) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ReadCollection) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ReadCollection) GetCollection() string {
+	if x != nil {
+		return x.Collection
+	}
+	return ""
+}
+
+func (x *ReadCollection) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *ReadCollection) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+// CollectionView is a collection with some of its items. In a KeyRecord it has no figures.
+type CollectionView struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type          string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	Numbered      bool                   `protobuf:"varint,3,opt,name=numbered,proto3" json:"numbered,omitempty"`
+	Count         uint64                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Items         []*NamedValue          `protobuf:"bytes,6,rep,name=items,proto3" json:"items,omitempty"`
+	More          bool                   `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CollectionView) Reset() {
+	*x = CollectionView{}
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CollectionView) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CollectionView) ProtoMessage() {}
+
+func (x *CollectionView) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CollectionView.ProtoReflect.Descriptor instead.
+func (*CollectionView) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *CollectionView) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CollectionView) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *CollectionView) GetNumbered() bool {
+	if x != nil {
+		return x.Numbered
+	}
+	return false
+}
+
+func (x *CollectionView) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *CollectionView) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *CollectionView) GetItems() []*NamedValue {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *CollectionView) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+// NamedValue is an item of a collection.
+type NamedValue struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A number is decimal.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Without its type.
+	Value         *Payload `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamedValue) Reset() {
+	*x = NamedValue{}
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamedValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamedValue) ProtoMessage() {}
+
+func (x *NamedValue) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
+func (*NamedValue) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *NamedValue) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NamedValue) GetValue() *Payload {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
 // Selection selects items and reminders. An empty field selects all.
 type Selection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -555,7 +888,7 @@ type Selection struct {
 
 func (x *Selection) Reset() {
 	*x = Selection{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[7]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +900,7 @@ func (x *Selection) String() string {
 func (*Selection) ProtoMessage() {}
 
 func (x *Selection) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[7]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +913,7 @@ func (x *Selection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selection.ProtoReflect.Descriptor instead.
 func (*Selection) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Selection) GetKey() string {
@@ -623,7 +956,7 @@ type ListItems struct {
 
 func (x *ListItems) Reset() {
 	*x = ListItems{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[8]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +968,7 @@ func (x *ListItems) String() string {
 func (*ListItems) ProtoMessage() {}
 
 func (x *ListItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[8]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +981,7 @@ func (x *ListItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListItems.ProtoReflect.Descriptor instead.
 func (*ListItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListItems) GetSelection() *Selection {
@@ -683,7 +1016,7 @@ type ItemList struct {
 
 func (x *ItemList) Reset() {
 	*x = ItemList{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[9]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +1028,7 @@ func (x *ItemList) String() string {
 func (*ItemList) ProtoMessage() {}
 
 func (x *ItemList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[9]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +1041,7 @@ func (x *ItemList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemList.ProtoReflect.Descriptor instead.
 func (*ItemList) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ItemList) GetItems() []*ItemView {
@@ -752,7 +1085,7 @@ type ItemView struct {
 
 func (x *ItemView) Reset() {
 	*x = ItemView{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[10]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +1097,7 @@ func (x *ItemView) String() string {
 func (*ItemView) ProtoMessage() {}
 
 func (x *ItemView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[10]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +1110,7 @@ func (x *ItemView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemView.ProtoReflect.Descriptor instead.
 func (*ItemView) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ItemView) GetRef() *Ref {
@@ -919,7 +1252,7 @@ type ResolveItems struct {
 
 func (x *ResolveItems) Reset() {
 	*x = ResolveItems{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[11]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +1264,7 @@ func (x *ResolveItems) String() string {
 func (*ResolveItems) ProtoMessage() {}
 
 func (x *ResolveItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[11]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +1277,7 @@ func (x *ResolveItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveItems.ProtoReflect.Descriptor instead.
 func (*ResolveItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResolveItems) GetSelection() *Selection {
@@ -979,7 +1312,7 @@ type ResolvedItems struct {
 
 func (x *ResolvedItems) Reset() {
 	*x = ResolvedItems{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[12]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1324,7 @@ func (x *ResolvedItems) String() string {
 func (*ResolvedItems) ProtoMessage() {}
 
 func (x *ResolvedItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[12]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1337,7 @@ func (x *ResolvedItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedItems.ProtoReflect.Descriptor instead.
 func (*ResolvedItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResolvedItems) GetCount() uint32 {
@@ -1032,7 +1365,7 @@ type ResolveReminder struct {
 
 func (x *ResolveReminder) Reset() {
 	*x = ResolveReminder{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[13]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1377,7 @@ func (x *ResolveReminder) String() string {
 func (*ResolveReminder) ProtoMessage() {}
 
 func (x *ResolveReminder) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[13]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1390,7 @@ func (x *ResolveReminder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReminder.ProtoReflect.Descriptor instead.
 func (*ResolveReminder) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResolveReminder) GetRef() *Ref {
@@ -1074,7 +1407,7 @@ func (x *ResolveReminder) GetDrop() bool {
 	return false
 }
 
-// DeleteKey removes the state and the reminders of a key. It has no answer but a failure.
+// DeleteKey removes the state, the items and the reminders of a key. It has no answer but a failure.
 type DeleteKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1084,7 +1417,7 @@ type DeleteKey struct {
 
 func (x *DeleteKey) Reset() {
 	*x = DeleteKey{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[14]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1429,7 @@ func (x *DeleteKey) String() string {
 func (*DeleteKey) ProtoMessage() {}
 
 func (x *DeleteKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[14]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1442,7 @@ func (x *DeleteKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKey.ProtoReflect.Descriptor instead.
 func (*DeleteKey) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteKey) GetKey() string {
@@ -1125,15 +1458,16 @@ type KeyRecord struct {
 	Key       string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	State     *Payload               `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Reminders []*ReminderRecord      `protobuf:"bytes,3,rep,name=reminders,proto3" json:"reminders,omitempty"`
-	// It only has further reminders of the record before it.
-	Continues     bool `protobuf:"varint,4,opt,name=continues,proto3" json:"continues,omitempty"`
+	// It only has further reminders and items of the record before it.
+	Continues     bool              `protobuf:"varint,4,opt,name=continues,proto3" json:"continues,omitempty"`
+	Collections   []*CollectionView `protobuf:"bytes,5,rep,name=collections,proto3" json:"collections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[15]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1479,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[15]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1492,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *KeyRecord) GetKey() string {
@@ -1189,6 +1523,13 @@ func (x *KeyRecord) GetContinues() bool {
 	return false
 }
 
+func (x *KeyRecord) GetCollections() []*CollectionView {
+	if x != nil {
+		return x.Collections
+	}
+	return nil
+}
+
 type ReminderRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1203,7 +1544,7 @@ type ReminderRecord struct {
 
 func (x *ReminderRecord) Reset() {
 	*x = ReminderRecord{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[16]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1556,7 @@ func (x *ReminderRecord) String() string {
 func (*ReminderRecord) ProtoMessage() {}
 
 func (x *ReminderRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[16]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1569,7 @@ func (x *ReminderRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReminderRecord.ProtoReflect.Descriptor instead.
 func (*ReminderRecord) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReminderRecord) GetName() string {
@@ -1284,7 +1625,7 @@ type ExportKeys struct {
 
 func (x *ExportKeys) Reset() {
 	*x = ExportKeys{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[17]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1637,7 @@ func (x *ExportKeys) String() string {
 func (*ExportKeys) ProtoMessage() {}
 
 func (x *ExportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[17]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1650,7 @@ func (x *ExportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeys.ProtoReflect.Descriptor instead.
 func (*ExportKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExportKeys) GetPrefix() string {
@@ -1337,7 +1678,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[18]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1690,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[18]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1703,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExportPage) GetRecords() []*KeyRecord {
@@ -1393,7 +1734,7 @@ type ImportKeys struct {
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[19]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1746,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[19]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1759,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ImportKeys) GetRecords() []*KeyRecord {
@@ -1457,7 +1798,7 @@ type ImportedKeys struct {
 
 func (x *ImportedKeys) Reset() {
 	*x = ImportedKeys{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[20]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1810,7 @@ func (x *ImportedKeys) String() string {
 func (*ImportedKeys) ProtoMessage() {}
 
 func (x *ImportedKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[20]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1823,7 @@ func (x *ImportedKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedKeys.ProtoReflect.Descriptor instead.
 func (*ImportedKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ImportedKeys) GetDone() uint32 {
@@ -1529,7 +1870,7 @@ type GetStats struct {
 
 func (x *GetStats) Reset() {
 	*x = GetStats{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[21]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1882,7 @@ func (x *GetStats) String() string {
 func (*GetStats) ProtoMessage() {}
 
 func (x *GetStats) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[21]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1895,7 @@ func (x *GetStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStats.ProtoReflect.Descriptor instead.
 func (*GetStats) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{21}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{26}
 }
 
 type Stats struct {
@@ -1571,15 +1912,17 @@ type Stats struct {
 	Reminders      uint64 `protobuf:"varint,8,opt,name=reminders,proto3" json:"reminders,omitempty"`
 	Activities     uint64 `protobuf:"varint,9,opt,name=activities,proto3" json:"activities,omitempty"`
 	// Counts requests by LatencyBucket.
-	Latencies     []uint64    `protobuf:"varint,10,rep,packed,name=latencies,proto3" json:"latencies,omitempty"`
-	HotKeys       []*KeyTurns `protobuf:"bytes,11,rep,name=hot_keys,json=hotKeys,proto3" json:"hot_keys,omitempty"`
+	Latencies []uint64    `protobuf:"varint,10,rep,packed,name=latencies,proto3" json:"latencies,omitempty"`
+	HotKeys   []*KeyTurns `protobuf:"bytes,11,rep,name=hot_keys,json=hotKeys,proto3" json:"hot_keys,omitempty"`
+	// The items of all collections, with those that are being removed.
+	StoredItems   uint64 `protobuf:"varint,12,opt,name=stored_items,json=storedItems,proto3" json:"stored_items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stats) Reset() {
 	*x = Stats{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[22]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1934,7 @@ func (x *Stats) String() string {
 func (*Stats) ProtoMessage() {}
 
 func (x *Stats) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[22]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1947,7 @@ func (x *Stats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stats.ProtoReflect.Descriptor instead.
 func (*Stats) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{22}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Stats) GetKeys() uint64 {
@@ -1684,6 +2027,13 @@ func (x *Stats) GetHotKeys() []*KeyTurns {
 	return nil
 }
 
+func (x *Stats) GetStoredItems() uint64 {
+	if x != nil {
+		return x.StoredItems
+	}
+	return 0
+}
+
 type KeyTurns struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1694,7 +2044,7 @@ type KeyTurns struct {
 
 func (x *KeyTurns) Reset() {
 	*x = KeyTurns{}
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[23]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +2056,7 @@ func (x *KeyTurns) String() string {
 func (*KeyTurns) ProtoMessage() {}
 
 func (x *KeyTurns) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[23]
+	mi := &file_ringactor_internal_effects_inspect_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +2069,7 @@ func (x *KeyTurns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTurns.ProtoReflect.Descriptor instead.
 func (*KeyTurns) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{23}
+	return file_ringactor_internal_effects_inspect_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *KeyTurns) GetKey() string {
@@ -1755,25 +2105,53 @@ const file_ringactor_internal_effects_inspect_proto_rawDesc = "" +
 	"\n" +
 	"LIST_ITEMS\x10\x01\x12\x1b\n" +
 	"\x17LIST_ABSOLUTE_REMINDERS\x10\x02\x12\x1b\n" +
-	"\x17LIST_RELATIVE_REMINDERS\x10\x03\"\xaa\x01\n" +
+	"\x17LIST_RELATIVE_REMINDERS\x10\x03\"\xde\x01\n" +
 	"\bBookmark\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12,\n" +
 	"\x05after\x18\x02 \x01(\v2\x16.rivven.effects.v1.RefR\x05after\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12\x1b\n" +
 	"\tlast_item\x18\x04 \x01(\x04R\blastItem\x12#\n" +
-	"\rlast_reminder\x18\x05 \x01(\x04R\flastReminder\"N\n" +
+	"\rlast_reminder\x18\x05 \x01(\x04R\flastReminder\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x06 \x01(\tR\n" +
+	"collection\x12\x12\n" +
+	"\x04item\x18\a \x01(\fR\x04item\"N\n" +
 	"\bListKeys\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"M\n" +
 	"\aKeyList\x12.\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1a.rivven.effects.v1.KeySizeR\x04keys\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"1\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"G\n" +
 	"\aKeySize\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\rR\x05bytes\"\x1d\n" +
+	"\x05bytes\x18\x02 \x01(\rR\x05bytes\x12\x14\n" +
+	"\x05items\x18\x03 \x01(\x04R\x05items\"\x1d\n" +
 	"\tShowState\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\"]\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\"#\n" +
+	"\x0fShowCollections\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\"U\n" +
+	"\x0eCollectionList\x12C\n" +
+	"\vcollections\x18\x01 \x03(\v2!.rivven.effects.v1.CollectionViewR\vcollections\"n\n" +
+	"\x0eReadCollection\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x02 \x01(\tR\n" +
+	"collection\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xc9\x01\n" +
+	"\x0eCollectionView\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x1a\n" +
+	"\bnumbered\x18\x03 \x01(\bR\bnumbered\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
+	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\x123\n" +
+	"\x05items\x18\x06 \x03(\v2\x1d.rivven.effects.v1.NamedValueR\x05items\x12\x12\n" +
+	"\x04more\x18\a \x01(\bR\x04more\"R\n" +
+	"\n" +
+	"NamedValue\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05value\"]\n" +
 	"\tSelection\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x12\n" +
@@ -1820,12 +2198,13 @@ const file_ringactor_internal_effects_inspect_proto_rawDesc = "" +
 	"\x03ref\x18\x01 \x01(\v2\x16.rivven.effects.v1.RefR\x03ref\x12\x12\n" +
 	"\x04drop\x18\x02 \x01(\bR\x04drop\"\x1d\n" +
 	"\tDeleteKey\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\"\xae\x01\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\"\xf3\x01\n" +
 	"\tKeyRecord\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
 	"\x05state\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05state\x12?\n" +
 	"\treminders\x18\x03 \x03(\v2!.rivven.effects.v1.ReminderRecordR\treminders\x12\x1c\n" +
-	"\tcontinues\x18\x04 \x01(\bR\tcontinues\"\xbc\x01\n" +
+	"\tcontinues\x18\x04 \x01(\bR\tcontinues\x12C\n" +
+	"\vcollections\x18\x05 \x03(\v2!.rivven.effects.v1.CollectionViewR\vcollections\"\xbc\x01\n" +
 	"\x0eReminderRecord\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
 	"\x06due_ms\x18\x02 \x01(\x03R\x05dueMs\x12\x1a\n" +
@@ -1857,7 +2236,7 @@ const file_ringactor_internal_effects_inspect_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04text\x18\x05 \x01(\tR\x04text\"\n" +
 	"\n" +
-	"\bGetStats\"\xd5\x02\n" +
+	"\bGetStats\"\xf8\x02\n" +
 	"\x05Stats\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x14\n" +
@@ -1872,7 +2251,8 @@ const file_ringactor_internal_effects_inspect_proto_rawDesc = "" +
 	"activities\x12\x1c\n" +
 	"\tlatencies\x18\n" +
 	" \x03(\x04R\tlatencies\x126\n" +
-	"\bhot_keys\x18\v \x03(\v2\x1b.rivven.effects.v1.KeyTurnsR\ahotKeys\"2\n" +
+	"\bhot_keys\x18\v \x03(\v2\x1b.rivven.effects.v1.KeyTurnsR\ahotKeys\x12!\n" +
+	"\fstored_items\x18\f \x01(\x04R\vstoredItems\"2\n" +
 	"\bKeyTurns\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05turns\x18\x02 \x01(\x04R\x05turnsB?Z=github.com/hupe1980/rivven-cluster/ringactor/internal/effectsb\x06proto3"
@@ -1890,7 +2270,7 @@ func file_ringactor_internal_effects_inspect_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_internal_effects_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_internal_effects_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_ringactor_internal_effects_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_ringactor_internal_effects_inspect_proto_goTypes = []any{
 	(Ref_List)(0),            // 0: rivven.effects.v1.Ref.List
 	(ImportKeys_Existing)(0), // 1: rivven.effects.v1.ImportKeys.Existing
@@ -1901,52 +2281,61 @@ var file_ringactor_internal_effects_inspect_proto_goTypes = []any{
 	(*KeyList)(nil),          // 6: rivven.effects.v1.KeyList
 	(*KeySize)(nil),          // 7: rivven.effects.v1.KeySize
 	(*ShowState)(nil),        // 8: rivven.effects.v1.ShowState
-	(*Selection)(nil),        // 9: rivven.effects.v1.Selection
-	(*ListItems)(nil),        // 10: rivven.effects.v1.ListItems
-	(*ItemList)(nil),         // 11: rivven.effects.v1.ItemList
-	(*ItemView)(nil),         // 12: rivven.effects.v1.ItemView
-	(*ResolveItems)(nil),     // 13: rivven.effects.v1.ResolveItems
-	(*ResolvedItems)(nil),    // 14: rivven.effects.v1.ResolvedItems
-	(*ResolveReminder)(nil),  // 15: rivven.effects.v1.ResolveReminder
-	(*DeleteKey)(nil),        // 16: rivven.effects.v1.DeleteKey
-	(*KeyRecord)(nil),        // 17: rivven.effects.v1.KeyRecord
-	(*ReminderRecord)(nil),   // 18: rivven.effects.v1.ReminderRecord
-	(*ExportKeys)(nil),       // 19: rivven.effects.v1.ExportKeys
-	(*ExportPage)(nil),       // 20: rivven.effects.v1.ExportPage
-	(*ImportKeys)(nil),       // 21: rivven.effects.v1.ImportKeys
-	(*ImportedKeys)(nil),     // 22: rivven.effects.v1.ImportedKeys
-	(*GetStats)(nil),         // 23: rivven.effects.v1.GetStats
-	(*Stats)(nil),            // 24: rivven.effects.v1.Stats
-	(*KeyTurns)(nil),         // 25: rivven.effects.v1.KeyTurns
+	(*ShowCollections)(nil),  // 9: rivven.effects.v1.ShowCollections
+	(*CollectionList)(nil),   // 10: rivven.effects.v1.CollectionList
+	(*ReadCollection)(nil),   // 11: rivven.effects.v1.ReadCollection
+	(*CollectionView)(nil),   // 12: rivven.effects.v1.CollectionView
+	(*NamedValue)(nil),       // 13: rivven.effects.v1.NamedValue
+	(*Selection)(nil),        // 14: rivven.effects.v1.Selection
+	(*ListItems)(nil),        // 15: rivven.effects.v1.ListItems
+	(*ItemList)(nil),         // 16: rivven.effects.v1.ItemList
+	(*ItemView)(nil),         // 17: rivven.effects.v1.ItemView
+	(*ResolveItems)(nil),     // 18: rivven.effects.v1.ResolveItems
+	(*ResolvedItems)(nil),    // 19: rivven.effects.v1.ResolvedItems
+	(*ResolveReminder)(nil),  // 20: rivven.effects.v1.ResolveReminder
+	(*DeleteKey)(nil),        // 21: rivven.effects.v1.DeleteKey
+	(*KeyRecord)(nil),        // 22: rivven.effects.v1.KeyRecord
+	(*ReminderRecord)(nil),   // 23: rivven.effects.v1.ReminderRecord
+	(*ExportKeys)(nil),       // 24: rivven.effects.v1.ExportKeys
+	(*ExportPage)(nil),       // 25: rivven.effects.v1.ExportPage
+	(*ImportKeys)(nil),       // 26: rivven.effects.v1.ImportKeys
+	(*ImportedKeys)(nil),     // 27: rivven.effects.v1.ImportedKeys
+	(*GetStats)(nil),         // 28: rivven.effects.v1.GetStats
+	(*Stats)(nil),            // 29: rivven.effects.v1.Stats
+	(*KeyTurns)(nil),         // 30: rivven.effects.v1.KeyTurns
 }
 var file_ringactor_internal_effects_inspect_proto_depIdxs = []int32{
 	0,  // 0: rivven.effects.v1.Ref.list:type_name -> rivven.effects.v1.Ref.List
 	3,  // 1: rivven.effects.v1.Bookmark.after:type_name -> rivven.effects.v1.Ref
 	7,  // 2: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
-	9,  // 3: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
-	3,  // 4: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
-	12, // 5: rivven.effects.v1.ItemList.items:type_name -> rivven.effects.v1.ItemView
-	3,  // 6: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
-	3,  // 7: rivven.effects.v1.ItemView.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 8: rivven.effects.v1.ItemView.message:type_name -> rivven.effects.v1.Payload
-	9,  // 9: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
-	4,  // 10: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
-	4,  // 11: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
-	3,  // 12: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 13: rivven.effects.v1.KeyRecord.state:type_name -> rivven.effects.v1.Payload
-	18, // 14: rivven.effects.v1.KeyRecord.reminders:type_name -> rivven.effects.v1.ReminderRecord
-	2,  // 15: rivven.effects.v1.ReminderRecord.message:type_name -> rivven.effects.v1.Payload
-	4,  // 16: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
-	17, // 17: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
-	4,  // 18: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
-	17, // 19: rivven.effects.v1.ImportKeys.records:type_name -> rivven.effects.v1.KeyRecord
-	1,  // 20: rivven.effects.v1.ImportKeys.existing:type_name -> rivven.effects.v1.ImportKeys.Existing
-	25, // 21: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	12, // 3: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
+	13, // 4: rivven.effects.v1.CollectionView.items:type_name -> rivven.effects.v1.NamedValue
+	2,  // 5: rivven.effects.v1.NamedValue.value:type_name -> rivven.effects.v1.Payload
+	14, // 6: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
+	3,  // 7: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
+	17, // 8: rivven.effects.v1.ItemList.items:type_name -> rivven.effects.v1.ItemView
+	3,  // 9: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
+	3,  // 10: rivven.effects.v1.ItemView.ref:type_name -> rivven.effects.v1.Ref
+	2,  // 11: rivven.effects.v1.ItemView.message:type_name -> rivven.effects.v1.Payload
+	14, // 12: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
+	4,  // 13: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
+	4,  // 14: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
+	3,  // 15: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
+	2,  // 16: rivven.effects.v1.KeyRecord.state:type_name -> rivven.effects.v1.Payload
+	23, // 17: rivven.effects.v1.KeyRecord.reminders:type_name -> rivven.effects.v1.ReminderRecord
+	12, // 18: rivven.effects.v1.KeyRecord.collections:type_name -> rivven.effects.v1.CollectionView
+	2,  // 19: rivven.effects.v1.ReminderRecord.message:type_name -> rivven.effects.v1.Payload
+	4,  // 20: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
+	22, // 21: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
+	4,  // 22: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
+	22, // 23: rivven.effects.v1.ImportKeys.records:type_name -> rivven.effects.v1.KeyRecord
+	1,  // 24: rivven.effects.v1.ImportKeys.existing:type_name -> rivven.effects.v1.ImportKeys.Existing
+	30, // 25: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_effects_inspect_proto_init() }
@@ -1955,14 +2344,14 @@ func file_ringactor_internal_effects_inspect_proto_init() {
 		return
 	}
 	file_ringactor_internal_effects_inspect_proto_msgTypes[0].OneofWrappers = []any{}
-	file_ringactor_internal_effects_inspect_proto_msgTypes[10].OneofWrappers = []any{}
+	file_ringactor_internal_effects_inspect_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_effects_inspect_proto_rawDesc), len(file_ringactor_internal_effects_inspect_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -33,6 +34,19 @@ func Decode[R interface{ UnmarshalVT([]byte) error }](encoded []byte, r R) R {
 		panic(fmt.Sprintf("durable: a record of %d bytes can't be unmarshalled: %v", len(encoded), err))
 	}
 	return r
+}
+
+// BytesField returns a field of what Encode has returned, without a copy. It is nil if it is empty.
+func BytesField(encoded []byte, field protowire.Number) []byte {
+	for len(encoded) > 0 {
+		number, wire, n := protowire.ConsumeTag(encoded)
+		if encoded = encoded[n:]; number == field {
+			value, _ := protowire.ConsumeBytes(encoded)
+			return slices.Clip(value)
+		}
+		encoded = encoded[protowire.ConsumeFieldValue(number, wire, encoded):]
+	}
+	return nil
 }
 
 var hashBuffers = sync.Pool{New: func() any { return new([]byte) }}

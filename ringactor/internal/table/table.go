@@ -211,3 +211,15 @@ func (t *Table) Range(prefix, from string) iter.Seq2[string, []byte] {
 		}
 	}
 }
+
+// Backward iterates downwards over the records that have a prefix and whose keys are below end, which
+// has that prefix too. It shows the table as it was when Backward was called.
+func (t *Table) Backward(prefix, end string) iter.Seq2[string, []byte] {
+	was := *t
+	return func(yield func(string, []byte) bool) {
+		k, v, ok := was.Before(end)
+		for ok && strings.HasPrefix(k, prefix) && yield(k, v) {
+			k, v, ok = was.Before(k)
+		}
+	}
+}
