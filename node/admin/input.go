@@ -63,12 +63,14 @@ var inputs = map[string]input{
 	"GET " + keyEventsPath:                       {query: []string{"after"}},
 	"POST /v1/kinds/{name}/keys/{key}/{message}": {body: true},
 
-	"GET /v1/kinds/{name}/keys":         {query: []string{"prefix", "after", "limit"}},
-	"GET /v1/kinds/{name}/items":        {query: []string{"key", "place", "type", "stuck", "after", "limit"}},
-	"POST /v1/kinds/{name}/items/retry": {query: []string{"id", "key", "place", "type", "all", "after"}},
-	"POST /v1/kinds/{name}/items/drop":  {query: []string{"id", "key", "place", "type", "all", "after"}},
-	"GET /v1/kinds/{name}/export":       {query: []string{"prefix", "after"}},
-	"POST /v1/kinds/{name}/import":      {query: []string{"existing", "check", "first_line"}, body: true},
+	"GET /v1/kinds/{name}/keys":           {query: []string{"prefix", "after", "limit"}},
+	"GET /v1/kinds/{name}/pending":        {query: []string{"key", "place", "type", "stuck", "after", "limit"}},
+	"POST /v1/kinds/{name}/pending/retry": {query: []string{"id", "key", "place", "type", "all", "after"}},
+	"POST /v1/kinds/{name}/pending/drop":  {query: []string{"id", "key", "place", "type", "all", "after"}},
+	"GET /v1/kinds/{name}/export":         {query: []string{"prefix", "after"}},
+	"POST /v1/kinds/{name}/import":        {query: []string{"existing", "check", "first_line"}, body: true},
+
+	"GET /v1/kinds/{name}/keys/{key}/items/{collection}": {query: []string{"after", "limit"}},
 }
 
 var (

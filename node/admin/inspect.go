@@ -31,9 +31,10 @@ func (s inspectHandlers) routes() []kindRoute {
 		{route{http.MethodGet, kind + "/keys", s.serving(s.listKeys)}, access.ReadStates},
 		{route{http.MethodGet, kind + "/keys/{key}", s.serving(s.getKey)}, access.ReadStates},
 		{route{http.MethodDelete, kind + "/keys/{key}", s.serving(s.deleteKey)}, adminOnly},
-		{route{http.MethodGet, kind + "/items", s.serving(s.listItems)}, access.ReadStates},
-		{route{http.MethodPost, kind + "/items/retry", s.serving(s.resolveItems(false))}, adminOnly},
-		{route{http.MethodPost, kind + "/items/drop", s.serving(s.resolveItems(true))}, adminOnly},
+		{route{http.MethodGet, kind + "/keys/{key}/items/{collection}", s.serving(s.listItems)}, access.ReadStates},
+		{route{http.MethodGet, kind + "/pending", s.serving(s.listPending)}, access.ReadStates},
+		{route{http.MethodPost, kind + "/pending/retry", s.serving(s.resolvePending(false))}, adminOnly},
+		{route{http.MethodPost, kind + "/pending/drop", s.serving(s.resolvePending(true))}, adminOnly},
 		{route{http.MethodGet, kind + "/export", s.serving(s.export)}, access.ReadStates},
 		{route{http.MethodPost, kind + "/import", s.serving(s.importLines)}, adminOnly},
 	}
@@ -115,16 +116,25 @@ func (inspectHandlers) deleteKey(ctx context.Context, n ringactor.Node, name str
 
 func (inspectHandlers) listItems(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
 	limit, badLimit := number(r, "limit")
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err = cmp.Or(badLimit, err); err != nil {
+		return nil, err
+	}
+	return kind.Items(ctx, r.PathValue("key"), r.PathValue("collection"), r.URL.Query().Get("after"), limit)
+}
+
+func (inspectHandlers) listPending(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	limit, badLimit := number(r, "limit")
 	stuck, badFlag := flag(r, "stuck")
 	kind, err := ringactor.Inspect(ctx, n, name)
 	if err = cmp.Or(badLimit, badFlag, err); err != nil {
 		return nil, err
 	}
 	q := r.URL.Query()
-	return kind.Select(q.Get("key"), q.Get("place"), q.Get("type")).Items(ctx, stuck, q.Get("after"), limit)
+	return kind.Select(q.Get("key"), q.Get("place"), q.Get("type")).Pending(ctx, stuck, q.Get("after"), limit)
 }
 
-func (inspectHandlers) resolveItems(drop bool) inspection {
+func (inspectHandlers) resolvePending(drop bool) inspection {
 	return func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
 		if err := checkSelection(r); err != nil {
 			return nil, err
@@ -141,7 +151,7 @@ func (inspectHandlers) resolveItems(drop bool) inspection {
 	}
 }
 
-// checkSelection refuses a request that might select more items than its sender means.
+// checkSelection refuses a request that might select more than its sender means.
 func checkSelection(r *http.Request) error {
 	q := r.URL.Query()
 	for _, name := range [...]string{"id", "key", "place", "type"} {
@@ -160,7 +170,7 @@ func checkSelection(r *http.Request) error {
 		}
 	}
 	if ways != 1 {
-		return invalid("select the items in one way: by id, by key, place and type, or with all")
+		return invalid("select in one way: by id, by key, place and type, or with all")
 	}
 	return nil
 }

@@ -29,10 +29,11 @@ var inspections = []struct{ operation, path, body string }{
 	{"GET hot-keys", "hot-keys", ""},
 	{"GET keys", "keys", ""},
 	{"GET keys/{key}", "keys/o%2F1", ""},
-	{"GET items", "items?limit=2", ""},
+	{"GET pending", "pending?limit=2", ""},
+	{"GET keys/{key}/items/{collection}", "keys/o%2F1/items/lines", ""},
 	{"GET export", "export", ""},
-	{"POST items/retry", "items/retry?all", ""},
-	{"POST items/drop", "items/drop?place=dead_letters", ""},
+	{"POST pending/retry", "pending/retry?all", ""},
+	{"POST pending/drop", "pending/drop?place=dead_letters", ""},
 	{"DELETE keys/{key}", "keys/o%2F1", ""},
 	{"POST import", "import", `{"key":"new","state":{"value":{"a":1}}}`},
 }
@@ -42,11 +43,12 @@ var inspections = []struct{ operation, path, body string }{
 func exchangeWithShop(t *testing.T, judge func(operation, base string, r request, want int, code client.Code)) {
 	shop := shoptest.Start(t)
 	t.Run("permissions", func(t *testing.T) { testInspectionNeedsPermissions(t, shop) })
-	t.Run("pages", func(t *testing.T) { testKeysAndItemsInPages(t, shop) })
+	t.Run("pages", func(t *testing.T) { testKeysAndPendingInPages(t, shop) })
+	t.Run("items", func(t *testing.T) { testItemsInPages(t, shop) })
 	t.Run("export", func(t *testing.T) { testExportRoundTrips(t, shop) })
 	t.Run("import", func(t *testing.T) { testImportSaysHowFarItGot(t, shop) })
 
-	shop.Do("o/1", "note x", "charge", "hourly x", "send refuse", "send fail", "send note y")
+	shop.Do("o/1", "note x", "line l", "charge", "hourly x", "send refuse", "send fail", "send note y")
 	shop.Stuck(4)
 	ask := func(base, operation, kind, path, body string, want int, code client.Code) {
 		t.Helper()
@@ -67,7 +69,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 		}
 	}
 	for _, query := range []string{"", "?key=", "?all&key=a", "?id=1-1&place=inbox", "?id=x", "?id=9-1", "?place=nowhere", "?all&after=%21"} {
-		ask(base, "POST items/drop", "order", "items/drop"+query, "", 400, client.CodeInvalid)
+		ask(base, "POST pending/drop", "order", "pending/drop"+query, "", 400, client.CodeInvalid)
 	}
 	line := inspections[len(inspections)-1].body
 	ask(base, "POST import", "order", "import", line, 409, client.CodeAlreadyExists)
@@ -128,7 +130,7 @@ func testInspectionNeedsPermissions(t *testing.T, shop *shoptest.Shop) {
 	})
 }
 
-func testKeysAndItemsInPages(t *testing.T, shop *shoptest.Shop) {
+func testKeysAndPendingInPages(t *testing.T, shop *shoptest.Shop) {
 	kind, want := shop.Admin.Durable("order"), []string{"p/.", "p/..", "p//", "p/?#%", "p/\u202e"}
 	var lines strings.Builder
 	for i := range 150 {
@@ -152,12 +154,12 @@ func testKeysAndItemsInPages(t *testing.T, shop *shoptest.Shop) {
 			keys = append(keys, k.Key)
 		}
 	}
-	for o := (client.ItemOptions{Limit: 7}); ; {
-		page, err := kind.Items(t.Context(), o)
-		if err != nil || len(page.Items) > 7 {
+	for o := (client.PendingOptions{Limit: 7}); ; {
+		page, err := kind.Pending(t.Context(), o)
+		if err != nil || len(page.Pending) > 7 {
 			t.Fatal(page, err)
 		}
-		for _, it := range page.Items {
+		for _, it := range page.Pending {
 			owners = append(owners, it.Key)
 		}
 		if o.After = page.Next; o.After == "" {
@@ -165,7 +167,7 @@ func testKeysAndItemsInPages(t *testing.T, shop *shoptest.Shop) {
 		}
 	}
 	if slices.Sort(owners); !slices.Equal(keys, want) || !slices.Equal(owners, want) {
-		t.Errorf("keys %q\nowners of the items %q", keys, owners)
+		t.Errorf("keys %q\nowners of the reminders %q", keys, owners)
 	}
 	for _, key := range want[:3] {
 		if err := kind.DeleteKey(t.Context(), key); err != nil {
@@ -177,10 +179,59 @@ func testKeysAndItemsInPages(t *testing.T, shop *shoptest.Shop) {
 	}
 }
 
+func testItemsInPages(t *testing.T, shop *shoptest.Shop) {
+	kind, want := shop.Admin.Durable("order"), []string{"0", "9", "10", "256", "18446744073709551615"}
+	store := func(items string) error {
+		line := `{"key":"only/items","collections":[{"name":"lines","type":"google.protobuf.StringValue","numbered":true,"items":[` + items + `]}]}`
+		_, err := kind.Import(t.Context(), strings.NewReader(line), client.ImportOptions{})
+		return err
+	}
+	for items, part := range map[string]string{
+		`{"name":"-1","value":""}`:                         "numbered",
+		`{"name":"1","value":""},{"name":"01","value":""}`: "occurs twice",
+		`{"name":"1","value":7}`:                           `item "1" can't be read as google.protobuf.StringValue`,
+	} {
+		if err := store(items); !errors.Is(err, client.CodeInvalid) || !strings.Contains(err.Error(), part) {
+			t.Errorf("%s: got %v, want %q", items, err, part)
+		}
+	}
+	if err := store(`{"name":"` + strings.Join(want, `","value":"v"},{"name":"`) + `","value":"v"}`); err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for o := (client.ItemOptions{Limit: 2}); ; o.After = names[len(names)-1] {
+		page, err := kind.Items(t.Context(), "only/items", "lines", o)
+		if err != nil || len(page.Items) > 2 || page.Collection.Count != 5 {
+			t.Fatal(page, err)
+		}
+		for _, it := range page.Items {
+			names = append(names, it.Name)
+		}
+		if !page.More {
+			break
+		}
+	}
+	keys, err := kind.Keys(t.Context(), client.ListOptions{Prefix: "only/"})
+	if err != nil || !slices.Equal(names, want) || !slices.Equal(keys.Keys, []client.KeySize{{Key: "only/items", Items: 5}}) {
+		t.Errorf("the items %q of %v: %v", names, keys, err)
+	}
+	if _, err := kind.Items(t.Context(), "only/items", "lines", client.ItemOptions{After: "x"}); !errors.Is(err, client.CodeInvalid) {
+		t.Errorf("after a name that is no number: %v", err)
+	}
+	if err := kind.DeleteKey(t.Context(), "only/items"); err != nil {
+		t.Error(err)
+	}
+	if _, err := kind.Items(t.Context(), "only/items", "lines", client.ItemOptions{}); !errors.Is(err, client.CodeNotFound) {
+		t.Errorf("after the deletion of the key: %v", err)
+	}
+}
+
 func testExportRoundTrips(t *testing.T, shop *shoptest.Shop) {
-	shop.Do("e/plain", "note <a>&\u2028", "later x", "later x", "hourly x")
+	shop.Do("e/plain", "note <a>&\u2028", "later x", "later x", "hourly x", "line <a>", "tag \x00")
 	large := "later " + strings.Repeat("x", 200<<10)
 	shop.Do("e/long", "note n", large, large, large, "later y")
+	long := "line " + strings.Repeat("x", 300<<10)
+	shop.Do("e/items", long, long, "tag t")
 	const unknownField = `{"key":"e/newer","state":{"type":"google.protobuf.Struct","base64":"eAE="}}`
 	order, other := shop.Admin.Durable("order"), shop.Admin.Durable("copy")
 	if _, err := order.Import(t.Context(), strings.NewReader(unknownField), client.ImportOptions{}); err != nil {
@@ -188,13 +239,13 @@ func testExportRoundTrips(t *testing.T, shop *shoptest.Shop) {
 	}
 	export := func(kind client.Durable) (text string, sorted []string) {
 		var b bytes.Buffer
-		if n, err := kind.Export(t.Context(), &b, "e/"); err != nil || n != 4 {
+		if n, err := kind.Export(t.Context(), &b, "e/"); err != nil || n != 6 {
 			t.Fatalf("%d lines: %v", n, err)
 		}
 		return b.String(), slices.Sorted(strings.Lines(b.String()))
 	}
 	text, want := export(order)
-	for _, part := range []string{unknownField, `"note":"<a>&`, `"continues":true`, `"every_ms":3600000`} {
+	for _, part := range []string{unknownField, `"note":"<a>&`, `"continues":true`, `"every_ms":3600000`, `"numbered":true,"items":[{"name":"1","value":"<a>"}]`} {
 		if !strings.Contains(text, part) {
 			t.Errorf("the export lacks %s", part)
 		}
@@ -203,10 +254,10 @@ func testExportRoundTrips(t *testing.T, shop *shoptest.Shop) {
 		options client.ImportOptions
 		want    client.Imported
 	}{
-		{client.ImportOptions{Check: true}, client.Imported{Lines: 4, Imported: 4}},
-		{client.ImportOptions{}, client.Imported{Lines: 4, Imported: 4}},
-		{client.ImportOptions{Existing: client.ExistingSkip}, client.Imported{Lines: 4, Skipped: 4}},
-		{client.ImportOptions{Existing: client.ExistingOverwrite}, client.Imported{Lines: 4, Imported: 4}},
+		{client.ImportOptions{Check: true}, client.Imported{Lines: 6, Imported: 6}},
+		{client.ImportOptions{}, client.Imported{Lines: 6, Imported: 6}},
+		{client.ImportOptions{Existing: client.ExistingSkip}, client.Imported{Lines: 6, Skipped: 6}},
+		{client.ImportOptions{Existing: client.ExistingOverwrite}, client.Imported{Lines: 6, Imported: 6}},
 	} {
 		if got, err := other.Import(t.Context(), strings.NewReader(text), c.options); err != nil || got != c.want {
 			t.Fatalf("%+v: %+v, %v", c.options, got, err)

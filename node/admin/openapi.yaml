@@ -523,7 +523,7 @@ paths:
     parameters:
       - $ref: "#/components/parameters/kind"
     get:
-      summary: List the keys that have a state or reminders.
+      summary: List the keys that have a state, items or reminders.
       description: Needs the permission to read states, and is audited.
       parameters:
         - $ref: "#/components/parameters/keyPrefix"
@@ -544,11 +544,11 @@ paths:
       - $ref: "#/components/parameters/kind"
       - $ref: "#/components/parameters/kindKey"
     get:
-      summary: The state of a key, with its reminders, messages and activities.
+      summary: The state of a key, with its collections, reminders, messages and activities.
       description: Needs the permission to read states, and is audited.
       responses:
         "200":
-          description: The key, with the first page of its items.
+          description: The key, with the first page of what is pending.
           content: {application/json: {schema: {$ref: "#/components/schemas/Key"}}}
         "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
@@ -556,7 +556,7 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
     delete:
-      summary: Delete the state and the reminders of a key.
+      summary: Delete the state, the items and the reminders of a key.
       description: The handler is not called. Messages and activities of the key go on.
       responses:
         "204": {description: They are deleted.}
@@ -567,22 +567,20 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
-  /v1/kinds/{name}/items:
+  /v1/kinds/{name}/keys/{key}/items/{collection}:
     parameters:
       - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/kindKey"
+      - {name: collection, in: path, required: true, description: The name of a collection., schema: {type: string}}
     get:
-      summary: List reminders, open messages, activities and dead letters.
+      summary: List the items that a key has in a collection.
       description: Needs the permission to read states, and is audited.
       parameters:
-        - $ref: "#/components/parameters/itemKey"
-        - $ref: "#/components/parameters/itemPlace"
-        - $ref: "#/components/parameters/itemType"
-        - {name: stuck, in: query, description: Only the items that are stuck., schema: {type: boolean}}
-        - $ref: "#/components/parameters/next"
+        - {name: after, in: query, description: Only items after the one with this name., schema: {type: string, maxLength: 1024}}
         - $ref: "#/components/parameters/limit"
       responses:
         "200":
-          description: A page, by default of up to 100 items. It may be empty although others follow.
+          description: A page in the order of the names, by default of up to 100 items.
           content: {application/json: {schema: {$ref: "#/components/schemas/Items"}}}
         "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
@@ -590,18 +588,41 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
 
-  /v1/kinds/{name}/items/retry:
+  /v1/kinds/{name}/pending:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: List reminders, open messages, activities and dead letters.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - $ref: "#/components/parameters/pendingKey"
+        - $ref: "#/components/parameters/pendingPlace"
+        - $ref: "#/components/parameters/pendingType"
+        - {name: stuck, in: query, description: Only what is stuck., schema: {type: boolean}}
+        - $ref: "#/components/parameters/next"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100. It may be empty although others follow.
+          content: {application/json: {schema: {$ref: "#/components/schemas/PendingPage"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/pending/retry:
     parameters:
       - $ref: "#/components/parameters/kind"
     post:
-      summary: Try an item again now, or the selected ones that are stuck.
+      summary: Try again now what has an id, or what is selected and stuck.
       description: Select by id, by key, place and type, or with all. Repeat the request while the answer has next.
       parameters:
-        - $ref: "#/components/parameters/itemID"
-        - $ref: "#/components/parameters/itemKey"
-        - $ref: "#/components/parameters/itemPlace"
-        - $ref: "#/components/parameters/itemType"
-        - $ref: "#/components/parameters/allItems"
+        - $ref: "#/components/parameters/pendingID"
+        - $ref: "#/components/parameters/pendingKey"
+        - $ref: "#/components/parameters/pendingPlace"
+        - $ref: "#/components/parameters/pendingType"
+        - $ref: "#/components/parameters/allStuck"
         - $ref: "#/components/parameters/next"
       responses:
         "200":
@@ -614,18 +635,18 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
-  /v1/kinds/{name}/items/drop:
+  /v1/kinds/{name}/pending/drop:
     parameters:
       - $ref: "#/components/parameters/kind"
     post:
-      summary: Give up an item, or the selected ones that are stuck.
+      summary: Give up what has an id, or what is selected and stuck.
       description: Select as for a retry. A key that waits for a dropped call or activity receives a Failure.
       parameters:
-        - $ref: "#/components/parameters/itemID"
-        - $ref: "#/components/parameters/itemKey"
-        - $ref: "#/components/parameters/itemPlace"
-        - $ref: "#/components/parameters/itemType"
-        - $ref: "#/components/parameters/allItems"
+        - $ref: "#/components/parameters/pendingID"
+        - $ref: "#/components/parameters/pendingKey"
+        - $ref: "#/components/parameters/pendingPlace"
+        - $ref: "#/components/parameters/pendingType"
+        - $ref: "#/components/parameters/allStuck"
         - $ref: "#/components/parameters/next"
       responses:
         "200":
@@ -642,7 +663,7 @@ paths:
     parameters:
       - $ref: "#/components/parameters/kind"
     get:
-      summary: Read the states and reminders of a durable kind.
+      summary: Read the states, items and reminders of a durable kind.
       description: Needs the permission to read states, and is audited. It is no backup.
       parameters:
         - $ref: "#/components/parameters/keyPrefix"
@@ -664,7 +685,7 @@ paths:
       summary: Store lines of an export.
       description: All lines are checked before one is stored. An error names its line, and says if others were stored.
       parameters:
-        - {name: existing, in: query, description: What becomes of a line whose key has a state or reminders., schema: {type: string, enum: [refuse, skip, overwrite], default: refuse}}
+        - {name: existing, in: query, description: What becomes of a line whose key has a state, items or reminders., schema: {type: string, enum: [refuse, skip, overwrite], default: refuse}}
         - {name: check, in: query, description: Store nothing., schema: {type: boolean}}
         - {name: first_line, in: query, description: The number of the first line., schema: {type: integer, minimum: 1, default: 1}}
       requestBody:
@@ -1268,11 +1289,11 @@ components:
     cursor: {name: after, in: query, description: "The id of the last frame that the client has, or now. Default: from the oldest event that is kept.", schema: {type: string}}
     keyPrefix: {name: prefix, in: query, description: Only keys with this prefix., schema: {type: string, maxLength: 1024}}
     next: {name: after, in: query, description: The field next of the previous answer., schema: {type: string}}
-    itemID: {name: id, in: query, description: The id of an item., schema: {type: string}}
-    itemKey: {name: key, in: query, description: Only the items of this key., schema: {type: string, maxLength: 1024}}
-    itemPlace: {name: place, in: query, description: Only the items in this place., schema: {$ref: "#/components/schemas/Place"}}
-    itemType: {name: type, in: query, description: Only messages with this full name., schema: {type: string}}
-    allItems: {name: all, in: query, description: All items that are stuck., schema: {type: boolean}}
+    pendingID: {name: id, in: query, description: The id of something that is pending., schema: {type: string}}
+    pendingKey: {name: key, in: query, description: Only what belongs to this key., schema: {type: string, maxLength: 1024}}
+    pendingPlace: {name: place, in: query, description: Only what is in this place., schema: {$ref: "#/components/schemas/Place"}}
+    pendingType: {name: type, in: query, description: Only messages with this full name., schema: {type: string}}
+    allStuck: {name: all, in: query, description: All that is stuck., schema: {type: boolean}}
     leaseID: {name: id, in: path, required: true, description: The id of a lease., schema: {type: integer, minimum: 1}}
     wait: {name: wait_ms, in: query, description: "How long the answer may wait. It may come earlier, also without a change.", schema: {type: integer, minimum: 0, maximum: 60000}}
     ifMatch: {name: If-Match, in: header, description: A revision in double quotes., schema: {type: string}}
@@ -1840,11 +1861,12 @@ components:
         base64: {type: string, description: "The encoding, if value is absent or lacks a part of it."}
     KindStats:
       type: object
-      required: [keys, bytes, items, per_second, latency, unanswered]
+      required: [keys, bytes, items, pending, per_second, latency, unanswered]
       properties:
         keys: {type: integer, description: That have a state.}
         bytes: {type: integer, description: As one replica of each partition counts in budgets.}
-        items: {type: object, description: The number in each Place., additionalProperties: {type: integer}}
+        items: {type: integer, description: With cleared ones that are still being removed.}
+        pending: {type: object, description: The number in each Place., additionalProperties: {type: integer}}
         per_second:
           type: object
           required: [requests, failed_requests, messages, reminders, activities]
@@ -1874,23 +1896,24 @@ components:
           type: array
           items:
             type: object
-            required: [key, bytes]
-            properties: {key: {type: string}, bytes: {type: integer, description: Of the encoded state.}}
+            required: [key, bytes, items]
+            properties: {key: {type: string}, bytes: {type: integer, description: Of the encoded state.}, items: {type: integer}}
         more: {type: boolean}
     Key:
       type: object
-      required: [key, partition, items]
+      required: [key, partition, collections, pending]
       properties:
         key: {type: string}
         partition: {type: integer}
         state: {$ref: "#/components/schemas/Payload"}
-        items: {type: array, items: {$ref: "#/components/schemas/Item"}}
+        collections: {type: array, items: {$ref: "#/components/schemas/Collection"}}
+        pending: {type: array, items: {$ref: "#/components/schemas/Pending"}}
         next: {$ref: "#/components/schemas/Next"}
     KeyAddress:
       type: object
       required: [kind, key]
       properties: {kind: {type: string}, key: {type: string}}
-    Item:
+    Pending:
       type: object
       required: [id, place, key, message, stuck, failures]
       properties:
@@ -1911,11 +1934,35 @@ components:
         stuck: {type: boolean, description: "It is a dead letter, has failed, waits for a message that has, or has been in the outbox for a minute."}
         failures: {type: integer}
         error: {type: string, description: The last one.}
+    Collection:
+      type: object
+      required: [name, type, numbered, count, bytes]
+      properties:
+        name: {type: string}
+        type: {type: string, description: The full protobuf name of the values.}
+        numbered: {type: boolean, description: The names of the items are numbers.}
+        count: {type: integer}
+        bytes: {type: integer, description: Of the names and the encoded values.}
+    Item:
+      type: object
+      description: Its value and base64 are those of a Payload.
+      required: [name]
+      properties:
+        name: {type: string, description: A number is decimal.}
+        value: {description: Protobuf JSON.}
+        base64: {type: string}
     Items:
       type: object
-      required: [items]
+      required: [collection, items, more]
       properties:
+        collection: {$ref: "#/components/schemas/Collection"}
         items: {type: array, items: {$ref: "#/components/schemas/Item"}}
+        more: {type: boolean}
+    PendingPage:
+      type: object
+      required: [pending]
+      properties:
+        pending: {type: array, items: {$ref: "#/components/schemas/Pending"}}
         next: {$ref: "#/components/schemas/Next"}
     Resolved:
       type: object
@@ -1928,7 +1975,7 @@ components:
       required: [key]
       properties:
         key: {type: string}
-        continues: {type: boolean, description: It only has further reminders of the line before. Import it in a later request.}
+        continues: {type: boolean, description: It only has further reminders and items of the line before. Import it in a later request.}
         state: {$ref: "#/components/schemas/Payload"}
         reminders:
           type: array
@@ -1942,6 +1989,16 @@ components:
               every_ms: {type: integer}
               cron: {type: string}
               message: {$ref: "#/components/schemas/Payload"}
+        collections:
+          type: array
+          items:
+            type: object
+            required: [name, type, items]
+            properties:
+              name: {type: string}
+              type: {type: string}
+              numbered: {type: boolean}
+              items: {type: array, items: {$ref: "#/components/schemas/Item"}}
     Exported:
       type: object
       required: [lines]

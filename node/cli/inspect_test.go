@@ -34,20 +34,24 @@ func TestCommandsLookIntoAKind(t *testing.T) {
 		}
 		return out
 	}
-	shop.Do(key, "note "+shoptest.Fault, "hourly x", "charge", "send refuse")
+	shop.Do(key, "note "+shoptest.Fault, "hourly x", "charge", "send refuse", "tag a"+shoptest.Fault, "tag b", "line "+shoptest.Fault)
 	shop.Do("plain", "note n")
 	shop.Stuck(2)
 
 	expect("keys order --limit 1", 0, `o\u001b[2J\u000a1`, "more keys follow")
 	expect("get order KEY", 0, `"cents": 1250`, "every     1h0m0s", "activities, stuck", `the bank says <b>no</b>\u001b[2J\u202e`)
+	expect("get order KEY", 0, "COLLECTION", "tags        2")
+	expect("items order KEY tags --limit 1", 0, `athe bank says <b>no</b>\u001b[2J\u202e`, "more items follow")
+	expect("items order KEY lines", 0, `1     "the bank says`)
+	expect("items order KEY others", 3, "has no items")
 	expect("get order nobody", 3, "has no state")
 	shop.Do("plain", "note hot")
 	expect("stats order", 0, "DEAD-LETTERS", "plain")
-	letter := expect("items order --place dead_letters", 0, `key       "stock"`, "sold_out: the bank")
-	expect("drop order", 2, "select the items in one way")
+	letter := expect("pending order --place dead_letters", 0, `key       "stock"`, "sold_out: the bank")
+	expect("drop order", 2, "select in one way")
 	expect("drop order --key= --place inbox", 2, "--key is empty")
-	expect("drop order "+regexp.MustCompile(`^\S+`).FindString(letter)+" 0-1", 3, "no item 1", "1 item dropped before that")
-	expect("retry order --all", 0, "1 item retried")
+	expect("drop order "+regexp.MustCompile(`^\S+`).FindString(letter)+" 0-1", 3, "nothing pending with the number 1", "1 dropped before that")
+	expect("retry order --all", 0, "1 retried")
 	shop.Mended.Store(true)
 	shop.Stuck(0)
 

@@ -21,8 +21,8 @@ const (
 	maxImportLine = 4 << 20
 )
 
-// Export writes the states and reminders of the keys with a prefix as JSON Lines, and returns the
-// number of lines. Each write has whole lines. It is no snapshot, and no backup: messages,
+// Export writes the states, items and reminders of the keys with a prefix as JSON Lines, and returns
+// the number of lines. Each write has whole lines. It is no snapshot, and no backup: messages,
 // activities, events and request ids are not in it.
 func (d Durable) Export(ctx context.Context, w io.Writer, prefix string) (lines int, _ error) {
 	for after := ""; ; {
@@ -47,14 +47,14 @@ func (d Durable) Export(ctx context.Context, w io.Writer, prefix string) (lines 
 	}
 }
 
-// Existing says what an import does with a line whose key has a state or reminders.
+// Existing says what an import does with a line whose key has a state, items or reminders.
 type Existing string
 
 // The choices. The zero value means ExistingRefuse.
 const (
 	ExistingRefuse    Existing = "refuse"    // the import ends with CodeAlreadyExists
 	ExistingSkip      Existing = "skip"      // the key stays as it is
-	ExistingOverwrite Existing = "overwrite" // the line replaces the state and all reminders
+	ExistingOverwrite Existing = "overwrite" // the line replaces the state, all items and all reminders
 )
 
 // ImportOptions are the options of [Durable.Import].

@@ -28,16 +28,17 @@ type Payload struct {
 	Base64 []byte `json:"base64,omitzero"`
 }
 
-// Keys is a page of the keys that have a state or reminders, in the order of their bytes.
+// Keys is a page of the keys that have a state, items or reminders, in the order of their bytes.
 type Keys struct {
 	Keys []KeySize `json:"keys"`
 	More bool      `json:"more"`
 }
 
-// KeySize is a key with the size of its encoded state.
+// KeySize is a key with the size of its encoded state, and the number of its items.
 type KeySize struct {
 	Key   string `json:"key"`
 	Bytes int    `json:"bytes"`
+	Items uint64 `json:"items"`
 }
 
 // Keys returns a page of keys: by default up to 100, and at most 1,000. It is never stale.
@@ -48,14 +49,15 @@ func (d Durable) Keys(ctx context.Context, o ListOptions) (*Keys, error) {
 
 // Key is what a key has.
 type Key struct {
-	Key       string   `json:"key"`
-	Partition uint32   `json:"partition"`
-	State     *Payload `json:"state,omitempty"` // nil if it has none
-	Items     []Item   `json:"items"`           // the first page of [Durable.Items] for the key
-	Next      string   `json:"next,omitempty"`
+	Key         string       `json:"key"`
+	Partition   uint32       `json:"partition"`
+	State       *Payload     `json:"state,omitempty"` // nil if it has none
+	Collections []Collection `json:"collections"`     // of its items, by name
+	Pending     []Pending    `json:"pending"`         // the first page of [Durable.Pending] for the key
+	Next        string       `json:"next,omitempty"`
 }
 
-// Key returns the state and the items of a key. It fails with CodeNotFound if there are none.
+// Key returns what a key has. It fails with CodeNotFound if that is nothing.
 func (d Durable) Key(ctx context.Context, key string) (*Key, error) {
 	if key == "" {
 		return nil, errNoKey()
@@ -63,8 +65,8 @@ func (d Durable) Key(ctx context.Context, key string) (*Key, error) {
 	return get[Key](ctx, d.client, d.path+"/keys/"+segment(key), nil)
 }
 
-// DeleteKey removes the state and the reminders of a key, without a turn. Its messages and
-// activities go on. It fails with CodeNotFound if the key has nothing to remove.
+// DeleteKey removes the state, the items and the reminders of a key, without a turn. Its messages
+// and activities go on. It fails with CodeNotFound if the key has nothing to remove.
 func (d Durable) DeleteKey(ctx context.Context, key string) error {
 	if key == "" {
 		return errNoKey()
@@ -74,7 +76,7 @@ func (d Durable) DeleteKey(ctx context.Context, key string) error {
 
 func errNoKey() error { return &Error{Code: CodeInvalid, Message: "the key is empty"} }
 
-// Place says what an [Item] is.
+// Place says what a [Pending] is.
 type Place string
 
 // The places.
@@ -86,8 +88,8 @@ const (
 	PlaceReminders   Place = "reminders"
 )
 
-// Item is a message, an activity, a dead letter or a reminder of a key.
-type Item struct {
+// Pending is an open message, an open activity, a dead letter or a reminder of a key.
+type Pending struct {
 	ID      string  `json:"id"` // that of a reminder changes with each attempt
 	Place   Place   `json:"place"`
 	Key     string  `json:"key"` // empty for the dead letter that reports a gap after a repair
@@ -117,20 +119,20 @@ type KeyAddress struct {
 	Key  string `json:"key"`
 }
 
-// Items is a page of items. It may be empty although others follow.
-type Items struct {
-	Items []Item `json:"items"`
-	Next  string `json:"next,omitempty"` // for ItemOptions.After; empty on the last page
+// PendingPage is a page of pending work. It may be empty although others follow.
+type PendingPage struct {
+	Pending []Pending `json:"pending"`
+	Next    string    `json:"next,omitempty"` // for PendingOptions.After; empty on the last page
 }
 
-// ItemFilter selects items. An empty field selects all.
-type ItemFilter struct {
+// PendingFilter selects pending work. An empty field selects all.
+type PendingFilter struct {
 	Key   string
 	Place Place
 	Type  string // the full name of the message
 }
 
-func (f ItemFilter) query() url.Values {
+func (f PendingFilter) query() url.Values {
 	return valuesOf(map[string]string{"key": f.Key, "place": string(f.Place), "type": f.Type})
 }
 
@@ -145,43 +147,43 @@ func valuesOf(parameters map[string]string) url.Values {
 	return query
 }
 
-// ItemOptions are the options of [Durable.Items].
-type ItemOptions struct {
-	Filter ItemFilter
-	Stuck  bool   // only the items that are
+// PendingOptions are the options of [Durable.Pending].
+type PendingOptions struct {
+	Filter PendingFilter
+	Stuck  bool   // only what is
 	After  string // Next of the page before
 	Limit  int    // default 100, at most 1,000
 }
 
-// Items returns a page of items, partition by partition.
-func (d Durable) Items(ctx context.Context, o ItemOptions) (*Items, error) {
+// Pending returns a page of pending work, partition by partition.
+func (d Durable) Pending(ctx context.Context, o PendingOptions) (*PendingPage, error) {
 	query := o.Filter.query()
 	query.Set("stuck", strconv.FormatBool(o.Stuck))
 	query.Set("after", o.After)
 	query.Set("limit", strconv.Itoa(o.Limit))
-	return get[Items](ctx, d.client, d.path+"/items", query)
+	return get[PendingPage](ctx, d.client, d.path+"/pending", query)
 }
 
-// Retry makes an item due at once. A dead letter goes behind the other messages between its keys.
+// Retry makes a [Pending] due at once. A dead letter goes behind the other messages between its keys.
 func (d Durable) Retry(ctx context.Context, id string) error {
 	_, err := d.resolve(ctx, "retry", url.Values{"id": {id}})
 	return err
 }
 
-// Drop removes an item that is not in the outbox. A key that waits for it receives a Failure.
+// Drop removes a [Pending] that is not in the outbox. A key that waits for it receives a Failure.
 func (d Durable) Drop(ctx context.Context, id string) error {
 	_, err := d.resolve(ctx, "drop", url.Values{"id": {id}})
 	return err
 }
 
-// RetryStuck retries the selected items that are stuck. It returns how many, also with an error.
-func (d Durable) RetryStuck(ctx context.Context, f ItemFilter) (int, error) {
+// RetryStuck retries what is selected and stuck. It returns how many, also with an error.
+func (d Durable) RetryStuck(ctx context.Context, f PendingFilter) (int, error) {
 	return d.resolve(ctx, "retry", f.query())
 }
 
-// DropStuck drops the selected items that are stuck, which includes messages that only wait for
+// DropStuck drops what is selected and stuck, which includes messages that only wait for
 // another one. It returns how many, also with an error.
-func (d Durable) DropStuck(ctx context.Context, f ItemFilter) (int, error) {
+func (d Durable) DropStuck(ctx context.Context, f PendingFilter) (int, error) {
 	return d.resolve(ctx, "drop", f.query())
 }
 
@@ -193,7 +195,7 @@ func (d Durable) resolve(ctx context.Context, action string, query url.Values) (
 		page, err := send[struct {
 			Count int    `json:"count"`
 			Next  string `json:"next"`
-		}](ctx, d.client, call{method: http.MethodPost, path: d.path + "/items/" + action, query: query})
+		}](ctx, d.client, call{method: http.MethodPost, path: d.path + "/pending/" + action, query: query})
 		if err != nil {
 			return count, err
 		}
@@ -208,7 +210,8 @@ func (d Durable) resolve(ctx context.Context, action string, query url.Values) (
 type KindStats struct {
 	Keys       uint64           `json:"keys"`  // that have a state
 	Bytes      uint64           `json:"bytes"` // as one replica of each partition counts in budgets
-	Items      map[Place]uint64 `json:"items"`
+	Items      uint64           `json:"items"` // with cleared ones that are still being removed
+	Pending    map[Place]uint64 `json:"pending"`
 	PerSecond  KindRates        `json:"per_second"`
 	Latency    KindLatency      `json:"latency"`
 	Unanswered []uint32         `json:"unanswered"` // partitions that the figures lack

@@ -169,7 +169,7 @@ func (l *lifecycle) loseTwoDisks() {
 	l.wait(l.members[0], l.nodes)
 	l.load.follow(true)
 	// Dead letters report where messages were lost or repeated.
-	gaps, err := l.api.Durable("counter").DropStuck(l.t.Context(), client.ItemFilter{Type: "rivven.effects.v1.Gap"})
+	gaps, err := l.api.Durable("counter").DropStuck(l.t.Context(), client.PendingFilter{Type: "rivven.effects.v1.Gap"})
 	if err != nil {
 		l.t.Fatal(err)
 	}

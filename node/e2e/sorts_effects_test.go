@@ -47,22 +47,22 @@ func (c *appCluster) reaches(ctx context.Context, key string, least int64) (got 
 	return got, err
 }
 
-// itemsOf lists what a key has in a place, as an operator would.
-func (c *appCluster) itemsOf(ctx context.Context, key string, place client.Place) ([]client.Item, error) {
-	page, err := c.api.Durable("counter").Items(ctx, client.ItemOptions{Filter: client.ItemFilter{Key: key, Place: place}})
+// pendingOf lists what a key has in a place, as an operator would.
+func (c *appCluster) pendingOf(ctx context.Context, key string, place client.Place) ([]client.Pending, error) {
+	page, err := c.api.Durable("counter").Pending(ctx, client.PendingOptions{Filter: client.PendingFilter{Key: key, Place: place}})
 	if err != nil {
 		return nil, err
 	}
-	return page.Items, nil
+	return page.Pending, nil
 }
 
-// healthy requires a healthy status. It gives the findings about items that were just retried or
+// healthy requires a healthy status. It gives the findings about what was just retried or
 // dropped time to go away.
 func (c *appCluster) healthy(m *member) {
 	c.t.Helper()
-	c.until("no items are stuck", patience, func(context.Context) error {
+	c.until("nothing is stuck", patience, func(context.Context) error {
 		out, err := c.try(m, "status")
-		if err != nil && !strings.Contains(string(out), "kinds items") {
+		if err != nil && !strings.Contains(string(out), "kinds pending") {
 			c.t.Fatalf("node %d: status: %v\n%s", m.id, err, out)
 		} else if err != nil {
 			return errors.New(string(out))
@@ -109,7 +109,7 @@ func writeParcel(route string, place client.Place) func(context.Context, *appClu
 }
 
 func (c *appCluster) hasParcels(ctx context.Context, i item, place client.Place, want int) error {
-	items, err := c.itemsOf(ctx, receiverOf(i.key), place)
+	items, err := c.pendingOf(ctx, receiverOf(i.key), place)
 	if err == nil && (len(items) != want || want > 0 && !strings.Contains(items[0].Error, "locked")) {
 		return fmt.Errorf("%s has %+v, want %d parcels that have failed", place, items, want)
 	}
@@ -131,7 +131,7 @@ func checkParcel(place client.Place) func(context.Context, *appCluster, item) er
 		if _, err := c.call(ctx, "unlock", want.key, 0, 0); err != nil {
 			return err
 		}
-		if _, err := c.api.Durable("counter").RetryStuck(ctx, client.ItemFilter{Key: want.key, Place: place}); err != nil {
+		if _, err := c.api.Durable("counter").RetryStuck(ctx, client.PendingFilter{Key: want.key, Place: place}); err != nil {
 			return err
 		}
 		return want.is(c.reaches(ctx, want.key, want.value))
@@ -179,7 +179,7 @@ func writeSchedule(ctx context.Context, c *appCluster, i item) error {
 // checkSchedule waits for two repetitions, and replaces the reminders by their names. The next
 // check would find those that were not replaced.
 func checkSchedule(ctx context.Context, c *appCluster, i item) error {
-	items, err := c.itemsOf(ctx, i.key, client.PlaceReminders)
+	items, err := c.pendingOf(ctx, i.key, client.PlaceReminders)
 	if err != nil {
 		return err
 	}

@@ -121,9 +121,9 @@ func (b *batch) resolve(m *effects.Resolve) error {
 	it := b.effects.Item(m.GetNumber())
 	switch {
 	case it == nil:
-		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("the partition has no item %d: it may have ended", m.GetNumber())}
+		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("the partition has nothing pending with the number %d: it may have ended", m.GetNumber())}
 	case it.GetPlace() == effects.Outbox:
-		return invalidTurn("item %d is on its way, and may have arrived: it is sent again until kind %q confirms it or is deleted", it.GetNumber(), it.GetOtherKind())
+		return invalidTurn("message %d is on its way, and may have arrived: it is sent again until kind %q confirms it or is deleted", it.GetNumber(), it.GetOtherKind())
 	case m.GetDrop():
 		b.drop(it)
 		return nil
@@ -152,11 +152,11 @@ func (b *batch) drop(it *effects.Item) {
 func (b *batch) retry(it *effects.Item) error {
 	switch {
 	case it.GetWaits():
-		return invalidTurn("item %d waits for item %d: retry or drop that one", it.GetNumber(), b.effects.FirstInInbox(it).GetNumber())
+		return invalidTurn("message %d waits for message %d: retry or drop that one", it.GetNumber(), b.effects.FirstInInbox(it).GetNumber())
 	case it.GetPlace() != effects.DeadLetters:
 		b.change(effects.Put(it.Rescheduled(b.nowMs())))
 	case it.GetKey() == "":
-		return invalidTurn("item %d only reports a gap: drop it", it.GetNumber())
+		return invalidTurn("dead letter %d only reports a gap: drop it", it.GetNumber())
 	case it.GetOutgoing():
 		b.change(effects.Remove(it.GetNumber()))
 		b.post(it.Moved(effects.Outbox))

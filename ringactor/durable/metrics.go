@@ -34,7 +34,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		return m.Counter("rivven_durable_activities_total", "Attempts of activities that have ended.", "kind", kind, "outcome", outcome)
 	}
 	items := func(place string) actors.Gauge {
-		return m.Gauge("rivven_durable_open_items", "Messages, activities and dead letters in the partitions that this node leads.", "kind", kind, "place", place)
+		return m.Gauge("rivven_durable_pending", "Open messages, open activities and dead letters in the partitions that this node leads.", "kind", kind, "place", place)
 	}
 	return instruments{
 		sent:       counter("messages_sent_total", "Messages of keys that their receiver has confirmed."),

@@ -137,7 +137,7 @@ func (l lasting) problem(cause, kind string, place effects.Place, what, remedy s
 	p := actors.Problem{Cause: cause}
 	if l.count > 0 {
 		p.Message = fmt.Sprintf("%s (%d): the oldest, a %.200s, has failed %d times", what, l.count, l.first.GetMessage().MessageName(), l.first.GetFailures())
-		p.NextStep = fmt.Sprintf(`see the errors with "rivven-node kinds items %s --stuck --place %s"; %s, or give one up with "rivven-node kinds drop %[1]s ID"`,
+		p.NextStep = fmt.Sprintf(`see the errors with "rivven-node kinds pending %s --stuck --place %s"; %s, or give one up with "rivven-node kinds drop %[1]s ID"`,
 			kind, place.Name(), remedy)
 	}
 	return p
@@ -154,9 +154,9 @@ func (s *server) outboxProblem(state *effects.State) actors.Problem {
 		}
 		directory := s.around.cluster.Directory()
 		p.Message = fmt.Sprintf("the oldest message in the outbox (%d) has waited for over a minute: %s", state.Usage(effects.Outbox).Count, whyUnconfirmed(it, directory))
-		p.NextStep = fmt.Sprintf(`the receiver needs a leader that runs the kind, see "rivven-node kinds describe %s", and room in its inbox, see "rivven-node kinds items %[1]s --stuck"`, it.GetOtherKind())
+		p.NextStep = fmt.Sprintf(`the receiver needs a leader that runs the kind, see "rivven-node kinds describe %s", and room in its inbox, see "rivven-node kinds pending %[1]s --stuck"`, it.GetOtherKind())
 		if directory.Kind(it.GetOtherKind()).ID == 0 {
-			p.NextStep = fmt.Sprintf(`start nodes that run the kind; without them the messages become dead letters or failures once there is room, see "rivven-node kinds items %s --stuck"`, s.cfg.Group.Kind)
+			p.NextStep = fmt.Sprintf(`start nodes that run the kind; without them the messages become dead letters or failures once there is room, see "rivven-node kinds pending %s --stuck"`, s.cfg.Group.Kind)
 		}
 		return p
 	}
@@ -173,6 +173,6 @@ func deadLetterProblem(kind string, count, gaps int) actors.Problem {
 	if gaps > 0 {
 		p.Message = fmt.Sprintf("there are dead letters (%d), among them reports (%d) that a repair has lost or repeated messages", count, gaps)
 	}
-	p.NextStep = fmt.Sprintf(`read them with "rivven-node kinds items %s --place dead_letters"; then run "rivven-node kinds retry %[1]s --place dead_letters", or the same with drop`, kind)
+	p.NextStep = fmt.Sprintf(`read them with "rivven-node kinds pending %s --place dead_letters"; then run "rivven-node kinds retry %[1]s --place dead_letters", or the same with drop`, kind)
 	return p
 }

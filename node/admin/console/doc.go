@@ -14,7 +14,7 @@
 //   - dom.js creates elements, and changes the document to match them.
 //   - model.js derives what is shown from the answers of the API.
 //   - views.js and ring.js turn that into elements.
-//   - inside.js reads and shows the figures, keys and items of a durable kind.
+//   - inside.js reads and shows the figures, keys, items and pending work of a durable kind.
 //   - console.js has the state of the page and reacts to the user.
 //
 // The browser executes only these files, because the Content-Security-Policy forbids inline scripts and styles.

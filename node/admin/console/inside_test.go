@@ -39,7 +39,9 @@ func TestKindInBrowser(t *testing.T) {
 	shop := shoptest.Start(t)
 	const odd = "eu/<img src=x>\u202e?#"
 	shop.Do(odd, "note "+shoptest.Fault, "hourly report", "charge", "send refuse", "send fail", "send note later")
+	shop.Do(odd, "tag "+shoptest.Fault)
 	for i := range 22 {
+		shop.Do(odd, fmt.Sprint("line text ", i+1))
 		shop.Do(fmt.Sprintf("us/o-%02d", i), "note shipped")
 	}
 	shop.Do("us/"+strings.Repeat("long", 100), "note "+strings.Repeat("long", 100))
@@ -61,6 +63,12 @@ func TestKindInBrowser(t *testing.T) {
 	shows(".list", `eu/<img src=x>\u202e?#`, "us/o-17")
 	activate(".list .key")
 	shows(".detail", `"cents": 1250`, `named "hourly"`, "Activity, stuck", `the bank says <b>no</b>\u001b[2J\u202e`)
+	activate(".collections [data-name=lines]")
+	shows(".items", `"text 20"`)
+	activate(".items .next")
+	shows(".items", `"text 22"`)
+	activate(".collections [data-name=tags]")
+	shows(".items", "<b>no</b>")
 	screenshot(t, b, ".inside", "keys", 1280)
 	activate(".list .next")
 	shows(".list", "us/o-21")

@@ -52,8 +52,13 @@ type Shop struct {
 	order ringactor.Kind
 }
 
+var (
+	lines = ringactor.Items[uint64, *wrapperspb.StringValue]("lines")
+	tags  = ringactor.Items[string, *wrapperspb.StringValue]("tags")
+)
+
 // handle does the step in a StringValue: "note TEXT", "send STEP" to the key stock, "soon STEP",
-// "later STEP", "hourly STEP", "charge", "fail" or "refuse".
+// "later STEP", "hourly STEP", "line TEXT", "tag NAME", "charge", "fail" or "refuse".
 func (s *Shop) handle(t *ringactor.Turn, state *structpb.Struct, message proto.Message) (proto.Message, error) {
 	text, _ := message.(*wrapperspb.StringValue)
 	verb, rest, _ := strings.Cut(text.GetValue(), " ")
@@ -68,6 +73,10 @@ func (s *Shop) handle(t *ringactor.Turn, state *structpb.Struct, message proto.M
 		t.At(t.Time().Add(24*time.Hour), wrapperspb.String(rest))
 	case verb == "hourly":
 		t.Every("hourly", time.Hour, wrapperspb.String(rest))
+	case verb == "line":
+		lines.Put(t, uint64(lines.Len(t)+1), wrapperspb.String(rest))
+	case verb == "tag":
+		tags.Put(t, rest, nil)
 	case verb == "charge":
 		t.Run(wrapperspb.Int64(1250))
 	case s.Mended.Load():
@@ -169,17 +178,18 @@ func (s *Shop) Lease(name string) (lease *coord.Lease) {
 	return lease
 }
 
-// Stuck waits until so many items of the kind order are stuck, and returns them.
-func (s *Shop) Stuck(count int) (items []client.Item) {
+// Stuck waits until so many messages, activities and reminders of the kind order are stuck, and
+// returns them.
+func (s *Shop) Stuck(count int) (stuck []client.Pending) {
 	s.t.Helper()
-	s.Until("the items are stuck", func() bool {
-		page, err := s.Admin.Durable("order").Items(s.t.Context(), client.ItemOptions{Stuck: true})
+	s.Until("they are stuck", func() bool {
+		page, err := s.Admin.Durable("order").Pending(s.t.Context(), client.PendingOptions{Stuck: true})
 		if err == nil {
-			items = page.Items
+			stuck = page.Pending
 		}
-		return err == nil && len(items) == count
+		return err == nil && len(stuck) == count
 	})
-	return items
+	return stuck
 }
 
 // Until asks again and again, for what no event announces.

@@ -28,7 +28,7 @@ type Exported struct {
 	Next  string `json:"next,omitempty"`
 }
 
-// Export returns the next states and reminders, partition by partition.
+// Export returns the next states, items and reminders, partition by partition.
 func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, error) {
 	at, err := k.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("prefix", prefix)); err != nil {

@@ -64,13 +64,14 @@ type Keys struct {
 	More bool      `json:"more"`
 }
 
-// KeySize is a key with the size of its state.
+// KeySize is a key with the size of its state and the number of its items.
 type KeySize struct {
 	Key   string `json:"key"`
 	Bytes uint32 `json:"bytes"`
+	Items uint64 `json:"items"`
 }
 
-// Keys returns in order the next keys that have a state or reminders.
+// Keys returns in order the next keys that have a state, items or reminders.
 func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Keys, error) {
 	if err := cmp.Or(checkText("prefix", prefix), checkText("after", after)); err != nil {
 		return nil, err
@@ -88,7 +89,7 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 	out, known := &Keys{Keys: []KeySize{}}, "" // behind known, keys may be missing
 	for _, list := range lists {
 		for _, key := range list.GetKeys() {
-			out.Keys = append(out.Keys, KeySize{key.GetKey(), key.GetBytes()})
+			out.Keys = append(out.Keys, KeySize{key.GetKey(), key.GetBytes(), key.GetItems()})
 		}
 		if n := len(list.GetKeys()); list.GetMore() && n > 0 && (!out.More || list.Keys[n-1].GetKey() < known) {
 			out.More, known = true, list.Keys[n-1].GetKey()
@@ -102,12 +103,13 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 	return out, nil
 }
 
-// Key is all that belongs to a key, with the first page of its items.
+// Key is all that belongs to a key, with the first page of what is pending.
 type Key struct {
-	Key       string   `json:"key"`
-	Partition uint32   `json:"partition"`
-	State     *Payload `json:"state,omitempty"`
-	Items
+	Key         string       `json:"key"`
+	Partition   uint32       `json:"partition"`
+	State       *Payload     `json:"state,omitempty"`
+	Collections []Collection `json:"collections"`
+	PendingPage
 }
 
 // Key describes a key. It fails with partition.ErrNotFound if that has nothing.
@@ -120,18 +122,25 @@ func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	items, err := k.Select(key, "", "").Items(ctx, false, "", 0)
+	list, err := reach.Read[*effects.CollectionList](ctx, k.reach, index, &effects.ShowCollections{Key: key})
 	if err != nil {
 		return nil, err
 	}
-	out := &Key{Key: key, Partition: index, State: payloadOf(state), Items: *items}
-	if out.State == nil && len(items.Items) == 0 && items.Next == "" {
-		return nil, failf(partition.CodeNotFound, "key %.100q of kind %s has no state, reminders, messages or activities", key, k.reach.Name)
+	pending, err := k.Select(key, "", "").Pending(ctx, false, "", 0)
+	if err != nil {
+		return nil, err
+	}
+	out := &Key{Key: key, Partition: index, State: payloadOf(state), Collections: []Collection{}, PendingPage: *pending}
+	for _, c := range list.GetCollections() {
+		out.Collections = append(out.Collections, collectionOf(c))
+	}
+	if out.State == nil && len(out.Collections)+len(out.Pending) == 0 && out.Next == "" {
+		return nil, failf(partition.CodeNotFound, "key %.100q of kind %s has no state, items, reminders, messages or activities", key, k.reach.Name)
 	}
 	return out, nil
 }
 
-// Delete removes the state and the reminders of a key.
+// Delete removes the state, the items and the reminders of a key.
 func (k Kind) Delete(ctx context.Context, key string) error {
 	if err := checkText("key", key); err != nil {
 		return err

@@ -20,10 +20,11 @@ import (
 
 // Line is a line of an export. Its JSON is a format: files are kept.
 type Line struct {
-	Key       string     `json:"key"`
-	Continues bool       `json:"continues,omitempty"`
-	State     *Payload   `json:"state,omitempty"`
-	Reminders []Reminder `json:"reminders,omitempty"`
+	Key         string           `json:"key"`
+	Continues   bool             `json:"continues,omitempty"`
+	State       *Payload         `json:"state,omitempty"`
+	Reminders   []Reminder       `json:"reminders,omitempty"`
+	Collections []LineCollection `json:"collections,omitempty"`
 }
 
 // Reminder is a reminder in a Line.
@@ -41,6 +42,9 @@ func lineOf(record *effects.KeyRecord) Line {
 	for _, r := range record.GetReminders() {
 		line.Reminders = append(line.Reminders, Reminder{r.GetName(), timeOf(r.GetDueMs()), r.GetRelative(), r.GetEveryMs(), r.GetCron(), payloadOf(r.GetMessage())})
 	}
+	for _, c := range record.GetCollections() {
+		line.Collections = append(line.Collections, LineCollection{c.GetName(), c.GetType(), c.GetNumbered(), itemsOf(c)})
+	}
 	return line
 }
 
@@ -54,18 +58,19 @@ func parseLine(text []byte) (*effects.KeyRecord, error) {
 	}
 	record := &effects.KeyRecord{}
 	err := object(text, fields{
-		"key":       str(&record.Key),
-		"continues": plain(&record.Continues, "true or false"),
-		"state":     payload(&record.State),
-		"reminders": reminders(&record.Reminders),
+		"key":         str(&record.Key),
+		"continues":   plain(&record.Continues, "true or false"),
+		"state":       payload(&record.State),
+		"reminders":   reminders(&record.Reminders),
+		"collections": lineCollections(&record.Collections),
 	})
 	switch {
 	case err != nil:
 		return nil, err
 	case record.Key == "":
 		return nil, errors.New("it has no key")
-	case record.State == nil && len(record.Reminders) == 0:
-		return nil, errors.New("it has neither a state nor reminders")
+	case record.State == nil && len(record.Reminders)+len(record.Collections) == 0:
+		return nil, errors.New("it has no state, reminders or collections")
 	case record.State != nil && record.Continues:
 		return nil, errors.New("it continues another line, and so can't have a state")
 	}
@@ -138,52 +143,64 @@ func moment(to **time.Time) field {
 
 func payload(to **effects.Payload) field {
 	return func(text []byte) error {
-		p := &effects.Payload{}
-		*to = p
-		err := object(text, fields{
-			"type":  str(&p.Type),
-			"value": func(value []byte) error { p.Json = value; return nil },
-			"base64": func(value []byte) (err error) {
-				var encoded string
-				if err = str(&encoded)(value); err == nil {
-					p.Binary, err = base64.StdEncoding.AppendDecode([]byte{}, []byte(encoded))
-				}
-				return err
-			},
-		})
-		if err == nil && (p.Json == nil) == (p.Binary == nil) {
-			return errors.New("want either value or base64")
-		}
-		return err
+		*to = &effects.Payload{}
+		return encoding(text, *to, fields{"type": str(&(*to).Type)})
 	}
 }
 
-func reminders(to *[]*effects.ReminderRecord) field {
+// encoding reads an object that has either value or base64, and may have other fields.
+func encoding(text []byte, p *effects.Payload, others fields) error {
+	others["value"] = func(value []byte) error { p.Json = value; return nil }
+	others["base64"] = func(value []byte) (err error) {
+		var encoded string
+		if err = str(&encoded)(value); err == nil {
+			p.Binary, err = base64.StdEncoding.AppendDecode([]byte{}, []byte(encoded))
+		}
+		return err
+	}
+	err := object(text, others)
+	if err == nil && (p.Json == nil) == (p.Binary == nil) {
+		return errors.New("want either value or base64")
+	}
+	return err
+}
+
+// array reads each element of an array.
+func array(element func(json.RawMessage) error) field {
 	return func(text []byte) error {
 		var list []json.RawMessage
 		if err := plain(&list, "an array")(text); err != nil {
 			return err
 		}
 		for i, text := range list {
-			r := &effects.ReminderRecord{}
-			var due *time.Time
-			err := object(text, fields{
-				"name":     str(&r.Name),
-				"due":      moment(&due),
-				"relative": plain(&r.Relative, "true or false"),
-				"every_ms": plain(&r.EveryMs, "a whole number"),
-				"cron":     str(&r.Cron),
-				"message":  payload(&r.Message),
-			})
-			if err == nil && (due == nil || r.Message == nil) {
-				err = errors.New("it needs due and message")
-			}
-			if err != nil {
+			if err := element(text); err != nil {
 				return fmt.Errorf("number %d: %w", i+1, err)
 			}
-			r.DueMs = due.Add(time.Millisecond - 1).UnixMilli() // no reminder is early
-			*to = append(*to, r)
 		}
 		return nil
 	}
+}
+
+func reminders(to *[]*effects.ReminderRecord) field {
+	return array(func(text json.RawMessage) error {
+		r := &effects.ReminderRecord{}
+		var due *time.Time
+		err := object(text, fields{
+			"name":     str(&r.Name),
+			"due":      moment(&due),
+			"relative": plain(&r.Relative, "true or false"),
+			"every_ms": plain(&r.EveryMs, "a whole number"),
+			"cron":     str(&r.Cron),
+			"message":  payload(&r.Message),
+		})
+		if err != nil {
+			return err
+		}
+		if due == nil || r.Message == nil {
+			return errors.New("it needs due and message")
+		}
+		r.DueMs = due.Add(time.Millisecond - 1).UnixMilli() // no reminder is early
+		*to = append(*to, r)
+		return nil
+	})
 }

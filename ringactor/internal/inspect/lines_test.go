@@ -12,7 +12,9 @@ import (
 // everyField is a line as exports have it. It must always be read.
 const everyField = `{"key":"o-1","state":{"type":"shop.Order","value":{"sku":"<a>"}},"reminders":[` +
 	`{"name":"n","due":"2030-01-31T09:00:00.001Z","relative":true,"every_ms":1000,"message":{"type":"shop.Tick","base64":""}},` +
-	`{"name":"c","due":"1960-01-31T09:00:00Z","cron":"@daily","message":{"type":"google.protobuf.Value","value":null}}]}`
+	`{"name":"c","due":"1960-01-31T09:00:00Z","cron":"@daily","message":{"type":"google.protobuf.Value","value":null}}],"collections":[` +
+	`{"name":"lines","type":"chat.Said","numbered":true,"items":[{"name":"1","value":{"text":"hi"}},{"name":"2","base64":""}]},` +
+	`{"name":"tags","type":"google.protobuf.Value","items":[{"name":"é","value":null}]}]}`
 
 func format(t *testing.T, record *effects.KeyRecord) string {
 	var b bytes.Buffer
@@ -43,7 +45,7 @@ func TestWrongLinesAreRefused(t *testing.T) {
 		`[{"key":"a"}]`:                               "want an object",
 		"{\x00\"\x00":                                 "not UTF-8",
 		`{` + state + `}`:                             "no key",
-		`{"key":"a","state":null}`:                    "neither a state nor reminders",
+		`{"key":"a","state":null}`:                    "no state, reminders or collections",
 		`{"key":7,` + state + `}`:                     "key: it is 7, want a string",
 		`{"key":"\ud800",` + state + `}`:              "whole characters",
 		`{"Key":"a",` + state + `}`:                   `"Key" is none of`,
@@ -55,6 +57,11 @@ func TestWrongLinesAreRefused(t *testing.T) {
 		`{"key":"a","reminders":[{"due":1e9}]}`:       "a time with its zone",
 		`{"key":"a","state":{"value":1,"base64":""}}`: "either value or base64",
 		`{"key":"a","continues":true,` + state + `}`:  "can't have a state",
+
+		`{"key":"a","collections":[{"name":"c","type":"t.T"}]}`: "it needs name, type and items",
+		`{"key":"a","collections":[{"items":[{"value":1}]}]}`:   "number 1: it needs a name",
+		`{"key":"a","collections":[{"items":[{"name":1}]}]}`:    "name: it is 1, want a string",
+		`{"key":"a","collections":[{"items":[{"name":"1"}]}]}`:  "either value or base64",
 	} {
 		if _, err := parseLine([]byte(line)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)

@@ -16,14 +16,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
-// Items is a page of items. It may be empty although Next is not.
-type Items struct {
-	Items []Item `json:"items"`
-	Next  string `json:"next,omitempty"`
+// PendingPage is a page of pending work. It may be empty although Next is not.
+type PendingPage struct {
+	Pending []Pending `json:"pending"`
+	Next    string    `json:"next,omitempty"`
 }
 
-// Item is a message, an activity, a dead letter or a reminder. Package node/client describes it.
-type Item struct {
+// Pending is a message, an activity, a dead letter or a reminder. Package node/client describes it.
+type Pending struct {
 	ID         string     `json:"id"`
 	Place      string     `json:"place"`
 	Key        string     `json:"key"`
@@ -49,8 +49,8 @@ type Address struct {
 	Key  string `json:"key"`
 }
 
-func itemOf(index uint32, v *effects.ItemView) Item {
-	it := Item{
+func pendingOf(index uint32, v *effects.ItemView) Pending {
+	it := Pending{
 		ID: idOf(index, v.GetRef()), Place: v.GetPlace(), Key: v.GetKey(), Message: payloadOf(v.GetMessage()), Call: v.GetCall(),
 		ActivityID: v.GetActivityId(), Name: v.GetName(), EveryMs: v.GetEveryMs(), Cron: v.GetCron(),
 		Stuck: v.GetStuck(), Failures: v.GetFailures(), Error: v.GetError(),
@@ -104,18 +104,18 @@ func parseID(id string) (index uint32, ref *effects.Ref, ok bool) {
 	return uint32(wide), ref, cmp.Or(badIndex, badNumber, badDue) == nil
 }
 
-// Selection is some of the items of a kind.
+// Selection is some of the pending work of a kind.
 type Selection struct {
 	kind                    Kind
 	key, place, messageType string
 }
 
-// Select selects the items of a key, in a place, and with a type of message. "" selects all.
+// Select selects what is pending for a key, in a place, and with a type of message. "" selects all.
 func (k Kind) Select(key, place, messageType string) Selection {
 	return Selection{k, key, place, messageType}
 }
 
-// begin returns where a page begins, and the partition behind the last one that has items.
+// begin returns where a page begins, and the partition behind the last one that is selected.
 func (s Selection) begin(cursor string) (from *effects.Bookmark, end uint32, _ error) {
 	if s.place != "" && !slices.Contains(effects.PlaceNames[:], s.place) {
 		return nil, 0, invalid("place is %.50q, want one of %s", s.place, strings.Join(effects.PlaceNames[:], ", "))
@@ -135,13 +135,13 @@ func (s Selection) encode(stuck bool) *effects.Selection {
 	return &effects.Selection{Key: s.key, Place: s.place, Type: s.messageType, Stuck: stuck}
 }
 
-// Items returns a page of the selected items, or of those among them that are stuck.
-func (s Selection) Items(ctx context.Context, stuck bool, cursor string, limit uint32) (*Items, error) {
+// Pending returns a page of what is selected, or of what is stuck among that.
+func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit uint32) (*PendingPage, error) {
 	at, end, err := s.begin(cursor)
 	if err != nil {
 		return nil, err
 	}
-	out, left, size := &Items{Items: []Item{}}, int(pageLimit(limit)), 0
+	out, left, size := &PendingPage{Pending: []Pending{}}, int(pageLimit(limit)), 0
 	for n := 0; n < pageRequests && at.Partition < end && left > 0 && size < pageBytes; n++ {
 		request := &effects.ListItems{Selection: s.encode(stuck), After: at.GetAfter(), Limit: uint32(left)}
 		list, err := reach.Read[*effects.ItemList](ctx, s.kind.reach, at.Partition, request)
@@ -149,7 +149,7 @@ func (s Selection) Items(ctx context.Context, stuck bool, cursor string, limit u
 			return nil, err
 		}
 		for _, view := range list.GetItems() {
-			out.Items = append(out.Items, itemOf(at.Partition, view))
+			out.Pending = append(out.Pending, pendingOf(at.Partition, view))
 		}
 		left -= len(list.GetItems())
 		size += list.SizeVT()
@@ -161,13 +161,13 @@ func (s Selection) Items(ctx context.Context, stuck bool, cursor string, limit u
 	return out, nil
 }
 
-// Resolved says how many items were retried or dropped, and where to continue.
+// Resolved says how many were retried or dropped, and where to continue.
 type Resolved struct {
 	Count uint32 `json:"count"`
 	Next  string `json:"next,omitempty"`
 }
 
-// Resolve retries or drops the next selected items that are stuck. It changes one partition once,
+// Resolve retries or drops the next of what is selected and stuck. It changes one partition once,
 // so an error other than an unknown outcome means that it had no effect.
 func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Resolved, error) {
 	at, end, err := s.begin(cursor)
@@ -191,11 +191,11 @@ func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Reso
 	return out, nil
 }
 
-// ResolveOne retries or drops the item with an id.
+// ResolveOne retries or drops what has an id.
 func (k Kind) ResolveOne(ctx context.Context, drop bool, id string) (*Resolved, error) {
 	index, ref, ok := parseID(id)
 	if !ok || index >= k.reach.Partitions {
-		return nil, invalid("%.70q is not the id of an item of kind %s", id, k.reach.Name)
+		return nil, invalid("%.70q is not the id of anything that is pending in kind %s", id, k.reach.Name)
 	}
 	var request proto.Message = &effects.ResolveReminder{Ref: ref, Drop: drop}
 	if ref.GetList() == effects.Ref_LIST_ITEMS {

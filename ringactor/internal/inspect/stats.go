@@ -21,7 +21,8 @@ const (
 type Stats struct {
 	Keys       uint64            `json:"keys"`
 	Bytes      uint64            `json:"bytes"`
-	Items      map[string]uint64 `json:"items"`
+	Items      uint64            `json:"items"`
+	Pending    map[string]uint64 `json:"pending"`
 	PerSecond  Rates             `json:"per_second"`
 	Latency    Latency           `json:"latency"`
 	Unanswered []uint32          `json:"unanswered"`
@@ -87,13 +88,14 @@ func (k Kind) Stats(ctx context.Context) (*Stats, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Stats{Items: map[string]uint64{}, Unanswered: unanswered}
+	out := &Stats{Pending: map[string]uint64{}, Unanswered: unanswered}
 	var latencies [effects.LatencyBuckets]float64
 	for _, p := range all {
 		out.Keys += p.GetKeys()
+		out.Items += p.GetStoredItems()
 		out.Bytes += p.GetBytes()
 		for i, count := range p.GetItems()[:min(len(p.GetItems()), len(effects.PlaceNames))] {
-			out.Items[effects.PlaceNames[i]] += count
+			out.Pending[effects.PlaceNames[i]] += count
 		}
 		for i, count := range p.GetLatencies()[:min(len(p.GetLatencies()), len(latencies))] {
 			latencies[i] += perSecond(count, p)

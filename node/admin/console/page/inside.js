@@ -1,4 +1,4 @@
-// The section that looks into the selected durable kind. Its figures are read with the status. Keys, states and items are read only when the
+// The section that looks into the selected durable kind. Its figures are read with the status. Keys, states, items and pending work are read only when the
 // user asks for them, because each such request is audited.
 
 import { ApiError, attempt, get } from "./api.js";
@@ -9,7 +9,7 @@ const statsInterval = 4_000;
 const pageSize = 20;
 const maxMessage = 300; // characters that are shown without a click
 
-const views = { keys: "Keys", hot: "Hottest keys", stuck: "Stuck", items: "All items" };
+const views = { keys: "Keys", hot: "Hottest keys", stuck: "Stuck", pending: "Pending" };
 const places = { outbox: "Outbox", inbox: "Inbox", activities: "Activity", dead_letters: "Dead letter", reminders: "Reminder" };
 
 const pathOf = (inside, rest, query = {}) => `v1/kinds/${encodeURIComponent(inside.kind)}/${rest}?${new URLSearchParams(query)}`;
@@ -30,8 +30,8 @@ async function readPage(inside, view, after) {
     return { rows: keys, next: more && keys.at(-1)?.key };
   }
   for (;;) {
-    const { items, next } = await get(pathOf(inside, "items", { stuck: view === "stuck", after, limit: pageSize }));
-    if (items.length || !next) return { rows: items, next };
+    const { pending, next } = await get(pathOf(inside, "pending", { stuck: view === "stuck", after, limit: pageSize }));
+    if (pending.length || !next) return { rows: pending, next };
     after = next;
   }
 }
@@ -52,11 +52,23 @@ async function showKey(inside, name) {
   }));
 }
 
+async function showItems(inside, collection, after = "") {
+  const items = { collection };
+  inside.key.items = items;
+  const path = `keys/${encodeURIComponent(inside.key.name)}/items/${encodeURIComponent(collection)}`;
+  Object.assign(items, await attempt(() => get(pathOf(inside, path, { after, limit: pageSize }))));
+}
+
 // insideActions return promises, after which the page is drawn again.
 export const insideActions = (state) => ({
   view: (button) => showList(state.inside, button.dataset.view),
   next: () => showList(state.inside, state.inside.view, state.inside.list.answer.next),
   key: (button) => showKey(state.inside, button.dataset.name),
+  items: (button) => showItems(state.inside, button.dataset.name),
+  nextItems() {
+    const { collection, answer } = state.inside.key.items;
+    return showItems(state.inside, collection, answer.items.at(-1).name);
+  },
   prefix(form) {
     state.inside.prefix = new FormData(form).get("prefix");
     return showList(state.inside, "keys");
@@ -78,19 +90,19 @@ const reading = () => h("p", { class: "empty" }, "Asking the leaders.");
 
 function figures({ answer, error }) {
   if (!answer) return error ? fault(error) : reading();
-  const { items, per_second: rates, latency: times } = answer;
+  const { items, pending, per_second: rates, latency: times } = answer;
   return [
     h(
       "dl",
       { class: "figures" },
-      fact("Keys", count(answer.keys), size(answer.bytes)),
+      fact("Keys", count(answer.keys), items ? `${count(items)} items, ${size(answer.bytes)}` : size(answer.bytes)),
       fact("Requests per second", rate(rates.requests), `${rate(rates.failed_requests)} failed`),
       fact("Median latency", times.p50_us ? latency(times.p50_us) : "–", times.p99_us > 0 && `99 % within ${latency(times.p99_us)}`),
-      fact("Dead letters", count(items.dead_letters)),
-      fact("Outbox", count(items.outbox)),
-      fact("Inbox", count(items.inbox), `${rate(rates.messages)} turns/s`),
-      fact("Activities", count(items.activities), `${rate(rates.activities)} attempts/s`),
-      fact("Reminders", count(items.reminders), `${rate(rates.reminders)} turns/s`),
+      fact("Dead letters", count(pending.dead_letters)),
+      fact("Outbox", count(pending.outbox)),
+      fact("Inbox", count(pending.inbox), `${rate(rates.messages)} turns/s`),
+      fact("Activities", count(pending.activities), `${rate(rates.activities)} attempts/s`),
+      fact("Reminders", count(pending.reminders), `${rate(rates.reminders)} turns/s`),
     ),
     answer.unanswered.length > 0 && h("p", { class: "fault" }, `These figures lack the partitions that did not answer: ${answer.unanswered.join(", ")}.`),
   ];
@@ -113,7 +125,7 @@ function payload({ value, base64 }, indent) {
   return [json && block(json), base64 !== undefined && [h("p", { class: "quiet" }, "The leader can't show all of it as JSON. In base64 it is:"), block(base64)]];
 }
 
-function item(kind, it, withKey) {
+function work(kind, it, withKey) {
   const other = it.from ?? it.to;
   const details = [
     other && `${it.call ? "call " : ""}${it.from ? "from" : "to"} ${other.kind} ${JSON.stringify(other.key)}`,
@@ -138,15 +150,15 @@ function item(kind, it, withKey) {
   );
 }
 
-const itemList = (kind, items, withKey) => h("ul", { class: "items" }, items.map((it) => item(kind, it, withKey)));
+const pendingList = (kind, all, withKey) => h("ul", { class: "entries" }, all.map((it) => work(kind, it, withKey)));
 
-const nothing = { keys: "There are no such keys.", hot: "No key stands out in the last minute.", stuck: "Nothing is stuck.", items: "There are no reminders, open messages, activities or dead letters." };
+const nothing = { keys: "There are no such keys.", hot: "No key stands out in the last minute.", stuck: "Nothing is stuck.", pending: "There are no reminders, open messages, activities or dead letters." };
 
 function listPane({ kind, view, prefix, list: { answer, error } }) {
   const rows = () => {
     if (!answer.rows.length) return h("p", { class: "empty" }, nothing[view]);
-    if (view === "keys") return keyTable(answer.rows, "State", (row) => (row.bytes ? size(row.bytes) : "none"));
-    return view === "hot" ? keyTable(answer.rows, "Turns per second", (row) => rate(row.per_second)) : itemList(kind, answer.rows, true);
+    if (view === "keys") return keyTable(answer.rows, "State", (row) => [row.bytes ? size(row.bytes) : "none", row.items > 0 && `, ${count(row.items)} items`]);
+    return view === "hot" ? keyTable(answer.rows, "Turns per second", (row) => rate(row.per_second)) : pendingList(kind, answer.rows, true);
   };
   return h(
     "div",
@@ -157,12 +169,33 @@ function listPane({ kind, view, prefix, list: { answer, error } }) {
   );
 }
 
-function keyPane(kind, { name, answer, error }) {
+function collectionTable(all, selected) {
+  const open = ({ name }) => h("button", { type: "button", class: "key", "data-action": "items", "data-name": name, "aria-label": `Items in ${name}`, "aria-pressed": String(name === selected) }, name);
+  return h(
+    "table",
+    { class: "collections" },
+    h("thead", {}, h("tr", {}, h("th", { scope: "col" }, "Collection"), ["Items", "Size"].map((heading) => h("th", { scope: "col", class: "number" }, heading)))),
+    h("tbody", {}, all.map((c) => h("tr", {}, h("th", { scope: "row" }, open(c)), h("td", { class: "number" }, count(c.count)), h("td", { class: "number" }, size(c.bytes))))),
+  );
+}
+
+function itemPage({ answer, error }) {
+  const content = () => [
+    h("p", { class: "quiet" }, h("code", {}, answer.collection.type)),
+    h("ul", { class: "entries" }, answer.items.map((it) => h("li", {}, h("p", {}, h("strong", {}, it.name)), payload(it)))),
+    answer.more && h("button", { type: "button", class: "next", "data-action": "nextItems" }, "Next items"),
+  ];
+  return h("div", { class: "items", "data-key": "items" }, answer ? content() : error ? fault(error) : reading());
+}
+
+function keyPane(kind, { name, answer, error, items }) {
   const content = () => [
     h("p", { class: "quiet" }, `Partition ${answer.partition} · `, answer.state ? h("code", {}, answer.state.type ?? "a type that the leader doesn't know") : "no state"),
     answer.state && payload(answer.state, 2),
-    itemList(kind, answer.items, false),
-    answer.next && h("p", { class: "quiet" }, "More items may follow: run ", command(`rivven-node kinds items ${kind} --key KEY --limit 0`)),
+    answer.collections.length > 0 && collectionTable(answer.collections, items?.collection),
+    items && itemPage(items),
+    pendingList(kind, answer.pending, false),
+    answer.next && h("p", { class: "quiet" }, "More may be pending: run ", command(`rivven-node kinds pending ${kind} --key KEY --limit 0`)),
   ];
   return h("div", { class: "detail", "data-key": "detail", "aria-live": "polite" }, h("h3", {}, name), answer ? content() : error ? fault(error) : reading());
 }
@@ -177,6 +210,6 @@ export function insideSection({ inside }) {
     h("h2", { id: "inside" }, `Inside ${inside.kind}`),
     h("div", {}, figures(inside.stats)),
     h("div", { class: "filters", role: "group", "aria-label": "Read" }, Object.entries(views).map(tab)),
-    inside.list ? h("div", { class: "panes", "data-key": `panes-${inside.kind}` }, listPane(inside), inside.key && keyPane(inside.kind, inside.key)) : h("p", { class: "empty" }, "Keys, states and messages are read when you ask for them. The audit stream records that."),
+    inside.list ? h("div", { class: "panes", "data-key": `panes-${inside.kind}` }, listPane(inside), inside.key && keyPane(inside.kind, inside.key)) : h("p", { class: "empty" }, "Keys, states, items and messages are read when you ask for them. The audit stream records that."),
   );
 }

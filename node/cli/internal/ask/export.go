@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -22,27 +23,33 @@ func (w dataWriter) Write(b []byte) (int, error) { return len(b), w.PrintData(b)
 func (a kindCommands) export(o *command.Connection) *cobra.Command {
 	var prefix string
 	c := &cobra.Command{
-		Use: "export NAME FILE", Short: "Write the states and reminders of a durable kind as JSON Lines", Args: cobra.ExactArgs(2),
-		Long: `Write the states and reminders of a durable kind to FILE, one key on each line.
-FILE must not exist, and appears once it is complete; "-" is the standard output.
+		Use: "export NAME FILE", Short: "Write the states, items and reminders of a kind as JSON Lines", Args: cobra.ExactArgs(2),
+		Long: `Write the states, items and reminders of a durable kind to FILE. Each key has a
+line, and a large one has several. FILE must not exist, and appears once it is
+complete; "-" is the standard output. A terminal shows the progress.
 
 It is no backup: the keys are read at different moments, and messages,
 activities, events and request ids are not in it. See "backup save".`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			kind, lines := c.Durable(args[0]), 0
+			progress := a.progress("line")
+			defer progress.end()
 			if args[1] == "-" {
-				_, err := kind.Export(ctx, dataWriter(a), prefix)
+				if command.Terminal(a.Out) { // the lines show it
+					progress.out = io.Discard
+				}
+				_, err := kind.Export(ctx, io.MultiWriter(dataWriter(a), progress), prefix)
 				return err
 			}
 			err := command.CreateFile(args[1], func(f *os.File) (err error) {
-				lines, err = kind.Export(ctx, f, prefix)
+				lines, err = kind.Export(ctx, io.MultiWriter(f, progress), prefix)
 				return err
 			})
-			if err != nil {
+			if progress.end(); err != nil {
 				return err
 			}
 			return a.Print(map[string]int{"lines": lines}, func(b *bytes.Buffer) {
-				fmt.Fprintf(b, "%s with states and reminders written to %s; it is no backup\n", plural.Of(lines, "line"), command.Escape(args[1]))
+				fmt.Fprintf(b, "%s with states, items and reminders written to %s; it is no backup\n", plural.Of(lines, "line"), command.Escape(args[1]))
 			})
 		}),
 	}
@@ -53,24 +60,29 @@ activities, events and request ids are not in it. See "backup save".`,
 func (a kindCommands) importKeys(o *command.Connection) *cobra.Command {
 	var options client.ImportOptions
 	c := &cobra.Command{
-		Use: "import NAME FILE", Short: "Store the states and reminders that export has written", Args: cobra.ExactArgs(2),
-		Long: `Store the states and reminders in FILE in a durable kind; "-" is the standard
-input. The handler is not called. Reminders whose time has passed come at once.
+		Use: "import NAME FILE", Short: "Store the states, items and reminders that export has written", Args: cobra.ExactArgs(2),
+		Long: `Store the states, items and reminders in FILE in a durable kind; "-" is the
+standard input. The handler is not called. Reminders whose time has passed come
+at once. A terminal shows the progress.
 
 Up to 1,000 lines are checked and then stored together. An error names its line,
 and says how far the import has got. --check checks the whole file first.`,
 	}
 	c.RunE = o.Asking(func(ctx context.Context, api *client.Client, args []string) error {
-		in := c.InOrStdin()
+		in, progress := c.InOrStdin(), a.progress("line")
 		if args[1] != "-" {
 			f, err := os.Open(args[1])
 			if err != nil {
 				return command.Usage("%w", err)
 			}
 			defer func() { _ = f.Close() }() // it was only read
+			if info, err := f.Stat(); err == nil {
+				progress.total = info.Size()
+			}
 			in = f
 		}
-		done, err := api.Durable(args[0]).Import(ctx, in, options)
+		done, err := api.Durable(args[0]).Import(ctx, io.TeeReader(in, progress), options)
+		progress.end()
 		summary := fmt.Sprintf("%s imported, %d skipped", plural.Of(done.Imported, "line"), done.Skipped)
 		if options.Check {
 			summary = fmt.Sprintf("%s would be imported, %d skipped", plural.Of(done.Imported, "line"), done.Skipped)
@@ -80,7 +92,7 @@ and says how far the import has got. --check checks the whole file first.`,
 		}
 		return a.Print(done, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
 	})
-	c.Flags().StringVar((*string)(&options.Existing), "existing", string(client.ExistingRefuse), "what to do with a key that has a state or reminders:\nrefuse, skip or overwrite")
+	c.Flags().StringVar((*string)(&options.Existing), "existing", string(client.ExistingRefuse), "what to do with a key that has a state, items or\nreminders: refuse, skip or overwrite")
 	c.Flags().BoolVar(&options.Check, "check", false, "check the lines, and store nothing")
 	return c
 }

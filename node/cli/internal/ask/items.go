@@ -4,178 +4,57 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
-func filterFlags(c *cobra.Command, f *client.ItemFilter) {
-	c.Flags().StringVar(&f.Key, "key", "", "only the items of this key")
-	c.Flags().StringVar((*string)(&f.Place), "place", "", "only those in reminders, outbox, inbox, activities\nor dead_letters")
-	c.Flags().StringVar(&f.Type, "type", "", "only messages of this type, such as shop.Charge")
-}
-
 func (a kindCommands) items(o *command.Connection) *cobra.Command {
-	var options client.ItemOptions
 	var limit uint32
+	var options client.ItemOptions
 	c := &cobra.Command{
-		Use: "items NAME", Short: "List reminders, open messages, activities and dead letters", Args: cobra.ExactArgs(1),
-		Long: `List the reminders, open messages, activities and dead letters of a durable
-kind, with their last errors. "-o json" has the whole messages.
-
-An item is stuck if it is a dead letter, has failed, waits for a message that
-has failed, or has been in the outbox for a minute.`,
+		Use: "items NAME KEY COLLECTION", Short: "List the items that a key has in a collection", Args: cobra.ExactArgs(3),
+		Long: `List the items that a key has in a collection, in the order of their names.
+"kinds get" names the collections of a key. "-o json" has the whole values.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.Items{Items: []client.Item{}}
-			for more := true; more; more = all.Next != "" && rowsLeft(limit, len(all.Items)) > 0 {
-				options.After, options.Limit = all.Next, rowsLeft(limit, len(all.Items))
-				page, err := c.Durable(args[0]).Items(ctx, options)
+			all, progress := client.Items{Items: []client.Item{}, More: true}, a.progress("item")
+			defer progress.end()
+			for all.More && rowsLeft(limit, len(all.Items)) > 0 {
+				options.Limit = rowsLeft(limit, len(all.Items))
+				page, err := c.Durable(args[0]).Items(ctx, args[1], args[2], options)
 				if err != nil {
 					return err
 				}
-				all.Items, all.Next = append(all.Items, page.Items...), page.Next
+				if all.More = page.More && len(page.Items) > 0; all.More {
+					options.After = page.Items[len(page.Items)-1].Name
+				}
+				all.Collection, all.Items = page.Collection, append(all.Items, page.Items...)
+				progress.add(len(page.Items))
 			}
+			progress.end()
 			return a.Print(all, func(b *bytes.Buffer) {
-				if a.writeItems(b, all.Items); all.Next != "" {
-					b.WriteString("more items may follow: use --limit 0 for all\n")
+				t := command.Table{Header: []string{"NAME", "VALUE"}}
+				for _, it := range all.Items {
+					t.Row(it.Name, shortValue(it.Value, it.Base64))
+				}
+				if t.Write(b, a.Color); all.More {
+					b.WriteString("more items follow: give the last name to --after, or use --limit 0\n")
 				}
 			})
 		}),
 	}
-	filterFlags(c, &options.Filter)
-	c.Flags().BoolVar(&options.Stuck, "stuck", false, "only the items that are stuck")
 	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most items to list; 0: all")
+	c.Flags().StringVar(&options.After, "after", "", "begin behind the item with this name")
 	return c
 }
 
-// writeItems writes a block for each item: keys, messages and errors are too long for columns.
-func (a kindCommands) writeItems(b *bytes.Buffer, items []client.Item) {
-	if len(items) == 0 {
-		b.WriteString("there are no such items\n")
+func (a kindCommands) writeCollections(b *bytes.Buffer, kind string, all []client.Collection) {
+	t := command.Table{Header: []string{"COLLECTION", "ITEMS", "BYTES", "TYPE"}}
+	for _, c := range all {
+		t.Row(c.Name, c.Count, c.Bytes, c.Type)
 	}
-	for i, it := range items {
-		if i > 0 {
-			b.WriteByte('\n')
-		}
-		heading := command.Cell{Text: command.Escape(it.ID + "  " + string(it.Place)), Color: command.Bold}
-		if it.Stuck {
-			heading = command.Cell{Text: heading.Text + ", stuck", Color: command.Yellow}
-		}
-		b.WriteString(heading.Paint(a.Color) + "\n")
-		for _, row := range itemRows(it) {
-			fmt.Fprintf(b, "  %-9s %s\n", row[0], command.Escape(row[1]))
-		}
-	}
-}
-
-func itemRows(it client.Item) (rows [][2]string) {
-	add := func(present bool, name, format string, args ...any) {
-		if present {
-			rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
-		}
-	}
-	add(it.Key != "", "key", "%q", it.Key)
-	if it.From != nil {
-		add(true, "from", "%s %q", it.From.Kind, it.From.Key)
-	}
-	if it.To != nil {
-		add(true, "to", "%s %q", it.To.Kind, it.To.Key)
-	}
-	add(it.Name != "", "name", "%q", it.Name)
-	add(it.ActivityID != "", "activity", "%s", it.ActivityID)
-	add(!it.Call, "message", "%s", shortMessage(it.Message))
-	add(it.Call, "call", "%s", shortMessage(it.Message))
-	if it.Since != nil {
-		add(true, "since", "%s", it.Since.Format(time.RFC3339))
-	}
-	if it.Due != nil {
-		add(true, "due", "%s", it.Due.Format(time.RFC3339))
-	}
-	add(it.EveryMs > 0, "every", "%v", time.Duration(it.EveryMs)*time.Millisecond)
-	add(it.Cron != "", "cron", "%s", it.Cron)
-	add(it.WaitsFor != "", "waits for", "%s", it.WaitsFor)
-	add(it.Failures > 0, "failures", "%d", it.Failures)
-	add(it.Error != "", "error", "%s", it.Error)
-	return rows
-}
-
-func shortMessage(p client.Payload) string {
-	const most = 200
-	if p.Value == nil {
-		return fmt.Sprintf("%s (%s)", p.Type, plural.Of(len(p.Base64), "byte"))
-	}
-	if text := fmt.Sprintf("%.*s", most, p.Value); len(text) < len(p.Value) {
-		return p.Type + " " + text + "…"
-	}
-	return p.Type + " " + string(p.Value)
-}
-
-// resolution is what retry and drop differ in.
-type resolution struct {
-	past  string
-	one   func(client.Durable, context.Context, string) error
-	stuck func(client.Durable, context.Context, client.ItemFilter) (int, error)
-}
-
-func (a kindCommands) retry(o *command.Connection) *cobra.Command {
-	return a.resolving(o, resolution{"retried", client.Durable.Retry, client.Durable.RetryStuck}, &cobra.Command{
-		Use: "retry NAME [ID...]", Short: "Try stuck messages, activities, reminders or dead letters again now",
-		Long: `Try items of a durable kind again now: those with the ids, or the stuck ones
-that the flags select. A dead letter goes behind the other messages between its
-keys. "kinds items NAME --stuck" then shows what has failed again.`,
-	})
-}
-
-func (a kindCommands) drop(o *command.Connection) *cobra.Command {
-	return a.resolving(o, resolution{"dropped", client.Durable.Drop, client.Durable.DropStuck}, &cobra.Command{
-		Use: "drop NAME [ID...]", Short: "Give up messages, activities, reminders or dead letters for good",
-		Long: `Give up items of a durable kind for good: those with the ids, or the stuck ones
-that the flags select. "kinds items NAME --stuck" lists these with the same
-flags; they include messages that only wait for one that has failed.
-
-A key that waits for a dropped call or activity receives a Failure. A reminder
-that repeats ends. Messages in the outbox stay, because they may have arrived.`,
-	})
-}
-
-func (a kindCommands) resolving(o *command.Connection, r resolution, c *cobra.Command) *cobra.Command {
-	var filter client.ItemFilter
-	var all bool
-	c.Args = cobra.MinimumNArgs(1)
-	c.RunE = o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-		ways := []bool{len(args) > 1, filter != client.ItemFilter{}, all}
-		if len(slices.DeleteFunc(ways, func(used bool) bool { return !used })) != 1 {
-			return command.Usage("select the items in one way: by their ids, with --key, --place and --type, or with --all")
-		}
-		count, err := r.apply(ctx, c.Durable(args[0]), args[1:], filter)
-		summary := plural.Of(count, "item") + " " + r.past
-		switch {
-		case err != nil && count > 0:
-			return fmt.Errorf("%w\n%s before that", err, summary)
-		case err != nil:
-			return err
-		}
-		return a.Print(map[string]int{r.past: count}, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
-	})
-	filterFlags(c, &filter)
-	c.Flags().BoolVar(&all, "all", false, "all items of the kind that are stuck")
-	return c
-}
-
-func (r resolution) apply(ctx context.Context, kind client.Durable, ids []string, filter client.ItemFilter) (int, error) {
-	if len(ids) == 0 {
-		return r.stuck(kind, ctx, filter)
-	}
-	for i, id := range ids {
-		if err := r.one(kind, ctx, strings.TrimSpace(id)); err != nil {
-			return i, err
-		}
-	}
-	return len(ids), nil
+	t.Write(b, a.Color)
+	fmt.Fprintf(b, "list the items with \"rivven-node kinds items %s KEY COLLECTION\"\n", kind)
 }

@@ -25,7 +25,7 @@ const (
 
 // inspection returns the commands that look into a durable kind.
 func (a kindCommands) inspection(o *command.Connection) []*cobra.Command {
-	return []*cobra.Command{a.stats(o), a.keys(o), a.get(o), a.deleteKey(o), a.items(o), a.retry(o), a.drop(o), a.export(o), a.importKeys(o)}
+	return []*cobra.Command{a.stats(o), a.keys(o), a.get(o), a.items(o), a.deleteKey(o), a.pending(o), a.retry(o), a.drop(o), a.export(o), a.importKeys(o)}
 }
 
 // rowsLeft returns the limit of the next page. A limit of 0 is none.
@@ -37,9 +37,10 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 	var limit uint32
 	var after string
 	c := &cobra.Command{
-		Use: "keys NAME [PREFIX]", Short: "List the keys of a durable kind that have a state or reminders", Args: cobra.RangeArgs(1, 2),
+		Use: "keys NAME [PREFIX]", Short: "List the keys of a kind that have a state, items or reminders", Args: cobra.RangeArgs(1, 2),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.Keys{Keys: []client.KeySize{}, More: true}
+			all, progress := client.Keys{Keys: []client.KeySize{}, More: true}, a.progress("key")
+			defer progress.end()
 			for all.More && rowsLeft(limit, len(all.Keys)) > 0 {
 				page, err := c.Durable(args[0]).Keys(ctx, client.ListOptions{Prefix: command.First(args[1:]), After: after, Limit: rowsLeft(limit, len(all.Keys))})
 				if err != nil {
@@ -49,11 +50,13 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 					after = page.Keys[len(page.Keys)-1].Key
 				}
 				all.Keys = append(all.Keys, page.Keys...)
+				progress.add(len(page.Keys))
 			}
+			progress.end()
 			return a.Print(all, func(b *bytes.Buffer) {
-				t := command.Table{Header: []string{"KEY", "BYTES"}}
+				t := command.Table{Header: []string{"KEY", "BYTES", "ITEMS"}}
 				for _, k := range all.Keys {
-					t.Row(k.Key, k.Bytes)
+					t.Row(k.Key, k.Bytes, k.Items)
 				}
 				if t.Write(b, a.Color); all.More {
 					b.WriteString("more keys follow: give the last one to --after, or use --limit 0\n")
@@ -68,7 +71,7 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 
 func (a kindCommands) get(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "get NAME KEY", Short: "Show the state of a key, and its reminders, messages and activities", Args: cobra.ExactArgs(2),
+		Use: "get NAME KEY", Short: "Show the state of a key, its collections, and what is pending", Args: cobra.ExactArgs(2),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			key, err := c.Durable(args[0]).Key(ctx, args[1])
 			if err != nil {
@@ -77,12 +80,16 @@ func (a kindCommands) get(o *command.Connection) *cobra.Command {
 			return a.Print(key, func(b *bytes.Buffer) {
 				fmt.Fprintf(b, "key %q in partition %d has ", key.Key, key.Partition)
 				writeState(b, key.State)
-				if len(key.Items) > 0 {
+				if len(key.Collections) > 0 {
 					b.WriteByte('\n')
-					a.writeItems(b, key.Items)
+					a.writeCollections(b, args[0], key.Collections)
+				}
+				if len(key.Pending) > 0 {
+					b.WriteByte('\n')
+					a.writePending(b, key.Pending)
 				}
 				if key.Next != "" {
-					fmt.Fprintf(b, "more items may follow: list them with \"rivven-node kinds items %s --key KEY --limit 0\"\n", args[0])
+					fmt.Fprintf(b, "more may be pending: list it with \"rivven-node kinds pending %s --key KEY --limit 0\"\n", args[0])
 				}
 			})
 		}),
@@ -105,9 +112,10 @@ func writeState(b *bytes.Buffer, state *client.Payload) {
 
 func (a kindCommands) deleteKey(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete-key NAME KEY", Short: "Delete the state and the reminders of a key", Args: cobra.ExactArgs(2),
-		Long: `Delete the state and the reminders of a key. The handler is not called. The
-key's messages and activities go on, and their turns may give it a new state.`,
+		Use: "delete-key NAME KEY", Short: "Delete the state, the items and the reminders of a key", Args: cobra.ExactArgs(2),
+		Long: `Delete the state, the items and the reminders of a key. The handler is not
+called. The key's messages and activities go on, and their turns may give it a
+new state.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Durable(args[0]).DeleteKey(ctx, args[1]); err != nil {
 				return err
@@ -149,9 +157,9 @@ func (a kindCommands) writeStats(b *bytes.Buffer, s kindStats) {
 	if len(s.Unanswered) > 0 {
 		fmt.Fprintf(b, "the figures lack the partitions %v, which did not answer\n\n", s.Unanswered)
 	}
-	t := command.Table{Header: []string{"KEYS", "BYTES", "REMINDERS", "OUTBOX", "INBOX", "ACTIVITIES", "DEAD-LETTERS"}}
-	t.Row(s.Keys, s.Bytes, s.Items[client.PlaceReminders], s.Items[client.PlaceOutbox], s.Items[client.PlaceInbox],
-		s.Items[client.PlaceActivities], s.Items[client.PlaceDeadLetters])
+	t := command.Table{Header: []string{"KEYS", "ITEMS", "BYTES", "REMINDERS", "OUTBOX", "INBOX", "ACTIVITIES", "DEAD-LETTERS"}}
+	t.Row(s.Keys, s.Items, s.Bytes, s.Pending[client.PlaceReminders], s.Pending[client.PlaceOutbox], s.Pending[client.PlaceInbox],
+		s.Pending[client.PlaceActivities], s.Pending[client.PlaceDeadLetters])
 	t.Write(b, a.Color)
 	b.WriteByte('\n')
 	r := s.PerSecond

@@ -1,0 +1,96 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+// Collection describes the items that a key has under one name.
+type Collection struct {
+	Name     string `json:"name"`
+	Type     string `json:"type"`
+	Numbered bool   `json:"numbered"`
+	Count    uint64 `json:"count"`
+	Bytes    uint64 `json:"bytes"`
+}
+
+func collectionOf(v *effects.CollectionView) Collection {
+	return Collection{v.GetName(), v.GetType(), v.GetNumbered(), v.GetCount(), v.GetBytes()}
+}
+
+// Item is a value in a collection. A number as its name is decimal.
+type Item struct {
+	Name string `json:"name"`
+	*Payload
+}
+
+func itemsOf(v *effects.CollectionView) []Item {
+	items := make([]Item, len(v.GetItems()))
+	for i, it := range v.GetItems() {
+		items[i] = Item{it.GetName(), payloadOf(it.GetValue())}
+	}
+	return items
+}
+
+// Items is a page of a collection.
+type Items struct {
+	Collection Collection `json:"collection"`
+	Items      []Item     `json:"items"`
+	More       bool       `json:"more"`
+}
+
+// Items returns in order the next items of a collection. It fails with partition.ErrNotFound if the
+// key has none in it.
+func (k Kind) Items(ctx context.Context, key, collection, after string, limit uint32) (*Items, error) {
+	if err := cmp.Or(checkText("key", key), checkText("collection", collection), checkText("after", after)); err != nil {
+		return nil, err
+	}
+	request := &effects.ReadCollection{Key: key, Collection: collection, After: after, Limit: pageLimit(limit)}
+	page, err := reach.Read[*effects.CollectionView](ctx, k.reach, k.partitionOf(key), request)
+	if err != nil {
+		return nil, err
+	}
+	return &Items{collectionOf(page), itemsOf(page), page.GetMore()}, nil
+}
+
+// LineCollection is items of one collection in a Line.
+type LineCollection struct {
+	Name     string `json:"name"`
+	Type     string `json:"type"`
+	Numbered bool   `json:"numbered,omitempty"`
+	Items    []Item `json:"items"`
+}
+
+func lineCollections(to *[]*effects.CollectionView) field {
+	return array(func(text json.RawMessage) error {
+		c := &effects.CollectionView{}
+		*to = append(*to, c)
+		err := object(text, fields{
+			"name":     str(&c.Name),
+			"type":     str(&c.Type),
+			"numbered": plain(&c.Numbered, "true or false"),
+			"items":    lineItems(&c.Items),
+		})
+		if err == nil && (c.Name == "" || c.Type == "" || len(c.Items) == 0) {
+			return errors.New("it needs name, type and items")
+		}
+		return err
+	})
+}
+
+func lineItems(to *[]*effects.NamedValue) field {
+	return array(func(text json.RawMessage) error {
+		it := &effects.NamedValue{Value: &effects.Payload{}}
+		*to = append(*to, it)
+		err := encoding(text, it.Value, fields{"name": str(&it.Name)})
+		if err == nil && it.Name == "" {
+			return errors.New("it needs a name")
+		}
+		return err
+	})
+}
