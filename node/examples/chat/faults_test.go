@@ -16,10 +16,11 @@ const linesPerUser = 40
 
 // user talks and reads through one node, and goes on when that has restarted.
 type user struct {
-	name   string
-	said   int
-	read   []string
-	cursor ringactor.Cursor
+	name    string
+	said    int
+	read    []string
+	cursor  ringactor.Cursor
+	history []string // the last page, once all is read
 }
 
 func (u *user) talk(ctx context.Context, n *node.Node) error {
@@ -46,8 +47,20 @@ func (u *user) listen(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
+func (u *user) lookBack(ctx context.Context, n *node.Node) error {
+	for u.history == nil && testkit.Sleep(ctx, time.Second) == nil {
+		page, _ := ringactor.Request[*History](ctx, n, rooms, "lobby", &GetHistory{})
+		if lines := page.GetLines(); len(lines) > 0 && lines[0].Line == 3*linesPerUser {
+			for _, said := range slices.Backward(lines) {
+				u.history = append(u.history, said.Text)
+			}
+		}
+	}
+	return nil
+}
+
 // TestChatUnderFaults lets three users talk while nodes crash and links fail. All read the same
-// lines in the same order, and each line once.
+// lines in the same order, and each line once. The history has the same.
 func TestChatUnderFaults(t *testing.T) {
 	var users []*user
 	testkit.Run(t, testkit.Scenario{
@@ -55,6 +68,7 @@ func TestChatUnderFaults(t *testing.T) {
 		OnReady: func(_ *testkit.World, n *testkit.Node) {
 			n.Go("talk", users[n.ID()-1].talk)
 			n.Go("listen", users[n.ID()-1].listen)
+			n.Go("look back", users[n.ID()-1].lookBack)
 		},
 		Setup: func(w *testkit.World) {
 			users = []*user{{name: "ann"}, {name: "bob"}, {name: "cat"}}
@@ -62,6 +76,9 @@ func TestChatUnderFaults(t *testing.T) {
 				for _, u := range users {
 					if len(u.read) != len(users)*linesPerUser || !slices.Equal(u.read, users[0].read) {
 						return fmt.Errorf("%s has read %q, and %s %q", u.name, u.read, users[0].name, users[0].read)
+					}
+					if !slices.Equal(u.history, u.read[len(u.read)-pageLines:]) {
+						return fmt.Errorf("%s has read %q, and the history ends with %q", u.name, u.read, u.history)
 					}
 					last := -1
 					for i := range linesPerUser {

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"embed"
 	"net/http"
 	"strings"
@@ -23,21 +24,41 @@ const (
 	maxText = 1000
 )
 
+// pageLines is the most lines of a History.
+const pageLines = 100
+
 var rooms = ringactor.Durable("room", handle,
 	ringactor.Expose[*Say, *Said](),
+	ringactor.Expose[*GetHistory, *History](),
 	ringactor.ExposeEvent[*Said](),
-	ringactor.EventRetention(7*24*time.Hour, 0))
+	ringactor.EventRetention(time.Hour, 0))
+
+// lines has all that was said in a room. A new line costs the same, however many there are.
+var lines = ringactor.Items[uint64, *Said]("lines")
 
 func handle(t *ringactor.Turn, room *Room, message proto.Message) (proto.Message, error) {
-	say, ok := message.(*Say)
-	if !ok {
-		return nil, ringactor.Unhandled(message)
+	switch m := message.(type) {
+	case *Say:
+		return add(t, room, m)
+	case *GetHistory:
+		history := &History{}
+		for _, said := range lines.Before(t, cmp.Or(m.Before, room.Lines+1)) {
+			if history.Lines = append(history.Lines, said); len(history.Lines) == pageLines {
+				break
+			}
+		}
+		return history, nil
 	}
+	return nil, ringactor.Unhandled(message)
+}
+
+func add(t *ringactor.Turn, room *Room, say *Say) (proto.Message, error) {
 	if !fits(say.Name, maxName) || !fits(say.Text, maxText) {
 		return nil, ringactor.Refuse("invalid", "a name has 1 to %d characters, and a text 1 to %d", maxName, maxText)
 	}
 	room.Lines++
-	said := &Said{Line: room.Lines, Name: say.Name, Text: say.Text}
+	said := &Said{Line: room.Lines, Name: say.Name, Text: say.Text, TimeMs: t.Time().UnixMilli()}
+	lines.Put(t, said.Line, said)
 	t.Publish(said)
 	return said, nil
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -115,6 +116,28 @@ func TestPageInBrowser(t *testing.T) {
 	lines = nil
 	other("bob", "The data is gone.")
 	shows("a new beginning after the cursor is lost")
+
+	// Imported lines have no events, like those whose events have ended.
+	var items []string
+	lines = nil
+	for i := 1; i <= pageLines+5; i++ {
+		items = append(items, fmt.Sprintf(`{"name":"%d","value":{"line":%[1]d,"name":"eve","text":"%[1]d"}}`, i))
+		lines = append(lines, [2]string{"eve", strconv.Itoa(i)})
+	}
+	old := fmt.Sprintf(`{"key":"old","state":{"value":{"lines":%d}},"collections":[{"name":"lines","type":"chat.Said","numbered":true,"items":[%s]}]}`, len(items), strings.Join(items, ","))
+	kind, err := ringactor.Inspect(t.Context(), n, rooms.Name)
+	if err == nil {
+		_, err = kind.Import(t.Context(), []byte(old), 1, "", false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Open("http://" + n.Listener.Addr().String() + "/?room=old")
+	b.Wait("the last page", fmt.Sprintf(`document.querySelectorAll("li").length === %d && !document.getElementById("earlier").hidden`, pageLines))
+	b.Eval(`document.getElementById("earlier").focus()`)
+	b.Press("Enter")
+	shows("the whole history")
+	b.Wait("that nothing is earlier", `document.getElementById("earlier").hidden`)
 	if faults := b.Errors("ERR_", "503 (Service Unavailable)", "410 (Gone)", "400 (Bad Request)"); len(faults) > 0 {
 		t.Errorf("the page reports errors: %q", faults)
 	}

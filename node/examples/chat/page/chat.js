@@ -8,13 +8,39 @@ function element(tag, text) {
   return Object.assign(document.createElement(tag), { textContent: text });
 }
 
-function show({ time, message }) {
+const numberOf = (line) => Number(line?.dataset.number ?? 0);
+
+// show puts a line in its place. It may come twice: as an event, and with the history.
+function show(said) {
+  let before = $("lines").lastChild;
+  while (numberOf(before) > Number(said.line)) before = before.previousSibling;
+  if (numberOf(before) === Number(said.line)) return;
   const line = document.createElement("li");
-  const text = element("p", message.text);
+  const text = element("p", said.text);
   text.dir = "auto";
-  line.append(element("bdi", message.name), element("time", new Date(time).toLocaleTimeString()), text);
-  $("lines").append(line);
+  line.dataset.number = said.line;
+  line.append(element("bdi", said.name), element("time", new Date(Number(said.timeMs)).toLocaleString()), text);
+  $("lines").insertBefore(line, before ? before.nextSibling : $("lines").firstChild);
+}
+
+const offerEarlier = () => ($("earlier").hidden = numberOf($("lines").firstChild) <= 1);
+
+function showEvent({ message }) {
+  show(message);
   if ($("lines").children.length > maxLines) $("lines").firstChild.remove();
+  offerEarlier();
+}
+
+// showHistory adds the lines before one, or with 0 the latest. It asks until it has an answer.
+async function showHistory(before) {
+  try {
+    const answer = await fetch(`${url}/GetHistory`, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ before }) });
+    if (!answer.ok) throw new Error(answer.statusText);
+    ((await answer.json()).lines ?? []).forEach(show);
+    offerEarlier();
+  } catch {
+    setTimeout(showHistory, 1000, before);
+  }
 }
 
 function showConnection(live) {
@@ -26,9 +52,13 @@ function showConnection(live) {
 // server answers with an error, such as a lost cursor. Then the page begins again.
 function follow() {
   const events = new EventSource(`${url}/events`);
-  events.addEventListener("open", () => $("lines").replaceChildren(), { once: true });
+  const begin = () => {
+    $("lines").replaceChildren();
+    showHistory(0);
+  };
+  events.addEventListener("open", begin, { once: true });
   events.onopen = () => showConnection(true);
-  events.onmessage = (event) => show(JSON.parse(event.data));
+  events.onmessage = (event) => showEvent(JSON.parse(event.data));
   events.onerror = () => {
     showConnection(false);
     if (events.readyState === EventSource.CLOSED) setTimeout(follow, 1000);
@@ -65,5 +95,6 @@ document.querySelector("form").onsubmit = async (event) => {
   $("problem").textContent = problem;
 };
 
+$("earlier").onclick = () => showHistory(numberOf($("lines").firstChild));
 $("room").textContent = document.title = `#${room}`;
 follow();
