@@ -50,6 +50,7 @@ var stateSorts = []stateSort{
 	{name: "event", level: 3, items: 4, write: writeEvents, check: readFrom("resume")},
 	{name: "scan", level: 3, items: 1, write: writeScanned, check: checkScanned},
 	{name: "lease", level: 3, items: 2, write: writeLease, check: checkLease, increment: incrementLocked},
+	{name: "items", level: 3, items: 8, write: addTo("append"), check: checkAppended, increment: incrementAt("append")},
 }
 
 // batch is a set of items of all sorts that a feature level has.

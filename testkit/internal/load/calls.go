@@ -33,6 +33,10 @@ type Calls struct {
 	idShare    float64 // of the requests that have an id
 	largeLeft  int     // bursts near the limits of size, which are slow to simulate
 
+	itemRand  *rand.Rand
+	itemShare float64 // of the requests that change items
+	bulksLeft int     // changes of many items, which are slow too
+
 	keys     []*key
 	stuck    *key       // has the reminders that always fail, until it cancels them at the end
 	messages []*message // by number
@@ -72,6 +76,8 @@ func NewCalls(w *Cluster, keys int) *Calls {
 		largeLeft:  oneOf(r, 0, 0, 0, 2),
 		stuck:      newKey("stuck"),
 	}
+	c.itemRand = w.SeededRand("items")
+	c.itemShare, c.bulksLeft = oneOf(c.itemRand, 0, 0.2, 0.6), oneOf(c.itemRand, 0, 3)
 	for i := range keys {
 		name := "k" + strconv.Itoa(i)
 		if i < len(oddKeys) {

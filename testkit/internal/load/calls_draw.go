@@ -211,7 +211,7 @@ func (c *Calls) drawBurst() []*call {
 	}
 	calls := make([]*call, oneOf(c.rand, 1, 1, 1, 2, 3, 5, 8))
 	for i := range calls {
-		calls[i] = c.newCall(k, oneOf(c.rand, c.features...)(c))
+		calls[i] = c.newCall(k, c.withItems(oneOf(c.rand, c.features...)(c)))
 		c.drawOptions(calls[i])
 	}
 	return calls

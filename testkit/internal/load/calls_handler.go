@@ -85,6 +85,7 @@ type turn struct {
 	number  int // rises with each turn in the world, from 1
 	message *message
 	before  value
+	seen    items
 	time    time.Time     // Turn.Time
 	now     time.Duration // of the world
 	step    uint64
@@ -95,14 +96,16 @@ type turn struct {
 // effect is all that a handler can ask for. [Calls.perform] asks the product for it, and
 // [state.after] says what must come of it.
 type effect struct {
-	next       value
-	deletes    bool
-	cancels    bool
-	revoked    []*message // reminders that it sets before it cancels or deletes
-	reminders  []*message
-	answerSize int
-	silent     bool // the answer is nil
-	ending     ending
+	next        value
+	items       items        // after itemChanges
+	itemChanges []itemChange // before it deletes
+	deletes     bool
+	cancels     bool
+	revoked     []*message // reminders that it sets before it cancels or deletes
+	reminders   []*message
+	answerSize  int
+	silent      bool // the answer is nil
+	ending      ending
 }
 
 // ending is how a handler ends, after it has asked for the rest of its effect.
@@ -160,7 +163,8 @@ func (c *Calls) handle(api *ringactor.Turn, stored *wrapperspb.BytesValue, recei
 	}
 	m := c.messages[n]
 	t := &turn{number: len(c.turns) + 1, message: m, before: decode(stored.GetValue()), time: api.Time(), now: c.world.Now(), step: c.world.Steps()}
-	t.next = t.before
+	t.seen = c.readItems(api)
+	t.next, t.items = t.before, t.seen
 	m.do(t)
 	c.turns = append(c.turns, t)
 	m.key.turns = append(m.key.turns, t)
@@ -172,6 +176,7 @@ func (c *Calls) perform(t *turn, api *ringactor.Turn, stored *wrapperspb.BytesVa
 	if t.next != t.before {
 		stored.Value = t.next.encode()
 	}
+	c.changeItems(api, t)
 	c.setReminders(t, api, t.revoked)
 	if t.cancels {
 		api.CancelReminders()

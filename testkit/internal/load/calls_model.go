@@ -16,6 +16,7 @@ const (
 	inOrder    = "durable: in order"
 	sequential = "durable: linearizable"
 	rightTime  = "durable: time"
+	wholeItems = "durable: items agree"
 	settles    = "durable: keys answer and reminders come"
 )
 
@@ -52,16 +53,17 @@ func newKey(name string) *key { return &key{name: name, initial: []state{{}}} }
 // state is the sequential model of a key.
 type state struct {
 	value     value
+	items     items
 	reminders []*message
 }
 
 func (s state) equal(o state) bool {
-	return s.value == o.value && slices.Equal(s.reminders, o.reminders)
+	return s.value == o.value && s.items == o.items && slices.Equal(s.reminders, o.reminders)
 }
 
 // allows reports whether a turn can be the next one.
 func (s state) allows(t *turn) bool {
-	return t.before == s.value && (t.message.call != nil || slices.Contains(s.reminders, t.message))
+	return t.before == s.value && t.seen == s.items && (t.message.call != nil || slices.Contains(s.reminders, t.message))
 }
 
 // after returns the state after a turn.
@@ -69,9 +71,9 @@ func (s state) after(t *turn) state {
 	if !t.succeeds() {
 		return s
 	}
-	next := state{value: t.next}
+	next := state{value: t.next, items: t.items}
 	if t.deletes {
-		next.value = value{}
+		next = state{}
 	}
 	if !t.deletes && !t.cancels {
 		next.reminders = slices.DeleteFunc(slices.Clone(s.reminders), func(r *message) bool { return r == t.message })
@@ -175,7 +177,8 @@ func (r *replay) request(t *turn) *violation {
 		}
 	}
 	if len(next) == 0 {
-		return violated(sequential, t.now, "turn %d saw %v, and the model has %v", t.number, t.before, r.states[len(r.states)-1].value)
+		last := r.states[len(r.states)-1]
+		return violated(sequential, t.now, "turn %d saw %v with %v, and the model has %v with %v", t.number, t.before, t.seen, last.value, last.items)
 	}
 	r.states = next
 	return nil

@@ -15,12 +15,13 @@ type SavedCalls struct {
 	calls    *Calls
 	answered map[*key]int // the latest turn that was answered before the backup began
 	values   map[*key]value
+	items    map[*key]items
 	ended    time.Duration
 }
 
 // BeginBackup notes what a backup must contain that begins now.
 func (c *Calls) BeginBackup() *SavedCalls {
-	s := &SavedCalls{calls: c, answered: map[*key]int{}, values: map[*key]value{}}
+	s := &SavedCalls{calls: c, answered: map[*key]int{}, values: map[*key]value{}, items: map[*key]items{}}
 	for _, k := range c.keys {
 		s.answered[k] = k.answered
 	}
@@ -31,6 +32,11 @@ func (c *Calls) BeginBackup() *SavedCalls {
 func (s *SavedCalls) Add(saved durable.State) error {
 	s.ended = s.calls.world.Now()
 	for _, k := range s.calls.keys {
+		if found, err := savedItems(saved, k.name); err != nil {
+			return err
+		} else if found != (items{}) { // otherwise it may be in another partition
+			s.items[k] = found
+		}
 		if b := saved.Get(k.name); len(b) > 0 {
 			stored := &wrapperspb.BytesValue{}
 			if err := proto.Unmarshal(b, stored); err != nil {
@@ -42,7 +48,8 @@ func (s *SavedCalls) Add(saved durable.State) error {
 	return nil
 }
 
-// statesOf returns the states with the saved value that a key may have had during the backup.
+// statesOf returns the states with the saved value and items that a
+// key may have had during the backup.
 func (s *SavedCalls) statesOf(k *key) []state {
 	var during, fitting []state
 	if s.answered[k] == 0 {
@@ -54,7 +61,7 @@ func (s *SavedCalls) statesOf(k *key) []state {
 		}
 	}
 	for _, one := range during {
-		if one.value == s.values[k] {
+		if one.value == s.values[k] && one.items == s.items[k] {
 			fitting = addState(fitting, one)
 		}
 	}
@@ -65,7 +72,7 @@ func (s *SavedCalls) statesOf(k *key) []state {
 func (s *SavedCalls) Check() {
 	for _, k := range s.calls.keys {
 		if len(s.statesOf(k)) == 0 {
-			s.calls.fail(k, violated("backup: whole", s.ended, "it has %v, and turn %d was answered before", s.values[k], s.answered[k]))
+			s.calls.fail(k, violated("backup: whole", s.ended, "it has %v with %v, and turn %d was answered before", s.values[k], s.items[k], s.answered[k]))
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-// Since feature level 3, counters also send messages, run an activity and publish events.
+// Since feature level 3, counters also send messages, run an activity, publish events and keep items.
 func init() {
 	kinds[0] = ringactor.Durable(counters.Name, countWithEffects,
 		ringactor.Activity(work, ringactor.AttemptTimeout(24*time.Hour), ringactor.Concurrency(1024)))
@@ -27,6 +27,7 @@ func init() {
 		"unlock":   func(request) proto.Message { return &Unlock{} },
 		"start":    func(request) proto.Message { return &Start{} },
 		"schedule": func(request) proto.Message { return &Schedule{} },
+		"append":   func(r request) proto.Message { return &Append{Amount: r.Amount} },
 		"announce": func(r request) proto.Message { return &Announce{Value: r.Amount} },
 	} {
 		routes[name] = func(ctx context.Context, n *node.Node, r request) (number, error) {
@@ -69,6 +70,8 @@ func countWithEffects(t *ringactor.Turn, counter number, message proto.Message) 
 	case *Schedule:
 		t.Every("often", tickInterval, wrapperspb.Int64(1))
 		t.Cron("yearly", "@yearly", wrapperspb.Int64(0))
+	case *Append:
+		return counter, appendSteps(t, counter, m.GetAmount())
 	case *Announce:
 		t.Publish(m)
 	default:

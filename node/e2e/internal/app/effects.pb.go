@@ -493,6 +493,51 @@ func (x *Announce) GetCursor() string {
 	return ""
 }
 
+// Append adds an amount to a counter, which keeps each step as an item.
+type Append struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Amount        int64                  `protobuf:"varint,1,opt,name=amount,proto3" json:"amount,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Append) Reset() {
+	*x = Append{}
+	mi := &file_node_e2e_internal_app_effects_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Append) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Append) ProtoMessage() {}
+
+func (x *Append) ProtoReflect() protoreflect.Message {
+	mi := &file_node_e2e_internal_app_effects_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Append.ProtoReflect.Descriptor instead.
+func (*Append) Descriptor() ([]byte, []int) {
+	return file_node_e2e_internal_app_effects_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Append) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
+	}
+	return 0
+}
+
 var File_node_e2e_internal_app_effects_proto protoreflect.FileDescriptor
 
 const file_node_e2e_internal_app_effects_proto_rawDesc = "" +
@@ -518,7 +563,9 @@ const file_node_e2e_internal_app_effects_proto_rawDesc = "" +
 	"\bSchedule\"8\n" +
 	"\bAnnounce\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x03R\x05value\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursorB?Z=github.com/hupe1980/rivven-cluster/node/e2e/internal/app;mainb\x06proto3"
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\" \n" +
+	"\x06Append\x12\x16\n" +
+	"\x06amount\x18\x01 \x01(\x03R\x06amountB?Z=github.com/hupe1980/rivven-cluster/node/e2e/internal/app;mainb\x06proto3"
 
 var (
 	file_node_e2e_internal_app_effects_proto_rawDescOnce sync.Once
@@ -532,7 +579,7 @@ func file_node_e2e_internal_app_effects_proto_rawDescGZIP() []byte {
 	return file_node_e2e_internal_app_effects_proto_rawDescData
 }
 
-var file_node_e2e_internal_app_effects_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_node_e2e_internal_app_effects_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_node_e2e_internal_app_effects_proto_goTypes = []any{
 	(*Transfer)(nil), // 0: rivven.e2e.app.Transfer
 	(*Credit)(nil),   // 1: rivven.e2e.app.Credit
@@ -545,6 +592,7 @@ var file_node_e2e_internal_app_effects_proto_goTypes = []any{
 	(*Work)(nil),     // 8: rivven.e2e.app.Work
 	(*Schedule)(nil), // 9: rivven.e2e.app.Schedule
 	(*Announce)(nil), // 10: rivven.e2e.app.Announce
+	(*Append)(nil),   // 11: rivven.e2e.app.Append
 }
 var file_node_e2e_internal_app_effects_proto_depIdxs = []int32{
 	5, // 0: rivven.e2e.app.Post.parcel:type_name -> rivven.e2e.app.Parcel
@@ -566,7 +614,7 @@ func file_node_e2e_internal_app_effects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_e2e_internal_app_effects_proto_rawDesc), len(file_node_e2e_internal_app_effects_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
