@@ -56,10 +56,11 @@ func (r *Replica) allowance(head State) allowance {
 	return allowance{budget: *budget, pending: head.bytes() - applied.bytes()}
 }
 
-// onlyDeletes reports whether a turn changes a state while the disk has no room for any change.
+// onlyDeletes reports whether a turn changes a state or items while the disk has no room for any
+// change.
 func (a allowance) onlyDeletes(e effect) bool {
 	disk, ok := a.budget.(interface{ NoRoom() bool })
-	return ok && disk.NoRoom() && !bytes.Equal(e.before, e.after)
+	return ok && disk.NoRoom() && (!bytes.Equal(e.before, e.after) || len(e.draft.Changes()) > 0)
 }
 
 // effect is what one turn is about to change.

@@ -141,6 +141,22 @@ func TestOnlyMoreItemsAreRefusedAtTheBudget(t *testing.T) {
 	}
 }
 
+// fullDisk is the budget of a node whose checkpoints find no room.
+type fullDisk struct{ room }
+
+func (fullDisk) NoRoom() bool { return true }
+
+func TestAFullDiskOnlyLetsItemsBeDeleted(t *testing.T) {
+	d := inMemory(t)
+	d.commit("a", appending(2, 1))
+	b := newItemBatch(d.state)
+	b.allowance.budget = fullDisk{}
+	replaced := b.turn("a", func(t *Turn) { ItemsOf(t).Put(lines, collections.NameOf(0), []byte("abc")) })
+	if cleared := b.turn("a", clearing); !overBudget(&Reply{Failed: replaced}) || cleared != nil {
+		t.Errorf("a value of the same size gets %v, and a clear %v", replaced, cleared)
+	}
+}
+
 func TestClearedItemsLeaveInBoundedStepsUnderAnyLoad(t *testing.T) {
 	d := inMemory(t)
 	d.commit("a", appending(5000, 1))

@@ -29,8 +29,8 @@ func (a kindCommands) pending(o *command.Connection) *cobra.Command {
 		Long: `List the reminders, open messages, activities and dead letters of a durable
 kind, with their last errors. "-o json" has the whole messages.
 
-One is stuck if it is a dead letter, has failed, waits for a message that
-has failed, or has been in the outbox for a minute.`,
+Each is stuck if it is a dead letter, has failed, waits for a message that has
+failed, or has been in the outbox for a minute.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			all, progress := client.PendingPage{Pending: []client.Pending{}}, a.progress("result")
 			defer progress.end()
