@@ -194,6 +194,7 @@ function keyPane(kind, { name, answer, error, items }) {
     answer.state && payload(answer.state, 2),
     answer.collections.length > 0 && collectionTable(answer.collections, items?.collection),
     items && itemPage(items),
+    answer.collections.length > 0 && answer.pending.length > 0 && h("p", { class: "quiet" }, "Pending"),
     pendingList(kind, answer.pending, false),
     answer.next && h("p", { class: "quiet" }, "More may be pending: run ", command(`rivven-node kinds pending ${kind} --key KEY --limit 0`)),
   ];
