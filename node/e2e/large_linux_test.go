@@ -225,8 +225,7 @@ func (c *largeCluster) measure(b *testing.B, filled, keys int) {
 	c.do("read", largeJob{Keys: keys, Count: largeUpdates / 10, Callers: 64})
 }
 
-// BenchmarkLargeState grows one cluster to each size of -e2e.keys. Run it with -v -benchtime 1x.
-func BenchmarkLargeState(b *testing.B) {
+func startLarge(b *testing.B) *largeCluster {
 	c := &largeCluster{cluster: newCluster(b, 3), ports: freePorts(b, 3)}
 	c.app = filepath.Join(c.dir, "large")
 	if _, err := stdoutOf("go", "build", "-o", c.app, "github.com/hupe1980/rivven-cluster/node/e2e/internal/large"); err != nil {
@@ -236,6 +235,29 @@ func BenchmarkLargeState(b *testing.B) {
 		c.start(m)
 	}
 	c.waitForAll()
+	return c
+}
+
+// BenchmarkLargeKey appends lines of 100 bytes to a key, before and after it has a million.
+func BenchmarkLargeKey(b *testing.B) {
+	const appends = 10_000
+	c := startLarge(b)
+	measure := func(name string) {
+		written, cpu := c.cost()
+		times := c.do("append", largeJob{Keys: 1, Count: appends, Callers: 1})
+		writtenAfter, cpuAfter := c.cost()
+		b.Logf("%s key: an append takes %v, %.0f µs of processor time on all nodes, and writes %.0f bytes on each",
+			name, times[0], (cpuAfter-cpu)/appends, (writtenAfter-written)/appends/3)
+	}
+	measure("empty")
+	c.do("append", largeJob{Keys: 1000, Count: 1000, Callers: 4})
+	measure("large")
+	c.noPanics()
+}
+
+// BenchmarkLargeState grows one cluster to each size of -e2e.keys. Run it with -v -benchtime 1x.
+func BenchmarkLargeState(b *testing.B) {
+	c := startLarge(b)
 	filled := 0
 	for size := range strings.SplitSeq(*largeKeys, ",") {
 		keys, err := strconv.Atoi(size)

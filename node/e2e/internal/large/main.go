@@ -1,5 +1,5 @@
 // Large is the application of the benchmark of states that are larger than memory. It runs a node
-// with a kind of values of 1 KiB, and makes the requests that its routes ask for.
+// with a kind of values of 1 KiB and one of items, and makes the requests that its routes ask for.
 package main
 
 import (
@@ -31,7 +31,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-const valueBytes = 1024
+const (
+	valueBytes = 1024
+	lineBytes  = 100
+)
 
 var values = ringactor.Durable("value", handle)
 
@@ -47,6 +50,21 @@ func handle(_ *ringactor.Turn, value *wrapperspb.BytesValue, message proto.Messa
 	}
 	return before, nil
 }
+
+var lines = ringactor.Items[uint64, *wrapperspb.BytesValue]("lines")
+
+// logs appends as many lines to a key as the message says.
+var logs = ringactor.Durable("log", func(t *ringactor.Turn, count *wrapperspb.UInt64Value, message proto.Message) (proto.Message, error) {
+	m, ok := message.(*wrapperspb.Int64Value)
+	if !ok {
+		return nil, ringactor.Unhandled(message)
+	}
+	for range m.GetValue() {
+		count.Value++
+		lines.Put(t, count.GetValue(), wrapperspb.Bytes(noise(count.GetValue(), lineBytes)))
+	}
+	return count, nil
+}, ringactor.Partitions(1))
 
 func noise(seed uint64, size int) []byte {
 	data, source := make([]byte, 0, size+8), rand.NewPCG(seed, 0)
@@ -87,6 +105,10 @@ func toRandomKey(message func() proto.Message) request {
 var routes = map[string]request{
 	"fill": func(ctx context.Context, n *node.Node, j job, i int) error {
 		_, err := ask(ctx, n, j.First+i, wrapperspb.UInt64(rand.Uint64()))
+		return err
+	},
+	"append": func(ctx context.Context, n *node.Node, j job, _ int) error { // Keys is the number of lines
+		_, err := ringactor.Request[*wrapperspb.UInt64Value](ctx, n, logs, "log", wrapperspb.Int64(int64(j.Keys)))
 		return err
 	},
 	"update": toRandomKey(func() proto.Message { return wrapperspb.UInt64(rand.Uint64()) }),
@@ -153,7 +175,7 @@ func run() error {
 	if err = errors.Join(err, logErr); err != nil {
 		return err
 	}
-	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(values), node.WithLogger(logger))
+	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(values, logs), node.WithLogger(logger))
 	if err != nil {
 		return err
 	}
