@@ -1,0 +1,52 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// Released data contains these kinds. Never change them.
+var (
+	clerks = ringactor.Actors("clerk", actor.PropsFromFunc(clerk), ringactor.Partitions(2))
+	notary = ringactor.Singleton("notary", actor.PropsFromFunc(tellToken))
+)
+
+func init() {
+	kinds = append(kinds, clerks, notary)
+	routes["clerk"] = func(ctx context.Context, n *node.Node, r request) (number, error) {
+		return ringactor.Request[number](ctx, n, clerks, r.Key, wrapperspb.String(fmt.Sprintln(r.ID, r.Amount)))
+	}
+	routes["notary"] = func(ctx context.Context, n *node.Node, _ request) (number, error) {
+		return ringactor.Request[number](ctx, n, notary, "", wrapperspb.String(""))
+	}
+}
+
+// clerk passes a request on to the counter of its key.
+func clerk(ctx actor.Context) {
+	m, ok := ctx.Message().(*wrapperspb.StringValue)
+	if !ok {
+		return
+	}
+	var r request
+	if _, err := fmt.Sscan(m.GetValue(), &r.ID, &r.Amount); err != nil {
+		ctx.Respond(err)
+		return
+	}
+	call := &ringactor.Call{Message: wrapperspb.Int64(r.Amount)}
+	if r.ID != 0 {
+		call.ID = fmt.Sprint(r.ID)
+	}
+	ctx.RequestWithCustomSender(counters.PID(ringactor.IdentityOf(ctx).Key), call, ctx.Sender())
+}
+
+func tellToken(ctx actor.Context) {
+	if _, ok := ctx.Message().(*wrapperspb.StringValue); ok {
+		ctx.Respond(wrapperspb.Int64(int64(ringactor.IdentityOf(ctx).Token))) //nolint:gosec // below 2^53
+	}
+}
