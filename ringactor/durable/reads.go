@@ -53,16 +53,30 @@ func (s *server) confirmReads(ctx actor.Context) {
 			s.restart(ctx, err, retryDelay)
 			return
 		}
-		s.reads.asking = false
-		s.reads.confirmed = append(s.reads.confirmed, s.reads.asked...)
-		s.reads.asked = nil
-		s.answerReads(ctx)
-		s.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
-		s.confirmReads(ctx)
-		if s.head.effects != nil { // so are jobs whose item has ended
-			s.advance(ctx)
-		}
+		ctx.Send(ctx.Self(), &readsConfirmed{resets})
 	})
+}
+
+// readsConfirmed is the server's message to itself. The answer to an ask overtakes the messages in
+// the mailbox, and this one comes after the announcement of another leader.
+type readsConfirmed struct{ resets uint64 }
+
+// IgnoreDeadLetterLogging keeps protoactor quiet about a server that has just stopped.
+func (*readsConfirmed) IgnoreDeadLetterLogging() {}
+
+func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
+	if m.resets != s.resets {
+		return
+	}
+	s.reads.asking = false
+	s.reads.confirmed = append(s.reads.confirmed, s.reads.asked...)
+	s.reads.asked = nil
+	s.answerReads(ctx)
+	s.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
+	s.confirmReads(ctx)
+	if s.head.effects != nil { // so are jobs whose item has ended
+		s.advance(ctx)
+	}
 }
 
 // answerReads answers confirmed reads whose entries have been applied.

@@ -156,6 +156,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.node = m.GetSelf().GetNodeId()
 	case *consensus.LeaderChanged:
 		s.onLeaderChanged(ctx, m)
+	case *readsConfirmed:
+		s.onReadsConfirmed(ctx, m)
 	case *retry:
 		if m.resets == s.resets {
 			s.begin(ctx)

@@ -30,6 +30,7 @@ type solo struct {
 	router  *actor.PID
 
 	stalled bool          // proposals don't commit, while reads work
+	deposed bool          // another leader confirms the next read
 	held    []func()      // commit them
 	worked  time.Duration // what a handler has added to the server's Env.Boot
 
@@ -92,6 +93,9 @@ func (s *solo) serveGroup(ctx actor.Context) {
 	case *consensus.Query:
 		ctx.Respond(&consensus.Answer{Result: consensus.Pack(&Info{})})
 	case *consensus.ReadIndex:
+		if s.deposed {
+			ctx.Send(s.server, &consensus.LeaderChanged{Term: 2, Leader: &consensus.Peer{NodeId: 2}})
+		}
 		ctx.Respond(&consensus.ReadIndexed{})
 	case *consensus.Propose:
 		s.held = append(s.held, func() { s.system.Root.Send(from, s.apply(m)) })
@@ -163,6 +167,19 @@ func (s *solo) addWithIDs(n int) *Reply {
 }
 
 // BenchmarkServer measures batches of 16 requests, without Raft and the network.
+// A server that was busy finds the new leader and the read index in its mailbox together.
+func TestDeposedLeaderAnswersNoRead(t *testing.T) {
+	s := newSolo(t, Config{Handler: add})
+	s.expect("k", "", 1, 1)
+	s.expect("k", "", 0, 1)
+	clear(s.replies)
+	s.deposed = true
+	s.send(s.request("k", "", wrapperspb.Int64(0)))
+	if s.RunFor(100 * ms); len(s.replies) > 0 {
+		t.Fatalf("it answers %v, which the new leader may have changed", s.replies)
+	}
+}
+
 func BenchmarkServer(b *testing.B) {
 	for amount, name := range []string{"reads", "writes"} {
 		b.Run(name, func(b *testing.B) {
