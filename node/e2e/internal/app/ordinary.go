@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -20,10 +21,20 @@ var (
 func init() {
 	kinds = append(kinds, clerks, notary)
 	routes["clerk"] = func(ctx context.Context, n *node.Node, r request) (number, error) {
-		return ringactor.Request[number](ctx, n, clerks, r.Key, wrapperspb.String(fmt.Sprintln(r.ID, r.Amount)))
+		return askOrdinary(ctx, n, clerks, r.Key, fmt.Sprintln(r.ID, r.Amount), r.ID != 0 || r.Amount == 0)
 	}
 	routes["notary"] = func(ctx context.Context, n *node.Node, _ request) (number, error) {
-		return ringactor.Request[number](ctx, n, notary, "", wrapperspb.String(""))
+		return askOrdinary(ctx, n, notary, "", "", true)
+	}
+}
+
+// askOrdinary repeats an idempotent request whose actor has moved meanwhile.
+func askOrdinary(ctx context.Context, n *node.Node, kind ringactor.Kind, key, text string, idempotent bool) (number, error) {
+	for {
+		answer, err := ringactor.Request[number](ctx, n, kind, key, wrapperspb.String(text))
+		if !idempotent || !errors.Is(err, ringactor.ErrUnknownOutcome) || ctx.Err() != nil {
+			return answer, err
+		}
 	}
 }
 
