@@ -69,7 +69,11 @@ func aimAtLeases(s *testkit.Scenario) {
 		setup(w)
 		r := w.Rand("outages")
 		for at := 1500 * time.Millisecond; at+outageLength < end; at += outageLength + 500*time.Millisecond {
-			w.After(at, func() { outage(w, r) })
+			if r.IntN(3) == 0 {
+				w.After(at, func() { lateAnswers(w, r) })
+			} else {
+				w.After(at, func() { outage(w, r) })
+			}
 		}
 	}
 }
@@ -93,6 +97,19 @@ func outage(w *testkit.World, r *rand.Rand) {
 		}
 	}
 	victim.Pause(time.Duration(600+r.IntN(1800)) * time.Millisecond)
+}
+
+// lateAnswers cuts a follower off just after it has got the delayed answers to its keep-alives.
+func lateAnswers(w *testkit.World, r *rand.Rand) {
+	const delay = 300 * time.Millisecond
+	leader, _ := w.Leader()
+	victim := w.NodesWithout(leader)[r.IntN(2)]
+	victim.Skew(-10_000)
+	for _, n := range w.NodesWithout(victim) {
+		n.Skew(10_000)
+		w.Net().StallStreams(n.ID(), victim.ID(), delay)
+		w.After(delay+10*time.Millisecond, func() { w.Net().CutFor(victim.ID(), n.ID(), outageLength-delay) })
+	}
 }
 
 // coordination is the app of one seed, and what it has seen.
