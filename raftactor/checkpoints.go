@@ -129,7 +129,7 @@ func (s *snapshotter) holdsEntries() bool {
 	if s.budget.account.NoRoom() { // deletes must get through
 		factor = 8
 	}
-	return u.OnDisk && (s.budget.account.MustWait() || int(u.Changes) >= factor*checkpointChanges) &&
+	return u.OnDisk && (s.budget.account.MustWait() || u.Changes >= factor*checkpointChanges) &&
 		(s.applied > s.snapshotIndex() || s.taking || s.settling) && s.writes.installing() == 0
 }
 

@@ -90,6 +90,16 @@ func (g *group) Receive(ctx actor.Context) {
 	})
 }
 
+func (g *group) restarting(ctx actor.Context) {
+	g.stop(ctx, consensus.CodeDropped)
+	g.leadership.publishNoLeader(ctx)
+}
+
+func (g *group) confirmMembers(m *ConfirmMembers) {
+	g.confirmedMembers = m.Peers
+	g.senders.roster.Confirm(m.Peers)
+}
+
 // dispatch shows every message that a group handles, and which part handles it.
 func (g *group) dispatch(ctx actor.Context, r request) {
 	switch m := r.message.(type) {
@@ -99,8 +109,7 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	case *actor.Stopping:
 		g.stop(ctx, consensus.CodeShuttingDown)
 	case *actor.Restarting:
-		g.stop(ctx, consensus.CodeDropped)
-		g.leadership.publishNoLeader(ctx)
+		g.restarting(ctx)
 	case *actor.Terminated:
 		g.events.remove(m.Who)
 	case *actor.DeadLetterResponse:
@@ -155,8 +164,7 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	case *ReportConflict:
 		g.markConflict(ctx)
 	case *ConfirmMembers:
-		g.confirmedMembers = m.Peers
-		g.senders.roster.Confirm(m.Peers)
+		g.confirmMembers(m)
 	case *consensus.Subscribe:
 		g.subscribe(ctx, r.from, m)
 	case *consensus.Propose:

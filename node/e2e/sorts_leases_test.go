@@ -64,7 +64,7 @@ func checkLease(ctx context.Context, c *appCluster, i item) error {
 		return err
 	}
 	if !errors.Is(alive, client.CodeLeaseEnded) || !errors.Is(held, coord.ErrConditionFailed) || !errors.Is(stored, coord.ErrNotFound) {
-		return fmt.Errorf("after a restore: the keep-alive says %v, the token %v, the key %v", alive, held, stored)
+		return fmt.Errorf("after a restore: the keep-alive says %w, the token %w, the key %w", alive, held, stored)
 	}
 	lease, err := api.Lease(ctx, time.Hour, i.key)
 	if err != nil {

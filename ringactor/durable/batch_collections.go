@@ -46,7 +46,8 @@ func (b *batch) readCollection(m *effects.ReadCollection) (*effects.CollectionVi
 		return nil, failedf(partition.CodeNotFound, "key %.100q has no items %.100q", m.GetKey(), m.GetCollection())
 	}
 	var after string
-	if ok := true; m.GetAfter() != "" {
+	if m.GetAfter() != "" {
+		var ok bool
 		if after, ok = collections.ParseText(m.GetAfter(), c.GetNumbered()); !ok {
 			return nil, failedf(partition.CodeInvalid, "after is %.50q, and the names of these items are numbers", m.GetAfter())
 		}
