@@ -64,6 +64,7 @@ func (s *Store) Open(name string, wake func()) (*Handle, error) {
 	if g.err() != nil {
 		_ = g.close() // it is read again, because the fault may have passed
 	}
+	g.unsettled = false
 	h := &Handle{group: g, wake: wake}
 	g.owner.Store(h)
 	return h, nil
@@ -182,7 +183,7 @@ func (c *Commit) Write(at logstore.SnapshotRef) (logstore.SnapshotRef, error) {
 			err = g.write(c)
 		}
 		if err == nil {
-			c.written = g.last.Records
+			c.written, g.unsettled = g.last.Records, true
 			g.store.meter.checkpoints.Add(1)
 		}
 		return err
@@ -191,8 +192,9 @@ func (c *Commit) Write(at logstore.SnapshotRef) (logstore.SnapshotRef, error) {
 
 // Settle returns the version that Write has made. If that is nil, it never makes one.
 func (c *Commit) Settle() (written *stored.Version) {
-	_ = c.handle.locked(func(*group) error { // a handle that has ended writes nothing
+	_ = c.handle.locked(func(g *group) error { // a handle that has ended writes nothing
 		c.settled, written = true, c.written
+		g.unsettled = false
 		return nil
 	})
 	return written

@@ -164,13 +164,14 @@ type group struct {
 	owner  atomic.Pointer[Handle]
 	damage atomic.Pointer[logstore.DamageError]
 
-	mu       sync.Mutex
-	ended    bool        // it is no longer in the store
-	file     File        // nil if it is not open, or there is none
-	last     *Checkpoint // of the file
-	previous *stored.Version
-	pins     []*pin
-	upkeep   upkeep
+	mu        sync.Mutex
+	ended     bool        // it is no longer in the store
+	file      File        // nil if it is not open, or there is none
+	last      *Checkpoint // of the file
+	previous  *stored.Version
+	unsettled bool // the machine still reads previous
+	pins      []*pin
+	upkeep    upkeep
 }
 
 func (g *group) wakeOwner() {
@@ -247,6 +248,7 @@ func (g *group) close() (err error) {
 		err = g.file.Close()
 	}
 	g.file, g.last, g.previous, g.upkeep = nil, nil, nil, upkeep{}
+	g.unsettled = false
 	g.damage.Store(nil)
 	return err
 }

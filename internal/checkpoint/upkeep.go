@@ -159,7 +159,7 @@ func (g *group) copyPart(now time.Duration) (done bool) {
 	switch {
 	case next.bytes > 0 && next.writeTo(u.copy) != nil:
 		g.abandonCopy()
-	case !complete || len(g.pins) > 0:
+	case !complete || len(g.pins) > 0 || g.unsettled:
 		return false
 	default:
 		g.switchToCopy(now)
