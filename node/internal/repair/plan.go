@@ -112,13 +112,25 @@ func (p *Plan) judge(of *metadata.KindPartition, holders []Holder) {
 	}
 	switch best := slices.IndexFunc(holders, func(h Holder) bool { return !h.Copy.GetUnreadable() }); {
 	case len(working) == len(holders) && p.canBeCreated(of):
-	case len(working) > 0 && len(working[0].Copy.GetVoters()) == 0:
+	case len(working) > 0 && len(working[0].Copy.GetVoters()) == 0, p.mayRegainQuorum(holders, working):
 		p.Undecided = append(p.Undecided, of)
 	case best >= 0:
 		p.Lost = append(p.Lost, Lost{Partition: of, Best: holders[best]})
 	default:
 		p.Lost = append(p.Lost, Lost{Partition: of, Best: p.hostOf(of)})
 	}
+}
+
+// mayRegainQuorum reports whether a leader has a majority once it has sent its state to the running
+// voters without one. What it commits then would not be in the copy.
+func (p *Plan) mayRegainQuorum(holders, working []Holder) bool {
+	running := slices.Clone(working)
+	for _, node := range slices.Sorted(maps.Keys(p.survey.replicas)) {
+		if !slices.ContainsFunc(holders, func(h Holder) bool { return h.Node == node }) {
+			running = append(running, Holder{Node: node, Replica: p.survey.replicas[node]})
+		}
+	}
+	return slices.ContainsFunc(working, func(h Holder) bool { return h.Copy.GetLeads() && hasQuorum(h.Copy, running) })
 }
 
 // hasQuorum reports whether the working replicas are a majority of the voters that a copy knows, in
