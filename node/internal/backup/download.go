@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -43,6 +44,8 @@ func (d *download) accept(chunk *Chunk) error {
 		return err
 	case ref.Index < d.group.index:
 		return fmt.Errorf("its snapshot has index %d, but %d is acknowledged", ref.Index, d.group.index)
+	case d.ref == nil && d.snapshot != nil && !bytes.Equal(chunk.GetSnapshot(), d.snapshot):
+		return errors.New("it no longer has the snapshot of the cut")
 	case d.ref != nil && (ref.Size != d.ref.Size || ref.Checksum != d.ref.Checksum):
 		return errors.New("it sent a part of another snapshot")
 	case size > ref.Size-d.offset || size == 0 && ref.Size > 0:
