@@ -54,8 +54,18 @@ func (v *View) unreported() string {
 	return ""
 }
 
-// uncreated names a kind that a node waits for.
+// uncreated names a kind that a node waits for. During an upgrade it names none, because a kind may
+// need the new feature level, and the operator would wait for it before the next node.
 func (v *View) uncreated() string {
+	levels := map[uint32]bool{}
+	for _, n := range v.nodes {
+		if level := n.record.GetFeatureLevel(); level > 0 {
+			levels[level] = true
+		}
+	}
+	if len(levels) > 1 {
+		return ""
+	}
 	exists := map[string]bool{}
 	for _, k := range v.Kinds {
 		exists[k.GetKind().GetName()] = true
