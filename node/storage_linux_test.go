@@ -37,6 +37,17 @@ var files = ringactor.Durable("file", func(t *ringactor.Turn, file *wrapperspb.B
 	return before, nil
 }, ringactor.Partitions(4), ringactor.Replicas(1))
 
+// mountSmallDisk gives the first node a file system of its own, and returns its data directory.
+func (f *fleet) mountSmallDisk(bytes int) string {
+	dir := f.dataDir(0)
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", bytes)); err != nil {
+		f.t.Skipf("mounting a small file system needs root: %v", err)
+	}
+	f.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+	f.certify(1, dir)
+	return dir
+}
+
 // smallDisk is a node whose budget for state is larger than its disk.
 type smallDisk struct {
 	*node.Node
@@ -47,12 +58,7 @@ type smallDisk struct {
 func startOnSmallDisk(t *testing.T) smallDisk {
 	await.Long(t)
 	f := newFleet(t, 1)
-	dir := f.dataDir(0)
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", smallDiskBytes)); err != nil {
-		t.Skipf("mounting a small file system needs root: %v", err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
-	f.certify(1, dir)
+	dir := f.mountSmallDisk(smallDiskBytes)
 	cfg := f.config(0)
 	cfg.Budget.StateMiB = 1024
 	n, err := f.tryStart(cfg, node.WithKinds(files))
