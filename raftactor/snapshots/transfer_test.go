@@ -211,7 +211,7 @@ func TestTransferStaysWithinTheWindow(t *testing.T) {
 }
 
 func TestTransferShowsItsProgress(t *testing.T) {
-	net := newTestNetwork(t, Config{ChunkBytes: 1000, WindowChunks: 1}, "a", "b")
+	net := newTestNetwork(t, Config{ChunkBytes: minChunk, WindowChunks: 1}, "a", "b")
 	a := net.nodes["a"]
 	var percent atomic.Uint32
 	var seen []uint32
@@ -221,7 +221,7 @@ func TestTransferShowsItsProgress(t *testing.T) {
 		}
 		return msg
 	}
-	a.probe.Request(a.pid, &Send{Ref: a.save(t, 10, testData(4000)), To: actor.NewPID("b", actors.NameSnapshots), Percent: &percent})
+	a.probe.Request(a.pid, &Send{Ref: a.save(t, 10, testData(4*minChunk)), To: actor.NewPID("b", actors.NameSnapshots), Percent: &percent})
 	net.advance(time.Millisecond)
 	if want := []uint32{0, 25, 50, 75}; !slices.Equal(seen, want) {
 		t.Fatalf("got %v, want %v", seen, want)
