@@ -89,7 +89,7 @@ func TestRepairWithoutASurvivor(t *testing.T) {
 	c.has(saved, later)
 }
 
-// untilReplicasAreDeleted waits until no copy is set aside, and each partition has one replica.
+// untilReplicasAreDeleted waits until no copy is set aside, and each partition has the wanted replicas alone.
 func (c *appCluster) untilReplicasAreDeleted() {
 	c.until("the other copies are deleted", patience, func(ctx context.Context) error {
 		plan, err := c.api.PlanRepair(ctx, client.RepairOptions{})
@@ -105,7 +105,7 @@ func (c *appCluster) untilReplicasAreDeleted() {
 			surplus += m.metric(ctx, "rivven_raft_hosted_groups")
 		}
 		for _, k := range kinds.Kinds {
-			surplus -= float64(k.Partitions)
+			surplus -= float64(k.Partitions * k.ReplicationFactor)
 		}
 		if surplus != 0 {
 			return fmt.Errorf("%v copies too many", surplus)
