@@ -143,6 +143,8 @@ var testsOf = map[string][]string{
 	"node/coord":           {"node"},                                                                       // its example runs an app
 	"testkit/world":        {"actors/live"},                                                                // their tasks wait in it
 	"ringactor/observer":   {"node"},                                                                       // they observe whole clusters that the test kit simulates
+
+	"internal/checkpoint/statefile": {"golang.org/x/sys/unix"}, // they look at the cache of the system
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.

@@ -36,11 +36,21 @@ type file struct {
 	scrubbed   totals // of the records before it
 }
 
-func (f *file) open() (err error) {
-	if f.data, err = os.Open(f.path); err != nil {
+func (f *file) open() error {
+	if err := f.openData(); err != nil {
 		return err
 	}
 	return f.readCommit()
+}
+
+// openData opens the file for reading, without the system's readahead. Pages that follow each other
+// in the file rarely do so in the tree. And Linux caches what it reads ahead in large units, each of
+// which is dirty as a whole once a checkpoint writes one page of it.
+func (f *file) openData() (err error) {
+	if f.data, err = os.Open(f.path); err == nil {
+		filesystem.NoReadahead(f.data)
+	}
+	return err
 }
 
 func (f *file) readCommit() error {
@@ -100,7 +110,7 @@ func (f *file) Publish() error {
 	}
 	f.path, f.number = path, number
 	d.setNumber(f.group, number)
-	if f.data, err = os.Open(path); err != nil {
+	if err := f.openData(); err != nil {
 		return err
 	}
 	for dir, i := d.dir, 0; i < 3 && err == nil; dir, i = filepath.Dir(dir), i+1 { // two may be new

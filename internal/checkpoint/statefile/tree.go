@@ -15,6 +15,9 @@ import (
 // maxHeight is more than any tree has: a branch has at least two children.
 const maxHeight = 48
 
+// prefetchAfter is how many leaves of a branch a walk reads before it asks for all the others.
+const prefetchAfter = 3
+
 // tree is the [stored.Tree] of one commit.
 //
 // No search can miss a record or return another one, whichever bytes are damaged. Each page is laid
@@ -133,6 +136,9 @@ func (t *tree) walk(page boltfile.Page, height int, from string, how access, vis
 		first--
 	}
 	for i := first; i < page.Len(); i++ {
+		if height == 1 && i == first+prefetchAfter {
+			t.prefetch(page, i)
+		}
 		child, err := t.child(page, i, height-1, how)
 		if err != nil {
 			return false, err
@@ -142,6 +148,17 @@ func (t *tree) walk(page boltfile.Page, height int, from string, how access, vis
 		}
 	}
 	return true, nil
+}
+
+// prefetch lets the system read the children of a branch from one on, in the background.
+func (t *tree) prefetch(branch boltfile.Page, i int) {
+	for i < branch.Len() {
+		first, pages := branch.Child(i), uint64(1)
+		for i++; i < branch.Len() && branch.Child(i) == first+pages; i++ {
+			pages++
+		}
+		filesystem.Prefetch(t.file.data, int64(first)*boltfile.PageSize, int64(pages)*boltfile.PageSize)
+	}
 }
 
 // walkAll visits keys and stored values until visit ends that, at stored.Highest at the latest.
