@@ -110,6 +110,15 @@ func (c *largeCluster) cost() (written, cpu float64) {
 	return written, cpu
 }
 
+// passed returns the bytes that all nodes have passed to write calls. What they have written is
+// more if the system writes whole pages, or larger units, for a part of one.
+func (c *largeCluster) passed() (bytes float64) {
+	for _, m := range c.members {
+		bytes += m.procField("io", "wchar:", 0)
+	}
+	return bytes
+}
+
 func diskBytes(dir string) (bytes float64) {
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err == nil {
@@ -201,11 +210,12 @@ func (c *largeCluster) measure(b *testing.B, filled, keys int) {
 		j := largeJob{Keys: keys, Count: largeUpdates, Callers: 64}
 		c.do("update", largeJob{Keys: keys, Count: largeUpdates / 3, Callers: 64}) // it fills the caches
 		written, cpu := c.cost()
-		began := time.Now()
+		passed, began := c.passed(), time.Now()
 		times := c.do("update", j)
 		writtenAfter, cpuAfter := c.cost()
 		report(largeUpdates/time.Since(began).Seconds(), "updates/s")
 		report((writtenAfter-written)/largeUpdates/3, "bytes written for an update on each node")
+		report((c.passed()-passed)/largeUpdates/3, "bytes passed to write calls for an update on each node")
 		report((cpuAfter-cpu)/largeUpdates, "µs of processor time for an update on all nodes")
 		b.Logf("%d keys: an update takes %v, and %v at the 99th percentile", keys, times[0], times[1])
 	})

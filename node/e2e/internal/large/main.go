@@ -36,7 +36,7 @@ const (
 	lineBytes  = 100
 )
 
-var values = ringactor.Durable("value", handle)
+var values = ringactor.Durable("value", handle, ringactor.Partitions(16))
 
 // handle makes a value from a seed, or only reads. It answers with the size of the value before.
 func handle(_ *ringactor.Turn, value *wrapperspb.BytesValue, message proto.Message) (proto.Message, error) {
