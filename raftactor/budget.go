@@ -99,6 +99,13 @@ func (a *accounting) stop() {
 	}
 }
 
+// abandon stops counting the appends of an instance that has ended.
+func (a *accounting) abandon() {
+	if a.account != nil {
+		a.account.Abandoned()
+	}
+}
+
 // recount takes the size of the log from the store. unsnapshotted is the size of the entries that
 // were applied after the snapshot.
 func (a *accounting) recount(unsnapshotted uint64) {

@@ -65,6 +65,8 @@ type Config struct {
 	MaxPending int
 	// MaxSizePerMsg, MaxInflightMsgs and MaxInflightBytes limit what is sent to one follower before it answers. MaxUncommittedSize limits the entries that wait
 	// for a quorum. Default 1 MiB, 256, 16 MiB and 64 MiB. What is in flight to a node must fit into the remote's queue of 64 MiB for appends.
+	// A follower drops appends while twice MaxInflightBytes wait for the disk in the groups that
+	// share its [Budget].
 	MaxSizePerMsg, MaxInflightBytes, MaxUncommittedSize uint64
 	MaxInflightMsgs                                     int
 	// RequestTimeout is the timeout of forwarded requests and of reads. Default 10 s.
@@ -144,6 +146,10 @@ func (c *Config) tick() time.Duration { return max(c.HeartbeatInterval/10, time.
 func (c *Config) heartbeatTicks() int { return int(c.HeartbeatInterval / c.tick()) }
 
 func (c *Config) electionTicks() int { return int(c.ElectionTimeoutMin / c.tick()) }
+
+// maxReceivedBytes limits the appends that wait for the disk in all groups of the node. One group
+// alone doesn't reach it.
+func (c *Config) maxReceivedBytes() uint64 { return 2 * c.MaxInflightBytes }
 
 // appendLimits keeps what a follower gets at once small beside the thresholds of snapshots, by which it limits its log.
 func (c *Config) appendLimits() outbox.Limits {

@@ -255,6 +255,7 @@ func (g *group) abandon(ctx actor.Context, code consensus.Code) {
 	g.changes.abandonHandover(ctx)
 	g.leadership.abandonTransfer(ctx)
 	g.snapshots.abandon(ctx, code)
+	g.budget.abandon()
 	for _, r := range g.waitingForStart {
 		g.fail(ctx, r.from, code, "this replica did not start")
 	}

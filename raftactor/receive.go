@@ -146,13 +146,20 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 	case raftpb.MsgAppResp:
 		if m.GetTerm() == g.view.Term {
 			g.appends.Answered(m)
+			g.snapshots.sends.Answered(m.GetFrom())
 		}
 		g.step(m)
+	case raftpb.MsgHeartbeatResp:
+		// RawNode repeats its probe with each of these until the snapshot is installed.
+		g.storage.OneEntry = g.snapshots.sends.Installing(m.GetFrom())
+		g.step(m)
+		g.storage.OneEntry = false
 	case raftpb.MsgApp:
-		if (g.diskFull || g.snapshots.throttles()) && len(m.GetEntries()) > 0 {
+		if !g.acceptsAppend(m) {
 			g.meter.Dropped.Add(1) // the leader sends them again
 			return
 		}
+		g.writes.receive(m)
 		if !g.view.Dirty && len(m.GetEntries()) == 0 && min(m.GetCommit(), m.GetIndex()) > g.view.Commit {
 			g.writes.notice = m.GetIndex()
 		}
@@ -161,4 +168,15 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 	default:
 		g.step(m)
 	}
+}
+
+// acceptsAppend reports whether the replica has room for an append of the leader.
+func (g *group) acceptsAppend(m *raftpb.Message) bool {
+	// A large snapshot takes long. While it is verified, RawNode would reject the append, and the
+	// leader would send another snapshot. While it is installed, all appends would stay in memory.
+	if g.snapshots.verifying != nil || g.writes.installing() != 0 {
+		return false
+	}
+	return len(m.GetEntries()) == 0 ||
+		!g.diskFull && !g.snapshots.throttles() && g.budget.account.MayReceive(g.cfg.maxReceivedBytes())
 }

@@ -31,6 +31,7 @@ type logWriter struct {
 	notice   uint64
 	hard     *raftpb.HardState // the last one that was written, or is being written
 	appended peers.Lag
+	received uint64 // bytes of the leader's appends since the last write
 
 	durableCommit uint64        // the commit index on disk
 	lastWritten   uint64        // in ticks
@@ -43,6 +44,8 @@ type logWrite struct {
 	token uint64 // 0: there was nothing to write, it only waits for the writes before it
 	done  bool
 	at    time.Duration // when it was sent to the store
+
+	received uint64 // bytes of the leader's appends that led to it
 
 	self    []*raftpb.Message  // responses to RawNode
 	one     [1]*raftpb.Message // the array of self, which mostly has one response
@@ -61,6 +64,18 @@ type logWrite struct {
 func (w *logWriter) reset() {
 	w.queue, w.hard, w.notice = nil, nil, 0
 	w.held = nil
+	w.received = 0
+}
+
+// receive counts an append of the leader until the next write is durable. Its entries share their
+// memory, so those that the log has already count, too.
+func (w *logWriter) receive(m *raftpb.Message) {
+	var bytes uint64
+	for _, e := range m.GetEntries() {
+		bytes += uint64(len(e.GetData()))
+	}
+	w.received += bytes
+	w.budget.account.Received(bytes)
 }
 
 func (w *logWriter) nextToken() uint64 {
@@ -79,6 +94,7 @@ func (w *logWriter) writingEntries() bool {
 func (w *logWriter) append(ctx actor.Context, m *raftpb.Message, votes []*raftpb.Message) {
 	a := &logWrite{entries: m.GetEntries()}
 	a.self = a.one[:0]
+	a.received, w.received = w.received, 0
 	var others []*raftpb.Message
 	for _, r := range m.GetResponses() {
 		switch {
@@ -118,6 +134,7 @@ func (w *logWriter) append(ctx actor.Context, m *raftpb.Message, votes []*raftpb
 	}
 	a.done = true
 	if len(a.self)+len(a.out) == 0 { // no message waits for it
+		w.budget.account.Stored(a.received)
 		return
 	}
 	w.enqueue(a)
@@ -196,6 +213,7 @@ func (w *logWriter) release(ctx actor.Context) {
 
 // complete moves the bounds of the log that RawNode sees, and delivers the messages that waited for the write: first those to RawNode itself.
 func (w *logWriter) complete(ctx actor.Context, a *logWrite) {
+	w.budget.account.Stored(a.received)
 	if a.last != 0 {
 		w.storage.Written(a.last, a.entries)
 		w.traces.Reached(traces.Append, a.last, w.view.Term)

@@ -65,7 +65,7 @@ func New(m actors.Metrics, group string) *Meters {
 	return &Meters{
 		Proposals:  counter("proposals_total", "Proposals that entered the log here."),
 		Busy:       counter("busy_total", "Requests refused because a queue or table was full."),
-		Dropped:    counter("messages_dropped_total", "Messages of peers dropped because the replica was not running, or its disk was full."),
+		Dropped:    counter("messages_dropped_total", "Messages of peers dropped because the replica was not running, was installing a snapshot, or its disk was full or behind."),
 		Reopened:   counter("reopened_total", "Times the replica started again after the log store refused a write."),
 		Snapshots:  counter("snapshots_total", "Snapshots taken."),
 		Sent:       counter("snapshots_sent_total", "Snapshots sent to followers."),

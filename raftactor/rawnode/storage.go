@@ -22,6 +22,8 @@ type Storage struct {
 	Hard *raftpb.HardState
 	// Failed is the error of a read that found damage. RawNode panics at it.
 	Failed error
+	// OneEntry makes Entries return only the first entry.
+	OneEntry bool
 
 	// RawNode mostly reads what was written last. The store has to take a lock and find the group for that.
 	tail           []*raftpb.Entry // the entries of the last write, until they are committed
@@ -88,6 +90,9 @@ func (s *Storage) fromTail(lo, hi, maxSize uint64) []*raftpb.Entry {
 
 // Entries returns entries [lo, hi) up to maxSize bytes, but at least one.
 func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	if s.OneEntry {
+		hi = min(hi, lo+1)
+	}
 	if entries := s.fromTail(lo, hi, maxSize); entries != nil {
 		return entries, nil
 	}

@@ -18,6 +18,8 @@ type Account struct {
 	noRoom  atomic.Bool // for the last checkpoint
 	waits   atomic.Bool
 
+	received atomic.Uint64 // its part of the ledger's
+
 	// The ledger's lock guards these.
 	log        share
 	unmeasured share
@@ -42,6 +44,7 @@ func (l *Ledger) Open(wake func()) *Account {
 // Close removes the account. Its sizes must not be set afterwards.
 func (a *Account) Close() {
 	a.SetState(0)
+	a.Abandoned()
 	a.ledger.update(func() {
 		a.ledger.logs.remove(&a.log)
 		a.ledger.unmeasured.remove(&a.unmeasured)
@@ -49,6 +52,28 @@ func (a *Account) Close() {
 		a.ledger.changes.remove(&a.changes)
 		a.ledger.waiting = slices.DeleteFunc(a.ledger.waiting, func(o *Account) bool { return o == a })
 	})
+}
+
+// Received counts appends of a leader, which are in memory until they are stored.
+func (a *Account) Received(bytes uint64) {
+	a.received.Add(bytes)
+	a.ledger.received.Add(bytes)
+}
+
+// Stored takes back what Received has counted.
+func (a *Account) Stored(bytes uint64) {
+	if bytes = min(bytes, a.received.Load()); bytes > 0 {
+		a.Received(-bytes)
+	}
+}
+
+// Abandoned takes back all that Received has counted.
+func (a *Account) Abandoned() { a.Stored(a.received.Load()) }
+
+// MayReceive reports whether the appends in the node's memory are below a limit. A replica that has
+// none may always receive one, so that the backlog of others doesn't stop its group.
+func (a *Account) MayReceive(limit uint64) bool {
+	return a.received.Load() == 0 || a.ledger.received.Load() < limit
 }
 
 // Appended adds entries to the log.

@@ -36,6 +36,8 @@ type Ledger struct {
 	refused      actors.Counter
 	requests     actors.Counter
 
+	received atomic.Uint64 // bytes of leaders' appends that are not durable yet
+
 	// These change under the lock and are read without it, for each message or request.
 	state     atomic.Uint64
 	memory    atomic.Uint64 // the part of state that is in memory
