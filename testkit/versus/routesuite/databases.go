@@ -68,10 +68,12 @@ func findProgram(name string) string {
 	return found[len(found)-1]
 }
 
-func (d database) version() string {
-	out, err := exec.Command(findProgram(d.programs[0]), "--version").Output()
+func (d database) version() string { return versionOf(d.programs[0]) }
+
+func versionOf(program string) string {
+	out, err := exec.Command(findProgram(program), "--version").Output()
 	if err != nil {
-		return d.programs[0] + " (version unknown)"
+		return program + " (version unknown)"
 	}
 	return strings.TrimSpace(string(out))
 }

@@ -7,6 +7,11 @@
 // the time at the first answer. In unavailable-after-cut it freezes that server instead, as if
 // its machine had fallen silent.
 //
+// In the cases http each server takes HTTP requests, and the callers send theirs to the servers in
+// turn, for one of 10,000 keys at random. Restate runs the same counter. NATS only puts a value,
+// without reading the old one. The answers must count each request once: as the numbers of the
+// keys, or as the revisions of the bucket. A round begins when the leaders are spread and stay.
+//
 // The cases request send the same to ordinary actors, which run the same code as the grains in memory. In
 // singleton-after-kill nothing is sent: the client kills the server of an idle singleton, and stops the time when
 // its function begins on another one.

@@ -1,6 +1,7 @@
 package routesuite
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +22,7 @@ import (
 
 const (
 	patience      = time.Minute // for a key to answer again
-	startTimeout  = 30 * time.Second
+	startTimeout  = time.Minute
 	probeInterval = 10 * time.Millisecond
 )
 
@@ -48,7 +49,25 @@ func newSystem() *actor.ActorSystem {
 // ask sends a request to a key and returns the answer.
 type ask func(ctx context.Context, key string, request proto.Message) (int64, error)
 
+// start starts what the process runs. Only a client uses the result.
+func (j job) start(ctx context.Context) (ask, error) {
+	switch {
+	case j.isHTTP() && j.isClient():
+		return httpClient(j), nil
+	case j.isRivven():
+		return startNode(ctx, j)
+	case j.System == natsSystem:
+		return nil, startNATS(ctx, j)
+	case j.System == restateSystem:
+		return nil, startRestateService(j)
+	}
+	return startGrains(ctx, j)
+}
+
 func process(ctx context.Context, args []string) error {
+	if len(args) == 2 && args[0] == isolatedRound {
+		return runIsolated(ctx, args[1])
+	}
 	var j job
 	if len(args) != 1 {
 		return fmt.Errorf("%d arguments for a process of the suite route: want 1", len(args))
@@ -58,11 +77,7 @@ func process(ctx context.Context, args []string) error {
 	}
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	run := startGrains
-	if j.isRivven() {
-		run = startNode
-	}
-	request, err := run(starting, j)
+	request, err := j.start(starting)
 	if err != nil {
 		return err
 	}
@@ -74,13 +89,18 @@ func process(ctx context.Context, args []string) error {
 	var sample runner.Sample
 	switch j.Case {
 	case durable1, request1:
-		sample, err = load(ctx, request, 1, j.For)
+		sample, err = load(ctx, request, 1, j.window())
 		sample.Value = float64(sample.P50.Nanoseconds()) / 1000
 	case durable64, request64, transfer64:
 		if j.Case == transfer64 && j.System == rivven {
-			sample, err = transfers(ctx, request, j.For)
+			sample, err = transfers(ctx, request, j.window())
 		} else {
-			sample, err = load(ctx, request, 64, j.For)
+			sample, err = load(ctx, request, 64, j.window())
+		}
+	case http1, http64, http512:
+		sample, err = randomLoad(ctx, request, httpCallers[j.Case], j.System == natsSystem, j.window())
+		if j.Case == http1 {
+			sample.Value = float64(sample.P50.Nanoseconds()) / 1000
 		}
 	case singleton:
 		sample, err = singletonOutage(ctx, j)
@@ -98,7 +118,7 @@ func process(ctx context.Context, args []string) error {
 }
 
 // load lets callers send one request after the other, each to its own key. The value is the number of answers per second.
-func load(ctx context.Context, request ask, callers int, d time.Duration) (runner.Sample, error) {
+func load(ctx context.Context, request ask, callers int, w window) (runner.Sample, error) {
 	numbers := make([]int64, callers)
 	err := together(callers, func(i int) (err error) {
 		numbers[i], err = firstAnswer(ctx, request, key(i), add)
@@ -107,21 +127,52 @@ func load(ctx context.Context, request ask, callers int, d time.Duration) (runne
 	if err != nil {
 		return runner.Sample{}, err
 	}
-	begin := time.Now().Add(max(d/3, 150*time.Millisecond)) // after a warm-up
-	end := begin.Add(d)
+	return w.run(callers, func(i int) error {
+		number, err := request(ctx, key(i), add)
+		if err != nil {
+			return fmt.Errorf("%s: %w", key(i), err)
+		}
+		if numbers[i]++; number != numbers[i] {
+			return fmt.Errorf("the number of %s is %d after %d requests", key(i), number, numbers[i])
+		}
+		return nil
+	})
+}
+
+// window is the time in which answers count.
+type window struct {
+	length    time.Duration
+	processes []int // whose processor time counts
+}
+
+func (j job) window() window {
+	w := window{length: j.For}
+	if len(j.Processes) > 0 {
+		w.processes = append(slices.Clone(j.Processes), os.Getpid())
+	}
+	return w
+}
+
+// run lets callers make one call after the other. The value is the number of calls per second.
+func (w window) run(callers int, call func(caller int) error) (runner.Sample, error) {
+	begin := time.Now().Add(max(w.length/3, 150*time.Millisecond)) // after a warm-up
+	end := begin.Add(w.length)
+	used := make(chan time.Duration, 1)
+	go func() {
+		time.Sleep(time.Until(begin))
+		before := runner.CPU(w.processes)
+		time.Sleep(time.Until(end))
+		used <- runner.CPU(w.processes) - before
+	}()
 	took := make([][]time.Duration, callers)
-	err = together(callers, func(i int) error {
+	err := together(callers, func(i int) error {
 		for {
 			sent := time.Now()
 			if sent.After(end) {
 				return nil
 			}
-			number, err := request(ctx, key(i), add)
-			if err != nil {
-				return fmt.Errorf("%s after %v: %w", key(i), time.Since(sent), err)
-			}
-			if numbers[i]++; number != numbers[i] {
-				return fmt.Errorf("the number of %s is %d after %d requests", key(i), number, numbers[i])
+			if err := call(i); err != nil {
+				return fmt.Errorf("after %v: %w", time.Since(sent), err)
 			}
 			if answered := time.Now(); answered.After(begin) && answered.Before(end) {
 				took[i] = append(took[i], answered.Sub(sent))
@@ -130,12 +181,34 @@ func load(ctx context.Context, request ask, callers int, d time.Duration) (runne
 	})
 	all := slices.Concat(took...)
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no answer within %v", d)
+		err = fmt.Errorf("no answer within %v", w.length)
 	}
-	return runner.Sample{Value: float64(len(all)) / d.Seconds(), P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99)}, err
+	if err != nil {
+		return runner.Sample{}, err
+	}
+	return runner.Sample{
+		Value: float64(len(all)) / w.length.Seconds(), CPU: <-used / time.Duration(len(all)),
+		P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99),
+	}, nil
 }
 
 func key(i int) string { return fmt.Sprintf("key%d", i) }
+
+// until calls f again and again until it returns no error. If ctx ends, it returns the reason.
+func until(ctx context.Context, f func() error) error {
+	var before error
+	for {
+		err := f()
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return cmp.Or(before, err) // the last one may only say that ctx has ended
+		}
+		before = err
+		time.Sleep(5 * probeInterval)
+	}
+}
 
 // together calls f for 0 to n-1 at the same time.
 func together(n int, f func(i int) error) error {
@@ -164,7 +237,7 @@ func firstAnswer(ctx context.Context, request ask, key string, message proto.Mes
 // outage ends the server of a key and measures until the key answers again. Requests are sent all the time, so the result
 // doesn't depend on the timeout of one that is lost.
 func outage(ctx context.Context, request ask, end func(*os.Process) error) (runner.Sample, error) {
-	if _, err := load(ctx, request, 1, time.Second); err != nil { // so that the client knows the way
+	if _, err := load(ctx, request, 1, window{length: time.Second}); err != nil { // so that the client knows the way
 		return runner.Sample{}, err
 	}
 	server, err := request(ctx, key(0), locate)

@@ -2,13 +2,16 @@ package routesuite
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
-	"time"
+	"net/http"
+	"slices"
 
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node"
@@ -25,7 +28,7 @@ func numbers(options ...ringactor.KindOption) ringactor.Kind {
 			t.Send("number", receiver(rand.IntN(transferKeys)), add) //nolint:gosec // only spreads the load
 		}
 		return handle(number, request), nil
-	}, options...)
+	}, append(options, ringactor.Expose[*wrapperspb.Int64Value, *wrapperspb.Int64Value]())...)
 }
 
 // startNode starts a node that serves keys, or the client's.
@@ -34,6 +37,8 @@ func startNode(ctx context.Context, j job) (ask, error) {
 	switch {
 	case j.System == onePartition:
 		kind = numbers(ringactor.Partitions(1))
+	case j.System == sixteen:
+		kind = numbers(ringactor.Partitions(16))
 	case j.Case == request1, j.Case == request64:
 		kind = ordinaryNumbers()
 	case j.Case == singleton:
@@ -50,11 +55,11 @@ func startNode(ctx context.Context, j job) (ask, error) {
 	if err := n.WaitReady(ctx); err != nil {
 		return nil, err
 	}
-	for j.isClient() && !hasReplicas(ctx, n, kind.Name) {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		time.Sleep(probeInterval)
+	if err := awaitKind(ctx, j, n, kind.Name); err != nil {
+		return nil, err
+	}
+	if j.isHTTP() {
+		return nil, serve(j.HTTP[j.Number], &http.Server{Handler: ringactor.Handler(n, kind)})
 	}
 	return func(ctx context.Context, key string, request proto.Message) (int64, error) {
 		answer, err := ringactor.Request[*wrapperspb.Int64Value](ctx, n, kind, key, request)
@@ -62,16 +67,54 @@ func startNode(ctx context.Context, j job) (ask, error) {
 	}, nil
 }
 
-// hasReplicas reports whether all partitions have their replicas: a kill could otherwise take the majority.
-func hasReplicas(ctx context.Context, n *node.Node, name string) bool {
+// awaitKind waits until a kind has its replicas and, where the case measures the speed of durable
+// actors, until its leaders are balanced. That takes ten seconds if one has to move.
+func awaitKind(ctx context.Context, j job, n *node.Node, name string) error {
+	if j.isClient() {
+		return until(ctx, func() error {
+			_, err := settledKind(ctx, n, name)
+			return err
+		})
+	}
+	if j.isHTTP() || j.Case == durable1 || j.Case == durable64 || j.Case == transfer64 {
+		return awaitLeaders(ctx, func() ([]string, error) { return leadersOf(ctx, n, name) })
+	}
+	return nil
+}
+
+// settledKind fails until all partitions have their replicas: a kill could otherwise take the
+// majority.
+func settledKind(ctx context.Context, n *node.Node, name string) (*metadata.KindView, error) {
 	view, err := consensus.Reply[*metadata.KindView](live.Ask(ctx, n.System(), n.Group(), consensus.NewStaleQuery(&metadata.GetKind{Name: name})))
-	if err != nil || len(view.GetPartitions()) == 0 {
-		return false
+	if err != nil {
+		return nil, err
 	}
+	unsettled := func(p *metadata.KindPartition) bool {
+		return len(p.GetReplicas()) < servers || p.GetSettledVersion() != p.GetVersion()
+	}
+	if len(view.GetPartitions()) == 0 || slices.ContainsFunc(view.GetPartitions(), unsettled) {
+		return nil, fmt.Errorf("kind %s waits for replicas", name)
+	}
+	return view, nil
+}
+
+// leadersOf returns the leader of each partition, as a server sees it.
+func leadersOf(ctx context.Context, n *node.Node, name string) ([]string, error) {
+	view, err := settledKind(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	var leaders []string
 	for _, p := range view.GetPartitions() {
-		if len(p.GetReplicas()) < servers || p.GetSettledVersion() != p.GetVersion() {
-			return false
+		group := n.System().NewLocalPID(actors.RaftName(view.GetKind().Group(p).Name()))
+		status, err := consensus.Reply[*consensus.Status](live.Ask(ctx, n.System(), group, &consensus.GetStatus{}))
+		if err != nil {
+			return nil, err
 		}
+		if status.GetLeader() == nil {
+			return nil, fmt.Errorf("partition %d has no leader", p.GetPartition())
+		}
+		leaders = append(leaders, status.GetLeader().GetAddress())
 	}
-	return true
+	return leaders, nil
 }

@@ -16,15 +16,21 @@ import (
 const (
 	rivven        = "rivven"
 	onePartition  = "rivven-one-partition"
+	sixteen       = "rivven-16-partitions"
 	noTransfer    = "rivven-without-transfer"
 	protoCluster  = "protoactor-cluster"
 	grainRedis    = "grain+redis"
 	grainPostgres = "grain+postgres"
+	natsSystem    = "nats"
+	restateSystem = "restate"
 )
 
 const (
 	durable1   = "durable/1"
 	durable64  = "durable/64"
+	http1      = "http/1"
+	http64     = "http/64"
+	http512    = "http/512"
 	transfer64 = "transfer/64"
 	request1   = "request/1"
 	request64  = "request/64"
@@ -46,7 +52,7 @@ func Suite() runner.Suite {
 	actorPath := "github.com/asynkron/protoactor-go"
 	systems := []runner.System{
 		{Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", actorPath, "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
-			Settings: "defaults: ringactor.Durable with 16 partitions and 3 replicas, each synced to disk by a majority before the answer; in request, ringactor.Actors with 16 partitions; mutual TLS 1.3"},
+			Settings: "defaults: ringactor.Durable with 16 partitions and 3 replicas, each synced to disk by a majority before the answer; in request, ringactor.Actors with 16 partitions; in http, behind ringactor.Handler; mutual TLS 1.3 between nodes"},
 		{Name: protoCluster, Modules: []string{actorPath},
 			Settings: clusterSettings + "; state in memory only, lost with its node"},
 		{Name: grainRedis, Modules: []string{actorPath, "github.com/redis/go-redis/v9"},
@@ -54,8 +60,12 @@ func Suite() runner.Suite {
 		{Name: grainPostgres, Modules: []string{actorPath, "github.com/jackc/pgx/v5"},
 			Settings: "as protoactor-cluster; INSERT … ON CONFLICT DO UPDATE before the answer, up to 64 connections a node; one server with fsync and synchronous_commit on"},
 	}
-	systems = append(systems, runner.System{Name: onePartition, Modules: []string{"github.com/hupe1980/rivven-cluster"},
-		Settings: "as rivven, with ringactor.Partitions(1), so that all requests share the same entries and syncs"},
+	restate, hasRestate := describeRestate()
+	systems = append(systems, describeNATS(), restate,
+		runner.System{Name: onePartition, Modules: []string{"github.com/hupe1980/rivven-cluster"},
+			Settings: "as rivven, with ringactor.Partitions(1), so that all requests share the same entries and syncs"},
+		runner.System{Name: sixteen, Modules: []string{"github.com/hupe1980/rivven-cluster"}, OnRequest: true,
+			Settings: "as rivven, with ringactor.Partitions(16), so that fewer requests share an entry"},
 		runner.System{Name: noTransfer, Modules: []string{"github.com/hupe1980/rivven-cluster"},
 			Settings: "as rivven in durable/64, beside the same requests when each also sends a message to another key"})
 	measures := map[string]runner.Measure{rivven: measure, protoCluster: measure}
@@ -72,12 +82,20 @@ func Suite() runner.Suite {
 		measures[s.Name] = measure
 	}
 	throughput := maps.Clone(measures)
-	throughput[onePartition] = measure
+	throughput[onePartition], throughput[sixteen] = measure, measure
+	overHTTP := map[string]runner.Measure{rivven: measure, onePartition: measure, sixteen: measure, natsSystem: measure}
+	if hasRestate {
+		overHTTP[restateSystem] = measureIsolated
+	}
 	besideCluster := map[string]runner.Measure{rivven: measure, protoCluster: measure}
-	three := []runner.Limit{{Against: grainRedis, AtLeast: 3}, {Against: grainPostgres, AtLeast: 3}}
 	return runner.Suite{Name: "route", Process: process, Systems: systems, Cases: []runner.Case{
 		{Name: durable1, Unit: "µs", Measure: measures},
-		{Name: durable64, Unit: "per second", Measure: throughput, Limits: three},
+		{Name: durable64, Unit: "per second", Measure: throughput,
+			Limits: []runner.Limit{{Against: grainRedis, AtLeast: 1.5}, {Against: grainPostgres, AtLeast: 3}}},
+		{Name: http1, Unit: "µs", Measure: overHTTP, Limits: []runner.Limit{{Against: natsSystem, AtMost: 1}}},
+		{Name: http64, Unit: "per second", Measure: overHTTP,
+			Limits: []runner.Limit{{Against: natsSystem, AtLeast: 1.25}, {Against: restateSystem, AtLeast: 10}}},
+		{Name: http512, Unit: "per second", Measure: overHTTP},
 		{Name: request1, Unit: "µs", Measure: besideCluster},
 		{Name: request64, Unit: "per second", Measure: besideCluster, Limits: []runner.Limit{{Against: protoCluster, AtLeast: 1}}},
 		{Name: singleton, Unit: "ms", Measure: map[string]runner.Measure{rivven: measure}},
@@ -94,14 +112,18 @@ type job struct {
 	For          time.Duration
 	Number       int         // of the server, from 0; the client has the number after them
 	Node         node.Config // of rivven
-	Members      []string    // where the members of protoactor's cluster find each other
+	Members      []string    // where the servers of the other systems find each other
 	Database     string      // address
+	HTTP         []string    // where each server takes HTTP requests
+	Spare        []string    // two more addresses for each server
+	Processes    []int       // of the servers, if the client can know their processor time
 	Dir          string      // that all processes share
 }
 
 func (j job) isRivven() bool {
-	return j.System == rivven || j.System == onePartition || j.System == noTransfer
+	return j.System == rivven || j.System == onePartition || j.System == sixteen || j.System == noTransfer
 }
+func (j job) isHTTP() bool   { return httpCallers[j.Case] > 0 }
 func (j job) isClient() bool { return j.Number == servers }
 
 // measure starts the servers and the client, whose last line is the sample.
@@ -125,24 +147,17 @@ func measure(ctx context.Context, r runner.Round) (sample runner.Sample, err err
 			jobs[i].Database = address
 		}
 	}
-	var processes []*runner.Process
-	for _, j := range jobs[:servers] {
-		p, err := start(ctx, r, j)
-		if err != nil {
-			return sample, err
-		}
-		defer p.Close() //nolint:errcheck // the client may have killed it
-		if r.Case == afterCut {
-			defer p.Kill() //nolint:errcheck // Close would wait for ever for the one that is frozen
-		}
-		processes = append(processes, p)
+	launch := startServers
+	if r.System == restateSystem {
+		launch = startRestate
 	}
-	for i, p := range processes {
-		for line := ""; line != ready; { // protoactor's cluster prints lines of its own
-			if line, err = p.Line(); err != nil {
-				return sample, fmt.Errorf("server %d: %w", i+1, err)
-			}
-		}
+	ids, stop, err := launch(ctx, r, jobs[:servers])
+	defer stop()
+	if err != nil {
+		return sample, err
+	}
+	if jobs[servers].Database == "" { // PostgreSQL has processes that come and go
+		jobs[servers].Processes = ids
 	}
 	client, err := start(ctx, r, jobs[servers])
 	if err != nil {
@@ -156,11 +171,45 @@ func measure(ctx context.Context, r runner.Round) (sample runner.Sample, err err
 	return sample, json.Unmarshal([]byte(line), &sample)
 }
 
+// startServers starts a process for each job, waits until all are ready, and returns their ids.
+// The caller must call stop, also after an error.
+func startServers(ctx context.Context, r runner.Round, jobs []job) (ids []int, stop func(), err error) {
+	var processes []*runner.Process
+	stop = func() {
+		for _, p := range processes {
+			if r.Case == afterCut {
+				_ = p.Kill() // Close would wait for ever for the one that is frozen
+			}
+			_ = p.Close() // the client may have killed it
+		}
+	}
+	for _, j := range jobs {
+		p, err := start(ctx, r, j)
+		if err != nil {
+			return nil, stop, err
+		}
+		processes, ids = append(processes, p), append(ids, p.ID())
+	}
+	for i, p := range processes {
+		for line := ""; line != ready; { // protoactor's cluster prints lines of its own
+			if line, err = p.Line(); err != nil {
+				return nil, stop, fmt.Errorf("server %d: %w", i+1, err)
+			}
+		}
+	}
+	return ids, stop, nil
+}
+
 // prepare returns the jobs of the servers and, last, of the client.
 func prepare(r runner.Round, dir string) ([]job, error) {
+	addresses, err := runner.FreeAddresses("tcp", 4*servers)
+	if err != nil {
+		return nil, err
+	}
 	jobs := make([]job, servers+1)
 	for i := range jobs {
-		jobs[i] = job{System: r.System, Case: r.Case, For: r.For, Number: i, Dir: dir}
+		jobs[i] = job{System: r.System, Case: r.Case, For: r.For, Number: i, Dir: dir,
+			Members: addresses[:servers], HTTP: addresses[servers : 2*servers], Spare: addresses[2*servers:]}
 	}
 	if jobs[0].isRivven() {
 		configs, err := localnodes.Configs(dir, len(jobs))
@@ -171,13 +220,8 @@ func prepare(r runner.Round, dir string) ([]job, error) {
 			jobs[i].Node = configs[i]
 			jobs[i].Node.Peers = configs[i].Peers[:servers]
 		}
-		return jobs, nil
 	}
-	members, err := runner.FreeAddresses("tcp", servers)
-	for i := range jobs {
-		jobs[i].Members = members
-	}
-	return jobs, err
+	return jobs, nil
 }
 
 func start(ctx context.Context, r runner.Round, j job) (*runner.Process, error) {

@@ -3,6 +3,7 @@ package routesuite
 import (
 	"context"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,7 +93,7 @@ func TestLoadCountsEachRequest(t *testing.T) {
 		numbers[i]++
 		return numbers[i], nil
 	}
-	sample, err := load(t.Context(), request, len(numbers), 50*time.Millisecond)
+	sample, err := load(t.Context(), request, len(numbers), window{length: 50 * time.Millisecond})
 	if err != nil || sample.Value <= 0 || sample.P99 < sample.P50 {
 		t.Errorf("%+v, %v", sample, err)
 	}
@@ -100,7 +101,66 @@ func TestLoadCountsEachRequest(t *testing.T) {
 		number, err := request(ctx, k, m)
 		return min(number, 5), err
 	}
-	if _, err := load(t.Context(), lost, 1, 50*time.Millisecond); err == nil {
+	if _, err := load(t.Context(), lost, 1, window{length: 50 * time.Millisecond}); err == nil {
 		t.Error("a number that stays the same was accepted")
+	}
+}
+
+func TestCountersBehindHTTPAreMeasured(t *testing.T) {
+	if testing.Short() {
+		t.Skip("real processes: skipped with -short")
+	}
+	for _, system := range []string{rivven, natsSystem} {
+		sample, err := measure(t.Context(), runner.Round{Suite: "route", Case: http64, System: system, For: time.Second})
+		if err != nil || sample.Value <= 0 {
+			t.Errorf("%s: %v a second, %v", system, sample.Value, err)
+		}
+	}
+}
+
+func TestAnswersMustCountEachRequestOnce(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		answers []answer
+		shared  bool
+		valid   bool
+	}{
+		{"in any order", []answer{{1, 2}, {2, 1}, {1, 1}}, false, true},
+		{"a lost update", []answer{{1, 1}, {1, 1}}, false, false},
+		{"counted twice", []answer{{1, 1}, {1, 3}}, false, false},
+		{"the first counted twice", []answer{{1, 1}, {2, 2}}, false, false},
+		{"revisions", []answer{{1, 8}, {2, 7}, {1, 9}}, true, true},
+		{"a revision twice", []answer{{1, 7}, {2, 7}}, true, false},
+		{"a revision is missing", []answer{{1, 7}, {2, 9}}, true, false},
+	} {
+		if err := verify(c.answers, c.shared); (err == nil) != c.valid {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestLeadersMustBeSpread(t *testing.T) {
+	for _, c := range []struct {
+		leaders []string
+		want    bool
+	}{
+		{nil, false},
+		{[]string{"a"}, true},
+		{[]string{"a", "a"}, false},
+		{[]string{"a", "b", "c", "a"}, true},
+		{[]string{"a", "b", "b", "a"}, false},
+		{[]string{"a", "b", "c", "a", "a"}, false},
+	} {
+		if got := isSpread(c.leaders); got != c.want {
+			t.Errorf("%v: %v, want %v", c.leaders, got, c.want)
+		}
+	}
+}
+
+func TestRestateIsLeftOutWhereItIsMissing(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	system, found := describeRestate()
+	if found || !strings.Contains(system.Settings, "@restatedev/restate-server") {
+		t.Errorf("found: %v; settings: %s", found, system.Settings)
 	}
 }

@@ -25,7 +25,7 @@ func printHead(w io.Writer, s Suite, o Options) {
 	_, _ = fmt.Fprintf(w, "%d rounds of %v, systems in turn within a round, medians\n", max(o.Rounds, roundsMin), o.For)
 	versions := moduleVersions()
 	for _, system := range s.Systems {
-		if !selected(o.Systems, system.Name, equal) {
+		if !o.runs(system) {
 			continue
 		}
 		var modules []string

@@ -36,11 +36,26 @@ var started atomic.Int64
 
 // Start runs the program again as a process of the round's suite, with these arguments.
 func Start(ctx context.Context, r Round, args ...string) (*Process, error) {
+	return start(ctx, r, false, args)
+}
+
+// StartIsolated is [Start] for a process that can't reach the network, nor can those that it
+// starts. It calls [StartLoopback] first. It needs Linux, and the right to create namespaces.
+func StartIsolated(ctx context.Context, r Round, args ...string) (*Process, error) {
+	return start(ctx, r, true, args)
+}
+
+func start(ctx context.Context, r Round, isolated bool, args []string) (*Process, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("finding the own program: %w", err)
 	}
 	p := &Process{cmd: exec.CommandContext(ctx, program, append([]string{processCommand, r.Suite}, args...)...), lines: make(chan string, 16)}
+	if isolated {
+		if err := isolate(p.cmd); err != nil {
+			return nil, err
+		}
+	}
 	p.cmd.Env = os.Environ()
 	if r.Profile != "" {
 		name := strings.ReplaceAll(fmt.Sprintf("%s-%s-%s-%d-%d.pprof", r.Suite, r.Case, r.System, r.Number, started.Add(1)), "/", "_")

@@ -56,7 +56,9 @@ func (s Suite) selects(name, chosen string) bool {
 	return name == chosen || !exact && strings.HasPrefix(name, chosen)
 }
 
-func equal(a, b string) bool { return a == b }
+func (o Options) runs(s System) bool {
+	return slices.Contains(o.Systems, s.Name) || len(o.Systems) == 0 && !s.OnRequest
+}
 
 func runCase(ctx context.Context, s Suite, c Case, o Options) ([]Row, error) {
 	samples := make(map[string][]Sample)
@@ -64,7 +66,7 @@ func runCase(ctx context.Context, s Suite, c Case, o Options) ([]Row, error) {
 	for round := range max(o.Rounds, roundsMin) {
 		for _, system := range s.Systems {
 			measure := c.Measure[system.Name]
-			if measure == nil || !selected(o.Systems, system.Name, equal) || ctx.Err() != nil {
+			if measure == nil || !o.runs(system) || ctx.Err() != nil {
 				continue
 			}
 			sample, err := measure(ctx, Round{Suite: s.Name, Case: c.Name, System: system.Name, Number: round, For: o.For, Quick: o.Quick, Profile: o.Profile})

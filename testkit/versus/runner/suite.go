@@ -23,6 +23,8 @@ type System struct {
 	Modules  []string // Go modules whose versions are printed
 	// Version returns the name and version of a program that is no Go module; nil if there is none.
 	Version func() string
+	// OnRequest leaves the system out, unless it is asked for by name.
+	OnRequest bool
 }
 
 // Case is one line of a suite.

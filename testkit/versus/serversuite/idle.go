@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -41,13 +40,13 @@ func measureIdle(ctx context.Context, r runner.Round) (sample runner.Sample, err
 		sample.Value, err = s.mean(residentMB)
 		return sample, err
 	}
-	before, err := s.mean(cpuSeconds)
+	before, err := s.mean(runner.CPUSeconds)
 	if err != nil {
 		return sample, err
 	}
 	began := time.Now()
 	time.Sleep(max(r.For, measureTime))
-	after, err := s.mean(cpuSeconds)
+	after, err := s.mean(runner.CPUSeconds)
 	sample.Value = 100 * (after - before) / time.Since(began).Seconds()
 	return sample, err
 }
@@ -63,27 +62,6 @@ func (s *servers) mean(of func(process int) (float64, error)) (float64, error) {
 		sum += v
 	}
 	return sum / float64(len(s.commands)), nil
-}
-
-// cpuSeconds returns the processor time of all threads. Unlike /proc/<pid>/stat, schedstat counts nanoseconds.
-func cpuSeconds(process int) (float64, error) {
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", process)) // the pattern is valid
-	if len(files) == 0 {
-		return 0, errors.New("no /proc/<pid>/task/<tid>/schedstat: this case needs Linux")
-	}
-	sum := 0.0
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			continue // the thread has ended
-		}
-		nanoseconds, err := strconv.ParseFloat(strings.Fields(string(b))[0], 64)
-		if err != nil {
-			return 0, err
-		}
-		sum += nanoseconds / 1e9
-	}
-	return sum, nil
 }
 
 // residentMB returns the memory that a process has in RAM.

@@ -238,9 +238,9 @@ func load(ctx context.Context, requests []request, d time.Duration, processes []
 		})
 	}
 	time.Sleep(time.Until(begin))
-	before := cpuOf(processes)
+	before := runner.CPU(processes)
 	time.Sleep(time.Until(end))
-	used := cpuOf(processes) - before
+	used := runner.CPU(processes) - before
 	running.Wait()
 	for _, err := range errs {
 		if err != nil {
@@ -252,13 +252,4 @@ func load(ctx context.Context, requests []request, d time.Duration, processes []
 		Value: float64(operations.Load()) / d.Seconds(), P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99),
 		CPU: used / time.Duration(max(operations.Load(), 1)),
 	}, nil
-}
-
-// cpuOf returns the processor time of processes, and 0 on other systems than Linux.
-func cpuOf(processes []int) (sum time.Duration) {
-	for _, p := range processes {
-		seconds, _ := cpuSeconds(p)
-		sum += time.Duration(seconds * float64(time.Second))
-	}
-	return sum
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 func TestLoadReportsErrors(t *testing.T) {
@@ -23,7 +25,7 @@ func TestFiguresOfAProcess(t *testing.T) {
 	if mb, err := residentMB(os.Getpid()); err != nil || mb < 1 || mb > 10_000 {
 		t.Errorf("%v MB, %v", mb, err)
 	}
-	if seconds, err := cpuSeconds(os.Getpid()); err != nil || seconds <= 0 {
+	if seconds, err := runner.CPUSeconds(os.Getpid()); err != nil || seconds <= 0 {
 		t.Errorf("%v s, %v", seconds, err)
 	}
 }

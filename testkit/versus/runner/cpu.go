@@ -1,0 +1,42 @@
+package runner
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// CPU returns the processor time of processes, and 0 on other systems than Linux.
+func CPU(processes []int) (sum time.Duration) {
+	for _, p := range processes {
+		seconds, _ := CPUSeconds(p)
+		sum += time.Duration(seconds * float64(time.Second))
+	}
+	return sum
+}
+
+// CPUSeconds returns the processor time of all threads. Unlike /proc/<pid>/stat,
+// schedstat counts nanoseconds.
+func CPUSeconds(process int) (float64, error) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", process)) // the pattern is valid
+	if len(files) == 0 {
+		return 0, errors.New("no /proc/<pid>/task/<tid>/schedstat: this case needs Linux")
+	}
+	sum := 0.0
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			continue // the thread has ended
+		}
+		nanoseconds, err := strconv.ParseFloat(strings.Fields(string(b))[0], 64)
+		if err != nil {
+			return 0, err
+		}
+		sum += nanoseconds / 1e9
+	}
+	return sum, nil
+}
