@@ -20,6 +20,9 @@ const LevelRepair = 3
 // LevelCoordination is the feature level of transactions, leases, locks and tokens.
 const LevelCoordination = 3
 
+// LevelSplits is the feature level at which partitions split, and are placed by their load.
+const LevelSplits = 3
+
 // validator is a command with rules that don't depend on the state.
 type validator interface{ validate() error }
 
@@ -30,7 +33,12 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 		return LevelRepair, true
 	case *Txn, *BeginEpoch, *RaiseTokens, *GrantLease, *RevokeLease, *StartKeeper, *KeepLeases, *AcquireLock, *ReleaseLock, *IssueToken:
 		return LevelCoordination, true
+	case *SetKindSplits, *BeginSplit, *FinishSplit, *PreferLeader:
+		return LevelSplits, true
 	case *CreateKind:
+		if c.GetAutoSplit() {
+			return LevelSplits, true
+		}
 		if c.GetType().IsOrdinary() {
 			return LevelCoordination, true
 		}
@@ -123,6 +131,14 @@ func (s *transition) apply(command proto.Message, inBatch bool) (proto.Message, 
 		return s.updateKind(c)
 	case *RepairKindPartition:
 		return s.repairKindPartition(c)
+	case *SetKindSplits:
+		return s.setKindSplits(c)
+	case *BeginSplit:
+		return s.beginSplit(c)
+	case *FinishSplit:
+		return s.finishSplit(c)
+	case *PreferLeader:
+		return s.preferLeader(c)
 	case *SetConfig:
 		return s.setConfig(c)
 	case *Batch:

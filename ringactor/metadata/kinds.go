@@ -59,7 +59,7 @@ func (s State) kindView(k *Kind) *KindView {
 }
 
 func (s *transition) createKind(c *CreateKind) (proto.Message, error) {
-	k := &Kind{Name: c.Name, Id: s.index, Type: c.Type, Partitions: uint32(len(c.Partitions)), ReplicationFactor: c.ReplicationFactor}
+	k := &Kind{Name: c.Name, Id: s.index, Type: c.Type, Partitions: uint32(len(c.Partitions)), ReplicationFactor: c.ReplicationFactor, AutoSplit: c.AutoSplit}
 	if err := ValidKind(k); err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func ValidKind(k *Kind) error {
 	case k.ReplicationFactor == 0 || k.ReplicationFactor > MaxReplicationFactor:
 		return refuse(ReasonInvalid, "kind %q has replication factor %d, want 1 to %d", k.Name, k.ReplicationFactor, MaxReplicationFactor)
 	}
-	return nil
+	return validSplits(k)
 }
 
 // replaceReplicas stores a partition with other replicas. Those that are new must be the replicas that their nodes have registered, because another data directory is
@@ -115,6 +115,9 @@ func (s *transition) replaceReplicas(k *Kind, p *KindPartition, replicas []*Kind
 	p.Replicas = make([]*KindReplica, len(replicas))
 	for i, r := range replicas {
 		p.Replicas[i] = proto.CloneOf(r)
+	}
+	if replicaOn(replicas, p.PreferredLeader) == nil {
+		p.PreferredLeader = 0
 	}
 	s.putKindPartition(p)
 	return nil

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -158,13 +159,13 @@ func (l *loader) addKindPartition(p *KindPartition) error {
 		return err
 	}
 	k := l.state.Kind(p.Kind)
-	if k == nil || p.Partition >= k.Partitions {
+	if k == nil || p.Partition >= k.Modulus(p) || p.Modulus != 0 && k.Type != KindDurable {
 		return refuse(ReasonInvalid, "partition %s/%d does not belong to its kind", p.Kind, p.Partition)
 	}
 	if p.Version == 0 || p.SettledVersion > p.Version || p.SettledVersion == 0 && p.Version > 1 {
 		return refuse(ReasonInvalid, "partition %s/%d has version %d and settled version %d", p.Kind, p.Partition, p.Version, p.SettledVersion)
 	}
-	if err := checkText("reason", p.Reason, false); err != nil {
+	if err := cmp.Or(checkText("reason", p.Reason, false), checkText("reason", p.SplitReason, false)); err != nil {
 		return err
 	}
 	if p.GroupId != 0 && p.GroupId <= k.Id {
@@ -199,8 +200,8 @@ func (l *loader) verify(want *SnapshotEnd) error {
 		}
 	}
 	for k := range l.state.Kinds() {
-		if n := len(slices.Collect(l.state.KindPartitionsOf(k.Name))); n != int(k.Partitions) {
-			return fmt.Errorf("%w: kind %q has %d of its %d partitions", ErrSnapshot, k.Name, n, k.Partitions)
+		if !l.state.hasEachKeyOnce(k) {
+			return fmt.Errorf("%w: kind %q lacks some of its partitions, or has too many", ErrSnapshot, k.Name)
 		}
 	}
 	return l.verifyLeasedKeys()

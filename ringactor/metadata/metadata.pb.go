@@ -509,12 +509,17 @@ type Kind struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Log index of the creation. A kind that is created again with the same name has another id, and other groups.
-	Id                uint64   `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	Type              KindType `protobuf:"varint,3,opt,name=type,proto3,enum=rivven.metadata.v1.KindType" json:"type,omitempty"`
-	Partitions        uint32   `protobuf:"varint,4,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	ReplicationFactor uint32   `protobuf:"varint,5,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	Id   uint64   `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Type KindType `protobuf:"varint,3,opt,name=type,proto3,enum=rivven.metadata.v1.KindType" json:"type,omitempty"`
+	// How many it was created with. Splits add further ones.
+	Partitions        uint32 `protobuf:"varint,4,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	ReplicationFactor uint32 `protobuf:"varint,5,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
+	// The controller splits the partitions that are large or busy.
+	AutoSplit bool `protobuf:"varint,6,opt,name=auto_split,json=autoSplit,proto3" json:"auto_split,omitempty"`
+	// The controller splits partitions until there are so many.
+	MinPartitions uint32 `protobuf:"varint,7,opt,name=min_partitions,json=minPartitions,proto3" json:"min_partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Kind) Reset() {
@@ -582,6 +587,20 @@ func (x *Kind) GetReplicationFactor() uint32 {
 	return 0
 }
 
+func (x *Kind) GetAutoSplit() bool {
+	if x != nil {
+		return x.AutoSplit
+	}
+	return false
+}
+
+func (x *Kind) GetMinPartitions() uint32 {
+	if x != nil {
+		return x.MinPartitions
+	}
+	return 0
+}
+
 // KindPartition says which replicas a partition of a kind should have. Which it has, and which one leads, only its Raft group knows.
 type KindPartition struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -596,10 +615,20 @@ type KindPartition struct {
 	// Why the replicas were changed last.
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Takes the place of the kind's id in the name of the group, once a repair has replaced the
-	// partition's first group. It rises with each repair. 0: the partition was never repaired.
-	GroupId       uint64 `protobuf:"varint,7,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// partition's first group. It rises with each repair. A partition that was split off begins with
+	// the log index of its split. Otherwise it is 0.
+	GroupId uint64 `protobuf:"varint,7,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	// The partition has the keys whose hash leaves its number as the remainder. 0: the modulus is
+	// the kind's number of partitions.
+	Modulus uint32 `protobuf:"varint,8,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	// It is being split off, and its keys still belong to its parent.
+	Filling bool `protobuf:"varint,9,opt,name=filling,proto3" json:"filling,omitempty"`
+	// Why it was split off.
+	SplitReason string `protobuf:"bytes,10,opt,name=split_reason,json=splitReason,proto3" json:"split_reason,omitempty"`
+	// The node that should lead it because of the load. 0: the nodes take turns.
+	PreferredLeader uint64 `protobuf:"varint,11,opt,name=preferred_leader,json=preferredLeader,proto3" json:"preferred_leader,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *KindPartition) Reset() {
@@ -677,6 +706,34 @@ func (x *KindPartition) GetReason() string {
 func (x *KindPartition) GetGroupId() uint64 {
 	if x != nil {
 		return x.GroupId
+	}
+	return 0
+}
+
+func (x *KindPartition) GetModulus() uint32 {
+	if x != nil {
+		return x.Modulus
+	}
+	return 0
+}
+
+func (x *KindPartition) GetFilling() bool {
+	if x != nil {
+		return x.Filling
+	}
+	return false
+}
+
+func (x *KindPartition) GetSplitReason() string {
+	if x != nil {
+		return x.SplitReason
+	}
+	return ""
+}
+
+func (x *KindPartition) GetPreferredLeader() uint64 {
+	if x != nil {
+		return x.PreferredLeader
 	}
 	return 0
 }
@@ -1752,8 +1809,10 @@ type CreateKind struct {
 	Type              KindType               `protobuf:"varint,2,opt,name=type,proto3,enum=rivven.metadata.v1.KindType" json:"type,omitempty"`
 	ReplicationFactor uint32                 `protobuf:"varint,3,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
 	Partitions        []*KindReplicas        `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Feature level 3.
+	AutoSplit     bool `protobuf:"varint,5,opt,name=auto_split,json=autoSplit,proto3" json:"auto_split,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateKind) Reset() {
@@ -1812,6 +1871,13 @@ func (x *CreateKind) GetPartitions() []*KindReplicas {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *CreateKind) GetAutoSplit() bool {
+	if x != nil {
+		return x.AutoSplit
+	}
+	return false
 }
 
 type KindReplicas struct {
@@ -2217,6 +2283,276 @@ func (x *RepairKindPartition) GetReplica() *KindReplica {
 	return nil
 }
 
+// SetKindSplits says when the controller splits the partitions of a durable kind.
+type SetKindSplits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	AutoSplit     *bool                  `protobuf:"varint,3,opt,name=auto_split,json=autoSplit,proto3,oneof" json:"auto_split,omitempty"`
+	MinPartitions *uint32                `protobuf:"varint,4,opt,name=min_partitions,json=minPartitions,proto3,oneof" json:"min_partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetKindSplits) Reset() {
+	*x = SetKindSplits{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetKindSplits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetKindSplits) ProtoMessage() {}
+
+func (x *SetKindSplits) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetKindSplits.ProtoReflect.Descriptor instead.
+func (*SetKindSplits) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SetKindSplits) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetKindSplits) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *SetKindSplits) GetAutoSplit() bool {
+	if x != nil && x.AutoSplit != nil {
+		return *x.AutoSplit
+	}
+	return false
+}
+
+func (x *SetKindSplits) GetMinPartitions() uint32 {
+	if x != nil && x.MinPartitions != nil {
+		return *x.MinPartitions
+	}
+	return 0
+}
+
+// BeginSplit adds a child for half of the keys of a partition, on the same nodes.
+type BeginSplit struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Id        uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Partition uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The command is refused unless this is the number that the child gets.
+	Child         uint32 `protobuf:"varint,4,opt,name=child,proto3" json:"child,omitempty"`
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginSplit) Reset() {
+	*x = BeginSplit{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginSplit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginSplit) ProtoMessage() {}
+
+func (x *BeginSplit) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginSplit.ProtoReflect.Descriptor instead.
+func (*BeginSplit) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *BeginSplit) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *BeginSplit) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *BeginSplit) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *BeginSplit) GetChild() uint32 {
+	if x != nil {
+		return x.Child
+	}
+	return 0
+}
+
+func (x *BeginSplit) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// FinishSplit gives a child its keys. Only the leader of the parent may ask for it, once the child
+// has all their records. It is refused if one of the two groups was replaced since.
+type FinishSplit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	ChildGroupId  uint64                 `protobuf:"varint,2,opt,name=child_group_id,json=childGroupId,proto3" json:"child_group_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishSplit) Reset() {
+	*x = FinishSplit{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishSplit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishSplit) ProtoMessage() {}
+
+func (x *FinishSplit) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishSplit.ProtoReflect.Descriptor instead.
+func (*FinishSplit) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *FinishSplit) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *FinishSplit) GetChildGroupId() uint64 {
+	if x != nil {
+		return x.ChildGroupId
+	}
+	return 0
+}
+
+// PreferLeader says which of its replicas should lead a partition.
+type PreferLeader struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Partition     uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	NodeId        uint64                 `protobuf:"varint,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreferLeader) Reset() {
+	*x = PreferLeader{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreferLeader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreferLeader) ProtoMessage() {}
+
+func (x *PreferLeader) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreferLeader.ProtoReflect.Descriptor instead.
+func (*PreferLeader) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *PreferLeader) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *PreferLeader) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *PreferLeader) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *PreferLeader) GetNodeId() uint64 {
+	if x != nil {
+		return x.NodeId
+	}
+	return 0
+}
+
 // SetConfig writes or deletes one key.
 type SetConfig struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2231,7 +2567,7 @@ type SetConfig struct {
 
 func (x *SetConfig) Reset() {
 	*x = SetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2579,7 @@ func (x *SetConfig) String() string {
 func (*SetConfig) ProtoMessage() {}
 
 func (x *SetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[27]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2592,7 @@ func (x *SetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConfig.ProtoReflect.Descriptor instead.
 func (*SetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{27}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetConfig) GetKey() string {
@@ -2297,7 +2633,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2645,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[28]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2658,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{28}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Batch) GetCommands() []*anypb.Any {
@@ -2340,7 +2676,7 @@ type Noop struct {
 
 func (x *Noop) Reset() {
 	*x = Noop{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2352,7 +2688,7 @@ func (x *Noop) String() string {
 func (*Noop) ProtoMessage() {}
 
 func (x *Noop) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[29]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2365,7 +2701,7 @@ func (x *Noop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Noop.ProtoReflect.Descriptor instead.
 func (*Noop) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{29}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 type NodeChanged struct {
@@ -2377,7 +2713,7 @@ type NodeChanged struct {
 
 func (x *NodeChanged) Reset() {
 	*x = NodeChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2725,7 @@ func (x *NodeChanged) String() string {
 func (*NodeChanged) ProtoMessage() {}
 
 func (x *NodeChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[30]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2738,7 @@ func (x *NodeChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChanged.ProtoReflect.Descriptor instead.
 func (*NodeChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{30}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodeChanged) GetNode() *Node {
@@ -2421,7 +2757,7 @@ type TopicChanged struct {
 
 func (x *TopicChanged) Reset() {
 	*x = TopicChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2769,7 @@ func (x *TopicChanged) String() string {
 func (*TopicChanged) ProtoMessage() {}
 
 func (x *TopicChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[31]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2782,7 @@ func (x *TopicChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicChanged.ProtoReflect.Descriptor instead.
 func (*TopicChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{31}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TopicChanged) GetTopic() *TopicView {
@@ -2465,7 +2801,7 @@ type PartitionChanged struct {
 
 func (x *PartitionChanged) Reset() {
 	*x = PartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2813,7 @@ func (x *PartitionChanged) String() string {
 func (*PartitionChanged) ProtoMessage() {}
 
 func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[32]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2826,7 @@ func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChanged.ProtoReflect.Descriptor instead.
 func (*PartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{32}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PartitionChanged) GetPartition() *Partition {
@@ -2509,7 +2845,7 @@ type KindChanged struct {
 
 func (x *KindChanged) Reset() {
 	*x = KindChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2857,7 @@ func (x *KindChanged) String() string {
 func (*KindChanged) ProtoMessage() {}
 
 func (x *KindChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2870,7 @@ func (x *KindChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindChanged.ProtoReflect.Descriptor instead.
 func (*KindChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KindChanged) GetKind() *KindView {
@@ -2553,7 +2889,7 @@ type KindPartitionChanged struct {
 
 func (x *KindPartitionChanged) Reset() {
 	*x = KindPartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2901,7 @@ func (x *KindPartitionChanged) String() string {
 func (*KindPartitionChanged) ProtoMessage() {}
 
 func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2914,7 @@ func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartitionChanged.ProtoReflect.Descriptor instead.
 func (*KindPartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KindPartitionChanged) GetPartition() *KindPartition {
@@ -2599,7 +2935,7 @@ type ConfigChanged struct {
 
 func (x *ConfigChanged) Reset() {
 	*x = ConfigChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2947,7 @@ func (x *ConfigChanged) String() string {
 func (*ConfigChanged) ProtoMessage() {}
 
 func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2960,7 @@ func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigChanged.ProtoReflect.Descriptor instead.
 func (*ConfigChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ConfigChanged) GetKey() string {
@@ -2650,7 +2986,7 @@ type BatchApplied struct {
 
 func (x *BatchApplied) Reset() {
 	*x = BatchApplied{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2998,7 @@ func (x *BatchApplied) String() string {
 func (*BatchApplied) ProtoMessage() {}
 
 func (x *BatchApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +3011,7 @@ func (x *BatchApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchApplied.ProtoReflect.Descriptor instead.
 func (*BatchApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BatchApplied) GetResults() []*anypb.Any {
@@ -2695,7 +3031,7 @@ type TopicView struct {
 
 func (x *TopicView) Reset() {
 	*x = TopicView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2707,7 +3043,7 @@ func (x *TopicView) String() string {
 func (*TopicView) ProtoMessage() {}
 
 func (x *TopicView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2720,7 +3056,7 @@ func (x *TopicView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicView.ProtoReflect.Descriptor instead.
 func (*TopicView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TopicView) GetTopic() *Topic {
@@ -2746,7 +3082,7 @@ type GetTopic struct {
 
 func (x *GetTopic) Reset() {
 	*x = GetTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2758,7 +3094,7 @@ func (x *GetTopic) String() string {
 func (*GetTopic) ProtoMessage() {}
 
 func (x *GetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2771,7 +3107,7 @@ func (x *GetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopic.ProtoReflect.Descriptor instead.
 func (*GetTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetTopic) GetName() string {
@@ -2794,7 +3130,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +3142,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +3155,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListTopics) GetPrefix() string {
@@ -2853,7 +3189,7 @@ type TopicList struct {
 
 func (x *TopicList) Reset() {
 	*x = TopicList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3201,7 @@ func (x *TopicList) String() string {
 func (*TopicList) ProtoMessage() {}
 
 func (x *TopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3214,7 @@ func (x *TopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicList.ProtoReflect.Descriptor instead.
 func (*TopicList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TopicList) GetTopics() []*TopicView {
@@ -2905,7 +3241,7 @@ type KindView struct {
 
 func (x *KindView) Reset() {
 	*x = KindView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3253,7 @@ func (x *KindView) String() string {
 func (*KindView) ProtoMessage() {}
 
 func (x *KindView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3266,7 @@ func (x *KindView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindView.ProtoReflect.Descriptor instead.
 func (*KindView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KindView) GetKind() *Kind {
@@ -2956,7 +3292,7 @@ type GetKind struct {
 
 func (x *GetKind) Reset() {
 	*x = GetKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2968,7 +3304,7 @@ func (x *GetKind) String() string {
 func (*GetKind) ProtoMessage() {}
 
 func (x *GetKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2981,7 +3317,7 @@ func (x *GetKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKind.ProtoReflect.Descriptor instead.
 func (*GetKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetKind) GetName() string {
@@ -3003,7 +3339,7 @@ type ListKinds struct {
 
 func (x *ListKinds) Reset() {
 	*x = ListKinds{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3015,7 +3351,7 @@ func (x *ListKinds) String() string {
 func (*ListKinds) ProtoMessage() {}
 
 func (x *ListKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3028,7 +3364,7 @@ func (x *ListKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKinds.ProtoReflect.Descriptor instead.
 func (*ListKinds) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListKinds) GetAfter() string {
@@ -3055,7 +3391,7 @@ type KindList struct {
 
 func (x *KindList) Reset() {
 	*x = KindList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +3403,7 @@ func (x *KindList) String() string {
 func (*KindList) ProtoMessage() {}
 
 func (x *KindList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3416,7 @@ func (x *KindList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindList.ProtoReflect.Descriptor instead.
 func (*KindList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KindList) GetKinds() []*KindView {
@@ -3105,7 +3441,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3453,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3466,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 type NodeList struct {
@@ -3142,7 +3478,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3154,7 +3490,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3167,7 +3503,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NodeList) GetNodes() []*Node {
@@ -3186,7 +3522,7 @@ type GetConfig struct {
 
 func (x *GetConfig) Reset() {
 	*x = GetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3198,7 +3534,7 @@ func (x *GetConfig) String() string {
 func (*GetConfig) ProtoMessage() {}
 
 func (x *GetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3211,7 +3547,7 @@ func (x *GetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfig.ProtoReflect.Descriptor instead.
 func (*GetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetConfig) GetKey() string {
@@ -3232,7 +3568,7 @@ type ListConfig struct {
 
 func (x *ListConfig) Reset() {
 	*x = ListConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3580,7 @@ func (x *ListConfig) String() string {
 func (*ListConfig) ProtoMessage() {}
 
 func (x *ListConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3593,7 @@ func (x *ListConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfig.ProtoReflect.Descriptor instead.
 func (*ListConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListConfig) GetPrefix() string {
@@ -3291,7 +3627,7 @@ type ConfigList struct {
 
 func (x *ConfigList) Reset() {
 	*x = ConfigList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3639,7 @@ func (x *ConfigList) String() string {
 func (*ConfigList) ProtoMessage() {}
 
 func (x *ConfigList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3652,7 @@ func (x *ConfigList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigList.ProtoReflect.Descriptor instead.
 func (*ConfigList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ConfigList) GetEntries() []*ConfigEntry {
@@ -3342,7 +3678,7 @@ type GetDigest struct {
 
 func (x *GetDigest) Reset() {
 	*x = GetDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3354,7 +3690,7 @@ func (x *GetDigest) String() string {
 func (*GetDigest) ProtoMessage() {}
 
 func (x *GetDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3367,7 +3703,7 @@ func (x *GetDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDigest.ProtoReflect.Descriptor instead.
 func (*GetDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 type StateDigest struct {
@@ -3379,7 +3715,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3727,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3740,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *StateDigest) GetDigest() uint64 {
@@ -3423,7 +3759,7 @@ type GetExport struct {
 
 func (x *GetExport) Reset() {
 	*x = GetExport{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3771,7 @@ func (x *GetExport) String() string {
 func (*GetExport) ProtoMessage() {}
 
 func (x *GetExport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3784,7 @@ func (x *GetExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExport.ProtoReflect.Descriptor instead.
 func (*GetExport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 type Export struct {
@@ -3471,7 +3807,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3819,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3832,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Export) GetNodes() []*Node {
@@ -3596,7 +3932,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3944,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3957,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -3738,7 +4074,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x0fpartition_epoch\x18\x05 \x01(\x04R\x0epartitionEpoch\x12+\n" +
 	"\x11leader_generation\x18\x06 \x01(\x04R\x10leaderGeneration\x12\x1a\n" +
 	"\breplicas\x18\a \x03(\x04R\breplicas\x12\x10\n" +
-	"\x03isr\x18\b \x03(\x04R\x03isr\"\xab\x01\n" +
+	"\x03isr\x18\b \x03(\x04R\x03isr\"\xf1\x01\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x120\n" +
@@ -3746,7 +4082,10 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x01(\rR\n" +
 	"partitions\x12-\n" +
-	"\x12replication_factor\x18\x05 \x01(\rR\x11replicationFactor\"\xf4\x01\n" +
+	"\x12replication_factor\x18\x05 \x01(\rR\x11replicationFactor\x12\x1d\n" +
+	"\n" +
+	"auto_split\x18\x06 \x01(\bR\tautoSplit\x12%\n" +
+	"\x0emin_partitions\x18\a \x01(\rR\rminPartitions\"\xf6\x02\n" +
 	"\rKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -3754,7 +4093,12 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x0fsettled_version\x18\x04 \x01(\x04R\x0esettledVersion\x12;\n" +
 	"\breplicas\x18\x05 \x03(\v2\x1f.rivven.metadata.v1.KindReplicaR\breplicas\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x19\n" +
-	"\bgroup_id\x18\a \x01(\x04R\agroupId\"@\n" +
+	"\bgroup_id\x18\a \x01(\x04R\agroupId\x12\x18\n" +
+	"\amodulus\x18\b \x01(\rR\amodulus\x12\x18\n" +
+	"\afilling\x18\t \x01(\bR\afilling\x12!\n" +
+	"\fsplit_reason\x18\n" +
+	" \x01(\tR\vsplitReason\x12)\n" +
+	"\x10preferred_leader\x18\v \x01(\x04R\x0fpreferredLeader\"@\n" +
 	"\vKindReplica\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\"g\n" +
@@ -3857,7 +4201,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\fleader_epoch\x18\x03 \x01(\x04R\vleaderEpoch\x12'\n" +
 	"\x0fpartition_epoch\x18\x04 \x01(\x04R\x0epartitionEpoch\x12\x1a\n" +
 	"\breplicas\x18\x05 \x03(\x04R\breplicas\x12:\n" +
-	"\x06leader\x18\x06 \x01(\v2\".rivven.metadata.v1.NodeGenerationR\x06leader\"\xc3\x01\n" +
+	"\x06leader\x18\x06 \x01(\v2\".rivven.metadata.v1.NodeGenerationR\x06leader\"\xe2\x01\n" +
 	"\n" +
 	"CreateKind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
@@ -3865,7 +4209,9 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x12replication_factor\x18\x03 \x01(\rR\x11replicationFactor\x12@\n" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2 .rivven.metadata.v1.KindReplicasR\n" +
-	"partitions\"K\n" +
+	"partitions\x12\x1d\n" +
+	"\n" +
+	"auto_split\x18\x05 \x01(\bR\tautoSplit\"K\n" +
 	"\fKindReplicas\x12;\n" +
 	"\breplicas\x18\x01 \x03(\v2\x1f.rivven.metadata.v1.KindReplicaR\breplicas\"0\n" +
 	"\n" +
@@ -3896,7 +4242,30 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\fold_group_id\x18\x04 \x01(\x04R\n" +
 	"oldGroupId\x12\x19\n" +
 	"\bgroup_id\x18\x05 \x01(\x04R\agroupId\x129\n" +
-	"\areplica\x18\x06 \x01(\v2\x1f.rivven.metadata.v1.KindReplicaR\areplica\"\x93\x01\n" +
+	"\areplica\x18\x06 \x01(\v2\x1f.rivven.metadata.v1.KindReplicaR\areplica\"\xa5\x01\n" +
+	"\rSetKindSplits\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\"\n" +
+	"\n" +
+	"auto_split\x18\x03 \x01(\bH\x00R\tautoSplit\x88\x01\x01\x12*\n" +
+	"\x0emin_partitions\x18\x04 \x01(\rH\x01R\rminPartitions\x88\x01\x01B\r\n" +
+	"\v_auto_splitB\x11\n" +
+	"\x0f_min_partitions\"|\n" +
+	"\n" +
+	"BeginSplit\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x14\n" +
+	"\x05child\x18\x04 \x01(\rR\x05child\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"I\n" +
+	"\vFinishSplit\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12$\n" +
+	"\x0echild_group_id\x18\x02 \x01(\x04R\fchildGroupId\"i\n" +
+	"\fPreferLeader\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x17\n" +
+	"\anode_id\x18\x04 \x01(\x04R\x06nodeId\"\x93\x01\n" +
 	"\tSetConfig\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
@@ -4023,7 +4392,7 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(KindType)(0),                 // 1: rivven.metadata.v1.KindType
@@ -4054,38 +4423,42 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*SettleKindPartition)(nil),   // 26: rivven.metadata.v1.SettleKindPartition
 	(*UpdateKind)(nil),            // 27: rivven.metadata.v1.UpdateKind
 	(*RepairKindPartition)(nil),   // 28: rivven.metadata.v1.RepairKindPartition
-	(*SetConfig)(nil),             // 29: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 30: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 31: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 32: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 33: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 34: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 35: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 36: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 37: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 38: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 39: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 40: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 41: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 42: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 43: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 44: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 45: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 46: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 47: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 48: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 49: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 50: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 51: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 52: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 53: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 54: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 55: rivven.metadata.v1.Export
-	(*SnapshotEnd)(nil),           // 56: rivven.metadata.v1.SnapshotEnd
-	(*anypb.Any)(nil),             // 57: google.protobuf.Any
-	(*Coordination)(nil),          // 58: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 59: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 60: rivven.metadata.v1.Claim
+	(*SetKindSplits)(nil),         // 29: rivven.metadata.v1.SetKindSplits
+	(*BeginSplit)(nil),            // 30: rivven.metadata.v1.BeginSplit
+	(*FinishSplit)(nil),           // 31: rivven.metadata.v1.FinishSplit
+	(*PreferLeader)(nil),          // 32: rivven.metadata.v1.PreferLeader
+	(*SetConfig)(nil),             // 33: rivven.metadata.v1.SetConfig
+	(*Batch)(nil),                 // 34: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 35: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 36: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 37: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 38: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 39: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 40: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 41: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 42: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 43: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 44: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 45: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 46: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 47: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 48: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 49: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 50: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 51: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 52: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 53: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 54: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 55: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 56: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 57: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 58: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 59: rivven.metadata.v1.Export
+	(*SnapshotEnd)(nil),           // 60: rivven.metadata.v1.SnapshotEnd
+	(*anypb.Any)(nil),             // 61: google.protobuf.Any
+	(*Coordination)(nil),          // 62: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 63: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 64: rivven.metadata.v1.Claim
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
@@ -4104,19 +4477,19 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	7,  // 13: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
 	7,  // 14: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
 	7,  // 15: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	57, // 16: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	61, // 16: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
 	2,  // 17: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	39, // 18: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	43, // 18: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
 	4,  // 19: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	43, // 20: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	47, // 20: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
 	6,  // 21: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	57, // 22: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	61, // 22: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
 	3,  // 23: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
 	4,  // 24: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	39, // 25: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	43, // 25: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
 	5,  // 26: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
 	6,  // 27: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	43, // 28: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	47, // 28: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
 	2,  // 29: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
 	8,  // 30: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
 	2,  // 31: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
@@ -4125,9 +4498,9 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	8,  // 34: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
 	5,  // 35: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
 	6,  // 36: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	58, // 37: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	59, // 38: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	60, // 39: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	62, // 37: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	63, // 38: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	64, // 39: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
 	40, // [40:40] is the sub-list for method output_type
 	40, // [40:40] is the sub-list for method input_type
 	40, // [40:40] is the sub-list for extension type_name
@@ -4145,13 +4518,14 @@ func file_ringactor_metadata_metadata_proto_init() {
 	file_ringactor_metadata_metadata_proto_msgTypes[12].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[14].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[27].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   55,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

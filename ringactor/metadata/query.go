@@ -101,8 +101,9 @@ func (s State) listKinds(q *ListKinds) *KindList {
 			list.More = true
 			return list
 		}
-		list.Kinds = append(list.Kinds, s.kindView(k))
-		partitions += int(k.Partitions)
+		view := s.kindView(k)
+		list.Kinds = append(list.Kinds, view)
+		partitions += len(view.Partitions)
 	}
 	return list
 }

@@ -15,8 +15,7 @@ func (k *Kind) Group(p *KindPartition) partition.Group {
 }
 
 func (s *transition) repairKindPartition(c *RepairKindPartition) (proto.Message, error) {
-	// Moves don't matter to a repair, so any version is the right one.
-	k, old, err := s.currentKindPartition(c.Kind, c.Id, c.Partition, s.KindPartition(c.Kind, c.Partition).GetVersion())
+	k, old, err := s.anyKindPartition(c.Kind, c.Id, c.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -30,6 +29,7 @@ func (s *transition) repairKindPartition(c *RepairKindPartition) (proto.Message,
 	p := &KindPartition{
 		Kind: c.Kind, Partition: c.Partition, GroupId: c.GroupId,
 		Version: old.Version + 1, SettledVersion: old.Version, Reason: "repaired",
+		Modulus: old.Modulus, Filling: old.Filling, SplitReason: old.SplitReason,
 	}
 	if err := s.replaceReplicas(k, p, []*KindReplica{c.Replica}); err != nil {
 		return nil, err

@@ -1,0 +1,77 @@
+package metadata
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// sampleWithSplits has cart/2 split off from cart/0, and cart/6 being split off from that.
+func sampleWithSplits(t testing.TB) State {
+	w := &world{t: t, state: sampleWithKinds(t), index: 200}
+	w.must(&SettleKindPartition{Kind: "cart", Id: 101, Version: 1})
+	w.must(&BeginSplit{Kind: "cart", Id: 101, Child: 2, Reason: "it has 600 MiB"})
+	w.must(&FinishSplit{Group: "cart.101.0", ChildGroupId: 202})
+	w.must(&SettleKindPartition{Kind: "cart", Id: 101, Partition: 2, Version: 1})
+	w.must(&BeginSplit{Kind: "cart", Id: 101, Partition: 2, Child: 6, Reason: "asked"})
+	w.must(&SetKindSplits{Name: "cart", Id: 101, AutoSplit: new(true), MinPartitions: new(uint32(5))})
+	w.must(&PreferLeader{Kind: "cart", Id: 101, NodeId: 3})
+	return w.state
+}
+
+func TestSnapshotWithSplitsNeverChanges(t *testing.T) {
+	testGoldenSnapshot(t, "testdata/snapshot-v1-splits", sampleWithSplits)
+}
+
+func TestSplitFinishesOnlyForTheGroupsThatDidIt(t *testing.T) {
+	w := &world{t: t, state: sampleWithSplits(t), index: 300}
+	w.refused(ReasonAlreadyExists, &BeginSplit{Kind: "cart", Id: 101, Partition: 2, Child: 6})
+	w.refused(ReasonAlreadyExists, &BeginSplit{Kind: "cart", Id: 101, Partition: 6, Child: 14})
+	w.refused(ReasonStaleVersion, &BeginSplit{Kind: "cart", Id: 101, Child: 2})
+	w.refused(ReasonStaleVersion, &BeginSplit{Kind: "cart", Id: 101, Partition: 1, Child: 3})
+	w.refused(ReasonNotFound, &BeginSplit{Kind: "cart", Id: 101, Partition: 4, Child: 12})
+	w.refused(ReasonLimit, &SetKindSplits{Name: "cart", Id: 101, MinPartitions: new(uint32(MaxKindPartitions + 1))})
+	w.refused(ReasonNotFound, &FinishSplit{Group: "cart.101.0", ChildGroupId: 202})
+	w.refused(ReasonNotFound, &FinishSplit{Group: "no group"})
+
+	w.must(&RepairKindPartition{Kind: "cart", Id: 101, Partition: 6, OldGroupId: 205, GroupId: 250, Replica: on(2)[0]})
+	w.refused(ReasonNotFound, &FinishSplit{Group: "cart.202.2", ChildGroupId: 205})
+	w.must(&RepairKindPartition{Kind: "cart", Id: 101, Partition: 2, OldGroupId: 202, GroupId: 250, Replica: on(2)[0]})
+	w.refused(ReasonNotFound, &FinishSplit{Group: "cart.202.2", ChildGroupId: 250})
+	w.must(&FinishSplit{Group: "cart.250.2", ChildGroupId: 250})
+	for index, want := range map[uint32]uint32{0: 4, 1: 2, 2: 8, 6: 8} {
+		if p := w.state.KindPartition("cart", index); w.state.Kind("cart").Modulus(p) != want || p.Filling {
+			t.Errorf("%v, want the modulus %d", p, want)
+		}
+	}
+}
+
+func TestOnlyDurableKindsSplit(t *testing.T) {
+	w := &world{t: t, state: sample(t), index: 100}
+	machine := carts()
+	machine.Type, machine.AutoSplit = KindMachine, true
+	w.refused(ReasonInvalid, machine)
+	machine.AutoSplit = false
+	w.must(machine)
+	id := w.state.Kind("cart").GetId()
+	w.refused(ReasonInvalid, &BeginSplit{Kind: "cart", Id: id, Child: 2})
+	w.refused(ReasonInvalid, &SetKindSplits{Name: "cart", Id: id, MinPartitions: new(uint32(4))})
+}
+
+func TestSnapshotWhoseKeysHaveNoPartitionOrTwoIsRefused(t *testing.T) {
+	for name, damage := range map[string]func(*KindPartition){
+		"a child is missing":    func(p *KindPartition) { p.Modulus = 16 },
+		"a parent has too many": func(p *KindPartition) { p.Modulus = 2 },
+		"a parent is filling":   func(p *KindPartition) { p.Filling = true },
+	} {
+		s := draft{sampleWithSplits(t)}
+		p := proto.CloneOf(s.KindPartition("cart", 0))
+		damage(p)
+		s.putKindPartition(p)
+		if _, err := ReadState(bytes.NewReader(written(t, s.State))); !errors.Is(err, ErrSnapshot) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
