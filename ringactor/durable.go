@@ -58,8 +58,12 @@ func NewTurn(key string, now time.Time) *Turn { return durable.NewTurn(key, now)
 // KindOption configures a kind.
 type KindOption func(*Kind)
 
-// Partitions sets the number of Raft groups that share the keys of a kind: more use more processors and disks. It can't be changed once a cluster has the kind.
-func Partitions(n uint32) KindOption { return func(k *Kind) { k.Partitions = n } }
+// Partitions sets the number of Raft groups that share the keys of a kind when it is created. A durable
+// kind needs none: without it, the kind begins with one partition, and each splits when it is large or
+// busy. With it, they split only when an operator asks.
+func Partitions(n uint32) KindOption {
+	return func(k *Kind) { k.Partitions, k.autoSplit = n, false }
+}
 
 // Replicas sets on how many nodes the state is kept. With 3, the default, it survives the loss of one node, with 5 that of two.
 func Replicas(n uint32) KindOption { return func(k *Kind) { k.ReplicationFactor = n } }
@@ -116,7 +120,7 @@ func Renamed(from, to string) KindOption {
 // The state, the answer and all that one turn asks for have at most 3 MiB together. A handler that
 // blocks stops all keys of its partition; the log and the status then name its key and its stack.
 func Durable[S proto.Message](name string, handler func(turn *Turn, state S, message proto.Message) (proto.Message, error), options ...KindOption) Kind {
-	k := Kind{Name: name, Type: metadata.KindDurable, Partitions: 16, ReplicationFactor: 3, handler: wrapHandler(handler)}
+	k := Kind{Name: name, Type: metadata.KindDurable, Partitions: 1, ReplicationFactor: 3, autoSplit: true, handler: wrapHandler(handler)}
 	k.settings.State = typeOf[S]{}
 	return k.With(options...)
 }

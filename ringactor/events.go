@@ -92,7 +92,7 @@ func CurrentCursor(ctx context.Context, n Node, k Kind) (Cursor, error) {
 		if err != nil {
 			return "", err
 		}
-		return watch.CursorAt(k.Name, []*effects.Position{page.GetEnd()}), nil
+		return watch.CursorAt(k.Name, []uint32{0}, []*effects.Position{page.GetEnd()}), nil
 	}
 	kind, err := reach.Open(ctx, n.System(), k.Name)
 	if err != nil {

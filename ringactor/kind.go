@@ -21,7 +21,7 @@ type Kind struct {
 	Name string
 	Type metadata.KindType
 	// Partitions, 1 to [metadata.MaxKindPartitions], and ReplicationFactor, 1 to [metadata.MaxReplicationFactor], count when the kind is created. Later differences have no
-	// effect.
+	// effect. Partitions stays the initial number when a durable kind splits.
 	Partitions, ReplicationFactor uint32
 	// Open returns what this node runs for its replica of a partition. It is called once for each partition and start of the node, from several goroutines, and must not block.
 	// Kinds of ordinary actors have none.
@@ -33,6 +33,7 @@ type Kind struct {
 	Props func(Identity) *actor.Props
 	Sort  Sort
 
+	autoSplit   bool // no number of partitions was chosen
 	ordinary    ordinary.Settings
 	idRetention time.Duration // see RequestIDRetention
 	exposed     []exposure    // see Expose
@@ -78,6 +79,7 @@ func kindsForManager(kinds []Kind) []manager.Kind {
 			Type:              k.Type,
 			Partitions:        k.Partitions,
 			ReplicationFactor: k.ReplicationFactor,
+			AutoSplit:         k.autoSplit && k.Partitions == 1 && k.Type == metadata.KindDurable,
 			IDRetention:       k.idRetention,
 			Settings:          k.settings,
 			Ordinary:          k.ordinary,

@@ -56,7 +56,7 @@ func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanO
 
 func scanStates(ctx context.Context, n Node, k Kind, within scanRange) iter.Seq2[*effects.KeyState, error] {
 	if h, ok := n.(*Harness); ok {
-		return reach.Merge(1, within.prefix, within.after, func(_ uint32, m *effects.ReadKeys) (*effects.KeyPage, error) {
+		return reach.Merge([]uint32{0}, within.prefix, within.after, func(_ uint32, m *effects.ReadKeys) (*effects.KeyPage, error) {
 			return readOf[*effects.KeyPage](h, k.Name, m)
 		})
 	}

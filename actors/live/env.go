@@ -4,6 +4,7 @@ import (
 	crand "crypto/rand"
 	"log/slog"
 	"math/rand/v2"
+	"runtime"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -42,6 +43,9 @@ func (*Env) Now() time.Time { return time.Now() }
 
 // Boot returns the time since the machine started. See [BootClock] for systems where it does not count the time that the machine was suspended.
 func (*Env) Boot() time.Duration { return bootTime() }
+
+// Processors returns how many actors can run at the same time.
+func (*Env) Processors() int { return runtime.GOMAXPROCS(0) }
 
 // After delivers msg to pid after d.
 func (e *Env) After(d time.Duration, pid *actor.PID, msg any) actors.Timer {

@@ -685,6 +685,161 @@ func (x *ReportSettled) GetUnsettled() []*UnsettledGroup {
 	return nil
 }
 
+// ReportLoad tells the controller what the durable partitions cost that the sender leads. It has no
+// answer, and needs feature level 3.
+type ReportLoad struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many handlers the node can run at the same time.
+	Processors uint32 `protobuf:"varint,1,opt,name=processors,proto3" json:"processors,omitempty"`
+	// Up to 1,000. Those that are small and idle are left out.
+	Groups        []*GroupLoad `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportLoad) Reset() {
+	*x = ReportLoad{}
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportLoad) ProtoMessage() {}
+
+func (x *ReportLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportLoad.ProtoReflect.Descriptor instead.
+func (*ReportLoad) Descriptor() ([]byte, []int) {
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReportLoad) GetProcessors() uint32 {
+	if x != nil {
+		return x.Processors
+	}
+	return 0
+}
+
+func (x *ReportLoad) GetGroups() []*GroupLoad {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+type GroupLoad struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the group.
+	Group string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// The size of its state.
+	Bytes uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The thousandths of a processor that its turns have taken: on average, and at least, in the last
+	// 30 s. The second is 0 if it has not been measured for so long.
+	Busy      uint32 `protobuf:"varint,3,opt,name=busy,proto3" json:"busy,omitempty"`
+	Sustained uint32 `protobuf:"varint,4,opt,name=sustained,proto3" json:"sustained,omitempty"`
+	// One key has taken most of that time.
+	HotKey bool `protobuf:"varint,5,opt,name=hot_key,json=hotKey,proto3" json:"hot_key,omitempty"`
+	// A split adds or removes records, so the size says little.
+	Splitting bool `protobuf:"varint,6,opt,name=splitting,proto3" json:"splitting,omitempty"`
+	// That of the partition when it was measured, 0 before its first split.
+	Modulus       uint32 `protobuf:"varint,7,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupLoad) Reset() {
+	*x = GroupLoad{}
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupLoad) ProtoMessage() {}
+
+func (x *GroupLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupLoad.ProtoReflect.Descriptor instead.
+func (*GroupLoad) Descriptor() ([]byte, []int) {
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GroupLoad) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GroupLoad) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *GroupLoad) GetBusy() uint32 {
+	if x != nil {
+		return x.Busy
+	}
+	return 0
+}
+
+func (x *GroupLoad) GetSustained() uint32 {
+	if x != nil {
+		return x.Sustained
+	}
+	return 0
+}
+
+func (x *GroupLoad) GetHotKey() bool {
+	if x != nil {
+		return x.HotKey
+	}
+	return false
+}
+
+func (x *GroupLoad) GetSplitting() bool {
+	if x != nil {
+		return x.Splitting
+	}
+	return false
+}
+
+func (x *GroupLoad) GetModulus() uint32 {
+	if x != nil {
+		return x.Modulus
+	}
+	return 0
+}
+
 type UnsettledGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the group.
@@ -699,7 +854,7 @@ type UnsettledGroup struct {
 
 func (x *UnsettledGroup) Reset() {
 	*x = UnsettledGroup{}
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +866,7 @@ func (x *UnsettledGroup) String() string {
 func (*UnsettledGroup) ProtoMessage() {}
 
 func (x *UnsettledGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[10]
+	mi := &file_actors_partition_partition_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +879,7 @@ func (x *UnsettledGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsettledGroup.ProtoReflect.Descriptor instead.
 func (*UnsettledGroup) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{10}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnsettledGroup) GetGroup() string {
@@ -760,7 +915,7 @@ type SettledGroup struct {
 
 func (x *SettledGroup) Reset() {
 	*x = SettledGroup{}
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +927,7 @@ func (x *SettledGroup) String() string {
 func (*SettledGroup) ProtoMessage() {}
 
 func (x *SettledGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[11]
+	mi := &file_actors_partition_partition_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +940,7 @@ func (x *SettledGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledGroup.ProtoReflect.Descriptor instead.
 func (*SettledGroup) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{11}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SettledGroup) GetGroup() string {
@@ -814,7 +969,7 @@ type GetPlan struct {
 
 func (x *GetPlan) Reset() {
 	*x = GetPlan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +981,7 @@ func (x *GetPlan) String() string {
 func (*GetPlan) ProtoMessage() {}
 
 func (x *GetPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[12]
+	mi := &file_actors_partition_partition_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +994,7 @@ func (x *GetPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlan.ProtoReflect.Descriptor instead.
 func (*GetPlan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{12}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetPlan) GetDrain() []uint64 {
@@ -861,14 +1016,16 @@ type Plan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Moves []*ReplicaMove         `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
 	// The number of further moves that don't fit in the answer.
-	More          uint32 `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	More uint32 `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// The splits that are under way or begin next.
+	Splits        []*Split `protobuf:"bytes,3,rep,name=splits,proto3" json:"splits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +1037,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[13]
+	mi := &file_actors_partition_partition_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +1050,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{13}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Plan) GetMoves() []*ReplicaMove {
@@ -908,6 +1065,90 @@ func (x *Plan) GetMore() uint32 {
 		return x.More
 	}
 	return 0
+}
+
+func (x *Plan) GetSplits() []*Split {
+	if x != nil {
+		return x.Splits
+	}
+	return nil
+}
+
+type Split struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The partition that gets half of its keys.
+	Child         uint32 `protobuf:"varint,3,opt,name=child,proto3" json:"child,omitempty"`
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Begun         bool   `protobuf:"varint,5,opt,name=begun,proto3" json:"begun,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Split) Reset() {
+	*x = Split{}
+	mi := &file_actors_partition_partition_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Split) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Split) ProtoMessage() {}
+
+func (x *Split) ProtoReflect() protoreflect.Message {
+	mi := &file_actors_partition_partition_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Split.ProtoReflect.Descriptor instead.
+func (*Split) Descriptor() ([]byte, []int) {
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Split) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Split) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Split) GetChild() uint32 {
+	if x != nil {
+		return x.Child
+	}
+	return 0
+}
+
+func (x *Split) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Split) GetBegun() bool {
+	if x != nil {
+		return x.Begun
+	}
+	return false
 }
 
 type ReplicaMove struct {
@@ -926,7 +1167,7 @@ type ReplicaMove struct {
 
 func (x *ReplicaMove) Reset() {
 	*x = ReplicaMove{}
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +1179,7 @@ func (x *ReplicaMove) String() string {
 func (*ReplicaMove) ProtoMessage() {}
 
 func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[14]
+	mi := &file_actors_partition_partition_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +1192,7 @@ func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
 func (*ReplicaMove) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{14}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicaMove) GetName() string {
@@ -1010,7 +1251,7 @@ type Failed struct {
 
 func (x *Failed) Reset() {
 	*x = Failed{}
-	mi := &file_actors_partition_partition_proto_msgTypes[15]
+	mi := &file_actors_partition_partition_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1263,7 @@ func (x *Failed) String() string {
 func (*Failed) ProtoMessage() {}
 
 func (x *Failed) ProtoReflect() protoreflect.Message {
-	mi := &file_actors_partition_partition_proto_msgTypes[15]
+	mi := &file_actors_partition_partition_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1276,7 @@ func (x *Failed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failed.ProtoReflect.Descriptor instead.
 func (*Failed) Descriptor() ([]byte, []int) {
-	return file_actors_partition_partition_proto_rawDescGZIP(), []int{15}
+	return file_actors_partition_partition_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Failed) GetCode() Code {
@@ -1113,7 +1354,21 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x8d\x01\n" +
 	"\rReportSettled\x129\n" +
 	"\x06groups\x18\x01 \x03(\v2!.rivven.partition.v1.SettledGroupR\x06groups\x12A\n" +
-	"\tunsettled\x18\x02 \x03(\v2#.rivven.partition.v1.UnsettledGroupR\tunsettled\"X\n" +
+	"\tunsettled\x18\x02 \x03(\v2#.rivven.partition.v1.UnsettledGroupR\tunsettled\"d\n" +
+	"\n" +
+	"ReportLoad\x12\x1e\n" +
+	"\n" +
+	"processors\x18\x01 \x01(\rR\n" +
+	"processors\x126\n" +
+	"\x06groups\x18\x02 \x03(\v2\x1e.rivven.partition.v1.GroupLoadR\x06groups\"\xba\x01\n" +
+	"\tGroupLoad\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x12\n" +
+	"\x04busy\x18\x03 \x01(\rR\x04busy\x12\x1c\n" +
+	"\tsustained\x18\x04 \x01(\rR\tsustained\x12\x17\n" +
+	"\ahot_key\x18\x05 \x01(\bR\x06hotKey\x12\x1c\n" +
+	"\tsplitting\x18\x06 \x01(\bR\tsplitting\x12\x18\n" +
+	"\amodulus\x18\a \x01(\rR\amodulus\"X\n" +
 	"\x0eUnsettledGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
@@ -1123,10 +1378,17 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"=\n" +
 	"\aGetPlan\x12\x14\n" +
 	"\x05drain\x18\x01 \x03(\x04R\x05drain\x12\x1c\n" +
-	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"R\n" +
+	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"\x86\x01\n" +
 	"\x04Plan\x126\n" +
 	"\x05moves\x18\x01 \x03(\v2 .rivven.partition.v1.ReplicaMoveR\x05moves\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\rR\x04more\"\x9b\x01\n" +
+	"\x04more\x18\x02 \x01(\rR\x04more\x122\n" +
+	"\x06splits\x18\x03 \x03(\v2\x1a.rivven.partition.v1.SplitR\x06splits\"}\n" +
+	"\x05Split\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
+	"\x05child\x18\x03 \x01(\rR\x05child\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05begun\x18\x05 \x01(\bR\x05begun\"\x9b\x01\n" +
 	"\vReplicaMove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\bR\x05topic\x12\x1c\n" +
@@ -1167,7 +1429,7 @@ func file_actors_partition_partition_proto_rawDescGZIP() []byte {
 }
 
 var file_actors_partition_partition_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_actors_partition_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_actors_partition_partition_proto_goTypes = []any{
 	(Code)(0),              // 0: rivven.partition.v1.Code
 	(*Partition)(nil),      // 1: rivven.partition.v1.Partition
@@ -1180,26 +1442,31 @@ var file_actors_partition_partition_proto_goTypes = []any{
 	(*Topics)(nil),         // 8: rivven.partition.v1.Topics
 	(*DescribeTopic)(nil),  // 9: rivven.partition.v1.DescribeTopic
 	(*ReportSettled)(nil),  // 10: rivven.partition.v1.ReportSettled
-	(*UnsettledGroup)(nil), // 11: rivven.partition.v1.UnsettledGroup
-	(*SettledGroup)(nil),   // 12: rivven.partition.v1.SettledGroup
-	(*GetPlan)(nil),        // 13: rivven.partition.v1.GetPlan
-	(*Plan)(nil),           // 14: rivven.partition.v1.Plan
-	(*ReplicaMove)(nil),    // 15: rivven.partition.v1.ReplicaMove
-	(*Failed)(nil),         // 16: rivven.partition.v1.Failed
+	(*ReportLoad)(nil),     // 11: rivven.partition.v1.ReportLoad
+	(*GroupLoad)(nil),      // 12: rivven.partition.v1.GroupLoad
+	(*UnsettledGroup)(nil), // 13: rivven.partition.v1.UnsettledGroup
+	(*SettledGroup)(nil),   // 14: rivven.partition.v1.SettledGroup
+	(*GetPlan)(nil),        // 15: rivven.partition.v1.GetPlan
+	(*Plan)(nil),           // 16: rivven.partition.v1.Plan
+	(*Split)(nil),          // 17: rivven.partition.v1.Split
+	(*ReplicaMove)(nil),    // 18: rivven.partition.v1.ReplicaMove
+	(*Failed)(nil),         // 19: rivven.partition.v1.Failed
 }
 var file_actors_partition_partition_proto_depIdxs = []int32{
 	1,  // 0: rivven.partition.v1.Topic.partitions:type_name -> rivven.partition.v1.Partition
 	2,  // 1: rivven.partition.v1.TopicCreated.topic:type_name -> rivven.partition.v1.Topic
 	2,  // 2: rivven.partition.v1.Topics.topics:type_name -> rivven.partition.v1.Topic
-	12, // 3: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
-	11, // 4: rivven.partition.v1.ReportSettled.unsettled:type_name -> rivven.partition.v1.UnsettledGroup
-	15, // 5: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
-	0,  // 6: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	14, // 3: rivven.partition.v1.ReportSettled.groups:type_name -> rivven.partition.v1.SettledGroup
+	13, // 4: rivven.partition.v1.ReportSettled.unsettled:type_name -> rivven.partition.v1.UnsettledGroup
+	12, // 5: rivven.partition.v1.ReportLoad.groups:type_name -> rivven.partition.v1.GroupLoad
+	18, // 6: rivven.partition.v1.Plan.moves:type_name -> rivven.partition.v1.ReplicaMove
+	17, // 7: rivven.partition.v1.Plan.splits:type_name -> rivven.partition.v1.Split
+	0,  // 8: rivven.partition.v1.Failed.code:type_name -> rivven.partition.v1.Code
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_actors_partition_partition_proto_init() }
@@ -1214,7 +1481,7 @@ func file_actors_partition_partition_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_actors_partition_partition_proto_rawDesc), len(file_actors_partition_partition_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

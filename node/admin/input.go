@@ -33,6 +33,7 @@ var inputs = map[string]input{
 	"GET /v1/kinds":                  {query: pageParameters},
 	"GET /v1/kinds/{name}":           {query: []string{"stale"}},
 	"PATCH /v1/kinds/{name}":         {body: true},
+	"POST /v1/splits/{name}":         {body: true},
 	"POST /v1/repair/plan":           {query: []string{"lost", "empty", "other_cluster", "group", "node"}, body: true},
 	"POST /v1/repair":                {query: []string{"lost", "empty", "other_cluster", "group", "node", "confirm_stopped"}, body: true},
 	"DELETE /v1/repair/set-aside":    {query: []string{"lost"}},

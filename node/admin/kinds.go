@@ -51,13 +51,17 @@ func (s kindHandlers) listKinds(w http.ResponseWriter, r *http.Request) error {
 func kindStatusOf(k *metadata.KindView) client.KindStatus {
 	out := client.KindStatus{
 		Name: k.GetKind().GetName(), Type: strings.ToLower(strings.TrimPrefix(k.GetKind().GetType().String(), "KIND_TYPE_")),
-		ReplicationFactor: k.GetKind().GetReplicationFactor(), Partitions: k.GetKind().GetPartitions(),
+		ReplicationFactor: k.GetKind().GetReplicationFactor(), AutoSplit: k.GetKind().GetAutoSplit(),
 	}
 	for _, p := range k.GetPartitions() {
+		if out.Partitions++; p.GetFilling() {
+			out.Splitting++
+		}
 		if p.GetSettledVersion() < p.GetVersion() {
 			out.Moving++
 		}
 	}
+	out.Splitting += max(k.GetKind().GetMinPartitions(), out.Partitions) - out.Partitions
 	return out
 }
 
@@ -106,6 +110,9 @@ func (s kindHandlers) getPlan(w http.ResponseWriter, r *http.Request) error {
 		out.Moves = append(out.Moves, client.ReplicaMove{
 			Name: m.GetName(), Topic: m.GetTopic(), Partition: m.GetPartition(), Before: append([]uint64{}, m.GetBefore()...), After: append([]uint64{}, m.GetAfter()...), Reason: m.GetReason(),
 		})
+	}
+	for _, s := range plan.GetSplits() {
+		out.Splits = append(out.Splits, client.Split{Kind: s.GetKind(), Partition: s.GetPartition(), Child: s.GetChild(), Reason: s.GetReason(), Begun: s.GetBegun()})
 	}
 	return s.answer(w, http.StatusOK, out)
 }

@@ -1,45 +1,117 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// updateKind changes the replication factor of a kind.
-func (s kindHandlers) updateKind(w http.ResponseWriter, r *http.Request) error {
+// kindToChange returns the kind of a request, if all nodes know the commands that change it.
+func (s kindHandlers) kindToChange(r *http.Request) (*metadata.KindView, error) {
 	name := r.PathValue("name")
 	if err := metadata.ValidKindName(name); err != nil {
-		return err
+		return nil, err
 	}
+	k, err := backend.Query[*metadata.KindView](r.Context(), s.backend, &metadata.GetKind{Name: name}, false)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
+	if err != nil {
+		return nil, err
+	}
+	const level = max(metadata.LevelRepair, metadata.LevelSplits)
+	for _, n := range nodes.GetNodes() {
+		if n.GetFeatureLevel() < level {
+			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf(
+				"node %d has feature level %d, and the change needs %d: upgrade or remove the node first", n.GetNodeId(), n.GetFeatureLevel(), level)}
+		}
+	}
+	return k, nil
+}
+
+// updateKind changes the replication factor of a kind, or whether it splits by itself.
+func (s kindHandlers) updateKind(w http.ResponseWriter, r *http.Request) error {
 	var update client.KindUpdate
 	if err := decode(w, r, &update); err != nil {
 		return err
 	}
-	k, err := backend.Query[*metadata.KindView](r.Context(), s.backend, &metadata.GetKind{Name: name}, false)
+	k, err := s.kindToChange(r)
 	if err != nil {
 		return err
 	}
-	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
+	name, id, batch := k.GetKind().GetName(), k.GetKind().GetId(), &metadata.Batch{}
+	if update.ReplicationFactor != 0 || update.AutoSplit == nil {
+		batch.Commands = append(batch.Commands, consensus.Pack(&metadata.UpdateKind{Name: name, Id: id, ReplicationFactor: update.ReplicationFactor}))
+	}
+	if update.AutoSplit != nil {
+		batch.Commands = append(batch.Commands, consensus.Pack(&metadata.SetKindSplits{Name: name, Id: id, AutoSplit: update.AutoSplit}))
+	}
+	applied, err := backend.Propose[*metadata.BatchApplied](r.Context(), s.backend, batch)
 	if err != nil {
 		return err
 	}
-	for _, n := range nodes.GetNodes() {
-		if n.GetFeatureLevel() < metadata.LevelRepair {
-			return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf(
-				"node %d has feature level %d, and the change needs %d: upgrade or remove the node first", n.GetNodeId(), n.GetFeatureLevel(), metadata.LevelRepair)}
+	changed := &metadata.KindChanged{}
+	if err := applied.GetResults()[len(batch.Commands)-1].UnmarshalTo(changed); err != nil {
+		return err
+	}
+	out := kindStatusOf(changed.GetKind())
+	s.log.Info("kind updated", zap.String("kind", name), zap.Uint32("replication_factor", out.ReplicationFactor), zap.Bool("auto_split", out.AutoSplit), zap.String("client", r.RemoteAddr))
+	return s.answer(w, http.StatusOK, out)
+}
+
+// splitKind begins the split of one partition, or tells the controller how many a kind should have.
+func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
+	var split client.KindSplit
+	if err := decode(w, r, &split); err != nil {
+		return err
+	}
+	if split.To != 0 && split.Partition != nil {
+		return invalid("give either to or partition")
+	}
+	k, err := s.kindToChange(r)
+	if err != nil {
+		return err
+	}
+	if split.Partition != nil {
+		k, err = s.splitOne(r, k, *split.Partition)
+	} else {
+		k, err = s.splitTo(r, k, split.To)
+	}
+	if err != nil {
+		return err
+	}
+	out := kindStatusOf(k)
+	s.log.Info("kind splits", zap.String("kind", out.Name), zap.Uint32("splits", out.Splitting), zap.String("client", r.RemoteAddr))
+	return s.answer(w, http.StatusOK, out)
+}
+
+func (s kindHandlers) splitTo(r *http.Request, k *metadata.KindView, to uint32) (*metadata.KindView, error) {
+	kind, has := k.GetKind(), kindStatusOf(k).Partitions
+	if to != 0 && to < has {
+		return nil, invalid("kind %s has %d partitions, and they can't be joined", kind.GetName(), has)
+	}
+	command := &metadata.SetKindSplits{Name: kind.GetName(), Id: kind.GetId(), MinPartitions: new(cmp.Or(to, 2*has))}
+	changed, err := backend.Propose[*metadata.KindChanged](r.Context(), s.backend, command)
+	return changed.GetKind(), err
+}
+
+func (s kindHandlers) splitOne(r *http.Request, k *metadata.KindView, index uint32) (*metadata.KindView, error) {
+	kind := k.GetKind()
+	command := &metadata.BeginSplit{Kind: kind.GetName(), Id: kind.GetId(), Partition: index, Reason: "an operator has asked for it"}
+	for _, p := range k.GetPartitions() {
+		if p.GetPartition() == index {
+			command.Child = kind.Child(p)
 		}
 	}
-	command := &metadata.UpdateKind{Name: name, Id: k.GetKind().GetId(), ReplicationFactor: update.ReplicationFactor}
-	changed, err := backend.Propose[*metadata.KindChanged](r.Context(), s.backend, command)
-	if err != nil {
-		return err
-	}
-	s.log.Info("kind updated", zap.String("kind", name), zap.Uint32("replication_factor", update.ReplicationFactor), zap.String("client", r.RemoteAddr))
-	return s.answer(w, http.StatusOK, kindStatusOf(changed.GetKind()))
+	begun, err := backend.Propose[*metadata.KindPartitionChanged](r.Context(), s.backend, command)
+	return &metadata.KindView{Kind: kind, Partitions: append(slices.Clip(k.GetPartitions()), begun.GetPartition())}, err
 }

@@ -399,13 +399,39 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
     patch:
-      summary: Change the replication factor of a kind. The cluster then adds or removes replicas.
+      summary: Change the replication factor of a kind, or whether its partitions split by themselves.
       requestBody:
         required: true
-        content: {application/json: {schema: {type: object, additionalProperties: false, required: [replication_factor], properties: {replication_factor: {type: integer, minimum: 1}}}}}
+        content: {application/json: {schema: {type: object, additionalProperties: false, minProperties: 1, properties: {replication_factor: {type: integer, minimum: 1}, auto_split: {type: boolean}}}}}
       responses:
         "200":
           description: The kind.
+          content: {application/json: {schema: {$ref: "#/components/schemas/KindStatus"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/splits/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 64}}
+    post:
+      summary: Split partitions of a durable kind while it runs. Without a field their number doubles.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                to: {type: integer, minimum: 1, description: The number of partitions that the kind should have.}
+                partition: {type: integer, minimum: 0, description: The only one that splits.}
+      responses:
+        "200":
+          description: The kind. The splits have finished when it no longer has splitting.
           content: {application/json: {schema: {$ref: "#/components/schemas/KindStatus"}}}
         "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
@@ -1720,6 +1746,19 @@ components:
               after: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               reason: {type: string}
         more: {type: integer, minimum: 0, description: The number of further moves.}
+        splits:
+          type: array
+          description: Those that are under way, or begin next because an operator has asked.
+          items:
+            type: object
+            additionalProperties: false
+            required: [kind, partition, child, reason, begun]
+            properties:
+              kind: {type: string}
+              partition: {type: integer, minimum: 0}
+              child: {type: integer, minimum: 1}
+              reason: {type: string}
+              begun: {type: boolean}
     LogLevel:
       type: object
       additionalProperties: false
@@ -1829,6 +1868,8 @@ components:
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0, description: Partitions whose replicas are being created or moved.}
+        splitting: {type: integer, minimum: 0, description: "Splits that are under way, or were asked for."}
+        auto_split: {type: boolean, description: Partitions split when they are large or busy.}
         groups: {$ref: "#/components/schemas/GroupCounts"}
     Kinds:
       type: object
@@ -1847,6 +1888,8 @@ components:
         replication_factor: {type: integer, minimum: 1}
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0}
+        splitting: {type: integer, minimum: 0, description: "Splits that are under way, or were asked for."}
+        auto_split: {type: boolean, description: Partitions split when they are large or busy.}
         groups: {$ref: "#/components/schemas/GroupCounts"}
         partition_list: {type: array, items: {$ref: "#/components/schemas/KindPartition"}}
     Place: {type: string, enum: [outbox, inbox, activities, dead_letters, reminders]}
@@ -2027,6 +2070,9 @@ components:
         caught_up: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: The voters that follow the leader and have its log.}
         halted: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
         detail: {type: string, description: Why the partition is not healthy.}
+        modulus: {type: integer, minimum: 1, description: It has the keys whose XXH64 leaves its number as the remainder.}
+        filling: {type: boolean, description: "It is being split off, and has no keys yet."}
+        split_reason: {type: string, description: Why it was split off.}
     Topics:
       type: object
       additionalProperties: false
@@ -2076,6 +2122,8 @@ components:
             - topic_deleted
             - move_started
             - move_finished
+            - split_started
+            - split_finished
             - config_changed
             - config_deleted
             - certificate_expiring

@@ -322,6 +322,11 @@ var exchanges = []exchange{
 	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/nil", body: `{"replication_factor":5}`, want: 404, code: client.CodeNotFound},
 	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replication_factor":5}`, want: 409, code: client.CodeRefused},
 	{operation: "PATCH /v1/kinds/{name}", path: "/v1/kinds/cart", body: `{"replication_factor":5}`, fault: muteChanges, want: 504, code: client.CodeTimeout},
+	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{"to":4,"partition":0}`, want: 400, code: client.CodeInvalid},
+	{operation: "POST /v1/splits/{name}", path: "/v1/splits/nil", body: `{}`, want: 404, code: client.CodeNotFound},
+	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{}`, want: 409, code: client.CodeRefused},
+	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{}`, fault: closing, want: 503, code: client.CodeShuttingDown},
+	{operation: "POST /v1/splits/{name}", path: "/v1/splits/cart", body: `{}`, fault: muteChanges, want: 504, code: client.CodeTimeout},
 	{operation: "POST /v1/repair/plan", path: "/v1/repair/plan?lost=2&lost=3", want: 200},
 	{operation: "POST /v1/repair/plan", path: "/v1/repair/plan?lost=2&lost=3", body: "no backup", want: 400, code: client.CodeInvalid},
 	{operation: "POST /v1/repair/plan", path: "/v1/repair/plan?lost=9", want: 409, code: client.CodeRefused},
@@ -517,6 +522,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	}
 	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":5}`}, 200, "")
 	judge("PATCH /v1/kinds/{name}", w.url, request{method: "PATCH", path: "/v1/kinds/cart", body: `{"replication_factor":99}`}, 400, client.CodeInvalid)
+	judge("POST /v1/splits/{name}", w.url, request{method: "POST", path: "/v1/splits/cart", body: `{"to":64}`}, 200, "")
 	judge("PUT /v1/certificate", w.url, request{method: "PUT", path: "/v1/certificate", body: w.signedCertificate(t)}, 200, "")
 	draining := newWorld(t)
 	for _, id := range []uint64{1, 2} {

@@ -51,10 +51,6 @@ func (r *repairRun) takeGroups(in io.Reader, files snapshots.Files) error {
 			"the backup is of cluster %.64q, and this is %q: if this cluster was restored or recovered from that one, add --other-cluster", head.ClusterID, r.cfg.Self.ClusterID())}
 	}
 	r.out.BackupCreated = head.Created
-	positions := make(map[*metadata.KindPartition]int, len(r.steps))
-	for i, step := range r.steps {
-		positions[step.Partition] = i
-	}
 	theirs := &metadata.Machine{}
 	for {
 		group, data, err := backup.Next()
@@ -67,33 +63,67 @@ func (r *repairRun) takeGroups(in io.Reader, files snapshots.Files) error {
 		if err != nil {
 			return err
 		}
-		// Repairs before or after the backup may have given the partition another group.
-		id, _ := partition.ParseGroup(group.Group)
-		i, lost := positions[r.plan.State.KindPartition(id.Kind, id.Partition)]
-		if !lost || id.KindID < r.plan.State.Kind(id.Kind).GetId() {
-			continue
-		}
-		// Only logs of the same group in the same cluster can be compared.
-		c := r.steps[i].From.Copy
-		newer := group.Term > c.GetLastTerm() || group.Term == c.GetLastTerm() && group.Index > c.GetLastIndex()
-		if c == nil || own && group.Group == c.GetGroup() && newer {
-			if err := r.takeGroup(i, group, data, files); err != nil {
-				return err
-			}
+		if err := r.takeGroup(r.stepsFor(group, theirs.State(), own), group, data, files); err != nil {
+			return err
 		}
 	}
 }
 
-// takeGroup makes a group of the backup the source of a step, and stores it unless this is a plan.
-func (r *repairRun) takeGroup(i int, group *recovery.GroupHeader, data io.Reader, files snapshots.Files) error {
-	out := &r.out.Partitions[i]
-	out.Source, out.Node, out.Index, out.Problem = client.RepairFromBackup, r.cfg.Self.ID, group.Index, ""
-	out.MayLose = "writes since " + r.out.BackupCreated.UTC().Format(time.RFC3339)
-	if !r.apply {
+// stepsFor returns the steps for which a group of the backup has more than any replica. It has the
+// keys of its own partition, and of those that were split off that one since.
+func (r *repairRun) stepsFor(group *recovery.GroupHeader, backup metadata.State, own bool) (steps []int) {
+	// Repairs before or after the backup may have given the partition another group.
+	id, _ := partition.ParseGroup(group.Group)
+	kind, saved := r.plan.State.Kind(id.Kind), backup.KindPartition(id.Kind, id.Partition)
+	if kind == nil || id.KindID < kind.GetId() || saved.GetFilling() {
 		return nil
 	}
-	ref := members.SoleVoter(snapshotOf(group, r.plan.NewGroup(r.steps[i].Partition)), r.plan.Self)
-	r.steps[i].Snapshot = ref
+	for i, step := range r.steps {
+		p, c := step.Partition, step.From.Copy
+		hasKeys := p.GetPartition() == id.Partition || saved != nil && p.GetPartition()%kind.Modulus(saved) == id.Partition
+		// Only logs of the same group in the same cluster can be compared.
+		newer := group.Term > c.GetLastTerm() || group.Term == c.GetLastTerm() && group.Index > c.GetLastIndex()
+		if p.GetKind() == id.Kind && hasKeys && (c == nil || own && group.Group == c.GetGroup() && newer) {
+			steps = append(steps, i)
+		}
+	}
+	return steps
+}
+
+// takeGroup makes a group of the backup the source of steps, and stores it unless this is a plan.
+func (r *repairRun) takeGroup(steps []int, group *recovery.GroupHeader, data io.Reader, files snapshots.Files) error {
+	var first *logstore.SnapshotRef
+	for _, i := range steps {
+		out := &r.out.Partitions[i]
+		out.Source, out.Node, out.Index, out.Problem = client.RepairFromBackup, r.cfg.Self.ID, group.Index, ""
+		out.MayLose = "writes since " + r.out.BackupCreated.UTC().Format(time.RFC3339)
+		if !r.apply {
+			continue
+		}
+		ref := members.SoleVoter(snapshotOf(group, r.plan.NewGroup(r.steps[i].Partition)), r.plan.Self)
+		r.steps[i].Snapshot = ref
+		var err error
+		if first == nil {
+			first, err = ref, writeSnapshot(files, ref, data)
+		} else {
+			err = copySnapshot(files, ref, first)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copySnapshot(files snapshots.Files, to, from *logstore.SnapshotRef) error {
+	data, err := files.Open(*from)
+	if err != nil {
+		return err
+	}
+	return errors.Join(writeSnapshot(files, to, data), data.Close())
+}
+
+func writeSnapshot(files snapshots.Files, ref *logstore.SnapshotRef, data io.Reader) error {
 	w, err := files.Create(*ref)
 	if err != nil {
 		return err

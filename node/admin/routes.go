@@ -81,6 +81,7 @@ func (s *Server) routeTable() []route {
 		{http.MethodGet, "/v1/kinds/{name}", kinds.getKind},
 		{http.MethodDelete, "/v1/kinds/{name}", kinds.deleteKind},
 		{http.MethodPatch, "/v1/kinds/{name}", kinds.updateKind},
+		{http.MethodPost, "/v1/splits/{name}", kinds.splitKind},
 		{http.MethodPost, "/v1/repair/plan", repairHandlers{s}.planRepair},
 		{http.MethodPost, "/v1/repair", repairHandlers{s}.applyRepair},
 		{http.MethodDelete, "/v1/repair/set-aside", repairHandlers{s}.deleteSetAside},

@@ -67,9 +67,25 @@ func (c *Client) DeleteKind(ctx context.Context, name string) error {
 	return c.do(ctx, call{method: http.MethodDelete, path: "/v1/kinds/" + segment(name), write: true}, nil)
 }
 
-// KindUpdate has the settings of a kind that can be changed.
+// KindUpdate has the settings of a kind that can be changed. Those that are zero stay.
 type KindUpdate struct {
-	ReplicationFactor uint32 `json:"replication_factor"`
+	ReplicationFactor uint32 `json:"replication_factor,omitempty"`
+	// AutoSplit says whether the partitions of a durable kind split when they are large or busy.
+	AutoSplit *bool `json:"auto_split,omitempty"`
+}
+
+// KindSplit says which partitions split. Without a field, their number doubles.
+type KindSplit struct {
+	// To is the number of partitions that the kind should have. Those with the most keys split.
+	To uint32 `json:"to,omitempty"`
+	// Partition is the only one that splits.
+	Partition *uint32 `json:"partition,omitempty"`
+}
+
+// SplitKind splits partitions of a durable kind while it runs. It returns at once, and the splits
+// have finished when KindStatus.Splitting is 0. They can't be undone.
+func (c *Client) SplitKind(ctx context.Context, name string, split KindSplit) (*KindStatus, error) {
+	return send[KindStatus](ctx, c, call{method: http.MethodPost, path: "/v1/splits/" + segment(name), body: split})
 }
 
 // UpdateKind changes a kind. It returns at once, and the cluster then adds or removes replicas.

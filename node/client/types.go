@@ -113,8 +113,12 @@ type KindStatus struct {
 	Name              string `json:"name"`
 	Type              string `json:"type"` // "durable", "machine", "actors" or "singleton"
 	ReplicationFactor uint32 `json:"replication_factor"`
-	Partitions        uint32 `json:"partitions"`
-	Moving            uint32 `json:"moving"` // partitions whose replicas are being created or moved
+	Partitions        uint32 `json:"partitions"` // with those that are being split off
+	Moving            uint32 `json:"moving"`     // partitions whose replicas are being created or moved
+	// Splitting counts the splits that are under way, or were asked for and have not begun.
+	Splitting uint32 `json:"splitting,omitempty"`
+	// AutoSplit says that partitions split when they are large or busy.
+	AutoSplit bool `json:"auto_split,omitempty"`
 	// Groups counts the partitions by state. It is zero in a list of kinds.
 	Groups GroupCounts `json:"groups,omitzero"`
 }
@@ -145,12 +149,29 @@ type KindPartition struct {
 	CaughtUp []uint64   `json:"caught_up,omitempty"` // those of Voters that follow the leader and have its log
 	Halted   []uint64   `json:"halted,omitempty"`    // nodes whose replicas have halted
 	Detail   string     `json:"detail,omitempty"`    // why the state is not GroupHealthy
+
+	// The partition has the keys for which router.PartitionOf(key, Modulus) is its number. While it
+	// is Filling, they still belong to the partition that it is split off from.
+	Modulus     uint32 `json:"modulus,omitempty"`
+	Filling     bool   `json:"filling,omitempty"`
+	SplitReason string `json:"split_reason,omitempty"` // why it was split off
 }
 
 // Plan has the moves of replicas that the cluster would make now, the most urgent first.
 type Plan struct {
 	Moves []ReplicaMove `json:"moves"`
 	More  uint32        `json:"more"` // number of further moves
+	// Splits are under way, or begin next because an operator has asked.
+	Splits []Split `json:"splits,omitempty"`
+}
+
+// Split gives half of the keys of a partition to a new one.
+type Split struct {
+	Kind      string `json:"kind"`
+	Partition uint32 `json:"partition"`
+	Child     uint32 `json:"child"`
+	Reason    string `json:"reason"`
+	Begun     bool   `json:"begun"`
 }
 
 // ReplicaMove is a planned change of the nodes that have replicas of a partition.

@@ -156,6 +156,15 @@ func partitionEvent(command, result proto.Message) (client.Event, bool) {
 		}
 		e.Message = fmt.Sprintf("%s/%d is on nodes %v", e.Kind, c.Partition, e.Replicas)
 		return e, true
+	case *metadata.BeginSplit:
+		e := client.Event{Type: client.EventSplitStarted, Kind: c.GetKind(), Partition: &c.Partition, Reason: c.GetReason()}
+		e.Message = fmt.Sprintf("%s/%d splits off %[1]s/%[3]d: %s", e.Kind, c.Partition, c.GetChild(), e.Reason)
+		return e, true
+	case *metadata.FinishSplit:
+		child := result.(*metadata.KindPartitionChanged).GetPartition()
+		e := client.Event{Type: client.EventSplitFinished, Kind: child.GetKind(), Partition: new(child.GetPartition()), Reason: child.GetSplitReason()}
+		e.Message = fmt.Sprintf("%s/%d has got its keys from %[1]s/%[3]d", e.Kind, child.GetPartition(), child.GetPartition()-child.GetModulus()/2)
+		return e, true
 	case *metadata.ReassignPartition:
 		e := client.Event{Type: client.EventMoveStarted, Topic: c.GetTopic(), Partition: &c.Partition, Replicas: c.GetReplicas()}
 		e.Message = fmt.Sprintf("%s/%d moves to nodes %v", e.Topic, c.Partition, e.Replicas)

@@ -59,8 +59,8 @@ func isRefusal(err error) bool {
 // turn for its result, so that takes effect once.
 func (b *batch) conclude(r *request, attempted *effects.Item, o outcome) {
 	it := b.effects.Item(attempted.GetNumber())
-	if it.GetPlace() != effects.Activities {
-		return // an earlier evaluation has taken effect, or an operator has dropped it
+	if it.GetPlace() != effects.Activities || !b.base.share.Owns(it.GetKey()) {
+		return // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
 	}
 	message := orEmpty(o.result)
 	switch attempts := b.around.settings.Activity(it.GetMessage()).Attempts; {

@@ -44,39 +44,58 @@ func (s State) Apply(term uint64, e *Entry) (State, error) {
 	if e.GetClock() != nil {
 		next.clock = e.GetClock()
 	}
+	if e.GetShare() != nil {
+		next.share = e.GetShare()
+	}
+	for _, part := range e.GetParts() {
+		for _, r := range part.GetAdded() { // the state may have it already
+			next.removeReminder(r.GetId())
+		}
+		if next.applyRecords(part); len(part.GetItems()) > 0 {
+			next.collections.Apply(part.GetItems())
+		}
+	}
+	next.applyRecords(e)
+	next.collections.Apply(e.GetItems())
+	next.forgetIDs()
+	return next, nil
+}
+
+// applyRecords applies all changes of an entry or a part but those of items.
+func (s *State) applyRecords(e *Entry) {
 	for _, k := range e.GetKeys() {
-		next.putKey(k)
+		s.putKey(k)
 	}
 	for _, node := range e.GetClosed() {
-		next.removeSession(node)
+		s.removeSession(node)
 	}
 	for _, a := range e.GetAnswered() {
-		next.addAnswers(a)
+		s.addAnswers(a)
 	}
 	for _, r := range e.GetIds() {
-		next.putID(next.withAnswer(r))
+		s.putID(s.withAnswer(r))
+	}
+	for _, r := range e.GetForgotten() {
+		s.removeID(keyID{r.GetKey(), string(r.GetId())}.key())
 	}
 	for _, key := range e.GetCancelled() {
 		for id := range s.remindersOfKey(key) {
-			next.removeReminder(id)
+			s.removeReminder(id)
 		}
 	}
 	for _, id := range e.GetRemoved() {
-		next.removeReminder(id)
+		s.removeReminder(id)
 	}
 	for _, r := range e.GetAdded() {
-		next.putReminder(r)
+		s.putReminder(r)
 	}
 	if len(e.GetEffects()) > 0 {
 		changed := *s.effectState()
 		for _, c := range e.GetEffects() {
 			changed.Apply(c)
 		}
-		next.effects = &changed
+		s.effects = &changed
 	}
-	next.collections.Apply(e.GetItems())
-	next.forgetIDs()
-	return next, nil
 }
 
 // withAnswer completes an id that refers to the answer in a session.
@@ -139,6 +158,22 @@ func Check(command proto.Message) error {
 	if e.GetId() == 0 || e.GetId() == e.GetBase() {
 		return invalid("the entry has id %x on base %x", e.GetId(), e.GetBase())
 	}
+	for _, part := range e.GetParts() {
+		if err := checkPart(part); err != nil {
+			return err
+		}
+	}
+	return checkRecords(e)
+}
+
+func checkPart(part *Entry) error {
+	if part.GetId()|part.GetBase()|part.GetTerm() != 0 || part.GetTimeMs() != 0 || part.GetClock() != nil || part.GetShare() != nil || len(part.GetParts()) > 0 {
+		return invalid("a part of the entry has more than records")
+	}
+	return checkRecords(part)
+}
+
+func checkRecords(e *Entry) error {
 	for _, k := range e.GetKeys() {
 		if len(k.GetKey()) > MaxKey || len(k.GetState()) > MaxState {
 			return invalid("key %.100q has %d bytes and a state of %d, allowed are %d and %d", k.GetKey(), len(k.GetKey()), len(k.GetState()), MaxKey, MaxState)

@@ -62,8 +62,11 @@ func (s *server) startActivities(ctx actor.Context, applied *effects.State, nowM
 				s.tendIn(ctx, time.Duration(wait)*time.Millisecond)
 				break
 			}
-			if s.attempts.open[number] == nil {
-				s.startAttempt(ctx, lane, applied.Item(number))
+			if s.attempts.open[number] != nil {
+				continue
+			}
+			if it := applied.Item(number); s.head.share.Owns(it.GetKey()) {
+				s.startAttempt(ctx, lane, it)
 			}
 		}
 	}
@@ -147,6 +150,16 @@ func (as *attempts) abandon() {
 		a.cancel()
 	}
 	clear(as.open)
+}
+
+// abandonOthers does the same for the attempts whose keys have moved to another partition.
+func (as *attempts) abandonOthers(share *effects.Share) {
+	for _, a := range as.sorted() {
+		if !share.Owns(a.item.GetKey()) {
+			a.cancel()
+			delete(as.open, a.item.GetNumber())
+		}
+	}
 }
 
 func (as *attempts) sorted() []*attempt {

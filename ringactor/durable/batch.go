@@ -53,6 +53,7 @@ type request struct {
 	next    *request // of the same key in the queue
 
 	ofRuntime bool          // it is for the partition, and not for a key
+	modulus   uint32        // see Request.Modulus
 	job       *job          // nil unless it is one
 	item      *effects.Item // the message that the turn is for, or nil
 	delivered *Reminder     // the reminder that the turn is for, or nil
@@ -80,6 +81,7 @@ type batch struct {
 	handled   []handled
 	published int  // events
 	tidied    bool // the entry began with changes of the server
+	filling   bool // the partition is a child that has no keys yet
 
 	collections collections.State // with the changes so far
 
@@ -114,7 +116,7 @@ func (b *batch) full() bool { return b.size >= batchBytes || len(b.requests) >= 
 // changes reports whether the entry has an effect. Otherwise all requests were reads.
 func (b *batch) changes() bool {
 	e := b.entry
-	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+len(e.Cancelled)+len(e.Effects)+len(e.Items) > 0
+	return len(e.Keys)+len(e.Answered)+len(e.Ids)+len(e.Added)+len(e.Removed)+len(e.Closed)+len(e.Cancelled)+len(e.Effects)+len(e.Items)+len(e.Parts) > 0 || e.Share != nil
 }
 
 func (b *batch) state(key string) []byte {
@@ -139,12 +141,14 @@ func (b *batch) evaluate(r *request) *Reply {
 		r.job.run(b, r)
 		return nil
 	}
-	if r.ofRuntime {
+	if r.ofRuntime && b.fits(r) {
 		if reply := b.serve(r); reply != nil {
 			return reply
 		}
 	}
 	switch session := b.base.session(r.router.node); {
+	case !b.base.share.Owns(r.key):
+		return nil // the router sends it to the child once it knows of the split
 	case r.router.ended || session.GetIncarnation() > r.router.incarnation:
 		return nil // no answer is expected, and the session belongs to a later process
 	case r.number <= r.router.answered:

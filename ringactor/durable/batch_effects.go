@@ -29,6 +29,7 @@ var kindName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 // surroundings is what a batch needs beyond its state for messages, activities and events.
 type surroundings struct {
 	settings effects.Settings
+	group    partition.Group
 	origin   uint64 // see effects.Epoch
 	cluster  *effects.Cluster
 	runner   runner
@@ -60,15 +61,22 @@ func (b *batch) nextNumber() uint64 {
 	if b.epoch == nil {
 		b.epoch = b.effects.Epoch()
 	}
-	if old := b.epoch; old == nil || old.GetOrigin() != b.around.origin {
-		microseconds := uint64(max(b.entry.TimeMs, 0)) * 1000
-		b.epoch = &effects.Epoch{
-			Id: b.around.runner.randomNumber() | 1, Origin: b.around.origin, Floor: max(b.effects.Last(), microseconds),
-			Previous: old.GetId(), PreviousLast: b.effects.Last(),
-		}
-		b.change(effects.Begin(b.epoch))
+	if b.epoch == nil || b.epoch.GetOrigin() != b.around.origin {
+		b.beginEpoch()
 	}
 	return b.effects.Last() + 1
+}
+
+func (b *batch) beginEpoch() {
+	microseconds := uint64(max(b.entry.TimeMs, 0)) * 1000
+	b.epoch = &effects.Epoch{
+		Id: b.around.runner.randomNumber() | 1, Origin: b.around.origin, Floor: max(b.effects.Last(), microseconds),
+		Previous: b.effects.Epoch().GetId(), PreviousLast: b.effects.Last(),
+	}
+	if old := b.effects.Epoch(); old != nil && old.GetFloor() == b.epoch.Floor { // epochs are stored by it
+		b.epoch.Floor++
+	}
+	b.change(effects.Begin(b.epoch))
 }
 
 // add gives an item a number, and adds it.

@@ -29,7 +29,7 @@ func (b *batch) exportKeys(m *effects.ExportKeys) *effects.ExportPage {
 		size += record.SizeVT()
 		page.Next = cmp.Or(next, &effects.Bookmark{Key: from.GetKey()})
 	}
-	if from.GetAfter() != nil {
+	if from.GetAfter() != nil && b.base.share.Owns(from.GetKey()) {
 		add(from)
 		return page
 	}

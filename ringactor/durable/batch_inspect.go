@@ -88,7 +88,7 @@ func (s State) usedKeys(prefix, after string) iter.Seq[string] {
 			if k := s.collections.NextKey(from); k != "" && (next == "" || k < next) {
 				next = k
 			}
-			if next == "" || !strings.HasPrefix(next, prefix) || !yield(next) {
+			if next == "" || !strings.HasPrefix(next, prefix) || s.share.Owns(next) && !yield(next) {
 				return
 			}
 			from = next + "\x00"

@@ -185,6 +185,10 @@ func (b *batch) retryInbox(r *request, number uint64) {
 	if it.GetPlace() != effects.Inbox || it.GetWaits() || it.GetKey() != r.key {
 		return // dropped, or added by an entry that had no effect
 	}
+	if !b.base.share.Owns(it.GetKey()) {
+		b.change(effects.Remove(number))
+		return
+	}
 	for it != nil {
 		if failed := b.attempt(r, it); failed != nil {
 			b.change(effects.Put(b.afterFailure(it, failed.GetMessage(), 0)))
@@ -207,8 +211,9 @@ func (b *batch) bind(kind string, id uint64) {
 		if it.GetKindId() == 0 && it.GetOtherKind() == kind {
 			bound := it.Moved(effects.Outbox)
 			bound.KindId = id
-			b.change(effects.Remove(it.GetNumber()))
-			b.addOutgoing(bound)
+			if b.change(effects.Remove(it.GetNumber())); b.base.share.Owns(it.GetKey()) { // else the other half does
+				b.addOutgoing(bound)
+			}
 		}
 	}
 }
@@ -231,9 +236,11 @@ func (b *batch) giveUp(kind string, directory effects.Directory) bool {
 			return false
 		}
 		b.change(effects.Remove(it.GetNumber()))
-		if it.GetCall() {
+		switch {
+		case !b.base.share.Owns(it.GetKey()): // the other half reports it
+		case it.GetCall():
 			b.enqueue(ended)
-		} else {
+		default:
 			b.add(ended)
 		}
 	}

@@ -100,7 +100,7 @@ func (b *batch) isStuck(p pending) bool {
 
 func (b *batch) selects(s *effects.Selection, p pending) bool {
 	key, place, message := p.parts()
-	return (s.GetKey() == "" || s.GetKey() == key) && (s.GetPlace() == "" || s.GetPlace() == place) && (!s.GetStuck() || b.isStuck(p)) &&
+	return b.base.share.Owns(key) && (s.GetKey() == "" || s.GetKey() == key) && (s.GetPlace() == "" || s.GetPlace() == place) && (!s.GetStuck() || b.isStuck(p)) &&
 		(s.GetType() == "" || s.GetType() == string(b.around.settings.Renames.Current(message).MessageName()))
 }
 
@@ -179,7 +179,7 @@ func whyUnconfirmed(it *effects.Item, directory effects.Directory) string {
 	if kind.ID == 0 {
 		return fmt.Sprintf("there is no durable kind %s", it.GetOtherKind())
 	}
-	return fmt.Sprintf("partition %d of kind %s has not confirmed it", effects.PartitionOf(it.GetOtherKey(), kind.Partitions), it.GetOtherKind())
+	return fmt.Sprintf("partition %d of kind %s has not confirmed it", kind.Of(it.GetOtherKey()), it.GetOtherKind())
 }
 
 func (b *batch) resolveItems(r *request, m *effects.ResolveItems) (*effects.ResolvedItems, error) {
@@ -232,7 +232,7 @@ func (b *batch) canResolve(p pending, drop bool) bool {
 func (b *batch) resolveReminder(ref *effects.Ref, drop bool) error {
 	r := b.base.reminder(dueOfRef(ref))
 	switch {
-	case r == nil || b.removed[ref.GetNumber()]:
+	case r == nil || b.removed[ref.GetNumber()] || !b.base.share.Owns(r.GetKey()):
 		return &partition.Error{Code: partition.CodeNotFound, Message: "there is no such reminder: it has ended, or has a new id after another attempt; select it by its key"}
 	case !drop && r.GetFailures() == 0:
 		return invalidTurn("the reminder has not failed, and waits for its time")

@@ -26,6 +26,10 @@ func (b *batch) remind(r *request) *Reply {
 	if waiting == nil || waiting.GetKey() != r.key || b.removed[r.reminder.GetNumber()] {
 		return nil // cancelled, delivered before, or set by an entry that had no effect
 	}
+	if !b.base.share.Owns(r.key) {
+		b.remove(r.reminder)
+		return nil
+	}
 	r.message, r.delivered = waiting.GetMessage(), waiting
 	// A handler that compares the time with a deadline in its state must find that it has come,
 	// although clocks drift. Without a bound, a periodic reminder would keep a wrong time for ever.

@@ -46,6 +46,8 @@ func (b *batch) serve(r *request) *Reply {
 		default:
 			answer = b.deliver(r, m)
 		}
+	case *effects.Fill:
+		answer, reply.Failed = b.takeFill(r, m)
 	case *effects.ReadEvents:
 		answer, reply.Failed = b.readEvents(r, m)
 	case *effects.ReadKeys:
@@ -66,7 +68,7 @@ func isDeliverable(m *effects.Deliver) bool {
 }
 
 func (b *batch) readEvents(r *request, m *effects.ReadEvents) (*effects.EventPage, *partition.Failed) {
-	page, err := b.base.effectState().ReadEvents(m)
+	page, err := b.base.effectState().ReadEvents(m, b.base.share)
 	if err != nil {
 		return nil, newFailed(partition.CodeInvalid, effects.ReasonCursorLost, err.Error())
 	}
@@ -91,6 +93,9 @@ func (s State) readKeys(m *effects.ReadKeys) *effects.KeyPage {
 		if !strings.HasPrefix(key, prefix) {
 			break
 		}
+		if !s.share.Owns(key) {
+			continue
+		}
 		if len(page.Keys) == maxPageKeys || size > min(int(m.GetBytes()), maxKeyPageBytes) {
 			page.More = true
 			break
@@ -103,6 +108,9 @@ func (s State) readKeys(m *effects.ReadKeys) *effects.KeyPage {
 
 // operate runs a request of an operator. Like a turn it takes effect at most once.
 func (b *batch) operate(r *request) (*anypb.Any, *partition.Failed) {
+	if !b.fits(r) {
+		return nil, wrongModulus
+	}
 	request, _ := consensus.Unpack(r.message) // serve has checked it
 	var err error
 	switch m := request.(type) {
@@ -120,7 +128,7 @@ func (b *batch) operate(r *request) (*anypb.Any, *partition.Failed) {
 func (b *batch) resolve(m *effects.Resolve) error {
 	it := b.effects.Item(m.GetNumber())
 	switch {
-	case it == nil:
+	case it == nil || !b.base.share.Owns(it.GetKey()):
 		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("the partition has nothing pending with the number %d: it may have ended", m.GetNumber())}
 	case it.GetPlace() == effects.Outbox:
 		return invalidTurn("message %d is on its way, and may have arrived: it is sent again until kind %q confirms it or is deleted", it.GetNumber(), it.GetOtherKind())

@@ -74,7 +74,7 @@ func (s *server) now() instant {
 // checkClock reports whether the time is known. If not, the server continues once it is.
 func (s *server) checkClock(ctx actor.Context) bool {
 	c := &s.clock
-	if !c.started && s.head.clock == nil && s.cfg.Replica.level.Load() < levelClock {
+	if !c.started && (s.head.clock == nil && s.cfg.Replica.level.Load() < levelClock || s.course().filling) {
 		return true
 	}
 	own := s.ownOffset()

@@ -117,7 +117,7 @@ func (c *courier) routeOf(it *effects.Item, directory effects.Directory, applied
 		c.unknown[name] += 0
 		return nil
 	}
-	index := effects.PartitionOf(it.GetOtherKey(), to.kind.Partitions)
+	index := to.kind.Of(it.GetOtherKey())
 	r := to.routes[index]
 	if r == nil {
 		r = &route{owner: c, to: to, partition: index, window: deliveryMessages, position: applied.Confirmed(name, to.kind.ID, index)}

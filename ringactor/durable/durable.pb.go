@@ -175,7 +175,10 @@ type Request struct {
 	// If set, another request for the key with the same id has no effect and receives the same answer.
 	Id []byte `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
 	// For how long the caller still waits, from when this was sent. 0 is unknown.
-	TimeoutMs     uint64 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	TimeoutMs uint64 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Of a request of the runtime: the modulus that its sender takes the partition to have, or 0 if
+	// it knows of no split. With another one the request fails without an effect.
+	Modulus       uint32 `protobuf:"varint,6,opt,name=modulus,proto3" json:"modulus,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +244,13 @@ func (x *Request) GetId() []byte {
 func (x *Request) GetTimeoutMs() uint64 {
 	if x != nil {
 		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *Request) GetModulus() uint32 {
+	if x != nil {
+		return x.Modulus
 	}
 	return 0
 }
@@ -494,7 +504,14 @@ type Entry struct {
 	// time, and no id is forgotten early.
 	Clock *Clock `protobuf:"bytes,19,opt,name=clock,proto3" json:"clock,omitempty"`
 	// Feature level 3. Keys that lose all their earlier reminders, which are too many for removed.
-	Cancelled     []string `protobuf:"bytes,20,rep,name=cancelled,proto3" json:"cancelled,omitempty"`
+	Cancelled []string `protobuf:"bytes,20,rep,name=cancelled,proto3" json:"cancelled,omitempty"`
+	// Feature level 3. Replaces the partition's share of the keys.
+	Share *effects.Share `protobuf:"bytes,21,opt,name=share,proto3" json:"share,omitempty"`
+	// Feature level 3. Records that a split brings or takes away. They are applied in their order,
+	// before the rest. They have no id, base, term, time, clock, share or parts of their own.
+	Parts []*Entry `protobuf:"bytes,22,rep,name=parts,proto3" json:"parts,omitempty"`
+	// Feature level 3, only in parts. The keys and ids of requests to forget.
+	Forgotten     []*RequestID `protobuf:"bytes,23,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -623,6 +640,27 @@ func (x *Entry) GetClock() *Clock {
 func (x *Entry) GetCancelled() []string {
 	if x != nil {
 		return x.Cancelled
+	}
+	return nil
+}
+
+func (x *Entry) GetShare() *effects.Share {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
+func (x *Entry) GetParts() []*Entry {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *Entry) GetForgotten() []*RequestID {
+	if x != nil {
+		return x.Forgotten
 	}
 	return nil
 }
@@ -1210,8 +1248,10 @@ type SnapshotEnd struct {
 	Clock *Clock `protobuf:"bytes,10,opt,name=clock,proto3" json:"clock,omitempty"`
 	// From format 3 on.
 	Effects *effects.Counters `protobuf:"bytes,11,opt,name=effects,proto3" json:"effects,omitempty"`
-	// Only in format 4.
-	Items         *collections.Totals `protobuf:"bytes,12,opt,name=items,proto3" json:"items,omitempty"`
+	// From format 4 on.
+	Items *collections.Totals `protobuf:"bytes,12,opt,name=items,proto3" json:"items,omitempty"`
+	// Only in format 5.
+	Share         *effects.Share `protobuf:"bytes,13,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1330,6 +1370,13 @@ func (x *SnapshotEnd) GetItems() *collections.Totals {
 	return nil
 }
 
+func (x *SnapshotEnd) GetShare() *effects.Share {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
 // GetInfo is a query of a partition's group.
 type GetInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1373,7 +1420,7 @@ type Info struct {
 	Keys      uint64                 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	Reminders uint64                 `protobuf:"varint,3,opt,name=reminders,proto3" json:"reminders,omitempty"`
 	Digest    uint64                 `protobuf:"varint,4,opt,name=digest,proto3" json:"digest,omitempty"`
-	// The partition has sent or received messages of keys.
+	// The partition has sent or received messages of keys, or has taken part in a split.
 	Messages      bool `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1566,21 +1613,22 @@ var File_ringactor_durable_durable_proto protoreflect.FileDescriptor
 
 const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\n" +
-	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\x1a0ringactor/internal/collections/collections.proto\x1a(ringactor/internal/effects/effects.proto\"\xc8\x01\n" +
+	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a actors/consensus/consensus.proto\x1a actors/partition/partition.proto\x1a\x19google/protobuf/any.proto\x1a0ringactor/internal/collections/collections.proto\x1a(ringactor/internal/effects/effects.proto\x1a&ringactor/internal/effects/split.proto\"\xc8\x01\n" +
 	"\bRequests\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06stream\x18\x03 \x01(\x04R\x06stream\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x126\n" +
-	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\"\x92\x01\n" +
+	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\"\xac\x01\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
 	"\amessage\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\fR\x02id\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\"\xab\x01\n" +
+	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\x12\x18\n" +
+	"\amodulus\x18\x06 \x01(\rR\amodulus\"\xab\x01\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
@@ -1596,7 +1644,7 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x121\n" +
 	"\x06leader\x18\x04 \x01(\v2\x19.rivven.consensus.v1.PeerR\x06leader\x12\x17\n" +
-	"\awall_ms\x18\x0f \x01(\x03R\x06wallMs\"\xaf\x04\n" +
+	"\awall_ms\x18\x0f \x01(\x03R\x06wallMs\"\xcb\x05\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +
@@ -1612,7 +1660,10 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\aeffects\x18\v \x03(\v2\x19.rivven.effects.v1.ChangeR\aeffects\x123\n" +
 	"\x05items\x18\f \x03(\v2\x1d.rivven.collections.v1.ChangeR\x05items\x12.\n" +
 	"\x05clock\x18\x13 \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\x12\x1c\n" +
-	"\tcancelled\x18\x14 \x03(\tR\tcancelledJ\x04\b\r\x10\x13\"\\\n" +
+	"\tcancelled\x18\x14 \x03(\tR\tcancelled\x12.\n" +
+	"\x05share\x18\x15 \x01(\v2\x18.rivven.effects.v1.ShareR\x05share\x12.\n" +
+	"\x05parts\x18\x16 \x03(\v2\x18.rivven.durable.v1.EntryR\x05parts\x12:\n" +
+	"\tforgotten\x18\x17 \x03(\v2\x1c.rivven.durable.v1.RequestIDR\tforgottenJ\x04\b\r\x10\x13\"\\\n" +
 	"\x05Clock\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\x03R\telapsedMs\x12\x1b\n" +
@@ -1656,7 +1707,7 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"ReminderID\x12\x15\n" +
 	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1a\n" +
-	"\brelative\x18\x03 \x01(\bR\brelative\"\x8d\x03\n" +
+	"\brelative\x18\x03 \x01(\bR\brelative\"\xbd\x03\n" +
 	"\vSnapshotEnd\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12#\n" +
@@ -1670,7 +1721,8 @@ const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\x05clock\x18\n" +
 	" \x01(\v2\x18.rivven.durable.v1.ClockR\x05clock\x125\n" +
 	"\aeffects\x18\v \x01(\v2\x1b.rivven.effects.v1.CountersR\aeffects\x123\n" +
-	"\x05items\x18\f \x01(\v2\x1d.rivven.collections.v1.TotalsR\x05items\"\t\n" +
+	"\x05items\x18\f \x01(\v2\x1d.rivven.collections.v1.TotalsR\x05items\x12.\n" +
+	"\x05share\x18\r \x01(\v2\x18.rivven.effects.v1.ShareR\x05share\"\t\n" +
 	"\aGetInfo\"\x80\x01\n" +
 	"\x04Info\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x12\n" +
@@ -1733,8 +1785,9 @@ var file_ringactor_durable_durable_proto_goTypes = []any{
 	(*consensus.Peer)(nil),     // 22: rivven.consensus.v1.Peer
 	(*effects.Change)(nil),     // 23: rivven.effects.v1.Change
 	(*collections.Change)(nil), // 24: rivven.collections.v1.Change
-	(*effects.Counters)(nil),   // 25: rivven.effects.v1.Counters
-	(*collections.Totals)(nil), // 26: rivven.collections.v1.Totals
+	(*effects.Share)(nil),      // 25: rivven.effects.v1.Share
+	(*effects.Counters)(nil),   // 26: rivven.effects.v1.Counters
+	(*collections.Totals)(nil), // 27: rivven.collections.v1.Totals
 }
 var file_ringactor_durable_durable_proto_depIdxs = []int32{
 	2,  // 0: rivven.durable.v1.Requests.requests:type_name -> rivven.durable.v1.Request
@@ -1751,20 +1804,24 @@ var file_ringactor_durable_durable_proto_depIdxs = []int32{
 	23, // 11: rivven.durable.v1.Entry.effects:type_name -> rivven.effects.v1.Change
 	24, // 12: rivven.durable.v1.Entry.items:type_name -> rivven.collections.v1.Change
 	7,  // 13: rivven.durable.v1.Entry.clock:type_name -> rivven.durable.v1.Clock
-	4,  // 14: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
-	4,  // 15: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
-	4,  // 16: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
-	14, // 17: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
-	20, // 18: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
-	7,  // 19: rivven.durable.v1.SnapshotEnd.clock:type_name -> rivven.durable.v1.Clock
-	25, // 20: rivven.durable.v1.SnapshotEnd.effects:type_name -> rivven.effects.v1.Counters
-	26, // 21: rivven.durable.v1.SnapshotEnd.items:type_name -> rivven.collections.v1.Totals
-	0,  // 22: rivven.durable.v1.Hold.step:type_name -> rivven.durable.v1.Hold.Step
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	25, // 14: rivven.durable.v1.Entry.share:type_name -> rivven.effects.v1.Share
+	6,  // 15: rivven.durable.v1.Entry.parts:type_name -> rivven.durable.v1.Entry
+	9,  // 16: rivven.durable.v1.Entry.forgotten:type_name -> rivven.durable.v1.RequestID
+	4,  // 17: rivven.durable.v1.RequestID.reply:type_name -> rivven.durable.v1.Reply
+	4,  // 18: rivven.durable.v1.Answered.replies:type_name -> rivven.durable.v1.Reply
+	4,  // 19: rivven.durable.v1.Answer.reply:type_name -> rivven.durable.v1.Reply
+	14, // 20: rivven.durable.v1.Reminder.id:type_name -> rivven.durable.v1.ReminderID
+	20, // 21: rivven.durable.v1.Reminder.message:type_name -> google.protobuf.Any
+	7,  // 22: rivven.durable.v1.SnapshotEnd.clock:type_name -> rivven.durable.v1.Clock
+	26, // 23: rivven.durable.v1.SnapshotEnd.effects:type_name -> rivven.effects.v1.Counters
+	27, // 24: rivven.durable.v1.SnapshotEnd.items:type_name -> rivven.collections.v1.Totals
+	25, // 25: rivven.durable.v1.SnapshotEnd.share:type_name -> rivven.effects.v1.Share
+	0,  // 26: rivven.durable.v1.Hold.step:type_name -> rivven.durable.v1.Hold.Step
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_durable_durable_proto_init() }

@@ -80,6 +80,10 @@ func (s *server) onFetched(ctx actor.Context, m *fetched) {
 // turn runs all that the server does for one message. If the state can't be read, the server begins
 // again as after an election: the replica has halted, or has a later state by then.
 func (s *server) turn(ctx actor.Context, f func()) {
+	if s.serving {
+		began := s.env.Boot()
+		defer func() { s.review.busy.time += s.env.Boot() - began }()
+	}
 	s.afterFault(ctx, stored.Catch(s.followCheckpoint))
 	s.afterFault(ctx, stored.Catch(f))
 }

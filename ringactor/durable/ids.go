@@ -76,7 +76,7 @@ func (b *batch) addID(r *request, reply *Reply) {
 // expireIDs asks for an entry if request ids are overdue. Only an entry removes them, and a
 // partition has none while it is idle or refuses all requests.
 func (s *server) expireIDs() {
-	if !s.serving || len(s.inFlight) > 0 {
+	if !s.isOpen() || len(s.inFlight) > 0 {
 		return
 	}
 	for oldest := range s.head.idsByTime {

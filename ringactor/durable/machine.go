@@ -135,7 +135,7 @@ func (m *machine) Query(request proto.Message) (proto.Message, error) {
 	}
 	return &Info{
 		Last: m.state.last, Keys: uint64(m.state.keys.Len()), Reminders: uint64(m.state.reminders.Len()), Digest: m.state.Digest(),
-		Messages: m.state.effectState().HasMessages(),
+		Messages: m.state.effectState().HasMessages() || m.state.share != nil,
 	}, nil
 }
 

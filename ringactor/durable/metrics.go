@@ -8,6 +8,9 @@ import (
 
 var allPlaces = [...]effects.Place{effects.Outbox, effects.Inbox, effects.Activities, effects.DeadLetters}
 
+// pauseBounds are in seconds.
+var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
+
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
 	requests, entries, restarts, redirects, busy, panics, reminders, remindersFailed actors.Counter
@@ -17,6 +20,10 @@ type instruments struct {
 	fetches actors.Counter
 
 	itemWrites actors.Counter
+
+	splitAttempts actors.Counter
+	splitBytes    actors.Counter
+	splitPauses   actors.Histogram
 
 	sent       actors.Counter
 	messages   outcomes
@@ -52,6 +59,9 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		blocked:         counter("blocked_total", "Calls of the handler that were reported because they did not return."),
 		fetches:         counter("fetches_total", "Times that a key waited until its state was read from the disk."),
 		itemWrites:      counter("item_writes_total", "Items that were put or deleted one by one."),
+		splitAttempts:   counter("split_attempts_total", "Times that a partition has begun to copy half of its keys to a new one."),
+		splitBytes:      counter("split_bytes_total", "Bytes that partitions have copied to new ones."),
+		splitPauses:     m.Histogram("rivven_durable_split_pause_seconds", "Times for which a split has kept the requests of a partition waiting.", pauseBounds, "kind", kind),
 		panics:          counter("panics_total", "Requests and reminders on which the handler panicked."),
 		reminders:       counter("reminders_total", "Reminders that were delivered."),
 		remindersFailed: counter("reminders_failed_total", "Reminders on which the handler failed."),

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -28,6 +29,7 @@ func (s *server) advance(ctx actor.Context) {
 	s.expireIDs()
 	s.sweepItems()
 	s.tend(ctx)
+	s.tendSplit(ctx)
 	s.flush(ctx)
 }
 
@@ -36,7 +38,7 @@ func (s *server) flush(ctx actor.Context) {
 	if s.followHolds(ctx) {
 		return
 	}
-	for s.serving && !s.yielded && (s.entryNeeded || s.waiting.count+len(s.closed) > 0) && s.mayBegin(ctx) && s.checkClock(ctx) {
+	for s.serving && !s.yielded && s.mayEvaluate(ctx) && (s.entryNeeded || s.waiting.count+len(s.closed) > 0) && s.mayBegin(ctx) && s.checkClock(ctx) {
 		b := s.beginBatch()
 		s.fill(ctx, b)
 		s.clock.latest = b.entry.TimeMs
@@ -53,16 +55,23 @@ func (s *server) flush(ctx actor.Context) {
 	}
 }
 
-func (s *server) beginBatch() *batch {
+func (s *server) newBatch() *batch {
 	now := s.now()
 	b := newBatch(s.head, s.cfg.Handler, time.UnixMilli(max(now.wallMs, s.clock.latest)))
-	if s.clock.started {
+	if b.filling = s.course().filling; b.filling { // it has the time of its parent
+		b.entry.TimeMs, b.entry.Clock = s.head.timeMs, cmp.Or(s.head.clock, &Clock{})
+	} else if s.clock.started {
 		b.entry.Clock = &Clock{ElapsedMs: now.elapsedMs, MissedMs: now.missedMs, WallMs: now.wallMs}
 	}
 	b.allowance = s.cfg.Replica.allowance(s.head)
 	b.retention = s.cfg.IDRetention
-	b.entry.Closed, s.closed = s.closed, nil
 	b.around = &s.around
+	return b
+}
+
+func (s *server) beginBatch() *batch {
+	b := s.newBatch()
+	b.entry.Closed, s.closed = s.closed, nil
 	s.tidy(b)
 	return b
 }
@@ -74,7 +83,7 @@ func (s *server) fill(ctx actor.Context, b *batch) {
 	s.fillBegan = began
 	for s.waiting.count > 0 && !b.full() && now-began < timeSlice {
 		key := s.waiting.first
-		if len(b.requests) > 0 && (key.first.alone || b.requests[0].alone) {
+		if len(b.requests) > 0 && (key.first.alone || b.requests[0].alone) || b.filling && !isForFilling(key.first) {
 			break
 		}
 		if key.first.refusal == nil && key.expired(now) {
@@ -86,6 +95,7 @@ func (s *server) fill(ctx actor.Context, b *batch) {
 		if r.refusal == nil {
 			now = s.env.Boot()
 			key.took = now - before
+			s.review.busy.countTurn(b.keyOf(r), key.took)
 		}
 	}
 	s.worked += now - began
@@ -119,6 +129,7 @@ func (s *server) propose(ctx actor.Context, b *batch) {
 		s.restart(ctx, err, retryDelay)
 		return
 	}
+	s.passOn(b.entry, &next)
 	s.head, s.entryNeeded = next, false
 	s.cfg.Replica.unsettled.Store(s.term)
 	b.since = s.env.Boot()

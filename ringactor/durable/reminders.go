@@ -24,7 +24,7 @@ type alarm struct{ _ byte }
 
 // setAlarm starts the timer for the reminder that is due first, if that is before the next renewal.
 func (s *server) setAlarm(ctx actor.Context) {
-	if !s.serving || s.reminders.queued > 0 || s.head.Reminders() == 0 || !s.checkClock(ctx) {
+	if s.head.Reminders() == 0 || s.reminders.queued > 0 || !s.isOpen() || !s.checkClock(ctx) {
 		return
 	}
 	now := s.now()
@@ -40,7 +40,7 @@ func (s *server) setAlarm(ctx actor.Context) {
 // queueReminders queues the reminders that are due, the earliest first.
 func (s *server) queueReminders(ctx actor.Context) {
 	s.reminders.alarm.Stop()
-	if !s.serving || s.reminders.queued > 0 || !s.checkClock(ctx) {
+	if !s.isOpen() || s.reminders.queued > 0 || !s.checkClock(ctx) {
 		return
 	}
 	now := s.now()

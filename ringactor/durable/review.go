@@ -34,6 +34,7 @@ const (
 // review is what a leader has observed for operators during its term.
 type review struct {
 	load load
+	busy busyness
 	// reminderErrors has the last errors of reminders, which the state doesn't.
 	reminderErrors map[errorKey]string
 
@@ -68,6 +69,8 @@ func (v *review) noteReminder(r *request, reply *Reply) {
 // resetReview is called when a term ends, and the head is empty.
 func (s *server) resetReview(ctx actor.Context) {
 	s.review.load.reset(s.env.Boot())
+	s.review.busy = busyness{since: s.env.Boot()}
+	s.around.cluster.ForgetLoad(s.name)
 	s.reviewState(ctx)
 }
 
@@ -75,6 +78,9 @@ func (s *server) resetReview(ctx actor.Context) {
 // keys and no errors of the application, because reading the status needs no permission for those.
 func (s *server) reviewState(ctx actor.Context) {
 	v, state, kind := &s.review, s.head.effectState(), s.cfg.Group.Kind
+	if s.head.share.GetFilledBy() != 0 { // its parent reports them
+		state = noEffects
+	}
 	v.load.roll(s.env.Boot())
 	if s.head.failing == 0 {
 		v.reminderErrors = nil

@@ -128,7 +128,7 @@ func (s *server) accept(r *router, q *Request, now time.Duration) *Reply {
 	}
 	s.order++
 	request := &request{router: r, number: number, key: q.GetKey(), message: q.GetMessage(), id: q.GetId(), order: s.order, size: len(q.GetMessage().GetValue()) + len(q.GetKey())}
-	request.arrived, request.ofRuntime = now, ofRuntime
+	request.arrived, request.ofRuntime, request.modulus = now, ofRuntime, q.GetModulus()
 	request.timeout = time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond
 	r.open[number] = request
 	s.enqueue(request)

@@ -106,6 +106,8 @@ type server struct {
 	fillBegan time.Duration       // of the batch that is being evaluated
 	counted   [len(allPlaces)]int // this partition's share of the gauges of items
 
+	split splitting
+
 	faults      faults
 	review      review
 	watchdog    *watchdog // nil until the first turn
@@ -131,7 +133,7 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.random = s.env.Rand("durable/" + s.name)
 		s.group = sys.NewLocalPID(actors.RaftName(s.name))
 		s.routers, s.searches = map[uint64]*router{}, map[uint64]*actor.PID{}
-		s.around = surroundings{settings: s.cfg.Settings.WithDefaults(), cluster: cmp.Or(s.cfg.Replica.cluster.Load(), &effects.Cluster{}), runner: s}
+		s.around = surroundings{settings: s.cfg.Settings.WithDefaults(), group: s.cfg.Group, cluster: cmp.Or(s.cfg.Replica.cluster.Load(), &effects.Cluster{}), runner: s}
 		s.around.origin = effects.Origin(s.around.cluster.ID, s.name)
 		s.attempts = attempts{open: map[uint64]*attempt{}, running: map[string]int{}}
 		s.retried = map[uint64]bool{}
@@ -148,6 +150,7 @@ func (s *server) dispatch(ctx actor.Context) {
 			s.reviewState(ctx)
 			s.checkAttempts(ctx)
 			s.countItems()
+			s.publishLoad()
 			s.advance(ctx)
 		}
 	case *actor.DeadLetterResponse: // the group is not running yet, or no longer
@@ -170,6 +173,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.advance(ctx)
 	case *tendAlarm:
 		s.tendAlarm.Stop()
+		s.advance(ctx)
+	case *effects.KindChanged:
 		s.advance(ctx)
 	case *route:
 		s.onPauseEnded(ctx, m)
@@ -236,6 +241,7 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.attempts.abandon()
 	clear(s.retried)
 	s.holds = nil
+	s.forgetSplit()
 	s.countItems()
 	s.reportReminders(ctx)
 	s.resetReview(ctx)
@@ -252,7 +258,7 @@ func (s *server) forgetInFlight() {
 	s.serving, s.inFlight, s.reads, s.gathering = false, nil, reads{}, gathering{}
 	s.reminders.alarm.Stop()
 	s.tendAlarm.Stop()
-	s.courier = nil
+	s.courier, s.split.handover = nil, nil
 	s.clock.polling = false
 }
 

@@ -136,7 +136,7 @@ func (b *batch) remember(r *router, reply *Reply) {
 }
 
 func (s *server) closeSessions() {
-	if !s.serving || len(s.closed) > 0 {
+	if !s.isOpen() || len(s.closed) > 0 {
 		return
 	}
 	oldest := s.now().elapsedMs - sessionLifetime.Milliseconds()

@@ -20,6 +20,8 @@ const (
 	snapshotVersionEffects = 3
 	// Format 4 has items.
 	snapshotVersionItems = 4
+	// Format 5 has a share.
+	snapshotVersionShare = 5
 	// maxRecord allows for a message within a Failure, with its text.
 	maxRecord = max(MaxState, MaxMessage) + 64<<10
 )
@@ -28,6 +30,8 @@ const (
 func (s State) WriteTo(w io.Writer) (int64, error) {
 	version := uint32(snapshotVersion)
 	switch {
+	case s.share != nil:
+		version = snapshotVersionShare
 	case s.collections.Totals() != nil:
 		version = snapshotVersionItems
 	case s.effectState().Counters() != nil || s.named.Len() > 0:
@@ -62,7 +66,7 @@ func (s State) end() *SnapshotEnd {
 	return &SnapshotEnd{
 		Last: s.last, TimeMs: s.timeMs, NextReminder: s.nextReminder, Keys: uint64(s.keys.Len()), Sessions: uint64(s.sessions.Len()),
 		Answers: uint64(s.answers.Len()), Reminders: uint64(s.reminders.Len()), Ids: uint64(s.ids.Len()), Digest: s.digest,
-		Clock: s.clock, Effects: s.effectState().Counters(), Items: s.collections.Totals(),
+		Clock: s.clock, Effects: s.effectState().Counters(), Items: s.collections.Totals(), Share: s.share,
 	}
 }
 
@@ -73,7 +77,7 @@ func ReadState(r io.Reader) (State, error) {
 
 // readState calls added after each record but the last.
 func readState(r io.Reader, added func(*State) error) (State, error) {
-	in, err := records.NewReader(r, snapshotMagic, snapshotVersionItems, maxRecord)
+	in, err := records.NewReader(r, snapshotMagic, snapshotVersionShare, maxRecord)
 	if err != nil {
 		return State{}, err
 	}
@@ -118,7 +122,7 @@ func (s State) finish(payload []byte) (State, error) {
 		return State{}, fmt.Errorf("%w: the last record: %w", records.ErrInvalid, err)
 	}
 	s.last, s.timeMs, s.nextReminder = end.GetLast(), end.GetTimeMs(), end.GetNextReminder()
-	s.clock = end.GetClock()
+	s.clock, s.share = end.GetClock(), end.GetShare()
 	if s.effects.Finish(end.GetEffects()); s.effects.Counters() == nil {
 		s.effects = nil
 	}

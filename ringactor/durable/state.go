@@ -41,6 +41,8 @@ type State struct {
 	effects *effects.State // nil until there are any; never changed in place
 
 	collections collections.State
+
+	share *effects.Share // nil until it takes part in a split
 }
 
 var noEffects = &effects.State{}
@@ -72,6 +74,9 @@ func (s State) Digest() uint64 {
 	digest := s.digest + s.last*multiplier + s.effectState().Digest() + s.collections.Digest()
 	if s.clock != nil {
 		digest += records.Hash(kindClock, s.clock)
+	}
+	if s.share != nil {
+		digest += records.Hash(kindShare, s.share)
 	}
 	return digest
 }
@@ -112,6 +117,18 @@ func (s State) Keys(first string) iter.Seq2[string, []byte] {
 
 // Reminders returns the number of reminders that wait.
 func (s State) Reminders() int { return s.reminders.Len() }
+
+// RemindersOf returns the number of reminders that wait for a key.
+func (s State) RemindersOf(key string) (count int) {
+	for range s.remindersOfKey(key) {
+		count++
+	}
+	return count
+}
+
+// Share says which keys a partition has that takes part in splits, for the runtime's own checks. The
+// state may have records of other keys during a split, and for a while after it.
+func (s State) Share() *effects.Share { return s.share }
 
 // Effects returns the messages, activities and events, for the runtime's own checks.
 func (s State) Effects() *effects.State { return s.effectState() }
@@ -208,6 +225,7 @@ const (
 	kindAnswer   = 5
 	kindClock    = 6 // only in digests
 	kindSums     = 7 // only in the heads of checkpoints
+	kindShare    = 8 // only in digests
 )
 
 // put adds or replaces a record and updates the digest.

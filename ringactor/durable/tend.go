@@ -28,7 +28,15 @@ func (s *server) tend(ctx actor.Context) {
 	if !s.serving || s.head.effects == nil {
 		return
 	}
-	applied, nowMs := s.cfg.Replica.effects(), s.now().elapsedMs
+	if len(s.expiredHolds()) > 0 {
+		s.entryNeeded = true
+	}
+	// A child's records count once the entry is applied with which it has got its keys.
+	replica := s.cfg.Replica.State()
+	if !s.isOpen() || replica.share.Rests() || replica.share.GetModulus() != s.head.share.GetModulus() {
+		return
+	}
+	applied, nowMs := replica.effectState(), s.now().elapsedMs
 	s.sendMessages(ctx, applied)
 	s.startActivities(ctx, applied, nowMs)
 	s.queueInbox(ctx, nowMs)
@@ -42,7 +50,7 @@ func (s *server) tend(ctx actor.Context) {
 		s.tendIn(ctx, unknownKindCheck)
 		s.entryNeeded = s.entryNeeded || len(s.dueKinds()) > 0
 	}
-	if len(s.expiredHolds()) > 0 || len(s.inFlight) == 0 && hasOldEvents(s.head.effects, &s.around.settings, nowMs) {
+	if len(s.inFlight) == 0 && hasOldEvents(s.head.effects, &s.around.settings, nowMs) {
 		s.entryNeeded = true
 	}
 }
@@ -65,7 +73,9 @@ func (s *server) tidy(b *batch) {
 	for _, id := range s.expiredHolds() {
 		b.change(effects.EndHold(id))
 	}
-	b.dropOldEvents()
+	if !b.filling {
+		b.dropOldEvents()
+	}
 	b.tidied = b.changes()
 }
 

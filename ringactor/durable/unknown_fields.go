@@ -12,6 +12,8 @@ import (
 func (x *Entry) HasUnknownFields() bool {
 	return x != nil && (len(x.unknownFields) > 0 ||
 		x.Clock != nil && len(x.Clock.unknownFields) > 0 ||
+		x.Share.HasUnknownFields() || slices.ContainsFunc(x.Parts, (*Entry).HasUnknownFields) ||
+		slices.ContainsFunc(x.Forgotten, func(r *RequestID) bool { return consensus.HasUnknownFields(r) }) ||
 		slices.ContainsFunc(x.Keys, func(k *Key) bool { return k != nil && len(k.unknownFields) > 0 }) ||
 		slices.ContainsFunc(x.Effects, (*effects.Change).HasUnknownFields) ||
 		slices.ContainsFunc(x.Items, (*collections.Change).HasUnknownFields) ||

@@ -22,7 +22,7 @@ func TestUnknownFieldsAreFoundInEveryPartOfAnEntry(t *testing.T) {
 		}
 		for i := range m.Descriptor().Fields().Len() {
 			switch f := m.Descriptor().Fields().Get(i); {
-			case f.Message() == nil:
+			case f.Message() == nil, f.TextName() == "parts" && path != "entry":
 			case f.IsList():
 				visit(path+"."+f.TextName(), m.Mutable(f).List().AppendMutable().Message())
 			default:

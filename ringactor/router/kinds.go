@@ -19,6 +19,7 @@ type kindRoute struct {
 	r          *router
 	name       string
 	kind       *metadata.Kind // nil while the kind is unknown; its requests wait
+	layout     effects.Kind   // of kind
 	usage      Limit
 	metrics    kindMetrics
 	partitions map[uint32]destination // those that got a request
@@ -31,11 +32,18 @@ func (r *router) route(name string) *kindRoute {
 		k = &kindRoute{r: r, name: name, partitions: map[uint32]destination{}}
 		r.kinds[name] = k
 		if r.table != nil {
-			k.kind = r.table.Kind(name)
+			k.setKind(r.table.Kind(name))
 		}
 		k.metrics = newKindMetrics(r.metrics.source, k.kind)
 	}
 	return k
+}
+
+func (k *kindRoute) setKind(kind *metadata.Kind) {
+	k.kind = kind
+	k.layout = effects.NewKind(kind.GetId(), kind.GetPartitions(), func(index uint32) uint32 {
+		return k.r.table.KindPartition(k.name, index).GetModulus()
+	})
 }
 
 // forgetUnused keeps senders that make up names from filling the memory.
@@ -82,9 +90,12 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 	}
 	index := q.index
 	if q.key != "" {
-		index = PartitionOf(q.key, k.kind.GetPartitions())
+		index = k.layout.Of(q.key)
 	}
-	if index >= k.kind.GetPartitions() {
+	if index >= k.kind.GetPartitions() && k.r.table.KindPartition(k.name, index) == nil {
+		if q.ofRuntime != nil { // its sender knows of a split that is on its way here
+			return nil, &partition.Failed{Code: partition.CodeUnavailable, Reason: effects.ReasonSplit, Message: k.partitionName(index) + " is not known yet"}
+		}
 		return nil, failed(partition.CodeInvalid, "kind %q has no partition %d: it has %d", k.name, index, k.kind.GetPartitions())
 	}
 	to := k.partitions[index]
@@ -199,15 +210,18 @@ func (r *router) onTable(ctx actor.Context, table Metadata) {
 // update applies the kind's record in the metadata. A kind with another id has other groups, so the routes to the old groups are discarded.
 func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 	if k.kind.GetId() == kind.GetId() {
-		k.kind = kind
-		k.dropRepaired(ctx)
+		before := k.layout
+		k.setKind(kind)
+		if k.dropRepaired(ctx); k.layout != before {
+			k.followSplits(ctx)
+		}
 		return
 	}
 	for _, index := range slices.Sorted(maps.Keys(k.partitions)) {
 		k.r.dropRoute(k.partitions[index].groupName())
 	}
 	clear(k.partitions)
-	k.kind = kind
+	k.setKind(kind)
 	k.metrics = newKindMetrics(k.r.metrics.source, kind)
 	for _, q := range k.open() {
 		k.reroute(ctx, q, fmt.Sprintf("kind %q was deleted", k.name))
@@ -267,7 +281,7 @@ func (r *router) failUnknownKinds(ctx actor.Context) {
 	}
 }
 
-// PartitionOf returns the partition of a key in a kind with so many partitions.
+// PartitionOf returns the partition of a key in a kind with so many partitions, until that splits.
 func PartitionOf(key string, partitions uint32) uint32 {
 	return effects.PartitionOf(key, partitions)
 }

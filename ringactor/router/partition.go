@@ -51,6 +51,7 @@ type partitionRoute struct {
 	next          int
 	inFlightBytes int
 	changed       bool // see router.changed
+	overtaken     bool // one before next was not sent, so another stream is needed
 
 	stream, position uint64
 	resendAfter      time.Duration
@@ -85,7 +86,11 @@ func (p *partitionRoute) waiting() *Limit { return &p.usage }
 func (p *partitionRoute) groupName() string { return p.group }
 
 func (p *partitionRoute) add(ctx actor.Context, q *request) {
-	p.open = append(p.open, q)
+	i := len(p.open)
+	for i > 0 && p.open[i-1].number > q.number { // it comes from the parent of a split
+		i--
+	}
+	p.open, p.overtaken = slices.Insert(p.open, i, q), p.overtaken || i < p.next
 	p.r.scheduleSend(ctx, p)
 }
 
@@ -104,6 +109,9 @@ func (p *partitionRoute) send(ctx actor.Context) {
 	case p.leader == nil:
 		p.findLeader(ctx)
 		return
+	case p.overtaken:
+		p.connect(ctx, p.leader, p.term)
+		return
 	}
 	for {
 		var traced actors.Traces
@@ -114,7 +122,7 @@ func (p *partitionRoute) send(ctx actor.Context) {
 		p.position++
 		p.transmit(ctx, &traced, &durable.Requests{
 			Incarnation: p.r.cfg.Incarnation, Term: p.term, Stream: p.stream, Position: p.position,
-			Answered: p.open[0].number - 1, Requests: batch,
+			Answered: p.answered(), Requests: batch,
 		})
 	}
 }
@@ -136,7 +144,7 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 		if p.isOrdinary && q.sender == nil {
 			timeoutMs = 0
 		}
-		batch = append(batch, &durable.Request{Number: q.number, Key: q.key, Message: q.content, Id: q.id, TimeoutMs: timeoutMs})
+		batch = append(batch, &durable.Request{Number: q.number, Key: q.key, Message: q.content, Id: q.id, TimeoutMs: timeoutMs, Modulus: q.modulus})
 		traced.Add(q.number, q.trace)
 		bytes += q.bytes
 		p.inFlightBytes += q.bytes
@@ -170,7 +178,7 @@ func (p *partitionRoute) connect(ctx actor.Context, leader *consensus.Peer, term
 		p.server = ctx.ActorSystem().NewLocalPID(id)
 	}
 	p.stream, p.position = p.r.next(), 0
-	p.next, p.inFlightBytes = 0, 0
+	p.next, p.inFlightBytes, p.overtaken = 0, 0, false
 	p.heard = p.r.env.Boot()
 	p.search.rounds = 0
 	p.r.metrics.streams.Add(1)

@@ -44,6 +44,7 @@ type request struct {
 	id        []byte               // see [WithRequestID]
 	timeout   time.Duration        // 0: [DefaultTimeout]
 	ofRuntime *effects.ToPartition // nil for the requests of apps
+	modulus   uint32               // see durable.Request
 
 	// The rest belongs to the router.
 	sender    *actor.PID // nil if no answer is expected

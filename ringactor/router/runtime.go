@@ -15,7 +15,7 @@ import (
 func forRouter(kind, key string, content any) (any, *partition.Failed) {
 	switch m := content.(type) {
 	case *effects.ToPartition:
-		q := &request{kind: kind, index: m.Partition, timeout: m.Timeout, ofRuntime: m}
+		q := &request{kind: kind, index: m.Partition, timeout: m.Timeout, ofRuntime: m, modulus: m.Kind.Modulus(m.Partition)}
 		if m.Request == nil {
 			return q, nil
 		}
@@ -34,7 +34,7 @@ func forRouter(kind, key string, content any) (any, *partition.Failed) {
 // acceptOfRuntime answers a request of the runtime that needs no partition, or can't have the one
 // it means. It reports whether it has.
 func (k *kindRoute) acceptOfRuntime(ctx actor.Context, q *request) bool {
-	known := effects.Kind{ID: k.kind.GetId(), Partitions: k.kind.GetPartitions()}
+	known := k.layout
 	switch {
 	case k.kind.GetType().IsOrdinary():
 		k.r.finish(ctx, q, failed(partition.CodeInvalid, "kind %q has ordinary actors, which store no keys or events", k.name))
@@ -46,7 +46,7 @@ func (k *kindRoute) acceptOfRuntime(ctx actor.Context, q *request) bool {
 		}
 		q.sender = nil
 		k.r.finish(ctx, q, &emptypb.Empty{})
-	case q.ofRuntime.Kind != known:
+	case q.ofRuntime.Kind.ID != known.ID:
 		k.r.finish(ctx, q, failed(partition.CodeNotFound, "kind %q was deleted and created again", k.name))
 	default:
 		return false

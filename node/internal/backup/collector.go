@@ -60,10 +60,17 @@ type group struct {
 	omitted bool
 
 	durable  bool      // it is a partition of a durable kind
+	share    share     // of a durable partition
 	answered bool      // a probe has succeeded before
 	probe    *probe    // nil until it has answered one
 	heldVia  *node     // nil unless it may have a hold
 	pinned   *download // its snapshot in the cut, or nil
+}
+
+// share says which keys a partition has in the metadata.
+type share struct {
+	modulus uint32
+	filling bool
 }
 
 // step is a timer's message, which continues the work.

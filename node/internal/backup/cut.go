@@ -23,8 +23,11 @@ import (
 // What a copy has received was sent before the last hold began, and is in the sender's copy. What a
 // copy has forgotten was received before its own hold began, and is in the receiver's copy.
 //
-// A cluster without messages needs no cut. So a copy outside of one counts if its partition has
-// never had a message.
+// A partition under a hold doesn't seal itself for a split either. So a child whose parent is sealed
+// in its copy has all records in its own.
+//
+// A cluster without messages and splits needs no cut. So a copy outside of one counts if its
+// partition has never had a message or a split.
 
 const (
 	holdsMax      = 64 // that are requested at the same time
@@ -248,7 +251,7 @@ func (c *collector) tellCut(ctx actor.Context, step durable.Hold_Step) {
 }
 
 var errOutsideOfCut = errors.New("its copy doesn't fit those of the other partitions, because its node failed during the backup, " +
-	"or keys sent their first messages: take the backup again")
+	"keys sent their first messages, or it began its first split: take the backup again")
 
 // checkOutsideOfCut is called once the source of a group has opened a snapshot.
 func (c *collector) checkOutsideOfCut(ctx actor.Context, d *download, then func(error)) {

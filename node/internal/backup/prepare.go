@@ -106,18 +106,18 @@ func (c *collector) listGroups() {
 		before[g.name] = g
 	}
 	c.groups = []*group{c.own}
-	add := func(name string, wanted []*metadata.KindReplica) *group {
-		g := before[name]
-		if g == nil {
-			g = &group{name: name}
+	add := func(name string, p *metadata.KindPartition) *group {
+		g, keys := before[name], share{p.GetModulus(), p.GetFilling()}
+		if g == nil || g.share != keys { // a copy from before a split doesn't fit the metadata after it
+			g = &group{name: name, share: keys}
 		}
-		g.wanted = wanted
+		g.wanted = p.GetReplicas()
 		c.groups = append(c.groups, g)
 		return g
 	}
 	for p := range c.metadata.KindPartitions() {
 		kind := c.metadata.Kind(p.GetKind())
-		add(kind.Group(p).Name(), p.GetReplicas()).durable = kind.GetType() == metadata.KindDurable
+		add(kind.Group(p).Name(), p).durable = kind.GetType() == metadata.KindDurable
 	}
 	var ofApps []string
 	for _, n := range c.sortedNodes() {

@@ -310,6 +310,8 @@ func (g *Group) Describe() client.KindPartition {
 		CaughtUp:  nodeIDs(g.voters, atLeast(caughtUp)),
 		Halted:    nodeIDs(g.members(), func(m member) bool { return m.standing == halted }),
 		Detail:    g.detail(),
+
+		Modulus: g.Kind.Modulus(p), Filling: p.GetFilling(), SplitReason: p.GetSplitReason(),
 	}
 	if g.works() {
 		out.Leader = g.leader.node.id

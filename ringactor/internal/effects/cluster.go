@@ -13,18 +13,6 @@ import (
 // messages or activities. It is stored in failures.
 const ReasonOutboxFull = "outbox_full"
 
-// Kind is what the metadata say of a durable kind.
-type Kind struct {
-	// ID is the log index of its creation, 0 if there is no such durable kind.
-	ID         uint64
-	Partitions uint32
-}
-
-// PartitionOf returns the partition of a key in a kind with so many partitions.
-func PartitionOf(key string, partitions uint32) uint32 {
-	return uint32(xxhash.Sum64String(key) % uint64(max(partitions, 1)))
-}
-
 // Origin returns Epoch.Origin for a group of a cluster.
 func Origin(cluster, group string) uint64 { return xxhash.Sum64String(cluster + "/" + group) }
 
@@ -34,6 +22,8 @@ type Directory interface {
 	// Absent reports whether there is no durable kind of that name and none is about to be
 	// created, although the metadata have reached a log index.
 	Absent(name string, index uint64) bool
+	// Filling returns the group id of a partition that is being split off, and 0 for any other.
+	Filling(kind string, partition uint32) uint64
 }
 
 // Cluster is what the servers of one node share. Safe for concurrent use.
@@ -44,6 +34,7 @@ type Cluster struct {
 	directory atomic.Pointer[Directory]
 	mu        sync.Mutex
 	totals    map[total]int
+	loads     map[string]Load
 }
 
 type total struct {
@@ -76,13 +67,15 @@ func (c *Cluster) Count(kind string, place Place, change int, report func(sum fl
 
 type noDirectory struct{}
 
-func (noDirectory) Kind(string) Kind           { return Kind{} }
-func (noDirectory) Absent(string, uint64) bool { return false }
+func (noDirectory) Kind(string) Kind              { return Kind{} }
+func (noDirectory) Absent(string, uint64) bool    { return false }
+func (noDirectory) Filling(string, uint32) uint64 { return 0 }
 
 // ToPartition is a request of the runtime to a partition of a durable kind. Send it to the PID of
 // any key of the kind. The answer is that of the server, or a partition.Failed. Local message.
 type ToPartition struct {
-	// Kind is the kind as the sender knows it. The request fails if there is another one.
+	// Kind is the kind as the sender knows it. The request fails if there is another one, and with
+	// [ReasonSplit] if the partition has other keys.
 	Kind      Kind
 	Partition uint32
 	// Request is nil to ask the router for the kind. The answer then is a *Kind.

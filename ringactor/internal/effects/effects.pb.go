@@ -93,6 +93,9 @@ type Change struct {
 	//	*Change_Publish
 	//	*Change_DropEvents
 	//	*Change_EndHold
+	//	*Change_RemoveEvent
+	//	*Change_Inherit
+	//	*Change_Forget
 	Change        isChange_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -198,6 +201,33 @@ func (x *Change) GetEndHold() uint64 {
 	return 0
 }
 
+func (x *Change) GetRemoveEvent() uint64 {
+	if x != nil {
+		if x, ok := x.Change.(*Change_RemoveEvent); ok {
+			return x.RemoveEvent
+		}
+	}
+	return 0
+}
+
+func (x *Change) GetInherit() *Counters {
+	if x != nil {
+		if x, ok := x.Change.(*Change_Inherit); ok {
+			return x.Inherit
+		}
+	}
+	return nil
+}
+
+func (x *Change) GetForget() bool {
+	if x != nil {
+		if x, ok := x.Change.(*Change_Forget); ok {
+			return x.Forget
+		}
+	}
+	return false
+}
+
 type isChange_Change interface {
 	isChange_Change()
 }
@@ -234,6 +264,21 @@ type Change_EndHold struct {
 	EndHold uint64 `protobuf:"fixed64,7,opt,name=end_hold,json=endHold,proto3,oneof"`
 }
 
+type Change_RemoveEvent struct {
+	// These three are steps of a split. The number of an event that belongs to another partition.
+	RemoveEvent uint64 `protobuf:"varint,8,opt,name=remove_event,json=removeEvent,proto3,oneof"`
+}
+
+type Change_Inherit struct {
+	// Replaces the counters, but for the digest.
+	Inherit *Counters `protobuf:"bytes,9,opt,name=inherit,proto3,oneof"`
+}
+
+type Change_Forget struct {
+	// Removes all epochs and streams, and sets the counters to 0.
+	Forget bool `protobuf:"varint,10,opt,name=forget,proto3,oneof"`
+}
+
 func (*Change_Begin) isChange_Change() {}
 
 func (*Change_Put) isChange_Change() {}
@@ -247,6 +292,12 @@ func (*Change_Publish) isChange_Change() {}
 func (*Change_DropEvents) isChange_Change() {}
 
 func (*Change_EndHold) isChange_Change() {}
+
+func (*Change_RemoveEvent) isChange_Change() {}
+
+func (*Change_Inherit) isChange_Change() {}
+
+func (*Change_Forget) isChange_Change() {}
 
 // Epoch is a part of a partition's history. A new one begins after each restore and repair, which
 // go back in time.
@@ -1437,7 +1488,7 @@ var File_ringactor_internal_effects_effects_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_effects_effects_proto_rawDesc = "" +
 	"\n" +
-	"(ringactor/internal/effects/effects.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\"\xb6\x02\n" +
+	"(ringactor/internal/effects/effects.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\"\xae\x03\n" +
 	"\x06Change\x120\n" +
 	"\x05begin\x18\x01 \x01(\v2\x18.rivven.effects.v1.EpochH\x00R\x05begin\x12+\n" +
 	"\x03put\x18\x02 \x01(\v2\x17.rivven.effects.v1.ItemH\x00R\x03put\x12\x18\n" +
@@ -1446,7 +1497,11 @@ const file_ringactor_internal_effects_effects_proto_rawDesc = "" +
 	"\apublish\x18\x05 \x01(\v2\x18.rivven.effects.v1.EventH\x00R\apublish\x12!\n" +
 	"\vdrop_events\x18\x06 \x01(\x04H\x00R\n" +
 	"dropEvents\x12\x1b\n" +
-	"\bend_hold\x18\a \x01(\x06H\x00R\aendHoldB\b\n" +
+	"\bend_hold\x18\a \x01(\x06H\x00R\aendHold\x12#\n" +
+	"\fremove_event\x18\b \x01(\x04H\x00R\vremoveEvent\x127\n" +
+	"\ainherit\x18\t \x01(\v2\x1b.rivven.effects.v1.CountersH\x00R\ainherit\x12\x18\n" +
+	"\x06forget\x18\n" +
+	" \x01(\bH\x00R\x06forgetB\b\n" +
 	"\x06change\"\x86\x01\n" +
 	"\x05Epoch\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
@@ -1584,22 +1639,23 @@ var file_ringactor_internal_effects_effects_proto_depIdxs = []int32{
 	3,  // 1: rivven.effects.v1.Change.put:type_name -> rivven.effects.v1.Item
 	4,  // 2: rivven.effects.v1.Change.stream:type_name -> rivven.effects.v1.Stream
 	5,  // 3: rivven.effects.v1.Change.publish:type_name -> rivven.effects.v1.Event
-	0,  // 4: rivven.effects.v1.Item.place:type_name -> rivven.effects.v1.Place
-	19, // 5: rivven.effects.v1.Item.message:type_name -> google.protobuf.Any
-	19, // 6: rivven.effects.v1.Event.message:type_name -> google.protobuf.Any
-	19, // 7: rivven.effects.v1.Failure.message:type_name -> google.protobuf.Any
-	2,  // 8: rivven.effects.v1.Deliver.epoch:type_name -> rivven.effects.v1.Epoch
-	4,  // 9: rivven.effects.v1.Deliver.confirmed:type_name -> rivven.effects.v1.Stream
-	3,  // 10: rivven.effects.v1.Deliver.messages:type_name -> rivven.effects.v1.Item
-	12, // 11: rivven.effects.v1.ReadEvents.after:type_name -> rivven.effects.v1.Position
-	5,  // 12: rivven.effects.v1.EventPage.events:type_name -> rivven.effects.v1.Event
-	12, // 13: rivven.effects.v1.EventPage.end:type_name -> rivven.effects.v1.Position
-	17, // 14: rivven.effects.v1.KeyPage.keys:type_name -> rivven.effects.v1.KeyState
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	7,  // 4: rivven.effects.v1.Change.inherit:type_name -> rivven.effects.v1.Counters
+	0,  // 5: rivven.effects.v1.Item.place:type_name -> rivven.effects.v1.Place
+	19, // 6: rivven.effects.v1.Item.message:type_name -> google.protobuf.Any
+	19, // 7: rivven.effects.v1.Event.message:type_name -> google.protobuf.Any
+	19, // 8: rivven.effects.v1.Failure.message:type_name -> google.protobuf.Any
+	2,  // 9: rivven.effects.v1.Deliver.epoch:type_name -> rivven.effects.v1.Epoch
+	4,  // 10: rivven.effects.v1.Deliver.confirmed:type_name -> rivven.effects.v1.Stream
+	3,  // 11: rivven.effects.v1.Deliver.messages:type_name -> rivven.effects.v1.Item
+	12, // 12: rivven.effects.v1.ReadEvents.after:type_name -> rivven.effects.v1.Position
+	5,  // 13: rivven.effects.v1.EventPage.events:type_name -> rivven.effects.v1.Event
+	12, // 14: rivven.effects.v1.EventPage.end:type_name -> rivven.effects.v1.Position
+	17, // 15: rivven.effects.v1.KeyPage.keys:type_name -> rivven.effects.v1.KeyState
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_effects_effects_proto_init() }
@@ -1615,6 +1671,9 @@ func file_ringactor_internal_effects_effects_proto_init() {
 		(*Change_Publish)(nil),
 		(*Change_DropEvents)(nil),
 		(*Change_EndHold)(nil),
+		(*Change_RemoveEvent)(nil),
+		(*Change_Inherit)(nil),
+		(*Change_Forget)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

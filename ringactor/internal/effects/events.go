@@ -34,14 +34,19 @@ func (s *State) putEvent(e *Event) {
 
 func (s *State) dropEvents(upTo uint64) {
 	for e := range s.Events("", 0) {
-		n := e.GetNumber()
-		if n > upTo {
+		if e.GetNumber() > upTo {
 			return
 		}
-		s.take(&s.events, kindEvent, n)
+		s.removeEvent(e.GetNumber())
+		s.dropped = e.GetNumber()
+	}
+}
+
+func (s *State) removeEvent(n uint64) {
+	if encoded, ok := s.take(&s.events, kindEvent, n); ok {
+		e := decodeEvent("", encoded)
 		s.eventsByKey.Delete(keyOfEvent(e.GetKey(), n))
 		s.eventBytes -= e.Memory()
-		s.dropped = n
 	}
 }
 
@@ -62,8 +67,8 @@ func (s *State) Events(key string, after uint64) iter.Seq[*Event] {
 	})
 }
 
-// ReadEvents returns a page of events, or an error if some would be missing from it.
-func (s *State) ReadEvents(q *ReadEvents) (*EventPage, error) {
+// ReadEvents returns a page of the events of a share, or an error if some would be missing from it.
+func (s *State) ReadEvents(q *ReadEvents, share *Share) (*EventPage, error) {
 	page := &EventPage{End: &Position{Epoch: s.Epoch().GetId(), Number: s.lastEvent}}
 	if q.GetLatest() {
 		return page, nil
@@ -82,8 +87,10 @@ func (s *State) ReadEvents(q *ReadEvents) (*EventPage, error) {
 			page.More, page.End.Number = true, page.Events[n-1].GetNumber()
 			break
 		}
-		page.Events = append(page.Events, e)
-		bytes += e.SizeVT()
+		if share.Owns(e.GetKey()) {
+			page.Events = append(page.Events, e)
+			bytes += e.SizeVT()
+		}
 	}
 	return page, nil
 }

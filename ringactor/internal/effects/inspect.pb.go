@@ -263,8 +263,12 @@ type Bookmark struct {
 	LastReminder uint64 `protobuf:"varint,5,opt,name=last_reminder,json=lastReminder,proto3" json:"last_reminder,omitempty"`
 	// In an export, if after is set and the key's reminders are done: the collection that continues,
 	// and the stored name of its last item so far.
-	Collection    string `protobuf:"bytes,6,opt,name=collection,proto3" json:"collection,omitempty"`
-	Item          []byte `protobuf:"bytes,7,opt,name=item,proto3" json:"item,omitempty"`
+	Collection string `protobuf:"bytes,6,opt,name=collection,proto3" json:"collection,omitempty"`
+	Item       []byte `protobuf:"bytes,7,opt,name=item,proto3" json:"item,omitempty"`
+	// That of the partition, as in Share.
+	Modulus uint32 `protobuf:"varint,8,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	// Where the partitions continue that were split off. The last one is next.
+	Later         []*Bookmark `protobuf:"bytes,9,rep,name=later,proto3" json:"later,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,6 +348,20 @@ func (x *Bookmark) GetCollection() string {
 func (x *Bookmark) GetItem() []byte {
 	if x != nil {
 		return x.Item
+	}
+	return nil
+}
+
+func (x *Bookmark) GetModulus() uint32 {
+	if x != nil {
+		return x.Modulus
+	}
+	return 0
+}
+
+func (x *Bookmark) GetLater() []*Bookmark {
+	if x != nil {
+		return x.Later
 	}
 	return nil
 }
@@ -2105,7 +2123,7 @@ const file_ringactor_internal_effects_inspect_proto_rawDesc = "" +
 	"\n" +
 	"LIST_ITEMS\x10\x01\x12\x1b\n" +
 	"\x17LIST_ABSOLUTE_REMINDERS\x10\x02\x12\x1b\n" +
-	"\x17LIST_RELATIVE_REMINDERS\x10\x03\"\xde\x01\n" +
+	"\x17LIST_RELATIVE_REMINDERS\x10\x03\"\xab\x02\n" +
 	"\bBookmark\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12,\n" +
 	"\x05after\x18\x02 \x01(\v2\x16.rivven.effects.v1.RefR\x05after\x12\x10\n" +
@@ -2115,7 +2133,9 @@ const file_ringactor_internal_effects_inspect_proto_rawDesc = "" +
 	"\n" +
 	"collection\x18\x06 \x01(\tR\n" +
 	"collection\x12\x12\n" +
-	"\x04item\x18\a \x01(\fR\x04item\"N\n" +
+	"\x04item\x18\a \x01(\fR\x04item\x12\x18\n" +
+	"\amodulus\x18\b \x01(\rR\amodulus\x121\n" +
+	"\x05later\x18\t \x03(\v2\x1b.rivven.effects.v1.BookmarkR\x05later\"N\n" +
 	"\bListKeys\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
@@ -2307,35 +2327,36 @@ var file_ringactor_internal_effects_inspect_proto_goTypes = []any{
 var file_ringactor_internal_effects_inspect_proto_depIdxs = []int32{
 	0,  // 0: rivven.effects.v1.Ref.list:type_name -> rivven.effects.v1.Ref.List
 	3,  // 1: rivven.effects.v1.Bookmark.after:type_name -> rivven.effects.v1.Ref
-	7,  // 2: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
-	12, // 3: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
-	13, // 4: rivven.effects.v1.CollectionView.items:type_name -> rivven.effects.v1.NamedValue
-	2,  // 5: rivven.effects.v1.NamedValue.value:type_name -> rivven.effects.v1.Payload
-	14, // 6: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
-	3,  // 7: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
-	17, // 8: rivven.effects.v1.ItemList.items:type_name -> rivven.effects.v1.ItemView
-	3,  // 9: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
-	3,  // 10: rivven.effects.v1.ItemView.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 11: rivven.effects.v1.ItemView.message:type_name -> rivven.effects.v1.Payload
-	14, // 12: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
-	4,  // 13: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
-	4,  // 14: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
-	3,  // 15: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 16: rivven.effects.v1.KeyRecord.state:type_name -> rivven.effects.v1.Payload
-	23, // 17: rivven.effects.v1.KeyRecord.reminders:type_name -> rivven.effects.v1.ReminderRecord
-	12, // 18: rivven.effects.v1.KeyRecord.collections:type_name -> rivven.effects.v1.CollectionView
-	2,  // 19: rivven.effects.v1.ReminderRecord.message:type_name -> rivven.effects.v1.Payload
-	4,  // 20: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
-	22, // 21: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
-	4,  // 22: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
-	22, // 23: rivven.effects.v1.ImportKeys.records:type_name -> rivven.effects.v1.KeyRecord
-	1,  // 24: rivven.effects.v1.ImportKeys.existing:type_name -> rivven.effects.v1.ImportKeys.Existing
-	30, // 25: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	4,  // 2: rivven.effects.v1.Bookmark.later:type_name -> rivven.effects.v1.Bookmark
+	7,  // 3: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
+	12, // 4: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
+	13, // 5: rivven.effects.v1.CollectionView.items:type_name -> rivven.effects.v1.NamedValue
+	2,  // 6: rivven.effects.v1.NamedValue.value:type_name -> rivven.effects.v1.Payload
+	14, // 7: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
+	3,  // 8: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
+	17, // 9: rivven.effects.v1.ItemList.items:type_name -> rivven.effects.v1.ItemView
+	3,  // 10: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
+	3,  // 11: rivven.effects.v1.ItemView.ref:type_name -> rivven.effects.v1.Ref
+	2,  // 12: rivven.effects.v1.ItemView.message:type_name -> rivven.effects.v1.Payload
+	14, // 13: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
+	4,  // 14: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
+	4,  // 15: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
+	3,  // 16: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
+	2,  // 17: rivven.effects.v1.KeyRecord.state:type_name -> rivven.effects.v1.Payload
+	23, // 18: rivven.effects.v1.KeyRecord.reminders:type_name -> rivven.effects.v1.ReminderRecord
+	12, // 19: rivven.effects.v1.KeyRecord.collections:type_name -> rivven.effects.v1.CollectionView
+	2,  // 20: rivven.effects.v1.ReminderRecord.message:type_name -> rivven.effects.v1.Payload
+	4,  // 21: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
+	22, // 22: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
+	4,  // 23: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
+	22, // 24: rivven.effects.v1.ImportKeys.records:type_name -> rivven.effects.v1.KeyRecord
+	1,  // 25: rivven.effects.v1.ImportKeys.existing:type_name -> rivven.effects.v1.ImportKeys.Existing
+	30, // 26: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_effects_inspect_proto_init() }

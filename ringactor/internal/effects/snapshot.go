@@ -88,6 +88,8 @@ func (x *Change) HasUnknownFields() bool {
 		return len(x.unknownFields) > 0 || hasUnknown(c.Put) || hasUnknown(c.Put.GetMessage())
 	case *Change_Stream:
 		return len(x.unknownFields) > 0 || hasUnknown(c.Stream)
+	case *Change_Inherit:
+		return len(x.unknownFields) > 0 || hasUnknown(c.Inherit)
 	case *Change_Publish:
 		return len(x.unknownFields) > 0 || hasUnknown(c.Publish) || hasUnknown(c.Publish.GetMessage())
 	}

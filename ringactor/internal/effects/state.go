@@ -72,6 +72,12 @@ func (s *State) Apply(c *Change) {
 		s.dropEvents(c.DropEvents)
 	case *Change_EndHold:
 		remove(s, &s.holds, kindHold, number(c.EndHold))
+	case *Change_RemoveEvent:
+		s.removeEvent(c.RemoveEvent)
+	case *Change_Inherit:
+		s.last, s.lastEvent, s.dropped = c.Inherit.GetLast(), c.Inherit.GetLastEvent(), c.Inherit.GetDropped()
+	case *Change_Forget:
+		s.forgetHistory()
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
 // Collection describes the items that a key has under one name.
@@ -51,7 +50,7 @@ func (k Kind) Items(ctx context.Context, key, collection, after string, limit ui
 		return nil, err
 	}
 	request := &effects.ReadCollection{Key: key, Collection: collection, After: after, Limit: pageLimit(limit)}
-	page, err := reach.Read[*effects.CollectionView](ctx, k.reach, k.partitionOf(key), request)
+	page, err := readAt[*effects.CollectionView](ctx, &k, key, request)
 	if err != nil {
 		return nil, err
 	}

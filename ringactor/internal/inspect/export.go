@@ -35,9 +35,10 @@ func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, err
 		return nil, err
 	}
 	out, size := &Exported{Lines: []Line{}}, 0
-	for n := 0; n < pageRequests && at.Partition < k.reach.Partitions && size < pageBytes; n++ {
-		index := at.Partition
-		page, err := reach.Read[*effects.ExportPage](ctx, k.reach, index, &effects.ExportKeys{Prefix: prefix, From: at})
+	for n := 0; n < pageRequests && at != nil && size < pageBytes; n++ {
+		page, err := askAt(ctx, &k, at, func(from *effects.Bookmark) (*effects.ExportPage, error) {
+			return reach.Read[*effects.ExportPage](ctx, k.reach, from.Partition, &effects.ExportKeys{Prefix: prefix, From: from})
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -45,12 +46,9 @@ func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, err
 			out.Lines = append(out.Lines, lineOf(record))
 		}
 		size += page.SizeVT()
-		if at = (&effects.Bookmark{Partition: index + 1}); page.GetNext() != nil {
-			at = page.GetNext()
-			at.Partition = index
-		}
+		at = k.advance(at, page.GetNext())
 	}
-	out.Next = cursorOf(at, k.reach.Partitions)
+	out.Next = cursorOf(at)
 	return out, nil
 }
 
@@ -113,7 +111,8 @@ func withProgress(failure *partition.Error, stored, first int) error {
 
 // split parses the lines, and sorts them by partition.
 func (k Kind) split(text []byte, number int) ([]share, error) {
-	shares, seen := make([]share, k.reach.Partitions), map[string]int{}
+	partitions := k.reach.All()
+	shares, seen := make([]share, len(partitions)), map[string]int{}
 	number--
 	for line := range bytes.Lines(text) {
 		number++
@@ -135,7 +134,8 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 			return nil, failf(partition.CodeTooLarge, "line %d: it has %d bytes of data, allowed are %d: write a large state as base64", number, record.SizeVT(), maxRecordBytes)
 		}
 		seen[record.Key] = number
-		s := &shares[k.partitionOf(record.Key)]
+		i, _ := slices.BinarySearch(partitions, k.reach.Of(record.Key))
+		s := &shares[i]
 		s.records, s.lines = append(s.records, record), append(s.lines, number)
 	}
 	return shares, nil
@@ -144,8 +144,8 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 // importAll returns what was done, and the failure of the first line that has one.
 func (k Kind) importAll(ctx context.Context, shares []share, rule effects.ImportKeys_Existing, check bool) (*Imported, *partition.Error) {
 	shares = slices.Clone(shares)
-	k.each(func(index uint32) error {
-		k.importShare(ctx, index, &shares[index], rule, check)
+	k.each(func(i int, _ uint32) error {
+		k.importShare(ctx, &shares[i], rule, check)
 		return nil
 	})
 	out, unknown := &Imported{SkippedLines: []int{}}, false
@@ -170,17 +170,20 @@ func (k Kind) importAll(ctx context.Context, shares []share, rule effects.Import
 	return out, &failure
 }
 
-func (k Kind) importShare(ctx context.Context, index uint32, s *share, rule effects.ImportKeys_Existing, check bool) {
+func (k Kind) importShare(ctx context.Context, s *share, rule effects.ImportKeys_Existing, check bool) {
 	send := reach.Change[*effects.ImportedKeys]
 	if check {
 		send = reach.Read[*effects.ImportedKeys]
 	}
 	for s.done < len(s.records) && s.failure == nil {
-		rest, n := s.records[s.done:], 1
-		for size := rest[0].SizeVT(); n < len(rest) && size+rest[n].SizeVT() <= importBytes; n++ {
-			size += rest[n].SizeVT()
-		}
-		answer, err := send(ctx, k.reach, index, &effects.ImportKeys{Records: rest[:n], Existing: rule, Check: check})
+		rest, n := s.records[s.done:], 0
+		answer, err := reach.Retry(ctx, &k.reach, func() (*effects.ImportedKeys, error) {
+			index, size := k.reach.Of(rest[0].Key), rest[0].SizeVT() // after a split, the share has several
+			for n = 1; n < len(rest) && size+rest[n].SizeVT() <= importBytes && k.reach.Of(rest[n].Key) == index; n++ {
+				size += rest[n].SizeVT()
+			}
+			return send(ctx, k.reach, index, &effects.ImportKeys{Records: rest[:n], Existing: rule, Check: check})
+		})
 		if err != nil {
 			s.failure = errorOf(err)
 			return

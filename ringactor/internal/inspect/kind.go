@@ -3,7 +3,6 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -77,12 +77,14 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 		return nil, err
 	}
 	limit = pageLimit(limit)
-	request := &effects.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/k.reach.Partitions+8, limit)}
-	lists := make([]*effects.KeyList, k.reach.Partitions)
-	err := cmp.Or(k.each(func(index uint32) (err error) {
-		lists[index], err = reach.Read[*effects.KeyList](ctx, k.reach, index, request)
-		return err
-	})...)
+	lists, err := reach.Retry(ctx, &k.reach, func() ([]*effects.KeyList, error) {
+		lists := make([]*effects.KeyList, len(k.reach.All()))
+		request := &effects.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/uint32(len(lists))+8, limit)}
+		return lists, cmp.Or(k.each(func(i int, index uint32) (err error) {
+			lists[i], err = reach.Read[*effects.KeyList](ctx, k.reach, index, request)
+			return err
+		})...)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -117,12 +119,11 @@ func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err
 	}
-	index := k.partitionOf(key)
-	state, err := reach.Read[*effects.Payload](ctx, k.reach, index, &effects.ShowState{Key: key})
+	state, err := readAt[*effects.Payload](ctx, &k, key, &effects.ShowState{Key: key})
 	if err != nil {
 		return nil, err
 	}
-	list, err := reach.Read[*effects.CollectionList](ctx, k.reach, index, &effects.ShowCollections{Key: key})
+	list, err := readAt[*effects.CollectionList](ctx, &k, key, &effects.ShowCollections{Key: key})
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +131,7 @@ func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Key{Key: key, Partition: index, State: payloadOf(state), Collections: []Collection{}, PendingPage: *pending}
+	out := &Key{Key: key, Partition: k.reach.Of(key), State: payloadOf(state), Collections: []Collection{}, PendingPage: *pending}
 	for _, c := range list.GetCollections() {
 		out.Collections = append(out.Collections, collectionOf(c))
 	}
@@ -145,20 +146,24 @@ func (k Kind) Delete(ctx context.Context, key string) error {
 	if err := checkText("key", key); err != nil {
 		return err
 	}
-	return k.change(ctx, k.partitionOf(key), &effects.DeleteKey{Key: key})
+	return k.change(ctx, func() uint32 { return k.reach.Of(key) }, &effects.DeleteKey{Key: key})
 }
 
-func (k Kind) partitionOf(key string) uint32 { return effects.PartitionOf(key, k.reach.Partitions) }
+// readAt reads from the partition of a key.
+func readAt[T proto.Message](ctx context.Context, k *Kind, key string, request proto.Message) (T, error) {
+	return reach.Retry(ctx, &k.reach, func() (T, error) { return reach.Read[T](ctx, k.reach, k.reach.Of(key), request) })
+}
 
-// each calls ask for all partitions, several at once, and returns their errors.
-func (k Kind) each(ask func(index uint32) error) []error {
-	faults := make([]error, k.reach.Partitions)
+// each calls ask for all partitions, several at once, and returns their errors. i counts them.
+func (k Kind) each(ask func(i int, index uint32) error) []error {
+	partitions := k.reach.All()
+	faults := make([]error, len(partitions))
 	slots := make(chan struct{}, atOnce)
 	var all sync.WaitGroup
-	for index := range k.reach.Partitions {
+	for i, index := range partitions {
 		slots <- struct{}{}
 		all.Go(func() {
-			faults[index] = ask(index)
+			faults[i] = ask(i, index)
 			<-slots
 		})
 	}
@@ -173,24 +178,6 @@ func checkText(name, text string) error {
 		return invalid("%s has %d bytes or is not UTF-8, allowed are %d bytes of UTF-8", name, len(text), durable.MaxKey)
 	}
 	return nil
-}
-
-// cursorOf returns "" at the end, which is behind the last partition.
-func cursorOf(b *effects.Bookmark, end uint32) string {
-	if b.GetPartition() >= end {
-		return ""
-	}
-	encoded, _ := b.MarshalVT() // it never fails
-	return base64.RawURLEncoding.EncodeToString(encoded)
-}
-
-func (k Kind) bookmarkOf(cursor string) (*effects.Bookmark, error) {
-	b := &effects.Bookmark{}
-	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err != nil || b.UnmarshalVT(encoded) != nil || b.GetPartition() >= k.reach.Partitions || checkText("", b.GetKey()) != nil {
-		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
-	}
-	return b, nil
 }
 
 // timeOf converts Unix milliseconds. It keeps them within the years that RFC 3339 has.

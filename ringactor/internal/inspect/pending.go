@@ -115,20 +115,35 @@ func (k Kind) Select(key, place, messageType string) Selection {
 	return Selection{k, key, place, messageType}
 }
 
-// begin returns where a page begins, and the partition behind the last one that is selected.
-func (s Selection) begin(cursor string) (from *effects.Bookmark, end uint32, _ error) {
+// begin returns where a page begins.
+func (s Selection) begin(cursor string) (*effects.Bookmark, error) {
 	if s.place != "" && !slices.Contains(effects.PlaceNames[:], s.place) {
-		return nil, 0, invalid("place is %.50q, want one of %s", s.place, strings.Join(effects.PlaceNames[:], ", "))
+		return nil, invalid("place is %.50q, want one of %s", s.place, strings.Join(effects.PlaceNames[:], ", "))
 	}
 	from, err := s.kind.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("key", s.key), checkText("type", s.messageType)); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
+	return from, nil
+}
+
+// askSelected is askAt, but for a selection of one key it asks the partition of that key.
+func askSelected[T proto.Message](ctx context.Context, s *Selection, at *effects.Bookmark, ask func(from *effects.Bookmark) (T, error)) (T, error) {
 	if s.key == "" {
-		return from, s.kind.reach.Partitions, nil
+		return askAt(ctx, &s.kind, at, ask)
 	}
-	from.Partition = s.kind.partitionOf(s.key)
-	return from, from.Partition + 1, nil
+	return reach.Retry(ctx, &s.kind.reach, func() (T, error) {
+		at.Partition = s.kind.reach.Of(s.key)
+		at.Modulus = s.kind.reach.Modulus(at.Partition)
+		return ask(at)
+	})
+}
+
+func (s Selection) advance(at, next *effects.Bookmark) *effects.Bookmark {
+	if s.key != "" && next == nil {
+		return nil
+	}
+	return s.kind.advance(at, next)
 }
 
 func (s Selection) encode(stuck bool) *effects.Selection {
@@ -137,14 +152,16 @@ func (s Selection) encode(stuck bool) *effects.Selection {
 
 // Pending returns a page of what is selected, or of what is stuck among that.
 func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit uint32) (*PendingPage, error) {
-	at, end, err := s.begin(cursor)
+	at, err := s.begin(cursor)
 	if err != nil {
 		return nil, err
 	}
 	out, left, size := &PendingPage{Pending: []Pending{}}, int(pageLimit(limit)), 0
-	for n := 0; n < pageRequests && at.Partition < end && left > 0 && size < pageBytes; n++ {
-		request := &effects.ListItems{Selection: s.encode(stuck), After: at.GetAfter(), Limit: uint32(left)}
-		list, err := reach.Read[*effects.ItemList](ctx, s.kind.reach, at.Partition, request)
+	for n := 0; n < pageRequests && at != nil && left > 0 && size < pageBytes; n++ {
+		list, err := askSelected(ctx, &s, at, func(from *effects.Bookmark) (*effects.ItemList, error) {
+			request := &effects.ListItems{Selection: s.encode(stuck), After: from.GetAfter(), Limit: uint32(left)}
+			return reach.Read[*effects.ItemList](ctx, s.kind.reach, from.Partition, request)
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -154,10 +171,10 @@ func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit
 		left -= len(list.GetItems())
 		size += list.SizeVT()
 		if at.After = list.GetNext(); at.After == nil {
-			at.Partition++
+			at = s.advance(at, nil)
 		}
 	}
-	out.Next = cursorOf(at, end)
+	out.Next = cursorOf(at)
 	return out, nil
 }
 
@@ -170,45 +187,43 @@ type Resolved struct {
 // Resolve retries or drops the next of what is selected and stuck. It changes one partition once,
 // so an error other than an unknown outcome means that it had no effect.
 func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Resolved, error) {
-	at, end, err := s.begin(cursor)
+	at, err := s.begin(cursor)
 	if err != nil {
 		return nil, err
 	}
 	out := &Resolved{}
-	for n := 0; n < pageRequests && at.Partition < end && out.Count == 0; n++ {
-		index := at.Partition
-		done, err := reach.Change[*effects.ResolvedItems](ctx, s.kind.reach, index, &effects.ResolveItems{Selection: s.encode(true), From: at, Drop: drop})
+	for n := 0; n < pageRequests && at != nil && out.Count == 0; n++ {
+		done, err := askSelected(ctx, &s, at, func(from *effects.Bookmark) (*effects.ResolvedItems, error) {
+			request := &effects.ResolveItems{Selection: s.encode(true), From: from, Drop: drop}
+			return reach.Change[*effects.ResolvedItems](ctx, s.kind.reach, from.Partition, request)
+		})
 		if err != nil {
 			return nil, err
 		}
-		out.Count, at = done.GetCount(), &effects.Bookmark{Partition: index + 1}
-		if done.GetNext() != nil {
-			at = done.GetNext()
-			at.Partition = index
-		}
+		out.Count, at = done.GetCount(), s.advance(at, done.GetNext())
 	}
-	out.Next = cursorOf(at, end)
+	out.Next = cursorOf(at)
 	return out, nil
 }
 
 // ResolveOne retries or drops what has an id.
 func (k Kind) ResolveOne(ctx context.Context, drop bool, id string) (*Resolved, error) {
 	index, ref, ok := parseID(id)
-	if !ok || index >= k.reach.Partitions {
+	if !ok || !k.reach.Has(index) {
 		return nil, invalid("%.70q is not the id of anything that is pending in kind %s", id, k.reach.Name)
 	}
 	var request proto.Message = &effects.ResolveReminder{Ref: ref, Drop: drop}
 	if ref.GetList() == effects.Ref_LIST_ITEMS {
 		request = &effects.Resolve{Number: ref.GetNumber(), Drop: drop}
 	}
-	if err := k.change(ctx, index, request); err != nil {
+	if err := k.change(ctx, func() uint32 { return index }, request); err != nil {
 		return nil, err
 	}
 	return &Resolved{Count: 1}, nil
 }
 
 // change sends a request that has no answer but a failure.
-func (k Kind) change(ctx context.Context, index uint32, request proto.Message) error {
-	_, err := reach.Change[proto.Message](ctx, k.reach, index, request)
+func (k *Kind) change(ctx context.Context, index func() uint32, request proto.Message) error {
+	_, err := reach.Retry(ctx, &k.reach, func() (proto.Message, error) { return reach.Change[proto.Message](ctx, k.reach, index(), request) })
 	return err
 }

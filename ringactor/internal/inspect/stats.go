@@ -58,17 +58,24 @@ type HotKey struct {
 }
 
 // gather asks all partitions. It fails only if none answers.
-func (k Kind) gather(ctx context.Context) (all []*effects.Stats, unanswered []uint32, _ error) {
-	all, unanswered = make([]*effects.Stats, k.reach.Partitions), []uint32{}
-	faults := k.each(func(index uint32) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, statsTimeout)
-		defer cancel()
-		all[index], err = reach.Read[*effects.Stats](ctx, k.reach, index, &effects.GetStats{})
-		return err
+func (k *Kind) gather(ctx context.Context) (all []*effects.Stats, unanswered []uint32, _ error) {
+	faults, _ := reach.Retry(ctx, &k.reach, func() ([]error, error) { // each fault is reported below
+		all = make([]*effects.Stats, len(k.reach.All()))
+		faults := k.each(func(i int, index uint32) (err error) {
+			ctx, cancel := context.WithTimeout(ctx, statsTimeout)
+			defer cancel()
+			all[i], err = reach.Read[*effects.Stats](ctx, k.reach, index, &effects.GetStats{})
+			return err
+		})
+		if i := slices.IndexFunc(faults, reach.IsSplit); i >= 0 {
+			return faults, faults[i]
+		}
+		return faults, nil
 	})
-	for index, err := range faults {
-		if err != nil {
-			unanswered = append(unanswered, uint32(index))
+	unanswered = []uint32{}
+	for i, index := range k.reach.All() {
+		if faults[i] != nil {
+			unanswered = append(unanswered, index)
 		}
 	}
 	if len(unanswered) == len(all) {
@@ -131,9 +138,9 @@ func (k Kind) HotKeys(ctx context.Context) (*HotKeys, error) {
 		return nil, err
 	}
 	out := &HotKeys{Keys: []HotKey{}, Unanswered: unanswered}
-	for index, p := range all {
+	for _, p := range all {
 		for _, key := range p.GetHotKeys() {
-			out.Keys = append(out.Keys, HotKey{key.GetKey(), uint32(index), perSecond(key.GetTurns(), p)})
+			out.Keys = append(out.Keys, HotKey{key.GetKey(), k.reach.Of(key.GetKey()), perSecond(key.GetTurns(), p)})
 		}
 	}
 	slices.SortFunc(out.Keys, func(a, b HotKey) int {

@@ -10,14 +10,28 @@ import (
 // directory tells the servers of durable kinds where their messages go.
 type directory struct {
 	state metadata.State
-	index uint64 // the log index of the state
+	index uint64                  // the log index of the state
+	kinds map[string]effects.Kind // see durableKinds
 }
 
-func (d *directory) Kind(name string) effects.Kind {
-	if k := d.state.Kind(name); k.GetType() == metadata.KindDurable {
-		return effects.Kind{ID: k.GetId(), Partitions: k.GetPartitions()}
+// durableKinds returns the durable kinds of a state.
+func durableKinds(state metadata.State) map[string]effects.Kind {
+	kinds := map[string]effects.Kind{}
+	for k := range state.Kinds() {
+		if k.Type == metadata.KindDurable {
+			kinds[k.Name] = effects.NewKind(k.Id, k.Partitions, func(index uint32) uint32 { return state.KindPartition(k.Name, index).GetModulus() })
+		}
 	}
-	return effects.Kind{}
+	return kinds
+}
+
+func (d *directory) Kind(name string) effects.Kind { return d.kinds[name] }
+
+func (d *directory) Filling(kind string, partition uint32) uint64 {
+	if p := d.state.KindPartition(kind, partition); p.GetFilling() {
+		return p.GroupId
+	}
+	return 0
 }
 
 func (d *directory) Absent(name string, index uint64) bool {

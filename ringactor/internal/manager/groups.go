@@ -26,6 +26,8 @@ type kindGroups struct {
 	sentState  *metadata.State
 	sentIndex  uint64
 	sentGroups *consensus.HostGroups
+	// directory is the one that the servers have.
+	directory *directory
 	// servers has the running servers by the name of the group.
 	servers map[string]*server
 	// stopping is set once the manager stops, and its servers with it.
@@ -57,13 +59,13 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 		return
 	}
 	g.opened.setFeatureLevel(cache.state.MinFeatureLevel())
-	g.opened.cluster.SetDirectory(&directory{cache.state, cache.index})
+	g.setDirectory(ctx, changed)
 	if g.sentIndex = cache.index; !changed && !again {
 		return
 	}
 	if changed {
 		state := cache.state
-		wanted := wantedGroups{state: state, index: cache.index, node: g.m.cfg.NodeID, opened: g.opened, leaders: map[string][]uint64{}}
+		wanted := wantedGroups{state: state, index: cache.index, node: g.m.cfg.NodeID, opened: g.opened, leaders: map[string]map[uint32]uint64{}}
 		for k := range state.Kinds() {
 			if canLead(state.Node(wanted.node), k.Name) { // otherwise this node gives up its leaderships anyway
 				wanted.leaders[k.Name] = preferredLeaders(state, k)
@@ -83,7 +85,7 @@ type wantedGroups struct {
 	index   uint64 // the log index of the state
 	node    uint64
 	opened  *openedReplicas
-	leaders map[string][]uint64 // the preferred ones, by kind and partition
+	leaders map[string]map[uint32]uint64 // the preferred ones, by kind and partition
 }
 
 // onThisNode returns the groups with a wanted replica on this node, in the order of their names.
@@ -127,7 +129,7 @@ func (w wantedGroups) hostedGroup(k *metadata.Kind, p *metadata.KindPartition) c
 		n := w.state.Node(r.NodeId)
 		hosted.Replicas = append(hosted.Replicas, consensus.HostedReplica{
 			Peer:    &consensus.Peer{NodeId: r.NodeId, Replica: r.Replica, Address: n.GetAddress()},
-			CanLead: canLead(n, k.Name), Preferred: leaders != nil && leaders[p.Partition] == r.NodeId,
+			CanLead: canLead(n, k.Name), Preferred: leaders[p.Partition] == r.NodeId,
 		})
 	}
 	return hosted
@@ -146,7 +148,7 @@ func (g *kindGroups) compareSettings() {
 		switch {
 		case own.Type != created.Type:
 			g.m.log.Error("kind has another type in the cluster, this node doesn't run it: give one of the two another name", fields...)
-		case own.Partitions != created.Partitions || own.ReplicationFactor != created.ReplicationFactor:
+		case own.Partitions != created.Partitions && !own.AutoSplit || own.ReplicationFactor != created.ReplicationFactor:
 			g.m.log.Warn(`kind was created with other settings, which stay: "kinds update" changes the replicas`, fields...)
 		}
 	}

@@ -25,6 +25,7 @@ type Kind struct {
 	Type              metadata.KindType
 	Partitions        uint32
 	ReplicationFactor uint32
+	AutoSplit         bool
 	Open              func(partition.Group) Replica
 	IDRetention       time.Duration // see ringactor.RequestIDRetention
 	Settings          effects.Settings
@@ -39,7 +40,7 @@ type Replica struct {
 }
 
 // kindTag and the name of a kind form the tag by which a node announces it. The value has the type, the number of partitions and the replication factor, such as
-// durable:16:3.
+// durable:16:3. A leading zero before the partitions says that they split by themselves, which older versions read as the same number.
 const kindTag = "kind."
 
 var kindTypes = map[string]metadata.KindType{
@@ -48,7 +49,11 @@ var kindTypes = map[string]metadata.KindType{
 
 // kindTagValue returns the value of a kind's tag. Log messages use it to show a kind's settings.
 func kindTagValue(k *metadata.Kind) string {
-	return fmt.Sprintf("%s:%d:%d", strings.ToLower(strings.TrimPrefix(k.Type.String(), "KIND_TYPE_")), k.Partitions, k.ReplicationFactor)
+	splits := ""
+	if k.AutoSplit {
+		splits = "0"
+	}
+	return fmt.Sprintf("%s:%s%d:%d", strings.ToLower(strings.TrimPrefix(k.Type.String(), "KIND_TYPE_")), splits, k.Partitions, k.ReplicationFactor)
 }
 
 // KindTags returns the tags by which a node announces that it runs kinds.
@@ -72,6 +77,7 @@ func announcedKinds(member *membership.Member) []*metadata.Kind {
 		partitions, errPartitions := strconv.ParseUint(parts[1], 10, 32)
 		factor, errFactor := strconv.ParseUint(parts[2], 10, 32)
 		k := &metadata.Kind{Name: name, Type: kindTypes[parts[0]], Partitions: uint32(partitions), ReplicationFactor: uint32(factor)}
+		k.AutoSplit = strings.HasPrefix(parts[1], "0")
 		if errors.Join(errPartitions, errFactor, metadata.ValidKind(k)) == nil {
 			kinds = append(kinds, k)
 		}
@@ -82,7 +88,7 @@ func announcedKinds(member *membership.Member) []*metadata.Kind {
 
 // toMetadata returns the record of the kind in the metadata, without an id.
 func (k *Kind) toMetadata() *metadata.Kind {
-	return &metadata.Kind{Name: k.Name, Type: k.Type, Partitions: k.Partitions, ReplicationFactor: k.ReplicationFactor}
+	return &metadata.Kind{Name: k.Name, Type: k.Type, Partitions: k.Partitions, ReplicationFactor: k.ReplicationFactor, AutoSplit: k.AutoSplit}
 }
 
 // validateKinds returns all faults of the kinds that a node runs.

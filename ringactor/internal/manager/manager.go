@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
@@ -38,6 +39,8 @@ type manager struct {
 	subscribed bool
 	// handingOver is true while the leadership of the metadata group is being transferred.
 	handingOver bool
+	// hasReportedLoad is true if the last report of this node's load had any partition.
+	hasReportedLoad bool
 
 	cache      metadataCache
 	freshness  freshness
@@ -101,6 +104,8 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.groups.onSettled(ctx, msg)
 	case *consensus.GroupUnsettled:
 		m.groups.onUnsettled(ctx, msg)
+	case *effects.Sealed:
+		m.onSealed(ctx, msg)
 	case *reportDue:
 		m.groups.report(ctx)
 
@@ -166,6 +171,10 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
 	m.actors.onTick(ctx)
+	if m.ticks%loadTicks == 0 {
+		m.reportLoad(ctx)
+		m.controller.kinds.onLoadTick()
+	}
 	m.ticks++
 	m.controller.advance(ctx)
 	m.handOver(ctx)

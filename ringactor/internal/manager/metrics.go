@@ -75,7 +75,7 @@ func (i *instruments) observe(m *manager) {
 
 // observeKinds sets the gauges of each kind. Those of a deleted kind are set to 0.
 func (i *instruments) observeKinds(state metadata.State) {
-	type counts struct{ partitions, moving, missing int }
+	type counts struct{ partitions, moving, missing, filling int }
 	kinds := make(map[string]counts, state.KindCount())
 	for _, name := range i.kinds {
 		kinds[name] = counts{}
@@ -87,6 +87,9 @@ func (i *instruments) observeKinds(state metadata.State) {
 		if p.SettledVersion < p.Version {
 			c.moving++
 		}
+		if p.Filling {
+			c.filling++
+		}
 		kinds[p.Kind] = c
 	}
 	i.kinds = slices.Sorted(maps.Keys(kinds))
@@ -94,6 +97,7 @@ func (i *instruments) observeKinds(state metadata.State) {
 		c := kinds[name]
 		i.source.Gauge("rivven_ring_kind_partitions", "Partitions by kind.", "kind", name).Set(float64(c.partitions))
 		i.source.Gauge("rivven_ring_kind_partitions_moving", "Partitions whose groups don't have the wanted replicas yet, by kind.", "kind", name).Set(float64(c.moving))
+		i.source.Gauge("rivven_ring_kind_partitions_splitting", "Partitions that are being split off, by kind.", "kind", name).Set(float64(c.filling))
 		i.source.Gauge("rivven_ring_kind_replicas_missing", "Replicas that a kind lacks because there are too few nodes.", "kind", name).Set(float64(c.missing))
 	}
 }

@@ -36,6 +36,8 @@ type kindPlanner struct {
 	// balancedState and balancedNodes are the last input for which there was nothing to move.
 	balancedState *metadata.State
 	balancedNodes []placement.Node
+
+	loads loads
 }
 
 func newKindPlanner(m *manager) kindPlanner {
@@ -89,6 +91,8 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		return
 	}
 	nodes := k.nodes(t.state)
+	k.splitToMinimum(t, len(nodes))
+	k.planByLoad(t, nodes)
 	created := k.nextKind(ctx, t.state, nodes)
 	if created == nil && k.isBalanced(t.state, nodes) {
 		return
@@ -108,6 +112,9 @@ func (k *kindPlanner) plan(ctx actor.Context, t *commandBatch) {
 		k.m.log.Error("planning the replicas of kinds failed", zap.Error(err))
 		return
 	}
+	moves = slices.DeleteFunc(moves, func(m placement.ReplicaMove) bool { // it could cost the split its leader
+		return m.Reason == placement.ReplicaBalance && isSplitting(t.state, t.state.KindPartition(m.Name, m.Index))
+	})
 	k.create(t, created, moves)
 	for i := range moves {
 		if created == nil || moves[i].Name != created.Name {
@@ -291,6 +298,7 @@ func (k *kindPlanner) create(t *commandBatch, kind *metadata.Kind, moves []place
 		return
 	}
 	command := &metadata.CreateKind{Name: kind.Name, Type: kind.Type, ReplicationFactor: kind.ReplicationFactor, Partitions: make([]*metadata.KindReplicas, kind.Partitions)}
+	command.AutoSplit = kind.AutoSplit && t.state.MinFeatureLevel() >= metadata.LevelSplits
 	fewest := int(kind.ReplicationFactor)
 	for i := range moves {
 		if m := &moves[i]; m.Name == kind.Name {
@@ -303,6 +311,9 @@ func (k *kindPlanner) create(t *commandBatch, kind *metadata.Kind, moves []place
 	}
 	delete(k.waiting, kind.Name)
 	k.m.log.Info("creating a kind", zap.String("kind", kind.Name), zap.Uint32("partitions", kind.Partitions), zap.Uint32("replication_factor", kind.ReplicationFactor))
+	if kind.AutoSplit && !command.AutoSplit {
+		k.m.log.Warn(`kind can't split by itself while there are older nodes: run "kinds update --auto-split" after the upgrade`, zap.String("kind", kind.Name))
+	}
 	if fewest < int(kind.ReplicationFactor) {
 		k.m.log.Warn("kind starts with fewer replicas than its replication factor, it gets the others when more nodes join",
 			zap.String("kind", kind.Name), zap.Int("replicas", fewest), zap.Uint32("replication_factor", kind.ReplicationFactor))

@@ -56,7 +56,7 @@ func (c *controller) preview(drain []uint64) proto.Message {
 	if errKinds != nil || errTopics != nil {
 		return failed(partition.CodeUnavailable, "planning failed: %v, %v", errKinds, errTopics)
 	}
-	plan := &partition.Plan{}
+	plan := &partition.Plan{Splits: previewSplits(state)}
 	add := func(moves []placement.ReplicaMove, topic bool) {
 		for i := range moves {
 			if len(plan.Moves) == maxPreviewed {

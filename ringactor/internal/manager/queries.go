@@ -38,6 +38,10 @@ func (m *manager) onRequest(ctx actor.Context, request any, peer *actors.PeerInf
 		if peer != nil {
 			m.controller.kinds.onReport(ctx, peer.NodeID, request)
 		}
+	case *partition.ReportLoad:
+		if peer != nil {
+			m.controller.kinds.onLoad(peer.NodeID, request)
+		}
 	case *partition.GetPlan:
 		m.previewPlan(ctx, request, done)
 	case *partition.ListTopics:

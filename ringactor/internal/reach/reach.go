@@ -26,6 +26,8 @@ const (
 	timeout = 10 * time.Second
 	// scanBytes is about what a scan has in memory, unless single states are larger.
 	scanBytes = 4 << 20
+	// splitPause gives the node time to learn of a split.
+	splitPause = 20 * time.Millisecond
 )
 
 // Kind is a durable kind as one node reaches it.
@@ -44,6 +46,29 @@ func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error)
 	}
 	k.Kind = *info
 	return k, nil
+}
+
+// IsSplit reports whether a request had no effect because its Kind is outdated by a split.
+func IsSplit(err error) bool {
+	failed, ok := errors.AsType[*partition.Error](err)
+	return ok && failed.Reason == effects.ReasonSplit
+}
+
+// Retry calls f, and again with the kind's new partitions while that fails because of a split.
+func Retry[T any](ctx context.Context, k *Kind, f func() (T, error)) (T, error) {
+	for waited := time.Duration(0); ; waited += splitPause {
+		result, err := f()
+		if !IsSplit(err) || waited >= timeout || live.Sleep(ctx, k.system, splitPause) != nil {
+			return result, err
+		}
+		next, err := Open(ctx, k.system, k.Name)
+		if err != nil {
+			return result, err
+		}
+		if next.ID == k.ID { // otherwise the request says that it was deleted
+			*k = next
+		}
+	}
 }
 
 // Change sends a request that may have an effect to a partition. It takes effect at most once.
@@ -106,30 +131,47 @@ func NextEvents(ctx context.Context, as *actor.ActorSystem, kind, key string, ne
 
 // CurrentCursor returns the position behind all events of the kind.
 func (k Kind) CurrentCursor(ctx context.Context) (watch.Cursor, error) {
-	var ends []*effects.Position
-	for index := range k.Partitions {
-		page, err := Read[*effects.EventPage](ctx, k, index, &effects.ReadEvents{Latest: true})
-		if err != nil {
-			return "", err
+	return Retry(ctx, &k, func() (watch.Cursor, error) {
+		var ends []*effects.Position
+		for _, index := range k.All() {
+			page, err := Read[*effects.EventPage](ctx, k, index, &effects.ReadEvents{Latest: true})
+			if err != nil {
+				return "", err
+			}
+			ends = append(ends, page.GetEnd())
 		}
-		ends = append(ends, page.GetEnd())
-	}
-	return watch.CursorAt(k.Name, ends), nil
+		return watch.CursorAt(k.Name, k.All(), ends), nil
+	})
 }
 
 // Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
 func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*effects.KeyState, error] {
-	return Merge(k.Partitions, prefix, after, func(index uint32, m *effects.ReadKeys) (*effects.KeyPage, error) {
-		return Read[*effects.KeyPage](ctx, k, index, m)
-	})
+	return func(yield func(*effects.KeyState, error) bool) {
+		k, after := k, after
+		read := func(index uint32, m *effects.ReadKeys) (*effects.KeyPage, error) {
+			return Read[*effects.KeyPage](ctx, k, index, m)
+		}
+		_, err := Retry(ctx, &k, func() (struct{}, error) {
+			for next, err := range Merge(k.All(), prefix, after, read) {
+				if err != nil || !yield(next, nil) {
+					return struct{}{}, err
+				}
+				after = next.GetKey()
+			}
+			return struct{}{}, nil
+		})
+		if err != nil {
+			yield(nil, err)
+		}
+	}
 }
 
 // Merge is Scan over the pages that read returns.
-func Merge(partitions uint32, prefix, after string, read func(uint32, *effects.ReadKeys) (*effects.KeyPage, error)) iter.Seq2[*effects.KeyState, error] {
+func Merge(partitions []uint32, prefix, after string, read func(uint32, *effects.ReadKeys) (*effects.KeyPage, error)) iter.Seq2[*effects.KeyState, error] {
 	return func(yield func(*effects.KeyState, error) bool) {
 		var open pages
 		load := func(index uint32, after string) bool {
-			page, err := read(index, &effects.ReadKeys{Prefix: []byte(prefix), After: []byte(after), Bytes: scanBytes / partitions})
+			page, err := read(index, &effects.ReadKeys{Prefix: []byte(prefix), After: []byte(after), Bytes: uint32(scanBytes / len(partitions))}) //nolint:gosec // a constant
 			if err != nil {
 				yield(nil, err)
 				return false
@@ -139,7 +181,7 @@ func Merge(partitions uint32, prefix, after string, read func(uint32, *effects.R
 			}
 			return true
 		}
-		for index := range partitions {
+		for _, index := range partitions {
 			if !load(index, after) {
 				return
 			}

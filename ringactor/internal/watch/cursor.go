@@ -31,7 +31,11 @@ var (
 	errScope     = errors.New("the cursor is of another key or kind")
 )
 
-// position is immutable. Where it lacks a partition, it is before the oldest event of that one.
+// beforeOldest, as the epoch of a place, is before the oldest event. The ids of epochs are odd.
+const beforeOldest = 2
+
+// position is immutable. Where it lacks an initial partition, it is before the oldest event of that
+// one. Where it lacks another one, it is from before the split, and the parent's place counts.
 type position struct {
 	scope  uint32
 	places []place
@@ -50,13 +54,44 @@ func placeOf(partition uint32, p *effects.Position) place {
 // scopeOf is a hash of what a cursor is for. An empty key means the whole kind.
 func scopeOf(kind, key string) uint32 { return uint32(xxhash.Sum64String(kind+"/"+key) >> 32) }
 
-// CursorAt returns the cursor of a kind with one position for each partition.
-func CursorAt(kind string, ends []*effects.Position) Cursor {
+// CursorAt returns the cursor of a kind with a position for each of these ascending partitions.
+func CursorAt(kind string, partitions []uint32, ends []*effects.Position) Cursor {
 	p := position{scope: scopeOf(kind, "")}
-	for _, end := range ends {
-		p.places = append(p.places, placeOf(uint32(len(p.places)), end)) //nolint:gosec // a kind has at most 1,024
+	for i, end := range ends {
+		p.places = append(p.places, placeOf(partitions[i], end))
 	}
 	return p.cursor()
+}
+
+// inheriting returns the position with a place of its own for a partition that was split off.
+func (p position) inheriting(kind effects.Kind, partition uint32) position {
+	for from := partition; ; {
+		i, found := p.find(from)
+		parent, isChild := kind.Parent(from)
+		switch {
+		case from == partition && (found || !isChild):
+			return p
+		case found:
+			return p.with(place{partition, p.places[i].epoch, p.places[i].number})
+		case !isChild:
+			return p.with(place{partition, beforeOldest, 0})
+		}
+		from = parent
+	}
+}
+
+// aheadOf returns a partition of a kind that must have split for the position to be one of that
+// kind, and false if there is none.
+func (p position) aheadOf(kind effects.Kind) (uint32, bool) {
+	for _, at := range p.places {
+		if index := at.partition; !kind.Has(index) {
+			for !kind.Has(index) {
+				index, _ = kind.Parent(index)
+			}
+			return index, true
+		}
+	}
+	return 0, false
 }
 
 func (p position) find(partition uint32) (int, bool) {
@@ -65,7 +100,7 @@ func (p position) find(partition uint32) (int, bool) {
 
 // in returns the position in a partition, nil if that is before its oldest event.
 func (p position) in(partition uint32) *effects.Position {
-	if i, ok := p.find(partition); ok {
+	if i, ok := p.find(partition); ok && p.places[i].epoch != beforeOldest {
 		return &effects.Position{Epoch: p.places[i].epoch, Number: p.places[i].number}
 	}
 	return nil

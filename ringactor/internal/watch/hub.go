@@ -40,7 +40,7 @@ type hub struct {
 	refused actors.Counter
 }
 
-// kind has the feeds of a kind.
+// kind has the feeds of a kind. Its timer delivers the kind itself.
 type kind struct {
 	name    string
 	pid     *actor.PID
@@ -83,6 +83,8 @@ func (h *hub) Receive(ctx actor.Context) {
 			m.stand()
 			h.answer(ctx, m, &Page{Cursor: m.at.cursor()})
 		}
+	case *kind:
+		h.describe(ctx, m)
 	case *feed:
 		h.onFeedTimer(ctx, m)
 	}
@@ -177,15 +179,17 @@ func (h *hub) answer(ctx actor.Context, w *watcher, answer any) {
 
 // feedsOf returns the feeds of a watcher. They begin with a random one, so that none is starved.
 func (h *hub) feedsOf(ctx actor.Context, w *watcher) []*feed {
-	count := w.kind.info.Partitions
+	info := w.kind.info
 	if w.key != "" {
-		index := effects.PartitionOf(w.key, count)
-		w.at = w.at.only(index)
+		index := info.Of(w.key)
+		w.at = w.at.inheriting(info, index).only(index)
 		return []*feed{h.feed(ctx, w.kind, index)}
 	}
-	feeds, first := make([]*feed, 0, count), h.rand.Uint32N(count)
-	for i := range count {
-		feeds = append(feeds, h.feed(ctx, w.kind, (first+i)%count))
+	all := info.All()
+	feeds, first := make([]*feed, 0, len(all)), int(h.rand.Uint32N(uint32(len(all)))) //nolint:gosec // at most 1,024
+	for i := range all {
+		w.at = w.at.inheriting(info, all[i])
+		feeds = append(feeds, h.feed(ctx, w.kind, all[(first+i)%len(all)]))
 	}
 	return feeds
 }
@@ -196,6 +200,10 @@ func (h *hub) serve(ctx actor.Context, w *watcher) {
 		return
 	}
 	w.stand()
+	if index, ahead := w.at.aheadOf(w.kind.info); ahead {
+		h.checkAhead(ctx, w, h.feed(ctx, w.kind, index))
+		return
+	}
 	var caughtUp []*feed
 	for _, f := range h.feedsOf(ctx, w) {
 		switch after := w.at.in(f.index); {
@@ -246,7 +254,7 @@ func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *effects.Positi
 	})
 }
 
-// ask reads from the partition of a feed. It doesn't call then if the kind is gone.
+// ask reads from the partition of a feed. It doesn't call then if the kind is gone or has split.
 func (h *hub) ask(ctx actor.Context, f *feed, read *effects.ReadEvents, then func(*effects.EventPage, *partition.Failed)) {
 	request := &effects.ToPartition{Kind: f.kind.info, Partition: f.index, Request: read, Timeout: readTimeout}
 	actors.Ask(ctx, f.kind.pid, request, 2*readTimeout, func(res any, _ error) {
@@ -254,6 +262,9 @@ func (h *hub) ask(ctx actor.Context, f *feed, read *effects.ReadEvents, then fun
 		failed, _ := res.(*partition.Failed)
 		if failed.GetCode() == partition.CodeNotFound {
 			h.dropKind(ctx, f.kind, failed)
+		}
+		if failed.GetReason() == effects.ReasonSplit {
+			h.followSplit(ctx, f.kind)
 		}
 		if h.kinds[f.kind.name] == f.kind {
 			then(page, failed)

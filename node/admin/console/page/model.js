@@ -57,8 +57,11 @@ export function partitionsOf(collection, status, details) {
     return topic.partitions.map((p) => partition(p.partition, p.leader, p.isr, p.replicas, false));
   }
   const kind = details.get(collection.name);
-  return kind?.partition_list.map((p) => ({ ...partition(p.partition, p.leader, p.caught_up ?? [], p.replicas, p.moving), detail: p.detail }));
+  return kind?.partition_list.map((p) => ({ ...partition(p.partition, p.leader, p.caught_up ?? [], p.replicas, p.moving), detail: p.detail, split: splitOf(p) }));
 }
+
+// splitOf says why a partition was split off, if it was.
+const splitOf = (p) => p.split_reason && `${p.filling ? "being split off" : "split off"}: ${p.split_reason}`;
 
 function partition(index, leader, stored, wanted, moving) {
   const followers = stored.filter((id) => id !== leader).sort((a, b) => a - b);
@@ -96,7 +99,7 @@ const burst = 5_000; // ms within which similar events become one entry
 // once: the same change of several partitions is one entry. An election replaces the loss of the leader before it.
 export function addEvent(entries, event) {
   const time = new Date(event.time);
-  const place = event.partition ?? event.group;
+  const place = event.type.startsWith("split_") ? undefined : event.partition ?? event.group; // each split has its own reason
   let outage = 0;
   if (event.type === "leader_elected") outage = endOutage(entries, event, place, time);
   const isBurst = (entry) => time - entry.time < burst && place !== undefined && sameChange(entry.event, event);

@@ -33,6 +33,7 @@ export function describe(partition, nameOf) {
   if (partition.missing.length) parts.push(`not in sync on ${partition.missing.map(nameOf).join(", ")}`);
   if (partition.moving) parts.push("moving");
   if (partition.detail) parts.push(partition.detail);
+  if (partition.split) parts.push(partition.split);
   return parts.join("; ");
 }
 

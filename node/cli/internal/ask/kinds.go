@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
@@ -19,7 +20,7 @@ type kindCommands struct{ program }
 
 func (a kindCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("kinds", "List, describe, update and delete kinds of replicated actors", a.list(&o), a.describe(&o), a.update(&o), a.delete(&o))
+	c := command.Group("kinds", "List, describe, update, split and delete kinds of replicated actors", a.list(&o), a.describe(&o), a.update(&o), a.split(&o), a.delete(&o))
 	c.Long = c.Short + ".\nApps define kinds, such as ringactor.Durable(\"cart\", …). The cluster creates a kind when a node that runs it joins."
 	c.AddCommand(a.inspection(&o)...)
 	o.Flags(c)
@@ -55,6 +56,9 @@ func kindTable(b *bytes.Buffer, kinds []client.KindStatus, color bool) {
 	}
 	for _, k := range kinds {
 		row := []any{k.Name, k.Type, k.Partitions, k.ReplicationFactor, k.Moving}
+		if k.Splitting > 0 {
+			row[2] = fmt.Sprintf("%d (%s to go)", k.Partitions, plural.Of(k.Splitting, "split"))
+		}
 		if observed {
 			row = append(row, countsCell(k.Groups))
 		}
@@ -107,7 +111,9 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 				return err
 			}
 			if key != "" {
-				kind.PartitionList = slices.DeleteFunc(kind.PartitionList, func(p client.KindPartition) bool { return p.Partition != router.PartitionOf(key, kind.Partitions) })
+				kind.PartitionList = slices.DeleteFunc(kind.PartitionList, func(p client.KindPartition) bool {
+					return p.Filling || p.Partition != router.PartitionOf(key, cmp.Or(p.Modulus, kind.Partitions))
+				})
 			}
 			return a.Print(kind, func(b *bytes.Buffer) {
 				kindTable(b, []client.KindStatus{kind.KindStatus}, a.Color)
@@ -128,6 +134,7 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 					t.Row(p.Partition, command.LeaderCell(p.Leader), command.IDList(p.Voters), command.IDList(p.Replicas), down, move, orDash(command.IDList(p.CaughtUp)), groupCell(p))
 				}
 				t.Write(b, a.Color)
+				a.describeSplits(b, kind)
 			})
 		}),
 	}
@@ -137,26 +144,39 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 
 func (a kindCommands) update(o *command.Connection) *cobra.Command {
 	var update client.KindUpdate
+	var autoSplit bool
 	c := &cobra.Command{
-		Use: "update NAME --replicas N", Short: "Change the number of replicas of a kind while it runs", Args: cobra.ExactArgs(1),
+		Use: "update NAME", Short: "Change the replicas of a kind, or whether it splits by itself", Args: cobra.ExactArgs(1),
 		Long: `Change the number of replicas of each partition of a kind while it runs. The
 command returns at once; "wait" returns when the partitions have them. With
 fewer nodes than replicas, a partition has one on each node. The number in the
-app's code counts only when the kind is created.`,
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			if update.ReplicationFactor == 0 {
-				return command.Usage("give the number of replicas with --replicas, at least 1")
-			}
-			kind, err := c.UpdateKind(ctx, args[0], update)
-			if err != nil {
-				return err
-			}
-			return a.Print(kind, func(b *bytes.Buffer) {
-				fmt.Fprintf(b, "kind %s has replication factor %d\n", kind.Name, kind.ReplicationFactor)
-			})
-		}),
+app's code counts only when the kind is created.
+
+With --auto-split, the partitions of a durable kind split when they are large or
+busy. --auto-split=false ends that.`,
 	}
+	c.RunE = o.Asking(func(ctx context.Context, cluster *client.Client, args []string) error {
+		if c.Flags().Changed("auto-split") {
+			update.AutoSplit = &autoSplit
+		}
+		if update.ReplicationFactor == 0 && (update.AutoSplit == nil || c.Flags().Changed("replicas")) {
+			return command.Usage("give the number of replicas with --replicas, at least 1, or give --auto-split")
+		}
+		kind, err := cluster.UpdateKind(ctx, args[0], update)
+		if err != nil {
+			return err
+		}
+		return a.Print(kind, func(b *bytes.Buffer) {
+			if update.ReplicationFactor != 0 {
+				fmt.Fprintf(b, "kind %s has replication factor %d\n", kind.Name, kind.ReplicationFactor)
+			}
+			if update.AutoSplit != nil {
+				fmt.Fprintf(b, "kind %s splits %s\n", kind.Name, whenItSplits(kind.AutoSplit))
+			}
+		})
+	})
 	c.Flags().Uint32Var(&update.ReplicationFactor, "replicas", 0, "replicas of each partition")
+	c.Flags().BoolVar(&autoSplit, "auto-split", false, "split partitions that are large or busy")
 	return c
 }
 

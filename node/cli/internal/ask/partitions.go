@@ -85,6 +85,7 @@ drained. The cluster makes a few moves at a time.`,
 				return err
 			}
 			return a.Print(plan, func(b *bytes.Buffer) {
+				defer a.splitTable(b, plan.Splits)
 				if len(plan.Moves) == 0 {
 					b.WriteString("all replicas are where they should be\n")
 					return

@@ -35,8 +35,8 @@ func (a program) wait() *cobra.Command {
 	c := &cobra.Command{
 		Use: "wait", Short: "Wait until the cluster is ready", Args: cobra.NoArgs,
 		Long: `Wait until it is safe to stop the next node: the node that is asked is ready, all members are alive and answer, and every Raft group
-has a leader and the voters that it should have, all of which have caught up. A node that was stopped remains a member until "members
-remove". The progress is written to the standard error. Copying the replicas of a replaced disk may take longer than the default timeout.
+has a leader and the voters that it should have, all of which have caught up, and no split is under way. A node that was stopped remains a
+member until "members remove". The progress is written to the standard error. Copying the replicas of a replaced disk may take longer than the default timeout.
 
 With --nodes N it is enough that N members answer, so that a cluster which lost a node can be waited for, too. Every group must still
 have a leader, and its replicas on the members that answer. "members can-stop" says whether a further node can stop then.
@@ -149,6 +149,11 @@ func (w *waiter) checkRedundancy(ctx context.Context, status *client.Status) err
 	}
 	if missing != "" {
 		return errors.New(missing)
+	}
+	for _, k := range status.Kinds {
+		if k.Splitting > 0 && w.nodes == 0 {
+			return fmt.Errorf("kind %s has %s to go", k.Name, plural.Of(k.Splitting, "split"))
+		}
 	}
 	return nil
 }

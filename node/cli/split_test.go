@@ -1,0 +1,81 @@
+package cli_test
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+)
+
+// splittingWriter lets a kind split after each of the first pages of its export.
+type splittingWriter struct {
+	strings.Builder
+	split   func()
+	splitAt int // bytes
+}
+
+func (w *splittingWriter) Write(p []byte) (int, error) {
+	if w.Len() >= w.splitAt {
+		w.splitAt = w.Len() + 3<<20
+		w.split()
+	}
+	return w.Builder.Write(p)
+}
+
+func TestCommandsSplitAKind(t *testing.T) {
+	shop := shoptest.Start(t)
+	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
+	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
+	expect := func(line string, wantExit int, parts ...string) {
+		t.Helper()
+		stdout, stderr, exit := run(t, strings.Fields(line)...)
+		if out := stdout + stderr; exit != wantExit || slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(out, part) }) {
+			t.Fatalf("%s: exit code %d, want %d and %q:\n%s", line, exit, wantExit, parts, out)
+		}
+	}
+	for i := range 60 {
+		shop.Do(fmt.Sprint("o", i), "note "+strings.Repeat("x", 80<<10), "later y", "line z")
+	}
+	order := shop.Admin.Durable("order")
+	export := func(to interface {
+		io.Writer
+		fmt.Stringer
+	},
+	) []string {
+		if lines, err := order.Export(t.Context(), to, ""); err != nil || lines != 60 {
+			t.Fatalf("the export has %d lines: %v", lines, err)
+		}
+		return slices.Sorted(strings.Lines(to.String()))
+	}
+	want := export(&strings.Builder{})
+
+	expect("wait", 0)
+	expect("kinds split order --to 2", 2, "can't be joined")
+	expect("kinds split order --to 2000", 1, "at most 768")
+	expect("kinds split order --to 4 --partition 0", 2, "either")
+	expect("kinds split order --partition 7", 3, "does not exist")
+	expect("kinds split order --partition 1", 0, "1 split to go")
+	expect("wait", 0)
+	expect("kinds describe order", 0, "SPLIT OFF", "1/6", "an operator has asked for it")
+	got := export(&splittingWriter{split: func() {
+		expect("kinds split order", 0, "splits to go")
+		expect("wait", 0)
+	}})
+	if !slices.Equal(got, want) {
+		t.Error("an export during splits has other lines than the one before")
+	}
+	keys, err := order.Keys(t.Context(), client.ListOptions{})
+	pending, errPending := order.Pending(t.Context(), client.PendingOptions{})
+	if err != nil || errPending != nil || len(keys.Keys) != 60 || len(pending.Pending) != 60 {
+		t.Fatalf("keys %v, %v; pending %v, %v", keys, err, pending, errPending)
+	}
+	expect("kinds list", 0, "16")
+	expect("kinds get order o7", 0, "lines")
+	expect("kinds update order --auto-split", 0, "large or busy")
+	expect("kinds describe order --key o7", 0, "healthy", "large or busy")
+	expect("kinds update order --auto-split=false", 0, "only when an operator asks")
+}

@@ -1,0 +1,131 @@
+package balance
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func nodes(count int, processors uint32) (all []Node) {
+	for id := range uint64(count) {
+		all = append(all, Node{ID: id + 1, Weight: 1, Processors: processors, Kinds: []string{"k"}})
+	}
+	return all
+}
+
+// led returns a partition on three nodes whose load has lasted.
+func led(index uint32, leader uint64, busy uint32) Partition {
+	return Partition{
+		Kind: "k", Index: index, Replicas: []uint64{1, 2, 3}, Leader: leader, Preferred: leader, Busy: busy, Sustained: busy, MaySplit: true, Quiet: true,
+	}
+}
+
+func changed(p Partition, change func(*Partition)) Partition {
+	change(&p)
+	return p
+}
+
+func TestSplitsNeedAGain(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		nodes         []Node
+		partitions    []Partition
+		moves, splits int
+	}{
+		{"busy beside idle nodes", nodes(3, 1), []Partition{led(0, 1, 950)}, 0, 1},
+		{"busy beside idle processors", nodes(1, 4), []Partition{led(0, 1, 950)}, 0, 1},
+		{"nothing is idle", nodes(2, 1), []Partition{led(0, 1, 950), led(1, 2, 900)}, 0, 0},
+		{"one hot key", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.HotKey = true })}, 0, 0},
+		{"a burst", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Sustained = 100 })}, 0, 0},
+		{"not allowed", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.MaySplit = false })}, 0, 0},
+		{"another leader is coming", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Preferred = 2 })}, 0, 0},
+		{"a move is enough", nodes(3, 1), []Partition{led(0, 1, 480), led(1, 1, 480)}, 1, 0},
+		{"no move helps", nodes(3, 1), []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 480), led(3, 3, 480)}, 0, 1},
+		{"large and idle", nodes(3, 1), []Partition{changed(led(0, 1, 0), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},
+		{"large and busy", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},
+		{"almost large", nodes(3, 1), []Partition{changed(led(0, 1, 0), func(p *Partition) { p.Bytes = SplitBytes - 1 })}, 0, 0},
+	} {
+		if moves, splits := PlanLoad(c.nodes, c.partitions); len(moves) != c.moves || len(splits) != c.splits {
+			t.Errorf("%s: %v and %v, want %d moves and %d splits", c.name, moves, splits, c.moves, c.splits)
+		}
+	}
+}
+
+func drawPartitions(r *rand.Rand, nodes int) []Partition {
+	partitions := make([]Partition, 2*nodes+r.IntN(4*nodes))
+	for i := range partitions {
+		p := led(uint32(i), 0, 50+r.Uint32N(250))
+		for j, n := range r.Perm(nodes)[:3] {
+			p.Replicas[j] = uint64(n + 1)
+		}
+		p.Leader, p.Preferred, p.Bytes = p.Replicas[0], p.Replicas[0], r.Uint64N(8)*r.Uint64N(8)<<25
+		partitions[i] = p
+	}
+	return partitions
+}
+
+// Each plan measures the loads again, up to 5 % wrong.
+func TestNoLeadershipMovesBack(t *testing.T) {
+	moved := 0
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		all := nodes(3+r.IntN(10), 1)
+		partitions, left := drawPartitions(r, len(all)), map[[2]uint64]bool{}
+		for range 30 {
+			measured := slices.Clone(partitions)
+			for i := range measured {
+				measured[i].Busy = measured[i].Busy * (95 + r.Uint32N(11)) / 100
+			}
+			moves, _ := PlanLoad(all, measured)
+			for _, m := range moves {
+				p := &partitions[m.Partition.Index]
+				if left[[2]uint64{uint64(p.Index), m.To}] || !slices.Contains(p.Replicas, m.To) {
+					t.Fatalf("seed %d: %+v moves to node %d", seed, p, m.To)
+				}
+				left[[2]uint64{uint64(p.Index), p.Leader}] = true
+				p.Leader, p.Preferred = m.To, m.To
+				moved++
+			}
+		}
+	}
+	if moved < 100 {
+		t.Errorf("only %d moves", moved)
+	}
+}
+
+func TestTradesEvenOutTheSizesAndEnd(t *testing.T) {
+	traded := 0
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 2))
+		all := nodes(4+r.IntN(10), 1)
+		for i := range all {
+			all[i].Zone = []string{"a", "b"}[i%2*int(seed%2)]
+		}
+		partitions := drawPartitions(r, len(all))
+		stored := func(node uint64) (bytes uint64) {
+			for _, p := range partitions {
+				if slices.Contains(p.Replicas, node) {
+					bytes += p.Bytes
+				}
+			}
+			return bytes
+		}
+		for trades := 0; ; trades++ {
+			trade, ok := PlanSize(all, partitions)
+			if !ok {
+				break
+			}
+			large, small, before := partitions[trade.Large.Index].Replicas, partitions[trade.Small.Index].Replicas, stored(trade.From)
+			if slices.Contains(large, trade.To) || slices.Contains(small, trade.From) || all[trade.From-1].Zone != all[trade.To-1].Zone {
+				t.Fatalf("seed %d: %+v of %v and %v", seed, trade, large, small)
+			}
+			large[slices.Index(large, trade.From)], small[slices.Index(small, trade.To)] = trade.To, trade.From
+			if traded++; max(stored(trade.From), stored(trade.To)) >= before || trades > 3*len(partitions) {
+				t.Fatalf("seed %d: trade %d, %+v, gains nothing", seed, trades, trade)
+			}
+		}
+	}
+	if traded < 200 {
+		t.Errorf("only %d trades", traded)
+	}
+}

@@ -1,0 +1,35 @@
+package balance
+
+import "slices"
+
+// Node is a node that is up, and may get replicas.
+type Node struct {
+	ID         uint64
+	Zone       string
+	Weight     uint32 // above 0
+	Processors uint32 // above 0
+	Kinds      []string
+}
+
+// Partition is a partition of a durable kind.
+type Partition struct {
+	Kind     string
+	Index    uint32
+	Replicas []uint64
+	// Leader has reported the load, and is 0 if none has. Preferred is the node that should lead.
+	Leader    uint64
+	Preferred uint64
+
+	Bytes uint64
+	// Busy and Sustained are thousandths of a processor: on average, and at least, for half a minute.
+	Busy      uint32
+	Sustained uint32
+	HotKey    bool
+
+	// MaySplit says that its kind allows a split, and that it is ready for one.
+	MaySplit bool
+	// Quiet says that no replica of its kind moves, and that none of its partitions splits.
+	Quiet bool
+}
+
+func (n *Node) runs(p *Partition) bool { return slices.Contains(n.Kinds, p.Kind) }

@@ -1,0 +1,129 @@
+package balance
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// SplitBytes is the size from which a partition splits.
+const SplitBytes = 512 << 20
+
+// Loads in thousandths: of all processors of a node, or for a partition of one processor.
+const (
+	// A node above busyLoad gives leaderships to those below idleLoad. Loads between the two stay.
+	idleLoad = 600
+	busyLoad = 850
+	// moveGain is by how much the new leader must stay below the old one's load.
+	moveGain = 100
+	// A partition splits at busyPartition. On a busy node it does so at leastSplit already.
+	busyPartition = 700
+	leastSplit    = 150
+
+	// maxLeaderMoves bounds one plan.
+	maxLeaderMoves = 16
+)
+
+// LeaderMove gives a partition another preferred leader.
+type LeaderMove struct {
+	Partition *Partition
+	To        uint64
+}
+
+// Split is a partition that should split.
+type Split struct {
+	Partition *Partition
+	Reason    string
+}
+
+// host is a node with the partitions that it leads, or is about to.
+type host struct {
+	*Node
+	led  []*Partition
+	busy int // their sum
+	// changes is set if its load is not yet what was measured.
+	changes bool
+}
+
+func (h *host) load(more int) int { return (h.busy + more) / int(h.Processors) }
+
+// PlanLoad returns the leaderships to move, and the partitions to split. It splits for load only
+// where no move helps, and while processors are idle.
+func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits []Split) {
+	hosts, byID := make([]*host, len(nodes)), make(map[uint64]*host, len(nodes))
+	for i := range nodes {
+		hosts[i] = &host{Node: &nodes[i]}
+		byID[nodes[i].ID] = hosts[i]
+	}
+	for i := range partitions {
+		p := &partitions[i]
+		if h := cmp.Or(byID[p.Preferred], byID[p.Leader]); h != nil && p.Busy > 0 {
+			h.led, h.busy = append(h.led, p), h.busy+int(p.Busy)
+			h.changes = h.changes || h.ID != p.Leader
+		}
+		if p.MaySplit && p.Bytes >= SplitBytes {
+			splits = append(splits, Split{p, fmt.Sprintf("it has %d MiB", p.Bytes>>20)})
+		}
+	}
+	slices.SortStableFunc(hosts, func(a, b *host) int { return cmp.Compare(b.load(0), a.load(0)) })
+	for _, from := range hosts {
+		for len(moves) < maxLeaderMoves && from.load(0) >= busyLoad {
+			p, to := from.bestMove(byID)
+			if p == nil {
+				break
+			}
+			from.led = slices.DeleteFunc(from.led, func(other *Partition) bool { return other == p })
+			from.busy, to.busy = from.busy-int(p.Busy), to.busy+int(p.Busy)
+			from.changes, to.changes = true, true
+			moves = append(moves, LeaderMove{p, to.ID})
+		}
+	}
+	for _, h := range hosts {
+		splits = append(splits, h.splits(hosts)...)
+	}
+	return moves, splits
+}
+
+// bestMove returns the leadership after whose move the higher of the two loads is lowest.
+func (h *host) bestMove(hosts map[uint64]*host) (best *Partition, to *host) {
+	lowest := h.load(0)
+	for _, p := range h.led {
+		if !p.Quiet || p.Leader != h.ID || 2*p.Sustained < p.Busy || p.Busy < moveGain/2 {
+			continue
+		}
+		for _, id := range p.Replicas {
+			other := hosts[id]
+			if other == nil || !other.runs(p) || other.load(0) >= idleLoad || other.load(int(p.Busy))+moveGain > h.load(0) {
+				continue
+			}
+			if higher := max(h.load(-int(p.Busy)), other.load(int(p.Busy))); higher < lowest {
+				best, to, lowest = p, other, higher
+			}
+		}
+	}
+	return best, to
+}
+
+// splits returns the partitions that fill a processor, or else the busiest one of a busy node.
+func (h *host) splits(hosts []*host) (splits []Split) {
+	if h.changes {
+		return nil
+	}
+	slices.SortStableFunc(h.led, func(a, b *Partition) int { return cmp.Compare(b.Sustained, a.Sustained) })
+	sustained := 0
+	for _, p := range h.led {
+		sustained += int(p.Sustained)
+	}
+	isBusy := h.load(0) >= busyLoad && sustained/int(h.Processors) >= idleLoad
+	for _, p := range h.led {
+		switch {
+		case !p.MaySplit || !p.Quiet || p.HotKey || p.Bytes >= SplitBytes:
+		case !slices.ContainsFunc(hosts, func(other *host) bool { return other.runs(p) && other.load(0) < idleLoad }):
+		case p.Sustained >= busyPartition:
+			splits = append(splits, Split{p, fmt.Sprintf("it takes %d%% of a processor, and others are idle", p.Busy/10)})
+		case isBusy && p.Sustained >= leastSplit && len(splits) == 0:
+			splits = append(splits, Split{p, fmt.Sprintf("its leader, node %d, is %d%% busy, and others are idle", h.ID, h.load(0)/10)})
+		}
+	}
+	return splits
+}
