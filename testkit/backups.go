@@ -34,6 +34,7 @@ type backup struct {
 	cluster  string
 	applied  map[string]uint64 // the highest index, by group
 	answered map[string]int64  // the highest sum, by key
+	repaired bool              // disks were lost before it ended
 
 	file  bytes.Buffer
 	table metadata.State
@@ -108,6 +109,7 @@ func (b *backups) take() {
 		}
 		w.Count("backup")
 		w.Sometimes("a backup succeeds under faults", !w.chaos.faultsOver)
+		one.repaired = w.chaos.hasLost
 		if err := one.check(parts); err != nil {
 			w.Fail("backup: whole", "through node %d: %v", n.ID(), err)
 		}
@@ -189,20 +191,21 @@ func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
 	if group.Kind != "sum" && !ofCalls && !ofBank {
 		return nil
 	}
-	if group.KindID != kind.GetId() { // a repair may lose what was answered
+	if b.repaired { // that may lose what was answered
 		b.answered = nil
 	}
 	replica := &durable.Replica{}
 	if err := applier.Replay(replica.NewMachine(), ref, data, nil); err != nil {
 		return err
 	}
+	saved := load.SavedPartition{State: replica.State(), Kind: kind, Partition: p}
 	if ofCalls {
-		return b.calls.Add(replica.State())
+		return b.calls.Add(saved)
 	}
 	if ofBank {
-		b.bank.Add(group, replica.State())
+		b.bank.Add(saved)
 		return nil
 	}
-	b.sums = append(b.sums, replica.State())
+	b.sums = append(b.sums, saved)
 	return nil
 }

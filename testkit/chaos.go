@@ -29,6 +29,8 @@ type Plan struct {
 	Move, Drain time.Duration
 	// Factor changes the replication factor of a kind.
 	Factor time.Duration
+	// Split lets an operator split a partition of a durable kind. Some of its steps meet a fault.
+	Split time.Duration
 	// Lose takes up to two disks, although partitions lose their quorum by that, and an operator
 	// repairs them. One replica with all acknowledged writes survives.
 	Lose time.Duration
@@ -128,6 +130,7 @@ func (p Plan) draw(w *World) []Fault {
 		f.Arg = oneOf(r, -1, 1, 1) * oneOf(r, 2, 60, 2*3600, 24*3600) // seconds
 	})
 	add("hang", p.Hang, func(f *Fault) { length(f, 11*time.Second, 3*time.Second); f.Arg = r.IntN(2) })
+	add("split", p.Split, func(f *Fault) { f.Arg = r.IntN(1 << 16) })
 	return out
 }
 
@@ -138,6 +141,7 @@ type chaos struct {
 	injected   []Fault // in the order in which they were made
 	byStep     []Fault // that a protocol event triggered in an earlier run, and that are still to be made
 	faultsOver bool
+	hasLost    bool // a repair was needed
 	repairing  bool // partitions may have lost their quorum
 	healedAt   time.Duration
 	drainRand  *rand.Rand
@@ -230,6 +234,8 @@ func (c *chaos) runOperatorAction(f Fault) {
 		c.move(f)
 	case "factor":
 		c.changeFactor(f)
+	case "split":
+		c.split(f)
 	case "lose":
 		c.lose(f)
 	case "drain":

@@ -78,6 +78,8 @@ func Placed(v View) error {
 		switch want := min(int(kind.GetReplicationFactor()), len(up)); {
 		case p.GetSettledVersion() != p.GetVersion():
 			return fmt.Errorf("group %s has reached version %d of its replicas, wanted is %d: %s", group, p.GetSettledVersion(), p.GetVersion(), p.GetReason())
+		case p.GetFilling():
+			return fmt.Errorf("group %s is being split off", group)
 		case len(p.GetReplicas()) != want:
 			return fmt.Errorf("group %s has %d replicas, want %d", group, len(p.GetReplicas()), want)
 		}

@@ -119,7 +119,7 @@ func (ch *checks) checkHealth() {
 		kind := table.Kind(p.GetKind())
 		ch.checkVoters(kind.Group(p).Name(), p)
 		if sum := load.SumKind(kind.GetPartitions()); w.sums != nil && kind.GetName() == sum.Name || w.calls != nil && kind.GetName() == load.CallsKind {
-			ch.checkSumAnswers(w.nodes[int(p.GetPartition())%len(w.nodes)], kind, p.GetPartition())
+			ch.checkSumAnswers(w.nodes[int(p.GetPartition())%len(w.nodes)], kind, p)
 		}
 	}
 }
@@ -143,10 +143,10 @@ func (ch *checks) checkVoters(group string, p *metadata.KindPartition) {
 }
 
 // checkSumAnswers reads a key of a partition through a node.
-func (ch *checks) checkSumAnswers(n *Node, kind *metadata.Kind, index uint32) {
+func (ch *checks) checkSumAnswers(n *Node, kind *metadata.Kind, p *metadata.KindPartition) {
 	w := ch.world
 	key := "s0"
-	for i := 1; router.PartitionOf(key, kind.GetPartitions()) != index; i++ {
+	for i := 1; router.PartitionOf(key, kind.Modulus(p)) != p.GetPartition(); i++ {
 		key = "s" + strconv.Itoa(i)
 	}
 	pid := router.PID(kind.GetName(), key)

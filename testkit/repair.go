@@ -43,7 +43,7 @@ func (c *chaos) lose(f Fault) {
 				n.Wipe()
 				c.reviveAfter(n, f.During)
 			}
-			c.repairing = true
+			c.repairing, c.hasLost = true, true
 			c.repair(lost)
 			return
 		}
@@ -67,7 +67,7 @@ func (c *chaos) haveSurvivors(lost []*Node) bool {
 				return false
 			}
 			// A group that has applied no command is complete wherever it exists.
-			return group.Complete(holder.disk) || group.Last() == 0 && p.GetGroupId() == 0 && p.GetSettledVersion() == p.GetVersion()
+			return group.Complete(holder.disk) || group.Last() == 0 && p.GetReason() != "repaired" && (p.GetGroupId() == 0 || p.GetFilling()) && p.GetSettledVersion() == p.GetVersion()
 		}) {
 			return false
 		}

@@ -238,6 +238,9 @@ func (w *World) run() {
 	}
 	w.chaos.onEvents(w.scenario.Chaos, w.SeededRand("events"))
 	w.chaos.aimAtMoments(w.scenario.Chaos.Aimed)
+	if w.scenario.Chaos.Split > 0 {
+		w.chaos.aimAtSplits(w.SeededRand("splits"))
+	}
 	if w.scenario.Setup != nil {
 		w.scenario.Setup(w)
 	}

@@ -36,6 +36,7 @@ type largeCluster struct {
 	*cluster
 	app   string
 	ports []int
+	flags []string
 }
 
 // timers matches the settings with which other tests make a cluster react sooner.
@@ -47,11 +48,11 @@ type largeJob struct{ First, Keys, Count, Callers int }
 func (c *largeCluster) start(m *member) {
 	m.app = true
 	writeFile(c.t, m.config, timers.ReplaceAll([]byte(m.yaml()), nil))
-	m.runProgram(c.app, nil, "-config", m.config, "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1]))
+	m.runProgram(c.app, nil, append([]string{"-config", m.config, "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1])}, c.flags...)...)
 }
 
-// try runs a job on node 1, and returns the median and the 99th percentile of its requests' times.
-func (c *largeCluster) try(ctx context.Context, route string, j largeJob) (times [2]time.Duration, err error) {
+// try runs a job on node 1, and returns the median, the 99th percentile and the maximum of its requests' times.
+func (c *largeCluster) try(ctx context.Context, route string, j largeJob) (times [3]time.Duration, err error) {
 	body, _ := json.Marshal(j)
 	request, _ := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/%s", c.ports[0], route), bytes.NewReader(body))
 	res, err := http.DefaultClient.Do(request)
@@ -66,7 +67,7 @@ func (c *largeCluster) try(ctx context.Context, route string, j largeJob) (times
 	return times, nil
 }
 
-func (c *largeCluster) do(route string, j largeJob) [2]time.Duration {
+func (c *largeCluster) do(route string, j largeJob) [3]time.Duration {
 	c.t.Helper()
 	times, err := c.try(c.t.Context(), route, j)
 	if err != nil {
@@ -235,8 +236,8 @@ func (c *largeCluster) measure(b *testing.B, filled, keys int) {
 	c.do("read", largeJob{Keys: keys, Count: largeUpdates / 10, Callers: 64})
 }
 
-func startLarge(b *testing.B) *largeCluster {
-	c := &largeCluster{cluster: newCluster(b, 3), ports: freePorts(b, 3)}
+func startLarge(b *testing.B, flags ...string) *largeCluster {
+	c := &largeCluster{cluster: newCluster(b, 3), ports: freePorts(b, 3), flags: flags}
 	c.app = filepath.Join(c.dir, "large")
 	if _, err := stdoutOf("go", "build", "-o", c.app, "github.com/hupe1980/rivven-cluster/node/e2e/internal/large"); err != nil {
 		b.Fatal(err)

@@ -19,7 +19,7 @@ func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	l := &lifecycle{appCluster: newAppCluster(t, 5)}
 	l.replicas = 1
-	l.flags = []string{"-partitions", "6"} // with the machines, twice as many groups as a node copies at once
+	l.flags = []string{"-partitions", "3"} // after the splits and with the machines, twice as many groups as a node copies at once
 	for _, m := range l.members {
 		m.peers = []string{l.members[0].address()}
 		// The metadata has to keep its quorum when two disks are lost.
@@ -31,8 +31,9 @@ func TestLifecycle(t *testing.T) {
 	}{
 		{"begin", l.begin},
 		{"grow-to-3", func() { l.grow(3); l.setReplicas(3) }},
+		{"split", func() { l.split(4); l.wait(l.members[0], l.nodes) }},
 		{"grow-to-5", func() { l.grow(5) }},
-		{"kill-all", l.killAll},
+		{"kill-all", func() { l.split(6); l.killAll() }},
 		{"restart-each", func() { l.restartEach(func(*member) {}) }},
 		{"replace-disks", func() { l.restartEach(l.replaceDisk) }},
 		{"repair", l.loseTwoDisks},
@@ -109,6 +110,11 @@ func (l *lifecycle) setReplicas(replicas int) {
 	}
 }
 
+// split returns before the counters have so many partitions.
+func (l *lifecycle) split(partitions int) {
+	l.operate("kinds", "split", "counter", "--to", strconv.Itoa(partitions))
+}
+
 func (l *lifecycle) killAll() {
 	l.load.expectOutage(nil)
 	for _, m := range l.members {
@@ -180,6 +186,7 @@ func (l *lifecycle) loseTwoDisks() {
 // before the others join it.
 func (l *lifecycle) destroyAndRestore() {
 	kept := l.load.progress()
+	l.split(7)
 	l.operate("backup", "save", "backup")
 	l.load.expectOutage(kept)
 	for _, m := range l.members {

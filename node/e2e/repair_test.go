@@ -31,6 +31,8 @@ func TestRepairWithoutASurvivor(t *testing.T) {
 	c.command(first, "kinds", "update", "tally", "--replicas", "1")
 	c.wait(first, 3)
 	c.command(first, "backup", "save", "whole")
+	c.command(first, "kinds", "split", "counter", "--to", "20") // the backup lacks these partitions
+	c.wait(first, 3)
 	c.store(later)
 	c.untilReplicasAreDeleted()
 	c.stop(lost)

@@ -40,7 +40,7 @@ func (e *env) stream(name string) string {
 func (e *env) Now() time.Time { return Epoch.Add(e.Boot() + e.host.jump) }
 
 // Boot runs at the host's own rate and never jumps.
-func (e *env) Boot() time.Duration { return e.host.localTime(e.host.world.Now()) }
+func (e *env) Boot() time.Duration { return e.host.localTime(e.host.world.Now() + e.host.spent) }
 
 func (e *env) After(d time.Duration, pid *actor.PID, msg any) actors.Timer {
 	t := &messageTimer{env: e, due: e.Boot() + max(d, 0), pid: pid, msg: msg}

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,6 +46,7 @@ type Host struct {
 	life      int // counts starts and stops
 	probes    int // counts them, for their names
 
+	spent   time.Duration // by the present turn, see World.Spend
 	paused  bool
 	ready   []*mailbox // actors that have a message, while the host is paused
 	delayed []func()   // what happened to the host while it was paused, in order
@@ -132,6 +134,28 @@ func (h *Host) Pause(d time.Duration) {
 		return
 	}
 	h.world.Record(Event{Kind: "pause", Node: h.id, Detail: d.String()})
+	h.stopFor(d)
+}
+
+// Spend makes the present turn take time, as on a host with one processor: the host's clocks
+// advance, and no other actor there has a turn meanwhile. Call it in a handler or an actor.
+func (w *World) Spend(d time.Duration) {
+	if w.inTurn == nil {
+		panic("world: Spend is called outside of an actor's turn")
+	}
+	w.inTurn.spent += max(d, 0)
+}
+
+// endTurn lets the time pass that a turn has spent.
+func (h *Host) endTurn(m *mailbox) {
+	spent := h.spent
+	if h.world.inTurn, h.spent = nil, 0; spent > 0 && h.up && !h.paused {
+		m.spentAt = h.world.now + spent
+		h.stopFor(spent)
+	}
+}
+
+func (h *Host) stopFor(d time.Duration) {
 	h.paused = true
 	life := h.life
 	h.world.ready = slices.DeleteFunc(h.world.ready, func(m *mailbox) bool {
@@ -156,7 +180,15 @@ func (h *Host) Resume() {
 	h.paused = false
 	ready, delayed := h.ready, h.delayed
 	h.ready, h.delayed = nil, nil
-	h.world.ready = append(h.world.ready, ready...)
+	// As with a fair scheduler, actors that spend time come after the others, and take turns.
+	slices.SortStableFunc(ready, func(a, b *mailbox) int { return cmp.Compare(a.spentAt, b.spentAt) })
+	for i, m := range ready {
+		if m.spentAt == 0 {
+			h.world.ready = append(h.world.ready, m)
+		} else {
+			h.world.Post(time.Duration(i+1), m)
+		}
+	}
 	for _, f := range delayed {
 		f()
 	}

@@ -3,6 +3,7 @@ package world
 import (
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 )
@@ -19,7 +20,8 @@ type mailbox struct {
 	system    messageQueue
 	user      messageQueue
 	suspended bool
-	ready     bool // it has a turn to come
+	ready     bool          // it has a turn to come
+	spentAt   time.Duration // the end of its last turn that took time, see World.Spend
 
 	lastType     reflect.Type // of the last message, for the trace
 	lastTypeHash uint64
@@ -106,7 +108,9 @@ func (m *mailbox) handle(message any, invoke func(any)) {
 	w.traceTurn(m, message)
 	w.beforeTurn(m, message)
 	if m.life == m.host.life { // a fault may have ended it just now
+		w.inTurn = m.host
 		m.invoke(message, invoke)
+		m.host.endTurn(m)
 	}
 }
 

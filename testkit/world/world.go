@@ -37,6 +37,7 @@ type World struct {
 	seq      uint64
 	queue    queue
 	ready    []*mailbox
+	inTurn   *Host // nil between two turns
 	pick     *rand.Rand
 	hosts    []*Host
 	trace    *trace

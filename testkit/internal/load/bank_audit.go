@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
@@ -38,8 +38,18 @@ func (s partitionStates) sorted() []partitionID {
 	})
 }
 
-func (b *Bank) partitionOf(kind, key string) partitionID {
-	return partitionID{kind, router.PartitionOf(key, max(b.kinds[kind].Partitions, 1))}
+// partitionOf returns the partition that has a key. A child has it once either half says so.
+func (b *Bank) partitionOf(states partitionStates, kind, key string) partitionID {
+	modulus := max(b.kinds[kind].Partitions, 1)
+	p := partitionID{kind, router.PartitionOf(key, modulus)}
+	for modulus *= 2; modulus <= metadata.MaxKindPartitions; modulus *= 2 {
+		next := partitionID{kind, router.PartitionOf(key, modulus)}
+		if next != p && states[p].Share().GetModulus() < modulus && states[next].Share().GetModulus() == 0 {
+			break
+		}
+		p = next
+	}
+	return p
 }
 
 // item is a message, an activity or a dead letter in the state of a partition.
@@ -89,14 +99,17 @@ func (b *Bank) places(states partitionStates) map[*transfer][]item {
 	places := map[*transfer][]item{}
 	add := func(it item) { places[it.transfer] = append(places[it.transfer], it) }
 	for _, p := range states.sorted() {
+		has := func(key string) bool { return key == "" || b.partitionOf(states, p.kind, key) == p }
 		for it := range states[p].Effects().Outgoing(0) {
-			receiver := states[b.partitionOf(it.GetOtherKind(), it.GetOtherKey())]
-			if it.GetKindId() == 0 || it.GetNumber() > receiver.Effects().Received(it.GetEpoch()).GetNumber() {
+			receiver := states[b.partitionOf(states, it.GetOtherKind(), it.GetOtherKey())]
+			if has(it.GetKey()) && (it.GetKindId() == 0 || it.GetNumber() > receiver.Effects().Received(it.GetEpoch()).GetNumber()) {
 				add(b.readItem(it.GetPlace(), it))
 			}
 		}
 		for it := range states[p].Effects().Items(0) {
-			add(b.readItem(it.GetPlace(), it))
+			if has(it.GetKey()) {
+				add(b.readItem(it.GetPlace(), it))
+			}
 		}
 	}
 	return places
@@ -125,15 +138,15 @@ func (b *Bank) audit(invariant string, l *ledger, states partitionStates) {
 		money += int64(len(places[m])) * m.amount
 	}
 	for _, a := range b.accounts {
-		if t := b.decodeState(a, states[b.partitionOf(a.kind, a.key)].Get(a.key)); t != nil {
+		if t := b.decodeState(a, states[b.partitionOf(states, a.kind, a.key)].Get(a.key)); t != nil {
 			money += t.balance
 		}
 	}
 	if money != 0 {
 		b.world.Fail(invariant, "balances and transfers add up to %d", money)
 	}
-	for _, p := range states.sorted() {
-		reminders -= states[p].Reminders()
+	for _, a := range b.accounts {
+		reminders -= states[b.partitionOf(states, a.kind, a.key)].RemindersOf(a.key)
 	}
 	if reminders != 0 {
 		b.world.Fail(bankReminders, "the partitions have %d reminders more than are set", -reminders)
@@ -181,9 +194,15 @@ func (s *SavedBank) Has(kind string) bool {
 	return ok
 }
 
-// Add adds a partition of the backup.
-func (s *SavedBank) Add(g partition.Group, state durable.State) {
-	s.states[partitionID{g.Kind, g.Partition}] = state
+// Add adds a partition of the backup, after its parent. A restore fills a child again if its parent
+// still has its keys.
+func (s *SavedBank) Add(saved SavedPartition) {
+	p := saved.Partition
+	parent := partitionID{p.GetKind(), p.GetPartition() - p.GetModulus()/2}
+	if p.GetFilling() && s.states[parent].Share().GetModulus() < p.GetModulus() {
+		return
+	}
+	s.states[partitionID{p.GetKind(), p.GetPartition()}] = saved.State
 }
 
 // Check builds the ledger of the turns that the backup has, and audits the backup with it.
@@ -191,7 +210,7 @@ func (s *SavedBank) Check() {
 	b := s.bank
 	last := map[*account]*bankTurn{}
 	for _, a := range b.accounts {
-		last[a] = b.decodeState(a, s.states[b.partitionOf(a.kind, a.key)].Get(a.key))
+		last[a] = b.decodeState(a, s.states[b.partitionOf(s.states, a.kind, a.key)].Get(a.key))
 		if t := last[a]; t != nil && !b.ledger.has(t) {
 			b.fail(bankCut, a, "it has %v, which no replica has applied", t)
 		}

@@ -6,8 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 // SavedCalls is what a backup has of the keys of [Calls].
@@ -17,6 +15,7 @@ type SavedCalls struct {
 	values   map[*key]value
 	items    map[*key]items
 	ended    time.Duration
+	saved    SavedPartitions
 }
 
 // BeginBackup notes what a backup must contain that begins now.
@@ -29,17 +28,16 @@ func (c *Calls) BeginBackup() *SavedCalls {
 }
 
 // Add reads a partition of the backup.
-func (s *SavedCalls) Add(saved durable.State) error {
-	s.ended = s.calls.world.Now()
+func (s *SavedCalls) Add(p SavedPartition) (err error) {
+	s.ended, s.saved = s.calls.world.Now(), append(s.saved, p)
 	for _, k := range s.calls.keys {
-		if found, err := savedItems(saved, k.name); err != nil {
+		saved := s.saved.of(k.name)
+		if s.items[k], err = savedItems(saved, k.name); err != nil {
 			return err
-		} else if found != (items{}) { // otherwise it may be in another partition
-			s.items[k] = found
 		}
-		if b := saved.Get(k.name); len(b) > 0 {
+		if delete(s.values, k); len(saved.Get(k.name)) > 0 {
 			stored := &wrapperspb.BytesValue{}
-			if err := proto.Unmarshal(b, stored); err != nil {
+			if err := proto.Unmarshal(saved.Get(k.name), stored); err != nil {
 				return err
 			}
 			s.values[k] = decode(stored.GetValue())

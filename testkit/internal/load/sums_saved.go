@@ -8,21 +8,16 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/testkit/check"
 )
 
 // SavedSums are the partitions of [SumKind] in a backup.
-type SavedSums []durable.State
+type SavedSums SavedPartitions
 
 func (s SavedSums) get(key string) int64 {
-	for _, state := range s {
-		sum := &wrapperspb.Int64Value{}
-		if b := state.Get(key); len(b) > 0 && proto.Unmarshal(b, sum) == nil {
-			return sum.GetValue()
-		}
-	}
-	return 0
+	sum := &wrapperspb.Int64Value{}
+	_ = proto.Unmarshal(SavedPartitions(s).of(key).Get(key), sum) // the checks fail on 0
+	return sum.GetValue()
 }
 
 // Contain returns an error for a sum that is lower than an answer.
@@ -48,8 +43,8 @@ func (s *Sums) Highest() map[string]int64 {
 // a backup, and each reminder in the backup has added its 1.
 func (s *Sums) Restored(saved SavedSums) func() error {
 	var reminders, added int64
-	for _, state := range saved {
-		reminders += int64(state.Reminders())
+	for _, key := range s.keys {
+		reminders += int64(SavedPartitions(saved).of(key).RemindersOf(key))
 	}
 	next, asking := 0, false
 	waits := fmt.Errorf("%s has not answered", s.keys[0])

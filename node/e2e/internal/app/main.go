@@ -36,7 +36,7 @@ import (
 
 // Released data contains these kinds, their states and their messages. Never change them.
 var (
-	counters = ringactor.Durable("counter", count)
+	counters = ringactor.Durable("counter", count, ringactor.Partitions(16))
 	tallies  = ringactor.Machine("tally", func() consensus.Machine { return tally{} }, ringactor.Partitions(2))
 	kinds    = []ringactor.Kind{counters, tallies}
 )

@@ -115,8 +115,8 @@ var routes = map[string]request{
 	"read":   toRandomKey(func() proto.Message { return &emptypb.Empty{} }),
 }
 
-// run returns the median and the 99th percentile of a sample of the requests' times.
-func (j job) run(ctx context.Context, n *node.Node, do request) ([2]time.Duration, error) {
+// run returns the median, the 99th percentile and the maximum of a sample of the requests' times.
+func (j job) run(ctx context.Context, n *node.Node, do request) ([3]time.Duration, error) {
 	const samples = 100_000
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -137,14 +137,14 @@ func (j job) run(ctx context.Context, n *node.Node, do request) ([2]time.Duratio
 	}
 	callers.Wait()
 	slices.Sort(times)
-	return [2]time.Duration{times[len(times)/2], times[len(times)*99/100]}, context.Cause(ctx)
+	return [3]time.Duration{times[len(times)/2], times[len(times)*99/100], times[len(times)-1]}, context.Cause(ctx)
 }
 
 func serve(n *node.Node) {
 	for name, do := range routes {
 		http.HandleFunc("POST /"+name, func(w http.ResponseWriter, in *http.Request) {
 			var j job
-			var times [2]time.Duration
+			var times [3]time.Duration
 			err := json.NewDecoder(in.Body).Decode(&j)
 			if err == nil {
 				times, err = j.run(in.Context(), n, do)
@@ -167,7 +167,9 @@ func main() {
 func run() error {
 	file := flag.String("config", "", "the node's configuration")
 	listen := flag.String("listen", "", "address of the routes")
+	partitions := flag.Uint("partitions", 16, "with which the kind of values is created")
 	flag.Parse()
+	values.Partitions = uint32(*partitions) //nolint:gosec // the node checks it
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	cfg, err := config.Load(*file)

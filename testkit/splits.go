@@ -1,0 +1,84 @@
+package testkit
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+const (
+	// maxSplitOff bounds the partitions that a plan adds to a world.
+	maxSplitOff = 8
+	// stepChance is how likely a step of a split meets a fault.
+	stepChance = 0.06
+)
+
+// split begins to split a partition of a durable kind. Arg selects it.
+func (c *chaos) split(f Fault) {
+	table, added := c.world.observed.table().State(), 0
+	ready := slices.DeleteFunc(slices.Collect(table.KindPartitions()), func(p *metadata.KindPartition) bool {
+		if p.GetSplitReason() != "" {
+			added++
+		}
+		return table.CanSplit(p) != nil
+	})
+	if len(ready) == 0 || added >= maxSplitOff {
+		return
+	}
+	p := ready[f.Arg%len(ready)]
+	kind := table.Kind(p.GetKind())
+	command := &metadata.BeginSplit{Kind: kind.GetName(), Id: kind.GetId(), Partition: p.GetPartition(), Child: kind.Child(p), Reason: "a fault of the test"}
+	c.request(c.world.Node(f.Node), f, consensus.NewPropose(command))
+}
+
+// splitStep returns the step of a split that a replica is about to propose, "" for any other turn.
+func splitStep(e Event) moment {
+	m, ok := e.Message.(*consensus.Propose)
+	if !ok || !strings.HasPrefix(e.Actor, actors.RaftPrefix) {
+		return ""
+	}
+	switch c := commandOf(m).(type) {
+	case *metadata.BeginSplit:
+		return "a split begins"
+	case *metadata.FinishSplit:
+		return "a split is being finished"
+	case *durable.Entry:
+		switch share := c.GetShare(); {
+		case share == nil && len(c.GetParts()) == 0:
+		case share.GetFilledBy() != 0:
+			return "a child is being filled"
+		case share.GetSealedFor() != 0:
+			return "a parent seals itself"
+		case share.GetAttempt() != 0:
+			return "a parent begins to copy"
+		case len(c.GetParts()) > 0:
+			return "a parent sweeps"
+		default:
+			return "a half takes its keys"
+		}
+	}
+	return ""
+}
+
+// aimAtSplits injects faults at the steps of splits: before the entry is appended, or a few turns
+// of its replica later.
+func (c *chaos) aimAtSplits(r *rand.Rand) {
+	a := &aim{chaos: c, rand: r}
+	var at Event
+	var turns int
+	c.world.On(Match{Kind: "turn", Where: func(e Event) bool {
+		if step := splitStep(e); step != "" && a.wanted == "" && r.Float64() < stepChance {
+			a.wanted, at, turns = step, e, oneOf(r, 0, 1+r.IntN(8))
+		}
+		if a.wanted == "" || c.faultsOver || e.Node != at.Node || e.Actor != at.Actor {
+			return false
+		}
+		turns--
+		return turns < 0
+	}}, a.strike)
+}

@@ -1,0 +1,22 @@
+package testkit_test
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// TestSplits is TestDurable or TestBank while partitions split all the time. Faults are aimed at
+// each step of a split.
+func TestSplits(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) }
+
+func varySplits(r *rand.Rand, s *testkit.Scenario) {
+	if r.IntN(3) == 0 {
+		varyCalls(r, s)
+	} else {
+		varyBank(r, s)
+	}
+	s.Chaos.Split = s.For / time.Duration(4+r.IntN(20))
+}
