@@ -1,6 +1,7 @@
 package raftactor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,32 @@ func TestProbesDoNotPileUpWhileASnapshotIsInstalled(t *testing.T) {
 	}
 	lag.store.delay = 0
 	w.until("the follower to catch up", 5*time.Second, func() bool { return lag.status().GetApplied() >= 105 })
+	w.agree(w.nodes...)
+}
+
+func TestRepeatedProbesDoNotFillASlowLink(t *testing.T) {
+	const values = 50
+	w := cluster(t, 95, 3)
+	lag := w.followers()[0]
+	w.isolate(lag)
+	w.write(values)
+	var probes []int
+	w.watchSteps(func(_, to int, m *raftpb.Message) {
+		if to == lag.id && len(m.GetEntries()) > 0 {
+			probes = append(probes, len(m.GetEntries()))
+		}
+	})
+	w.delay = func(_, to int, m proto.Message) time.Duration {
+		if s, ok := m.(*wire.Step); ok && to == lag.id && len(probes) == 1 && len(s.GetMessages()[0].GetEntries()) > 0 {
+			return time.Second
+		}
+		return 0
+	}
+	w.heal()
+	w.until("the follower to catch up", 5*time.Second, func() bool { return lag.status().GetApplied() > values })
+	if len(probes) < 5 || probes[0] < values || slices.Max(probes[2:]) != 1 {
+		t.Errorf("the probes have %v entries, want at most two whole ones, and then one each", probes)
+	}
 	w.agree(w.nodes...)
 }
 

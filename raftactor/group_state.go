@@ -59,6 +59,8 @@ type groupState struct {
 	digests   peers.Digests
 	termStart uint64 // on a leader, the index of the first entry of its term
 
+	probed map[uint64]bool // followers that have answered a heartbeat, and no append since
+
 	ofKind      bool               // the group is a partition
 	checkpoints *checkpoint.Handle // nil unless its state may be on disk
 

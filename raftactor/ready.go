@@ -171,6 +171,7 @@ func (g *group) observe() {
 	if st.GetTerm() != g.view.Term || st.RaftState != g.view.Role {
 		g.meter.CommitTime.Cancel() // another leader may replace the entries
 		g.view.ReadsSent = 0
+		clear(g.probed)
 		g.termStart = g.view.Last + 1
 		g.appends.Reset(g.cfg.appendLimits())
 		g.reads.roleChanged(st.RaftState == raft.StateLeader)

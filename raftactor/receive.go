@@ -122,6 +122,7 @@ func (g *group) noteInstance(ctx actor.Context, peer *actors.PeerInfo, instance 
 			g.peers.ForgetUnannounced() // a replica that waits to be added must hear the leader that adds it
 		}
 		g.peers.SetInstance(from, instance)
+		delete(g.probed, from)
 	}
 	g.peers.Hear(from, peer.NodeID, peer.Address, g.env.Boot())
 }
@@ -146,14 +147,11 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 	case raftpb.MsgAppResp:
 		if m.GetTerm() == g.view.Term {
 			g.appends.Answered(m)
-			g.snapshots.sends.Answered(m.GetFrom())
+			delete(g.probed, m.GetFrom())
 		}
 		g.step(m)
 	case raftpb.MsgHeartbeatResp:
-		// RawNode repeats its probe with each of these until the snapshot is installed.
-		g.storage.OneEntry = g.snapshots.sends.Installing(m.GetFrom())
-		g.step(m)
-		g.storage.OneEntry = false
+		g.stepHeartbeatResponse(m)
 	case raftpb.MsgApp:
 		if !g.acceptsAppend(m) {
 			g.meter.Dropped.Add(1) // the leader sends them again
@@ -167,6 +165,22 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 		g.step(m)
 	default:
 		g.step(m)
+	}
+}
+
+// stepHeartbeatResponse makes RawNode repeat its probe if the follower has not answered it yet.
+// Only the first repetition is whole, so that a follower which has just returned can compare the
+// entries with its own. Further ones would fill the queue of a slow link faster than it drains.
+func (g *group) stepHeartbeatResponse(m *raftpb.Message) {
+	from := m.GetFrom()
+	g.storage.OneEntry = g.probed[from]
+	g.step(m)
+	g.storage.OneEntry = false
+	if g.view.Role == raft.StateLeader {
+		if g.probed == nil {
+			g.probed = map[uint64]bool{}
+		}
+		g.probed[from] = true
 	}
 }
 

@@ -18,8 +18,6 @@ const catchUpTime = 10 * time.Second
 type Sends struct {
 	open map[uint64]*Sending // by receiver
 	ends map[uint64]sendEnd  // by receiver
-
-	installing map[uint64]bool // receivers that have answered no append since
 }
 
 // Sending is a snapshot on its way to a follower.
@@ -73,21 +71,13 @@ func (s *Sends) End(token uint64) *Sending {
 // Received notes that the receiver has all data.
 func (s *Sends) Received(sending *Sending, now time.Duration) {
 	if s.ends == nil {
-		s.ends, s.installing = make(map[uint64]sendEnd), make(map[uint64]bool)
+		s.ends = make(map[uint64]sendEnd)
 	}
-	s.installing[sending.Message.GetTo()] = true
 	s.ends[sending.Message.GetTo()] = sendEnd{sending.Ref.Index, now + catchUpTime}
 }
 
-// Installing reports whether a follower has received a snapshot, and has not answered since.
-func (s *Sends) Installing(follower uint64) bool { return s.installing[follower] }
-
-// Answered notes that a follower has answered a snapshot or an append.
-func (s *Sends) Answered(follower uint64) { delete(s.installing, follower) }
-
 // Cancel forgets all snapshots that are being sent, and returns their receivers.
 func (s *Sends) Cancel() []uint64 {
-	clear(s.installing)
 	if len(s.open) == 0 {
 		return nil
 	}
