@@ -610,6 +610,30 @@ func TestDrain(t *testing.T) {
 	}
 }
 
+// The connections of two nodes are independent, and the one from the draining node may be the slower.
+func TestWatcherReadsAllOfADrainingNode(t *testing.T) {
+	w, a, b := pair(t)
+	watched, watcher := a.collect("x"), b.collect("watcher")
+	a.Root.Send(b.at("watcher"), text("hello"))
+	b.do(watcher, func(ctx actor.Context) { ctx.Watch(a.at("x")) })
+	w.runFor(time.Second)
+	watcher.Take()
+	for _, c := range a.transport.conns {
+		c.delay = 20 * time.Millisecond
+	}
+	a.Root.Stop(watched.pid)
+	w.settle()
+	asker := a.collect("asker")
+	a.do(asker, func(ctx actor.Context) { ctx.Request(a.remote.manager, &Drain{Timeout: time.Second}) })
+	w.runFor(100 * time.Millisecond)
+	if r := asker.Take(); len(r) != 1 || *r[0].(*Drained) != (Drained{Peers: 1}) {
+		t.Fatalf("drained: %v", texts(r))
+	}
+	if got := watcher.Take(); len(got) != 1 || got[0].(*actor.Terminated).GetWhy() != actor.TerminatedReason_Stopped {
+		t.Fatalf("the watcher got %v, want that the actor has stopped", texts(got))
+	}
+}
+
 func TestDatagramsDoNotWaitForABackoff(t *testing.T) {
 	w, a, b := pair(t)
 	got := b.collect("x")

@@ -328,7 +328,7 @@ func (c *memConn) pump(class actors.Class, uniStream *memStream) {
 	}
 	if c.finishing && !uniStream.ended {
 		uniStream.ended = true
-		c.t.w.after(c.t.w.latency, c.other.laneEnded)
+		c.t.w.after(c.t.w.latency+c.delay, c.other.laneEnded)
 	}
 }
 

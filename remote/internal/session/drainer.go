@@ -9,6 +9,7 @@ import (
 type drainer struct {
 	session  *session
 	active   bool
+	sentAway bool
 	reported bool
 }
 
@@ -32,6 +33,14 @@ func (d *drainer) start() {
 			out.setPhase(PhaseIdle)
 		}
 	}
+	d.reportIfDone()
+}
+
+// sendAway asks the peer to end its connections. It then gives up its watches and requests, so it must have read all that this
+// node has sent.
+func (d *drainer) sendAway() {
+	s := d.session
+	d.sentAway = true
 	for kind := range s.incoming {
 		switch in := &s.incoming[kind]; {
 		case in.conn == nil:
@@ -41,7 +50,6 @@ func (d *drainer) start() {
 			in.conn.SendConnMessage(wire.EncodeGoAway(transport.CodeShutdown, "the node is stopping"))
 		}
 	}
-	d.reportIfDone()
 }
 
 // reportIfDone tells the manager once all connections have ended.
@@ -49,6 +57,9 @@ func (d *drainer) reportIfDone() {
 	s := d.session
 	if !d.active || d.reported {
 		return
+	}
+	if !d.sentAway && s.outgoing[transport.KindMain].phase != PhaseFinishing {
+		d.sendAway()
 	}
 	for i := range s.outgoing {
 		if s.outgoing[i].phase == PhaseFinishing {
