@@ -95,12 +95,11 @@ func (t *Table) gapAt(k string) (first, last string, ok bool) {
 
 // Put sets a record. It returns the value before, and false if there was none.
 func (t *Table) Put(k string, v []byte) (old []byte, had bool) {
-	if old, had = t.puts.Get(key(k)); had {
+	if t.puts, old, had = t.puts.Swap(key(k), v); had {
 		t.bytes -= memoryOf(k, old)
 	} else if old, had = t.getBelow(k); !had {
 		t.count++
 	}
-	t.puts = t.puts.With(key(k), v)
 	t.bytes += memoryOf(k, v)
 	return old, had
 }

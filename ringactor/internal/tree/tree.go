@@ -20,11 +20,11 @@ type node[K Key[K], V any] struct {
 	value       V
 	left, right *node[K, V]
 	height      int8
-	size        int
+	size        int32 // with int, a node of a table would take 80 bytes instead of 64
 }
 
 // Len returns the number of entries.
-func (t Tree[K, V]) Len() int { return t.root.count() }
+func (t Tree[K, V]) Len() int { return int(t.root.count()) }
 
 // Get returns the value of a key, and false if there is none.
 func (t Tree[K, V]) Get(k K) (V, bool) {
@@ -47,7 +47,7 @@ func (t Tree[K, V]) Rank(k K) int {
 	rank := 0
 	for b := t.root; b != nil; {
 		if k.Compare(b.key) > 0 {
-			rank += b.left.count() + 1
+			rank += int(b.left.count()) + 1
 			b = b.right
 		} else {
 			b = b.left
@@ -81,7 +81,16 @@ func (t Tree[K, V]) Before(k K) (key K, value V, ok bool) {
 }
 
 // With returns a tree in which a key has a value.
-func (t Tree[K, V]) With(k K, v V) Tree[K, V] { return Tree[K, V]{t.root.insert(k, v)} }
+func (t Tree[K, V]) With(k K, v V) Tree[K, V] {
+	with, _, _ := t.Swap(k, v)
+	return with
+}
+
+// Swap is With that also returns the value before, and false if there was none.
+func (t Tree[K, V]) Swap(k K, v V) (with Tree[K, V], old V, had bool) {
+	root := t.root.insert(k, v, &old)
+	return Tree[K, V]{root}, old, root.size == t.root.count()
+}
 
 // Without returns a tree without a key.
 func (t Tree[K, V]) Without(k K) Tree[K, V] { return Tree[K, V]{t.root.remove(k)} }
@@ -112,7 +121,7 @@ func (t Tree[K, V]) All() iter.Seq2[K, V] {
 // Same reports whether two trees are the same version. It is fast, but two trees that were built apart differ even if they have the same entries.
 func (t Tree[K, V]) Same(o Tree[K, V]) bool { return t.root == o.root }
 
-func (b *node[K, V]) count() int {
+func (b *node[K, V]) count() int32 {
 	if b == nil {
 		return 0
 	}
@@ -140,24 +149,25 @@ func (b *node[K, V]) walkFrom(k K, yield func(K, V) bool) bool {
 	return b.left.walkFrom(k, yield) && yield(b.key, b.value) && b.right.walk(yield)
 }
 
-func (b *node[K, V]) insert(k K, v V) *node[K, V] {
+func (b *node[K, V]) insert(k K, v V, old *V) *node[K, V] {
 	if b == nil {
 		return &node[K, V]{key: k, value: v, height: 1, size: 1}
 	}
 	switch c := k.Compare(b.key); {
 	case c < 0:
-		left := b.left.insert(k, v)
+		left := b.left.insert(k, v, old)
 		if left.size == b.left.count() {
 			return b.replace(b.key, b.value, left, b.right)
 		}
 		return rebalance(b.key, b.value, left, b.right)
 	case c > 0:
-		right := b.right.insert(k, v)
+		right := b.right.insert(k, v, old)
 		if right.size == b.right.count() {
 			return b.replace(b.key, b.value, b.left, right)
 		}
 		return rebalance(b.key, b.value, b.left, right)
 	}
+	*old = b.value
 	return b.replace(k, v, b.left, b.right)
 }
 

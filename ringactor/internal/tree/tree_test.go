@@ -40,6 +40,12 @@ func TestTreeIsAPersistentSortedMap(t *testing.T) {
 			case 7:
 				current = current.Below(k)
 				maps.DeleteFunc(model, func(other intKey, _ int) bool { return other >= k })
+			case 6:
+				with, old, had := current.Swap(k, step)
+				if want, has := model[k]; old != want || had != has {
+					rt.Fatalf("key %d had %d, %v, want %d, %v", k, old, had, want, has)
+				}
+				current, model[k] = with, step
 			default:
 				current = current.With(k, step)
 				model[k] = step
