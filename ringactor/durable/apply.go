@@ -117,11 +117,7 @@ func (s *State) addAnswers(a *Answered) {
 		s.removeSession(a.GetNodeId())
 	}
 	s.putSession(session)
-	for _, r := range a.GetReplies() {
-		if r.GetNumber() > session.UpTo {
-			s.putAnswer(&Answer{NodeId: a.GetNodeId(), Reply: r})
-		}
-	}
+	s.putAnswers(a.GetNodeId(), session.UpTo, a.GetReplies())
 }
 
 // forgetIDs forgets the oldest ids if they are too old or too many.
