@@ -72,13 +72,8 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 // checkHeaders refuses what the call would ignore. It needs the content type also because a
 // browser sends that for a page of another site only if the server agrees.
 func checkHeaders(header http.Header) *failure {
-	given := header.Get("Content-Type")
-	mediaType, parameters, err := mime.ParseMediaType(given)
-	if err != nil || mediaType != "application/json" {
-		return failf(codeMediaType, "content type is %.100q, want application/json", given)
-	}
-	if charset := strings.ToLower(parameters["charset"]); charset != "" && charset != "utf-8" && charset != "utf8" {
-		return failf(codeMediaType, "charset is %.50q, want utf-8", charset)
+	if f := checkContentType(header.Get("Content-Type")); f != nil {
+		return f
 	}
 	if encoding := header.Get("Content-Encoding"); encoding != "" && !strings.EqualFold(encoding, "identity") {
 		return failf(codeMediaType, "content encoding is %.50q: send the body uncompressed", encoding)
@@ -87,6 +82,20 @@ func checkHeaders(header http.Header) *failure {
 		if len(header[name]) > 0 {
 			return failf(codeInvalid, "this request does not support the header %s", name)
 		}
+	}
+	return nil
+}
+
+func checkContentType(given string) *failure {
+	if given == "application/json" {
+		return nil
+	}
+	mediaType, parameters, err := mime.ParseMediaType(given)
+	if err != nil || mediaType != "application/json" {
+		return failf(codeMediaType, "content type is %.100q, want application/json", given)
+	}
+	if charset := strings.ToLower(parameters["charset"]); charset != "" && charset != "utf-8" && charset != "utf8" {
+		return failf(codeMediaType, "charset is %.50q, want utf-8", charset)
 	}
 	return nil
 }

@@ -53,6 +53,8 @@ type handler struct {
 	metrics actors.Metrics
 	origins *http.CrossOriginProtection
 	limits  limits
+	// succeeded has the counters of most requests, by kind and for none: finding one takes a lock.
+	succeeded map[string]func() actors.Counter
 
 	mu      sync.Mutex
 	servers map[*http.Server]context.Context // each ends when its server shuts down
@@ -68,9 +70,13 @@ func New[Node comparable](node Node, metrics actors.Metrics, kinds []Kind) http.
 		limits:  newLimits(node, metrics),
 		servers: map[*http.Server]context.Context{},
 	}
+	okOf := func(kind string) func() actors.Counter {
+		return sync.OnceValue(func() actors.Counter { return h.requests(kind, "ok") })
+	}
+	h.succeeded = map[string]func() actors.Counter{"": okOf("")}
 	for _, k := range kinds {
 		if len(k.Exposed.messages)+len(k.Exposed.events) > 0 {
-			h.kinds[k.Name] = k
+			h.kinds[k.Name], h.succeeded[k.Name] = k, okOf(k.Name)
 		}
 	}
 	return h
@@ -83,14 +89,18 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if f == nil {
 		f = h.serve(w, r, to)
 	}
-	code := "ok"
+	name := h.kinds[to.kind].Name // only names that the program has chosen become labels
 	if f != nil {
-		code = string(f.Code)
 		f.write(w)
+		h.requests(name, string(f.Code)).Add(1)
+		return
 	}
-	// Only names that the program has chosen become labels.
-	h.metrics.Counter("rivven_http_requests_total", "HTTP requests for exposed messages and events, by their result: ok, or the code of the error.",
-		"kind", h.kinds[to.kind].Name, "code", code).Add(1)
+	h.succeeded[name]().Add(1)
+}
+
+func (h *handler) requests(kind, code string) actors.Counter {
+	return h.metrics.Counter("rivven_http_requests_total", "HTTP requests for exposed messages and events, by their result: ok, or the code of the error.",
+		"kind", kind, "code", code)
 }
 
 // serve answers a request, unless it returns a failure.
@@ -155,6 +165,9 @@ func accept(w http.ResponseWriter, r *http.Request, method string, parameters ..
 	if !slices.Contains(allowed, r.Method) {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
 		return nil, failf(codeMethod, "this path supports only %s; write a slash in a key as %%2F", method)
+	}
+	if r.URL.RawQuery == "" {
+		return nil, nil
 	}
 	query, err := url.ParseQuery(r.URL.RawQuery) // URL.Query drops what it can't parse
 	if err != nil {
