@@ -27,14 +27,18 @@ const (
 
 var httpCallers = map[string]int{http1: 1, http64: 64, http512: 512}
 
-// serve runs a server until the process ends.
-func serve(address string, server *http.Server) error {
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
+// listen takes the port of a server of the cases http. It comes first in a process, or a connection
+// that the process opens might get that port.
+func (j job) listen() (net.Listener, error) {
+	if j.System == restateSystem {
+		return net.Listen("tcp", j.restateService())
 	}
-	go server.Serve(listener) //nolint:errcheck // the client reports a server that has ended
-	return nil
+	return net.Listen("tcp", j.HTTP[j.Number])
+}
+
+// serve runs a server until the process ends.
+func (j job) serve(server *http.Server) {
+	go server.Serve(j.listener) //nolint:errcheck // the client reports a server that has ended
 }
 
 // httpClient sends each request to the next server, over HTTP/1.1 connections that stay open.

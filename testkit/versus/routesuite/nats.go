@@ -66,7 +66,8 @@ func startNATS(ctx context.Context, j job) error {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(strconv.AppendUint(nil, revision, 10)) // the client reports it
 	})
-	return serve(j.HTTP[j.Number], &http.Server{Handler: routes})
+	j.serve(&http.Server{Handler: routes})
+	return nil
 }
 
 // openBucket creates the bucket, and waits until it has all its replicas and keeps its leader.

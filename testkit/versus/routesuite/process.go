@@ -50,10 +50,16 @@ func newSystem() *actor.ActorSystem {
 type ask func(ctx context.Context, key string, request proto.Message) (int64, error)
 
 // start starts what the process runs. Only a client uses the result.
-func (j job) start(ctx context.Context) (ask, error) {
+func (j job) start(ctx context.Context) (_ ask, err error) {
+	if j.isHTTP() {
+		if j.isClient() {
+			return httpClient(j), nil
+		}
+		if j.listener, err = j.listen(); err != nil {
+			return nil, err
+		}
+	}
 	switch {
-	case j.isHTTP() && j.isClient():
-		return httpClient(j), nil
 	case j.isRivven():
 		return startNode(ctx, j)
 	case j.System == natsSystem:

@@ -95,7 +95,8 @@ func startRestateService(j job) error {
 	}
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
-	return serve(j.restateService(), &http.Server{Handler: handler, Protocols: &protocols})
+	j.serve(&http.Server{Handler: handler, Protocols: &protocols})
+	return nil
 }
 
 // startRestate is startServers for Restate: it starts the service and a server for each job.

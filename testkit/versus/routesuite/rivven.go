@@ -59,7 +59,7 @@ func startNode(ctx context.Context, j job) (ask, error) {
 		return nil, err
 	}
 	if j.isHTTP() {
-		return nil, serve(j.HTTP[j.Number], &http.Server{Handler: ringactor.Handler(n, kind)})
+		j.serve(&http.Server{Handler: ringactor.Handler(n, kind)})
 	}
 	return func(ctx context.Context, key string, request proto.Message) (int64, error) {
 		answer, err := ringactor.Request[*wrapperspb.Int64Value](ctx, n, kind, key, request)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"time"
 
@@ -50,9 +51,11 @@ const clusterSettings = "cluster.Configure with its defaults, disthash, automana
 // Suite returns the suite "route".
 func Suite() runner.Suite {
 	actorPath := "github.com/asynkron/protoactor-go"
+	partitions := numbers().Partitions // the system with the same number would only repeat rivven
 	systems := []runner.System{
 		{Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", actorPath, "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
-			Settings: "defaults: ringactor.Durable with 16 partitions and 3 replicas, each synced to disk by a majority before the answer; in request, ringactor.Actors with 16 partitions; in http, behind ringactor.Handler; mutual TLS 1.3 between nodes"},
+			Settings: fmt.Sprintf("defaults: ringactor.Durable, whose partitions are %d at first,", partitions) +
+				" with 3 replicas, each synced to disk by a majority before the answer; in request, ringactor.Actors with 16 partitions; in http, behind ringactor.Handler; mutual TLS 1.3 between nodes"},
 		{Name: protoCluster, Modules: []string{actorPath},
 			Settings: clusterSettings + "; state in memory only, lost with its node"},
 		{Name: grainRedis, Modules: []string{actorPath, "github.com/redis/go-redis/v9"},
@@ -62,9 +65,9 @@ func Suite() runner.Suite {
 	}
 	restate, hasRestate := describeRestate()
 	systems = append(systems, describeNATS(), restate,
-		runner.System{Name: onePartition, Modules: []string{"github.com/hupe1980/rivven-cluster"},
+		runner.System{Name: onePartition, Modules: []string{"github.com/hupe1980/rivven-cluster"}, OnRequest: partitions == 1,
 			Settings: "as rivven, with ringactor.Partitions(1), so that all requests share the same entries and syncs"},
-		runner.System{Name: sixteen, Modules: []string{"github.com/hupe1980/rivven-cluster"}, OnRequest: true,
+		runner.System{Name: sixteen, Modules: []string{"github.com/hupe1980/rivven-cluster"}, OnRequest: partitions == 16,
 			Settings: "as rivven, with ringactor.Partitions(16), so that fewer requests share an entry"},
 		runner.System{Name: noTransfer, Modules: []string{"github.com/hupe1980/rivven-cluster"},
 			Settings: "as rivven in durable/64, beside the same requests when each also sends a message to another key"})
@@ -118,6 +121,8 @@ type job struct {
 	Spare        []string    // two more addresses for each server
 	Processes    []int       // of the servers, if the client can know their processor time
 	Dir          string      // that all processes share
+
+	listener net.Listener // of a server in the cases http
 }
 
 func (j job) isRivven() bool {

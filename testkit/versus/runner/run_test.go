@@ -261,3 +261,17 @@ func TestParseStat(t *testing.T) {
 		t.Error("a line that ends early was read")
 	}
 }
+
+func TestASystemOnRequestRunsOnlyWhenItIsNamed(t *testing.T) {
+	for want, chosen := range map[string][]string{"ours": nil, "theirs": {"theirs"}} {
+		var order []string
+		measure := scripted(&order, 1, 1, 1, 1, 1)
+		s := twoSystems(Case{Name: "x", Measure: map[string]Measure{"ours": measure, "theirs": measure}})
+		s.Systems[1].OnRequest = true
+		var got []Row
+		err := Run(t.Context(), s, Options{Systems: chosen}, func(_ Case, rows []Row) { got = rows })
+		if err != nil || len(got) != 1 || got[0].System != want {
+			t.Errorf("with the systems %v: %+v, %v; want only %s", chosen, got, err, want)
+		}
+	}
+}
