@@ -48,6 +48,7 @@ type Host struct {
 
 	spent   time.Duration // by the present turn, see World.Spend
 	paused  bool
+	busy    bool       // paused only because a turn takes time
 	ready   []*mailbox // actors that have a message, while the host is paused
 	delayed []func()   // what happened to the host while it was paused, in order
 
@@ -83,7 +84,7 @@ func (h *Host) ID() int { return h.id }
 func (h *Host) Up() bool { return h.up }
 
 // Paused reports whether the process is stopped for a while.
-func (h *Host) Paused() bool { return h.paused }
+func (h *Host) Paused() bool { return h.paused && !h.busy }
 
 // Life is the number of the present life. It changes when a process starts and when it ends.
 func (h *Host) Life() int { return h.life }
@@ -152,11 +153,12 @@ func (h *Host) endTurn(m *mailbox) {
 	if h.world.inTurn, h.spent = nil, 0; spent > 0 && h.up && !h.paused {
 		m.spentAt = h.world.now + spent
 		h.stopFor(spent)
+		h.busy = true
 	}
 }
 
 func (h *Host) stopFor(d time.Duration) {
-	h.paused = true
+	h.paused, h.busy = true, false
 	life := h.life
 	h.world.ready = slices.DeleteFunc(h.world.ready, func(m *mailbox) bool {
 		if m.host == h {
