@@ -25,6 +25,9 @@ var growTo = flag.Int("scenario.grow", 6, "number of nodes to which TestScenario
 // turnCost is the time that a turn of a worker takes on its node.
 const turnCost = 40 * time.Millisecond
 
+// manyKeys makes it rare that two requests wait for one key: keys take turns, so the second waits for a whole round.
+const manyKeys = 1_000_000
+
 // workers is a kind whose turns take time, and its callers.
 type workers struct {
 	w        *testkit.World
@@ -105,7 +108,7 @@ func TestScenarioKindGrowsWithTheCluster(t *testing.T) {
 	await.Long(t)
 	playWorkers(t, nil, func(ws *workers) {
 		w := ws.w
-		ws.keys = 10_000
+		ws.keys = manyKeys
 		first := ws.rateAfter(t, 7)
 		w.Require("three nodes share the load", first >= 1.9/turnCost.Seconds(), "%.0f requests a second", first)
 		ws.keys = 0
@@ -120,8 +123,8 @@ func TestScenarioKindGrowsWithTheCluster(t *testing.T) {
 			})
 			ws.callFrom(n)
 		}
-		ws.keys = 10_000
-		gain, want := ws.rateAfter(t, 2+*growTo/2)/first, 0.7*float64(*growTo)/3
+		ws.keys = manyKeys
+		gain, want := ws.rateAfter(t, 3+*growTo*3/10)/first, 0.7*float64(*growTo)/3
 		t.Logf("%d nodes serve %.1f times the requests of 3", *growTo, gain)
 		w.Require("the kind uses the new nodes", gain >= want, "they serve %.1f times the requests, want %.1f", gain, want)
 	})

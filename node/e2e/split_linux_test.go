@@ -48,13 +48,9 @@ func BenchmarkSplit(b *testing.B) {
 		}
 		return kinds.Kinds[0].Splitting > 0
 	})
-	var pauses, paused float64
 	for _, m := range c.members {
-		pauses += m.metric(b.Context(), "rivven_durable_split_pause_seconds_count")
-		paused += m.metric(b.Context(), "rivven_durable_split_pause_seconds_sum")
 		b.Logf("node %d: %q", m.id, splitPauses.FindAllString(m.log.tail(1<<30), -1))
 	}
-	b.Logf("%.0f pauses of %.0f ms on average", pauses, 1000*paused/pauses)
 	c.until("the parents have dropped the other keys", largeLimit, func(ctx context.Context) error {
 		stats, err := api.Durable("value").Stats(ctx)
 		if err == nil && stats.Keys != uint64(keys) {
