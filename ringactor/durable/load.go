@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// loadPeriod is after how long the counts begin anew. Operators see the last two periods.
+	// loadPeriod is after how long the counts begin again. Operators see the last two periods.
 	loadPeriod = 30 * time.Second
 	// exactTurns is how many turns of a period are all sampled. Of n turns, the next sample then
 	// stands for about n/exactTurns.

@@ -128,5 +128,5 @@ func (n *node) featureLevel() uint32 {
 	return uint32(level)
 }
 
-// IgnoreDeadLetterLogging keeps a view that nobody waits for any more out of the log.
+// IgnoreDeadLetterLogging keeps a late view out of the log.
 func (*View) IgnoreDeadLetterLogging() {}

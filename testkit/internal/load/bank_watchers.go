@@ -153,7 +153,7 @@ func (w *watcher) askNext(n Node, here func() bool) {
 	}
 }
 
-// failed handles the end of a watch. A watcher that has lost its cursor begins anew.
+// failed handles the end of a watch. A watcher that has lost its cursor begins again.
 func (w *watcher) failed(err error) {
 	b := w.bank
 	switch {
