@@ -117,7 +117,11 @@ func (s *State) addAnswers(a *Answered) {
 		s.removeSession(a.GetNodeId())
 	}
 	s.putSession(session)
-	s.putAnswers(a.GetNodeId(), session.UpTo, a.GetReplies())
+	for _, r := range a.GetReplies() {
+		if r.GetNumber() > session.UpTo {
+			s.putAnswer(&Answer{NodeId: a.GetNodeId(), Reply: r})
+		}
+	}
 }
 
 // forgetIDs forgets the oldest ids if they are too old or too many.
