@@ -23,19 +23,36 @@ func (c *cluster) diagnose(o *overview) client.Diagnosis {
 	return d
 }
 
+// A refusal that is due only to changing replicas is checked again after changePoll, for changePatience.
+const (
+	changePoll     = 100 * time.Millisecond
+	changePatience = 5 * time.Second
+)
+
 func (s memberHandlers) canStop(w http.ResponseWriter, r *http.Request) error {
 	node, err := pathNode(r)
 	if err != nil {
 		return err
 	}
-	o := s.cluster.overview(r.Context())
-	if o.err != nil {
-		return o.err
+	patience, cancel := context.WithTimeout(r.Context(), changePatience)
+	defer cancel()
+	for {
+		o := s.cluster.overview(r.Context())
+		if o.err != nil {
+			return o.err
+		}
+		if !o.view.Knows(node) {
+			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("node %d knows no node %d", s.cfg.Self.ID, node)}
+		}
+		if o.view.MayStopSoon(node) {
+			select {
+			case <-time.After(changePoll):
+				continue
+			case <-patience.Done():
+			}
+		}
+		return s.answer(w, http.StatusOK, o.view.CanStop(node))
 	}
-	if !o.view.Knows(node) {
-		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("node %d knows no node %d", s.cfg.Self.ID, node)}
-	}
-	return s.answer(w, http.StatusOK, o.view.CanStop(node))
 }
 
 // diagnosisAge is for how long a diagnosis is served again, because anybody may ask for it at the health address.

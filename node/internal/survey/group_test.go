@@ -61,6 +61,10 @@ func TestJudgement(t *testing.T) {
 		safe, unsafe, unknown = client.StopSafe, client.StopUnsafe, client.StopUnknown
 		reduced, down         = client.CauseUnderReplicated, client.CausePartitionDown
 	)
+	passing := []string{
+		"one voter of three", "too few are wanted", "too many are wanted", "moves to the node", "joint", "change not durable",
+		"metadata lacks a voter", "only new replicas", "only new replicas have answered",
+	}
 	for name, c := range map[string]struct {
 		change  func(fixture)
 		state   client.GroupState
@@ -124,6 +128,9 @@ func TestJudgement(t *testing.T) {
 			}
 			if check := v.CanStop(1); check.Answer != c.stop {
 				t.Errorf("%+v, want %s", check, c.stop)
+			}
+			if soon := v.MayStopSoon(1); soon != slices.Contains(passing, name) {
+				t.Errorf("may stop soon: %v", soon)
 			}
 			r := v.Redundancy()
 			if !strings.Contains(r.Missing, c.missing) || (r.Missing == "") != (c.missing == "") || r.MissingOnRunningNodes != r.Missing {

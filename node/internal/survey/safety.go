@@ -141,6 +141,18 @@ func (v *View) CanStop(id uint64) client.StopCheck {
 	return out
 }
 
+// MayStopSoon reports whether groups need a node only because their replicas are changing. The
+// cluster begins such changes by itself, and most of their steps take milliseconds.
+func (v *View) MayStopSoon(id uint64) bool {
+	objecting := v.filter(func(g *Group) bool {
+		answer, _ := g.without(id)
+		return answer != client.StopSafe
+	})
+	return len(objecting) > 0 && !slices.ContainsFunc(objecting, func(g *Group) bool {
+		return !g.moves() || slices.ContainsFunc(g.members(), below(unobserved))
+	})
+}
+
 // without says what becomes of the group if a node stops.
 func (g *Group) without(id uint64) (client.StopAnswer, string) {
 	remains := func(least standing) func(member) bool {

@@ -39,7 +39,7 @@ has a leader and the voters that it should have, all of which have caught up, an
 member until "members remove". The progress is written to the standard error. Copying the replicas of a replaced disk may take longer than the default timeout.
 
 With --nodes N it is enough that N members answer, so that a cluster which lost a node can be waited for, too. Every group must still
-have a leader, and its replicas on the members that answer. "members can-stop" says whether a further node can stop then.
+have a leader, and its replicas on the members that answer. Splits are not waited for while a replica is missing. "members can-stop" says whether a further node can stop then.
 
 Exit codes: 0 the cluster is ready, 2 wrong usage, 5 it was not ready within --timeout, 7 the token is missing or wrong.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -151,7 +151,7 @@ func (w *waiter) checkRedundancy(ctx context.Context, status *client.Status) err
 		return errors.New(missing)
 	}
 	for _, k := range status.Kinds {
-		if k.Splitting > 0 && w.nodes == 0 {
+		if k.Splitting > 0 && status.Redundancy.Missing == "" { // no split begins while a replica is missing
 			return fmt.Errorf("kind %s has %s to go", k.Name, plural.Of(k.Splitting, "split"))
 		}
 	}
