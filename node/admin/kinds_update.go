@@ -74,8 +74,8 @@ func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
 	if err := decode(w, r, &split); err != nil {
 		return err
 	}
-	if split.To != 0 && split.Partition != nil {
-		return invalid("give either to or partition")
+	if split.To != 0 && split.Partition != nil || split.Stop && (split.To != 0 || split.Partition != nil) {
+		return invalid("give only one of to, partition and stop")
 	}
 	k, err := s.kindToChange(r)
 	if err != nil {
@@ -84,7 +84,7 @@ func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
 	if split.Partition != nil {
 		k, err = s.splitOne(r, k, *split.Partition)
 	} else {
-		k, err = s.splitTo(r, k, split.To)
+		k, err = s.splitTo(r, k, split)
 	}
 	if err != nil {
 		return err
@@ -94,12 +94,19 @@ func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
 	return s.answer(w, http.StatusOK, out)
 }
 
-func (s kindHandlers) splitTo(r *http.Request, k *metadata.KindView, to uint32) (*metadata.KindView, error) {
-	kind, has := k.GetKind(), kindStatusOf(k).Partitions
-	if to != 0 && to < has {
-		return nil, invalid("kind %s has %d partitions, and they can't be joined", kind.GetName(), has)
+func (s kindHandlers) splitTo(r *http.Request, k *metadata.KindView, split client.KindSplit) (*metadata.KindView, error) {
+	kind, status := k.GetKind(), kindStatusOf(k)
+	to := cmp.Or(split.To, 2*status.Partitions)
+	switch {
+	case split.Stop:
+		to = 0
+	case to < status.Partitions:
+		return nil, invalid(`kind %s has %d partitions, and they can't be joined; "kinds split --stop" begins no further ones`, status.Name, status.Partitions)
+	case split.To == 0 && status.Splitting > 0:
+		message := fmt.Sprintf("kind %s is still splitting: wait for that, or say how many partitions it should have", status.Name)
+		return nil, &client.Error{Code: client.CodeRefused, Message: message}
 	}
-	command := &metadata.SetKindSplits{Name: kind.GetName(), Id: kind.GetId(), MinPartitions: new(cmp.Or(to, 2*has))}
+	command := &metadata.SetKindSplits{Name: kind.GetName(), Id: kind.GetId(), MinPartitions: &to}
 	changed, err := backend.Propose[*metadata.KindChanged](r.Context(), s.backend, command)
 	return changed.GetKind(), err
 }

@@ -429,6 +429,7 @@ paths:
               properties:
                 to: {type: integer, minimum: 1, description: The number of partitions that the kind should have.}
                 partition: {type: integer, minimum: 0, description: The only one that splits.}
+                stop: {type: boolean, description: Take back the splits that have not begun.}
       responses:
         "200":
           description: The kind. The splits have finished when it no longer has splitting.

@@ -56,7 +56,8 @@ func TestCommandsSplitAKind(t *testing.T) {
 	expect("wait", 0)
 	expect("kinds split order --to 2", 2, "can't be joined")
 	expect("kinds split order --to 2000", 1, "at most 768")
-	expect("kinds split order --to 4 --partition 0", 2, "either")
+	expect("kinds split order --to 4 --partition 0", 2, "none of the others")
+	expect("kinds split order --to 0", 2, "at least 1")
 	expect("kinds split order --partition 7", 3, "does not exist")
 	expect("kinds split order --partition 1", 0, "1 split to go")
 	expect("wait", 0)
@@ -78,4 +79,12 @@ func TestCommandsSplitAKind(t *testing.T) {
 	expect("kinds update order --auto-split", 0, "large or busy")
 	expect("kinds describe order --key o7", 0, "healthy", "large or busy")
 	expect("kinds update order --auto-split=false", 0, "only when an operator asks")
+
+	expect("kinds split order --to 700", 0, "splits to go")
+	expect("kinds split order", 4, "still splitting")
+	expect("kinds split order --stop", 0)
+	expect("wait", 0)
+	if kind, err := shop.Admin.Kind(t.Context(), "order"); err != nil || kind.Partitions >= 700 {
+		t.Errorf("after the stop the kind is %+v: %v", kind, err)
+	}
 }

@@ -74,12 +74,15 @@ type KindUpdate struct {
 	AutoSplit *bool `json:"auto_split,omitempty"`
 }
 
-// KindSplit says which partitions split. Without a field, their number doubles.
+// KindSplit says which partitions split. Without a field their number doubles, which is refused
+// while the kind is splitting.
 type KindSplit struct {
 	// To is the number of partitions that the kind should have. Those with the most keys split.
 	To uint32 `json:"to,omitempty"`
 	// Partition is the only one that splits.
 	Partition *uint32 `json:"partition,omitempty"`
+	// Stop takes back the splits that were asked for and have not begun.
+	Stop bool `json:"stop,omitempty"`
 }
 
 // SplitKind splits partitions of a durable kind while it runs. It returns at once, and the splits

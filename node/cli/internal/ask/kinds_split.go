@@ -18,16 +18,15 @@ func (a kindCommands) split(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "split NAME", Short: "Split partitions of a durable kind while it runs", Args: cobra.ExactArgs(1),
 		Long: `Split partitions of a durable kind while it runs. Without a flag their number
-doubles. The command returns at once; "wait" returns when the splits have
-finished. A split can't be undone, but --to with the present number stops those
-that have not begun.`,
+doubles, unless the kind is still splitting. The command returns at once; "wait"
+returns when the splits have finished. A split can't be undone.`,
 	}
 	c.RunE = o.Asking(func(ctx context.Context, cluster *client.Client, args []string) error {
 		if c.Flags().Changed("partition") {
 			split.Partition = &partition
 		}
-		if c.Flags().Changed("to") && (split.To == 0 || split.Partition != nil) {
-			return command.Usage("give either --to with at least 1, or --partition")
+		if c.Flags().Changed("to") && split.To == 0 {
+			return command.Usage("--to is 0, want at least 1")
 		}
 		kind, err := cluster.SplitKind(ctx, args[0], split)
 		if err != nil {
@@ -39,6 +38,8 @@ that have not begun.`,
 	})
 	c.Flags().Uint32Var(&split.To, "to", 0, "split until the kind has so many partitions")
 	c.Flags().Uint32Var(&partition, "partition", 0, "split only this partition")
+	c.Flags().BoolVar(&split.Stop, "stop", false, "take back the splits that have not begun")
+	c.MarkFlagsMutuallyExclusive("to", "partition", "stop")
 	return c
 }
 
