@@ -120,6 +120,8 @@ func (s State) whyFalse(c *Condition) string {
 		return fmt.Sprintf("token %d doesn't hold lock %q", c.Token, c.Key)
 	}
 	switch e := s.Config(c.Key); {
+	case c.Type == Condition_REVISION && c.Revision == 0 && e != nil:
+		return fmt.Sprintf("key %q exists, with revision %d", c.Key, e.GetRevision())
 	case c.Type == Condition_REVISION && e.GetRevision() != c.Revision:
 		return fmt.Sprintf("key %q has revision %d, not %d", c.Key, e.GetRevision(), c.Revision)
 	case c.Type != Condition_REVISION && e == nil:

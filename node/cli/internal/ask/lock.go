@@ -81,7 +81,7 @@ func (a program) lock() *cobra.Command {
 	l.connection.Flags(c)
 	c.Flags().DurationVar(&l.ttl, "ttl", defaultTTL, ttlHelp+"; the lock of\na machine that fails is free after this time")
 	c.Flags().DurationVar(&l.wait, "wait", 0, "give up after this time (default: never)")
-	c.Flags().BoolVar(&l.try, "try", false, "give up if the lock is held")
+	c.Flags().BoolVar(&l.try, "try", false, "give up if the lock is held; with --limit or --value, use --wait")
 	c.Flags().IntVar(&l.limit, "limit", 1, "make it a semaphore with so many holders")
 	c.Flags().StringVar(&l.value, "value", "", "make it an election: \"locks leader\" shows this value")
 	c.MarkFlagsMutuallyExclusive("try", "limit", "value")
