@@ -24,19 +24,20 @@ const (
 
 // balanceBackoff is what a replica remembers of its transfers to the preferred one.
 type balanceBackoff struct {
+	to   uint64        // that replica; the backoff doesn't hold for another one
 	last time.Duration // when the last one began
 	next time.Duration // the delay of the next one; 0: there was none
 }
 
-func (b *balanceBackoff) delay(now time.Duration) time.Duration {
-	if b.next == 0 || now-b.last > backoffLifetime {
+func (b *balanceBackoff) delay(to uint64, now time.Duration) time.Duration {
+	if b.next == 0 || to != b.to || now-b.last > backoffLifetime {
 		return balanceAfter
 	}
 	return b.next
 }
 
-func (b *balanceBackoff) noteTransfer(now time.Duration) {
-	b.last, b.next = now, min(2*b.delay(now), balanceAfterMax)
+func (b *balanceBackoff) noteTransfer(to uint64, now time.Duration) {
+	b.to, b.last, b.next = to, now, min(2*b.delay(to, now), balanceAfterMax)
 }
 
 // preferred returns the other replica that should lead a group that has settled. It returns nil unless all members are healthy: a transfer would risk the quorum.
@@ -56,7 +57,7 @@ func (s situation) preferred() *consensus.Peer {
 func (h *host) balance(ctx actor.Context, r *replica, to *consensus.Peer) {
 	now := h.env.Boot()
 	if to.GetReplica() != r.leader.preferred {
-		r.leader.preferred, r.leader.balanceAt = to.GetReplica(), now+r.backoff.delay(now)
+		r.leader.preferred, r.leader.balanceAt = to.GetReplica(), now+r.backoff.delay(to.GetReplica(), now)
 	}
 	switch {
 	case to == nil:
@@ -69,7 +70,7 @@ func (h *host) balance(ctx actor.Context, r *replica, to *consensus.Peer) {
 				return // the next check is due in an interval
 			}
 			r.leader.preferred = 0
-			r.backoff.noteTransfer(now)
+			r.backoff.noteTransfer(to.GetReplica(), now)
 			h.meter.balanced.Add(1)
 			h.transfer(ctx, r, plan{transfer: to, reason: "the leaders of the kind are not balanced"})
 		})

@@ -157,14 +157,17 @@ func TestOnlyAHealthyGroupIsBalanced(t *testing.T) {
 func TestBalanceBacksOffIfLeadershipReturns(t *testing.T) {
 	var b balanceBackoff
 	now, transfers := time.Duration(0), 0
-	for ; now < 24*time.Hour; now += b.delay(now) {
-		b.noteTransfer(now)
+	for ; now < 24*time.Hour; now += b.delay(2, now) {
+		b.noteTransfer(2, now)
 		transfers++
 	}
 	if transfers < 48 || transfers > 60 {
 		t.Errorf("%d transfers in a day, want about two an hour", transfers)
 	}
-	if got := b.delay(now + 24*time.Hour); got != balanceAfter {
+	if got := b.delay(3, now); got != balanceAfter {
+		t.Errorf("the delay is %v for another replica, want %v", got, balanceAfter)
+	}
+	if got := b.delay(2, now+24*time.Hour); got != balanceAfter {
 		t.Errorf("the delay is %v after a day without a transfer, want %v", got, balanceAfter)
 	}
 }

@@ -25,6 +25,11 @@ func changed(p Partition, change func(*Partition)) Partition {
 	return p
 }
 
+// crowded has a busy node 1, whose followers are busy too, and an idle node 4.
+func crowded() []Partition {
+	return []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 650), changed(led(3, 3, 650), func(p *Partition) { p.Replicas[0] = 4 })}
+}
+
 func TestSplitsNeedAGain(t *testing.T) {
 	for _, c := range []struct {
 		name          string
@@ -40,6 +45,9 @@ func TestSplitsNeedAGain(t *testing.T) {
 		{"not allowed", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.MaySplit = false })}, 0, 0},
 		{"another leader is coming", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Preferred = 2 })}, 0, 0},
 		{"a move is enough", nodes(3, 1), []Partition{led(0, 1, 480), led(1, 1, 480)}, 1, 0},
+		{"a replica moves", nodes(4, 1), crowded(), 1, 0},
+		{"not to another zone", append(nodes(3, 1), Node{ID: 4, Zone: "b", Weight: 1, Processors: 1, Kinds: []string{"k"}}), crowded(), 0, 1},
+		{"not while a replica is down", slices.Delete(nodes(4, 1), 1, 2), crowded(), 0, 1},
 		{"no move helps", nodes(3, 1), []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 480), led(3, 3, 480)}, 0, 1},
 		{"large and idle", nodes(3, 1), []Partition{changed(led(0, 1, 0), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},
 		{"large and busy", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},
@@ -66,7 +74,7 @@ func drawPartitions(r *rand.Rand, nodes int) []Partition {
 
 // Each plan measures the loads again, up to 5 % wrong.
 func TestNoLeadershipMovesBack(t *testing.T) {
-	moved := 0
+	moved, exchanged := 0, 0
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		all := nodes(3+r.IntN(10), 1)
@@ -79,6 +87,13 @@ func TestNoLeadershipMovesBack(t *testing.T) {
 			moves, _ := PlanLoad(all, measured)
 			for _, m := range moves {
 				p := &partitions[m.Partition.Index]
+				if q := m.Exchange; q != nil {
+					if slices.Contains(p.Replicas, m.To) || slices.Contains(q.Replicas, p.Leader) || partitions[q.Index].Leader == m.To {
+						t.Fatalf("seed %d: %+v is exchanged for %+v on node %d", seed, p, q, m.To)
+					}
+					p.Replicas[slices.Index(p.Replicas, p.Leader)], q.Replicas[slices.Index(q.Replicas, m.To)] = m.To, p.Leader
+					exchanged++
+				}
 				if left[[2]uint64{uint64(p.Index), m.To}] || !slices.Contains(p.Replicas, m.To) {
 					t.Fatalf("seed %d: %+v moves to node %d", seed, p, m.To)
 				}
@@ -88,8 +103,8 @@ func TestNoLeadershipMovesBack(t *testing.T) {
 			}
 		}
 	}
-	if moved < 100 {
-		t.Errorf("only %d moves", moved)
+	if moved < 100 || exchanged < 10 {
+		t.Errorf("only %d moves, %d of them with replicas", moved, exchanged)
 	}
 }
 

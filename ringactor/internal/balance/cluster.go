@@ -33,3 +33,6 @@ type Partition struct {
 }
 
 func (n *Node) runs(p *Partition) bool { return slices.Contains(n.Kinds, p.Kind) }
+
+// ID returns the name of the partition.
+func (p *Partition) ID() PartitionID { return PartitionID{p.Kind, p.Index} }

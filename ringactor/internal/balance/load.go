@@ -16,6 +16,8 @@ const (
 	busyLoad = 850
 	// moveGain is by how much the new leader must stay below the old one's load.
 	moveGain = 100
+	// leastMove is the load from which a partition is worth a move.
+	leastMove = 50
 	// A partition splits at busyPartition. On a busy node it does so at leastSplit already.
 	busyPartition = 700
 	leastSplit    = 150
@@ -28,6 +30,9 @@ const (
 type LeaderMove struct {
 	Partition *Partition
 	To        uint64
+	// Exchange is set if To has no replica. It then gets that of the present leader, which gets its
+	// replica of Exchange, so that both keep their numbers of replicas.
+	Exchange *Partition
 }
 
 // Split is a partition that should split.
@@ -41,6 +46,8 @@ type host struct {
 	*Node
 	led  []*Partition
 	busy int // their sum
+	// follows has the other partitions that it has a replica of.
+	follows []*Partition
 	// changes is set if its load is not yet what was measured.
 	changes bool
 }
@@ -48,7 +55,7 @@ type host struct {
 func (h *host) load(more int) int { return (h.busy + more) / int(h.Processors) }
 
 // PlanLoad returns the leaderships to move, and the partitions to split. It splits for load only
-// where no move helps, and while processors are idle.
+// where no move helps, and while processors are idle. Partitions that it moves are no longer Quiet.
 func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits []Split) {
 	hosts, byID := make([]*host, len(nodes)), make(map[uint64]*host, len(nodes))
 	for i := range nodes {
@@ -61,6 +68,11 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 			h.led, h.busy = append(h.led, p), h.busy+int(p.Busy)
 			h.changes = h.changes || h.ID != p.Leader
 		}
+		for _, id := range p.Replicas {
+			if h := byID[id]; h != nil && id != p.Leader && id != p.Preferred {
+				h.follows = append(h.follows, p)
+			}
+		}
 		if p.MaySplit && p.Bytes >= SplitBytes {
 			splits = append(splits, Split{p, fmt.Sprintf("it has %d MiB", p.Bytes>>20)})
 		}
@@ -68,14 +80,21 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 	slices.SortStableFunc(hosts, func(a, b *host) int { return cmp.Compare(b.load(0), a.load(0)) })
 	for _, from := range hosts {
 		for len(moves) < maxLeaderMoves && from.load(0) >= busyLoad {
-			p, to := from.bestMove(byID)
+			move := from.bestMove(hosts, func(p *Partition, to *host) (*Partition, bool) { return nil, slices.Contains(p.Replicas, to.ID) })
+			if move.Partition == nil && !from.changes {
+				move = from.bestMove(hosts, func(p *Partition, to *host) (*Partition, bool) { return from.exchange(p, to, byID) })
+			}
+			p, to := move.Partition, byID[move.To]
 			if p == nil {
 				break
+			}
+			if p.Quiet = false; move.Exchange != nil {
+				move.Exchange.Quiet = false
 			}
 			from.led = slices.DeleteFunc(from.led, func(other *Partition) bool { return other == p })
 			from.busy, to.busy = from.busy-int(p.Busy), to.busy+int(p.Busy)
 			from.changes, to.changes = true, true
-			moves = append(moves, LeaderMove{p, to.ID})
+			moves = append(moves, move)
 		}
 	}
 	for _, h := range hosts {
@@ -84,24 +103,43 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 	return moves, splits
 }
 
-// bestMove returns the leadership after whose move the higher of the two loads is lowest.
-func (h *host) bestMove(hosts map[uint64]*host) (best *Partition, to *host) {
+// bestMove returns the move after which the higher of the two loads is lowest, among those that are
+// possible. Without one, its Partition is nil.
+func (h *host) bestMove(hosts []*host, possible func(*Partition, *host) (exchange *Partition, ok bool)) (best LeaderMove) {
 	lowest := h.load(0)
 	for _, p := range h.led {
-		if !p.Quiet || p.Leader != h.ID || 2*p.Sustained < p.Busy || p.Busy < moveGain/2 {
+		if !p.Quiet || p.Leader != h.ID || 2*p.Sustained < p.Busy || p.Busy < leastMove {
 			continue
 		}
-		for _, id := range p.Replicas {
-			other := hosts[id]
-			if other == nil || !other.runs(p) || other.load(0) >= idleLoad || other.load(int(p.Busy))+moveGain > h.load(0) {
+		for _, to := range slices.Backward(hosts) { // the idle ones first
+			higher := max(h.load(-int(p.Busy)), to.load(int(p.Busy)))
+			if higher >= lowest || to.load(0) >= idleLoad || to.load(int(p.Busy))+moveGain > h.load(0) || !to.runs(p) {
 				continue
 			}
-			if higher := max(h.load(-int(p.Busy)), other.load(int(p.Busy))); higher < lowest {
-				best, to, lowest = p, other, higher
+			if exchange, ok := possible(p, to); ok {
+				best, lowest = LeaderMove{p, to.ID, exchange}, higher
 			}
 		}
 	}
-	return best, to
+	return best
+}
+
+// exchange returns the replica that a node in the same zone gives for the host's replica of p. It
+// is the one whose size is closest.
+func (h *host) exchange(p *Partition, to *host, up map[uint64]*host) (best *Partition, ok bool) {
+	lacksNode := func(p *Partition) bool {
+		return slices.ContainsFunc(p.Replicas, func(id uint64) bool { return up[id] == nil })
+	}
+	if to.Zone != h.Zone || slices.Contains(p.Replicas, to.ID) || lacksNode(p) {
+		return nil, false
+	}
+	distance := func(q *Partition) uint64 { return max(p.Bytes, q.Bytes) - min(p.Bytes, q.Bytes) }
+	for _, q := range to.follows {
+		if q.Quiet && h.runs(q) && !slices.Contains(q.Replicas, h.ID) && !lacksNode(q) && (best == nil || distance(q) < distance(best)) {
+			best = q
+		}
+	}
+	return best, best != nil
 }
 
 // splits returns the partitions that fill a processor, or else the busiest one of a busy node.

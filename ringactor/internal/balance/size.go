@@ -74,15 +74,16 @@ func (s *store) bestTrade(to *store, surplus uint64) (best Trade, ok bool) {
 			}
 			moved := large.Bytes - small.Bytes
 			if off := max(moved, surplus) - min(moved, surplus); off < left {
-				best, ok, left = Trade{PartitionID{large.Kind, large.Index}, PartitionID{small.Kind, small.Index}, s.ID, to.ID}, true, off
+				best, ok, left = Trade{large.ID(), small.ID(), s.ID, to.ID}, true, off
 			}
 		}
 	}
 	return best, ok
 }
 
+// movableTo leaves out the busy partitions that the node leads, whose load could move them back.
 func (s *store) movableTo(to *store) []*Partition {
 	return slices.DeleteFunc(slices.Clone(s.replicas), func(p *Partition) bool {
-		return !p.Quiet || !to.runs(p) || slices.Contains(p.Replicas, to.ID)
+		return !p.Quiet || p.Leader == s.ID && p.Busy >= leastMove || !to.runs(p) || slices.Contains(p.Replicas, to.ID)
 	})
 }

@@ -28,6 +28,7 @@ const (
 	tradePlans = 4
 
 	reasonSize = "balance of sizes"
+	reasonLoad = "balance of loads"
 )
 
 // processorCounter is an actors.Env that knows how many handlers can run at the same time.
@@ -103,12 +104,9 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 	k.loads.due = false
 	nodes, partitions := k.balanceNodes(all), k.balancePartitions(t.state)
 	moves, splits := balance.PlanLoad(nodes, partitions)
+	k.keepLeaders(t, partitions, moves, splits)
 	for _, move := range moves {
-		p := move.Partition
-		if k.m.controller.try(t, &metadata.PreferLeader{Kind: p.Kind, Id: t.state.Kind(p.Kind).Id, Partition: p.Index, NodeId: move.To}) {
-			k.m.metrics.countMove(placement.LeaderBalance)
-			k.m.log.Info("moving a leadership to a node with less load", zap.String("kind", p.Kind), zap.Uint32("partition", p.Index), zap.Uint64("to", move.To))
-		}
+		k.moveLeader(t, move)
 	}
 	for _, split := range splits {
 		k.split(t, t.state.KindPartition(split.Partition.Kind, split.Partition.Index), split.Reason, len(all))
@@ -118,25 +116,62 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 		k.loads.trade, k.loads.planned = trade, 0
 	}
 	if k.loads.planned++; ok && k.loads.planned == tradePlans && len(t.commands)+2 <= maxBatch {
-		k.moveReplica(t, trade.Large, trade.From, trade.To)
-		k.moveReplica(t, trade.Small, trade.To, trade.From)
+		k.moveReplica(t, trade.Large, trade.From, trade.To, reasonSize)
+		k.moveReplica(t, trade.Small, trade.To, trade.From, reasonSize)
 		k.loads.planned = 0
+	}
+}
+
+// keepLeaders makes the busy partitions of the kinds that are about to change prefer their present
+// leaders. Otherwise each split and each move would deal all leaderships out again, whatever their load.
+func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partition, moves []balance.LeaderMove, splits []balance.Split) {
+	changes := map[string]bool{}
+	for _, move := range moves {
+		changes[move.Partition.Kind] = true
+	}
+	for _, split := range splits {
+		changes[split.Partition.Kind] = changes[split.Partition.Kind] || split.Partition.Bytes < balance.SplitBytes
+	}
+	for i := range partitions {
+		p := &partitions[i]
+		if changes[p.Kind] && p.Busy >= reportedBusy && p.Leader == p.Preferred && t.state.KindPartition(p.Kind, p.Index).PreferredLeader != p.Leader {
+			k.preferLeader(t, p, p.Leader)
+		}
+	}
+}
+
+func (k *kindPlanner) preferLeader(t *commandBatch, p *balance.Partition, node uint64) bool {
+	return k.m.controller.try(t, &metadata.PreferLeader{Kind: p.Kind, Id: t.state.Kind(p.Kind).Id, Partition: p.Index, NodeId: node})
+}
+
+func (k *kindPlanner) moveLeader(t *commandBatch, move balance.LeaderMove) {
+	p := move.Partition
+	if other := move.Exchange; other != nil {
+		if len(t.commands)+3 > maxBatch {
+			return
+		}
+		k.moveReplica(t, p.ID(), p.Leader, move.To, reasonLoad)
+		k.moveReplica(t, other.ID(), move.To, p.Leader, reasonLoad)
+	}
+	if k.preferLeader(t, p, move.To) {
+		k.m.metrics.countMove(placement.LeaderBalance)
+		k.m.log.Info("moving a leadership to a node with less load", zap.String("kind", p.Kind), zap.Uint32("partition", p.Index), zap.Uint64("to", move.To))
 	}
 }
 
 func isDown(n placement.Node) bool { return n.Status != placement.Alive && n.Status != placement.Lost }
 
-func (k *kindPlanner) moveReplica(t *commandBatch, id balance.PartitionID, from, to uint64) {
+func (k *kindPlanner) moveReplica(t *commandBatch, id balance.PartitionID, from, to uint64, reason string) {
 	p := t.state.KindPartition(id.Kind, id.Index)
 	move := &placement.ReplicaMove{Replicas: nodeIDs(p.Replicas), Added: []uint64{to}}
 	move.Replicas[slices.Index(move.Replicas, from)] = to
 	slices.Sort(move.Replicas)
 	command := &metadata.MoveKindPartition{
-		Kind: p.Kind, Id: t.state.Kind(p.Kind).Id, Partition: p.Partition, Version: p.Version, Replicas: replicasAfter(t.state, p.Replicas, move), Reason: reasonSize,
+		Kind: p.Kind, Id: t.state.Kind(p.Kind).Id, Partition: p.Partition, Version: p.Version, Replicas: replicasAfter(t.state, p.Replicas, move), Reason: reason,
 	}
 	if k.m.controller.try(t, command) {
 		k.m.metrics.countMove(placement.ReplicaBalance)
-		k.m.log.Info("moving replicas", zap.String("kind", p.Kind), zap.Uint32("partition", p.Partition), zap.String("reason", reasonSize),
+		k.m.log.Info("moving replicas", zap.String("kind", p.Kind), zap.Uint32("partition", p.Partition), zap.String("reason", reason),
 			zap.Uint64s("added", move.Added), zap.Uint64s("removed", []uint64{from}))
 	}
 }

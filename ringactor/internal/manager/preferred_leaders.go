@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -17,27 +18,36 @@ func canLead(n *metadata.Node, kind string) bool {
 // move may change the turns of the others. Whether a node is up doesn't matter, so its failure moves only the partitions that it leads. A partition that is being split has
 // none: another leader would begin the copy again.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
-	leaders, rotation, moves := map[uint32]uint64{}, placement.NewRotation(k.Name), false
-	var candidates []uint64
+	leaders, moves := map[uint32]uint64{}, false
+	keys := map[uint64]int{} // the part of them that a node leads
+	share := func(p *metadata.KindPartition) int { return 1 << 20 / int(k.Modulus(p)) }
 	for p := range state.KindPartitionsOf(k.Name) {
 		moves = moves || p.SettledVersion < p.Version
+		if p.PreferredLeader != 0 && canLead(state.Node(p.PreferredLeader), k.Name) {
+			leaders[p.Partition] = p.PreferredLeader
+			keys[p.PreferredLeader] += share(p)
+		}
+	}
+	rotation, byLoad := placement.NewRotation(k.Name), len(leaders) > 0
+	var candidates []uint64
+	for p := range state.KindPartitionsOf(k.Name) {
 		candidates = candidates[:0]
 		for _, r := range p.Replicas {
 			if canLead(state.Node(r.NodeId), k.Name) {
 				candidates = append(candidates, r.NodeId)
 			}
 		}
-		leaders[p.Partition] = rotation.Next(candidates)
-	}
-	if moves {
-		clear(leaders)
-	}
-	for p := range state.KindPartitionsOf(k.Name) {
 		switch {
-		case isSplitting(state, p):
+		case moves || leaders[p.Partition] != 0 || len(candidates) == 0:
+		case byLoad: // the turns are no guide where others have been chosen
+			leader := slices.MinFunc(candidates, func(a, b uint64) int { return cmp.Compare(keys[a], keys[b]) })
+			leaders[p.Partition] = leader
+			keys[leader] += share(p)
+		default:
+			leaders[p.Partition] = rotation.Next(candidates)
+		}
+		if isSplitting(state, p) {
 			delete(leaders, p.Partition)
-		case p.PreferredLeader != 0 && canLead(state.Node(p.PreferredLeader), k.Name):
-			leaders[p.Partition] = p.PreferredLeader
 		}
 	}
 	return leaders
