@@ -144,7 +144,7 @@ func (s *server) handOver(ctx actor.Context, h *handover) {
 	request := &effects.ToPartition{Kind: s.around.cluster.Directory().Kind(kind), Partition: h.child.Partition, Request: h.fill, Timeout: fillTimeout}
 	s.ask(ctx, actor.NewPID(actors.KindAddressPrefix+kind, ""), request, 2*fillTimeout, func(res any, _ error) {
 		if h.busy = false; s.split.handover == h {
-			s.onFilled(h, res)
+			s.onFilled(h, res, now)
 			s.advance(ctx)
 		}
 	})
@@ -206,7 +206,7 @@ func (s *server) close(ctx actor.Context, h *handover) {
 	}
 }
 
-func (s *server) onFilled(h *handover, res any) {
+func (s *server) onFilled(h *handover, res any, sentAt time.Duration) {
 	filled, ok := res.(*effects.Filled)
 	failed, _ := res.(*partition.Failed)
 	now := s.env.Boot()
@@ -223,5 +223,8 @@ func (s *server) onFilled(h *handover, res any) {
 	default:
 		h.position, h.fill, h.pause = filled.GetPosition(), nil, 0
 		h.confirmedAt, h.mayClose = now, true
+		if h.walk.stage < walkEnded && h.bytes < fillBytes {
+			h.sendAt = s.afterRest(sentAt)
+		}
 	}
 }

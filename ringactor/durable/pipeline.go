@@ -97,6 +97,9 @@ func (s *server) fill(ctx actor.Context, b *batch) {
 			key.took = now - before
 			s.review.busy.countTurn(b.keyOf(r), key.took)
 		}
+		if !isForFilling(r) {
+			s.split.restsUntil = now + servingFor
+		}
 	}
 	s.worked += now - began
 }

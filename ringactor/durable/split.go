@@ -23,6 +23,13 @@ import (
 const (
 	finishTimeout = 2 * time.Second
 	finishPause   = 100 * time.Millisecond
+
+	// While a partition has requests, a copy or a sweep rests after each step, restFactor times as
+	// long as that took, and at most maxRest.
+	restFactor = 2
+	maxRest    = 200 * time.Millisecond
+	// servingFor is for how long a request makes them rest.
+	servingFor = time.Second
 )
 
 // course is what a leader has to do for splits. The zero value is to serve.
@@ -88,6 +95,9 @@ type splitting struct {
 
 	sweeping bool // a job is queued or in flight
 	swept    sweep
+	sweepAt  time.Duration // the earliest time of the next step
+
+	restsUntil time.Duration // see servingFor
 }
 
 // sweep is how far the records are removed that are not of a share.
@@ -198,8 +208,17 @@ func (s *server) tendSplit(ctx actor.Context) {
 		s.tendIn(ctx, sp.beginAt-now())
 	}
 	if share := s.head.share; share.GetSweeps() && !sp.sweeping && (s.isOpen() || c.filling && share.GetFilledBy() != 0) {
-		s.queueSweep()
+		s.queueSweep(ctx)
 	}
+}
+
+// afterRest returns when the next step may begin after one that has ended now.
+func (s *server) afterRest(began time.Duration) time.Duration {
+	now := s.env.Boot()
+	if now >= s.split.restsUntil {
+		return now
+	}
+	return now + min(restFactor*(now-began), maxRest)
 }
 
 // reportSealed lets the metadata finish the split. The server learns the outcome from the directory.
@@ -215,12 +234,17 @@ func (s *server) reportSealed(ctx actor.Context, child uint64) {
 	})
 }
 
-func (s *server) queueSweep() {
+func (s *server) queueSweep(ctx actor.Context) {
+	began := s.env.Boot()
+	if began < s.split.sweepAt {
+		s.tendIn(ctx, s.split.sweepAt-began)
+		return
+	}
 	var next sweep
 	s.split.sweeping = true
 	s.queueJob("", &job{
 		run:  func(b *batch, _ *request) { next = b.sweep(s.split.swept) },
-		done: func() { s.split.sweeping, s.split.swept = false, next },
+		done: func() { s.split.sweeping, s.split.swept, s.split.sweepAt = false, next, s.afterRest(began) },
 	})
 }
 
