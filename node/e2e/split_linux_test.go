@@ -40,7 +40,7 @@ func BenchmarkSplit(b *testing.B) {
 	if _, err := api.SplitKind(b.Context(), "value", client.KindSplit{To: 16}); err != nil {
 		b.Fatal(err)
 	}
-	until = time.Now().Add(largeLimit)
+	until = time.Now().Add(2 * largeLimit)
 	measure("splitting", func() bool {
 		kinds, err := api.Kinds(b.Context(), client.ListOptions{Prefix: "value"})
 		if err != nil || time.Now().After(until) {

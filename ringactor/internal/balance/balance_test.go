@@ -31,6 +31,7 @@ func crowded() []Partition {
 }
 
 func TestSplitsNeedAGain(t *testing.T) {
+	moved := func(p *Partition) { p.Replicas, p.Preferred = []uint64{2, 3}, 0 }
 	for _, c := range []struct {
 		name          string
 		nodes         []Node
@@ -48,6 +49,7 @@ func TestSplitsNeedAGain(t *testing.T) {
 		{"a replica moves", nodes(4, 1), crowded(), 1, 0},
 		{"not to another zone", append(nodes(3, 1), Node{ID: 4, Zone: "b", Weight: 1, Processors: 1, Kinds: []string{"k"}}), crowded(), 0, 1},
 		{"not while a replica is down", slices.Delete(nodes(4, 1), 1, 2), crowded(), 0, 1},
+		{"not from a node that has lost it", nodes(4, 1), append(crowded()[2:], changed(led(0, 1, 480), moved), changed(led(1, 1, 480), moved)), 0, 1},
 		{"no move helps", nodes(3, 1), []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 480), led(3, 3, 480)}, 0, 1},
 		{"large and idle", nodes(3, 1), []Partition{changed(led(0, 1, 0), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},
 		{"large and busy", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},

@@ -130,7 +130,8 @@ func (h *host) exchange(p *Partition, to *host, up map[uint64]*host) (best *Part
 	lacksNode := func(p *Partition) bool {
 		return slices.ContainsFunc(p.Replicas, func(id uint64) bool { return up[id] == nil })
 	}
-	if to.Zone != h.Zone || slices.Contains(p.Replicas, to.ID) || lacksNode(p) {
+	// The report by which the host leads p may be older than a move.
+	if to.Zone != h.Zone || !slices.Contains(p.Replicas, h.ID) || slices.Contains(p.Replicas, to.ID) || lacksNode(p) {
 		return nil, false
 	}
 	distance := func(q *Partition) uint64 { return max(p.Bytes, q.Bytes) - min(p.Bytes, q.Bytes) }
