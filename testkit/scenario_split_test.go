@@ -13,9 +13,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -33,12 +36,13 @@ type workers struct {
 	w        *testkit.World
 	kind     ringactor.Kind
 	keys     int // 0 lets the callers pause
+	name     func(int) string
 	answered int
 }
 
 func playWorkers(t *testing.T, options []ringactor.KindOption, script func(*workers)) {
 	t.Helper()
-	ws := &workers{}
+	ws := &workers{name: strconv.Itoa}
 	ws.kind = ringactor.Durable("worker", func(_ *ringactor.Turn, sum *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		ws.w.Spend(turnCost)
 		sum.Value++
@@ -70,7 +74,7 @@ func (ws *workers) callFrom(n *testkit.Node) {
 			return
 		}
 		request := &ringactor.Call{Message: wrapperspb.Int64(1), Timeout: time.Minute}
-		actors.Ask(ctx, ws.kind.PID(strconv.Itoa(r.IntN(ws.keys))), request, 2*time.Minute, func(res any, err error) {
+		actors.Ask(ctx, ws.kind.PID(ws.name(r.IntN(ws.keys))), request, 2*time.Minute, func(res any, err error) {
 			_, err = partition.Reply[*wrapperspb.Int64Value](res, err)
 			ws.w.Require("no request fails", err == nil, "%v", err)
 			ws.answered++
@@ -155,5 +159,43 @@ func TestScenarioNoSplitWithoutAGain(t *testing.T) {
 				ws.w.RunFor(15 * time.Second)
 			}
 		})
+	})
+}
+
+// A step of a sweep that finds nothing to delete writes no entry, and no request comes after it.
+func TestScenarioSweepEndsWithoutRequests(t *testing.T) {
+	playWorkers(t, []ringactor.KindOption{ringactor.Partitions(1)}, func(ws *workers) {
+		w := ws.w
+		stored := func() (keys uint64) {
+			for _, p := range ws.partitions() {
+				group := actors.RaftName(w.View().Table().Kind(p.Kind).Group(p).Name())
+				info, err := consensus.Reply[*durable.Info](w.Node(1).Ask(group, consensus.NewQuery(&durable.GetInfo{}), 10*time.Second))
+				w.Require("the partition answers", err == nil, "%v", err)
+				keys += info.GetKeys()
+			}
+			return keys
+		}
+		ws.keys, ws.name = manyKeys, func(n int) string { // those that come first stay
+			if key := fmt.Sprint("a", n); router.PartitionOf(key, 2) == 0 {
+				return key
+			}
+			return fmt.Sprint("z", n)
+		}
+		w.RunFor(10 * time.Second)
+		ws.keys = 0
+		w.RunFor(5 * time.Second)
+		keys, kind := stored(), w.View().Table().Kind(ws.kind.Name)
+		split := &metadata.SetKindSplits{Name: kind.Name, Id: kind.Id, MinPartitions: new(uint32(2))}
+		_, err := consensus.Reply[*consensus.Proposed](w.Node(1).Ask(actors.RaftName(actors.GroupMeta), consensus.NewPropose(split), 10*time.Second))
+		w.Require("the split is asked for", err == nil, "%v", err)
+		w.Await("the kind has split", time.Minute, func(testkit.View) error {
+			if all := ws.partitions(); len(all) < 2 || slices.ContainsFunc(all, (*metadata.KindPartition).GetFilling) {
+				return fmt.Errorf("it has %v", all)
+			}
+			return nil
+		})
+		w.RunFor(time.Second)
+		left := stored()
+		w.Require("each key is stored once", keys > 100 && left == keys, "there are %d records of %d keys", left, keys)
 	})
 }

@@ -74,7 +74,8 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 	s.answerReads(ctx)
 	s.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
 	s.confirmReads(ctx)
-	if s.head.effects != nil { // so are jobs whose item has ended
+	// So are jobs whose item has ended, and the steps of a sweep that find nothing.
+	if s.head.effects != nil || s.head.share.GetSweeps() {
 		s.advance(ctx)
 	}
 }
