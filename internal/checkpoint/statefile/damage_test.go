@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"encoding/binary"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
 )
 
 var damagedFiles = flag.Int("statefile.damaged", 1000, "how many damaged files TestDamagedFilesGiveNoWrongAnswer reads")
@@ -126,6 +129,39 @@ func TestDamagedFilesGiveNoWrongAnswer(t *testing.T) {
 	t.Logf("damage was found in %d of %d files; the others had it in bytes that are not used", found, *damagedFiles)
 	if found < *damagedFiles/4 {
 		t.Error("the test hardly hits anything")
+	}
+}
+
+// bbolt merges a leaf that has lost its records with a neighbour, which no change leads to.
+func TestDamagedNeighbourIsNotMerged(t *testing.T) {
+	for _, side := range []int{-1, 1} {
+		f := newFile(t, quickDir(t)).(*file)
+		write := func(deleted bool, keys ...string) error {
+			return f.Write(func(yield func(stored.Change) bool) {
+				for _, key := range keys {
+					if !yield(stored.Change{Key: key, Value: make([]byte, 100), Deleted: deleted}) {
+						return
+					}
+				}
+			}, nil)
+		}
+		var keys []string
+		for i := range 500 {
+			keys = append(keys, fmt.Sprintf("k%03d", i))
+		}
+		check(t, write(false, keys...))
+		const leaf = 5
+		root := f.tree.root
+		first, end := slices.Index(keys, string(root.Key(leaf))), slices.Index(keys, string(root.Key(leaf+1)))
+		image, err := os.ReadFile(f.path)
+		check(t, err)
+		binary.NativeEndian.PutUint64(image[f.tree.rootID*boltfile.PageSize:][24+16*(leaf+side):], f.tree.rootID)
+		check(t, os.WriteFile(f.path, image, 0o600))
+		f.tree.root = nil // as if it were read only now
+		if err := write(true, keys[first+1:end]...); err == nil || !strings.Contains(err.Error(), "its place") {
+			t.Errorf("side %d: the neighbour is the root, and the write returns %v", side, err)
+		}
+		check(t, f.Close())
 	}
 }
 

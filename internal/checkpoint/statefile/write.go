@@ -27,8 +27,7 @@ const (
 	unsyncedBytes = 16 << 20
 )
 
-// guarded runs bbolt. It panics or faults on a damaged page that was not verified, which is the
-// neighbour of one that it merges.
+// guarded runs bbolt. It panics or faults on a page that is damaged after it was verified.
 func guarded(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -145,7 +144,7 @@ func (f *file) Write(changes stored.Changes, head []byte) error {
 		if err != nil {
 			return err
 		}
-		path := verifiedPath{tree: f.tree, root: root}
+		path := verifiedPath{tree: f.tree, root: root, beside: neighbours{f.tree, root, map[uint64]place{}}}
 		for c := range changes {
 			difference, err := path.change(records, c)
 			if err != nil {
@@ -154,6 +153,9 @@ func (f *file) Write(changes stored.Changes, head []byte) error {
 			if all = all.plus(difference); c.Key < f.scrubbedTo {
 				scrubbed = scrubbed.plus(difference)
 			}
+		}
+		if err := path.beside.checkBranches(); err != nil {
+			return err
 		}
 		return tx.Bucket([]byte(headBucket)).Put([]byte(headKey), encodeHead(all, head))
 	})
@@ -171,6 +173,9 @@ type verifiedPath struct {
 	root  boltfile.Page
 	ids   [maxHeight]uint64 // by height
 	pages [maxHeight]boltfile.Page
+
+	beside neighbours
+	shrunk uint64 // the last leaf whose neighbours were verified
 }
 
 // find returns the stored value of a key, nil if it has none.
@@ -215,6 +220,12 @@ func (p *verifiedPath) change(records *bbolt.Bucket, c stored.Change) (differenc
 	key := []byte(c.Key)
 	if old != nil {
 		difference = difference.minus(ofRecord(key, old))
+	}
+	if c.Deleted && old != nil && p.shrunk != p.ids[0] {
+		p.shrunk = p.ids[0]
+		if err := p.beside.verify(c.Key); err != nil {
+			return difference, err
+		}
 	}
 	if c.Deleted {
 		return difference, records.Delete(key)
