@@ -132,24 +132,49 @@ func TestDamagedFilesGiveNoWrongAnswer(t *testing.T) {
 	}
 }
 
+func writeKeys(f *file, deleted bool, keys []string) error {
+	return f.Write(func(yield func(stored.Change) bool) {
+		for _, key := range keys {
+			if !yield(stored.Change{Key: key, Value: make([]byte, 100), Deleted: deleted}) {
+				return
+			}
+		}
+	}, nil)
+}
+
+func fillFile(t *testing.T, f *file, count, padding int) (keys []string) {
+	for i := range count {
+		keys = append(keys, fmt.Sprintf("k%03d", i)+strings.Repeat("x", padding))
+	}
+	check(t, writeKeys(f, false, keys))
+	return keys
+}
+
+// The key that is sought begins the next branch, so the search for it doesn't pass the damage.
+func TestBranchKeyThatIsTooHighHidesNoLeaf(t *testing.T) {
+	f := newFile(t, quickDir(t)).(*file)
+	defer f.Close()
+	fillFile(t, f, 600, 200)
+	root := f.tree.root
+	branch, err := f.tree.commit.Load(f.data, root.Child(1))
+	if err != nil || f.tree.height != 2 {
+		t.Fatalf("the tree has the height %d: %v", f.tree.height, err)
+	}
+	image, err := os.ReadFile(f.path)
+	check(t, err)
+	page := image[root.Child(1)*boltfile.PageSize:]
+	page[bytes.Index(page, branch.Key(branch.Len()-1))] = 'l'
+	check(t, os.WriteFile(f.path, image, 0o600))
+	if k, _, err := f.Tree().Before(string(root.Key(2))); err == nil {
+		t.Errorf("%.4s comes before %.4s", k, root.Key(2))
+	}
+}
+
 // bbolt merges a leaf that has lost its records with a neighbour, which no change leads to.
 func TestDamagedNeighbourIsNotMerged(t *testing.T) {
 	for _, side := range []int{-1, 1} {
 		f := newFile(t, quickDir(t)).(*file)
-		write := func(deleted bool, keys ...string) error {
-			return f.Write(func(yield func(stored.Change) bool) {
-				for _, key := range keys {
-					if !yield(stored.Change{Key: key, Value: make([]byte, 100), Deleted: deleted}) {
-						return
-					}
-				}
-			}, nil)
-		}
-		var keys []string
-		for i := range 500 {
-			keys = append(keys, fmt.Sprintf("k%03d", i))
-		}
-		check(t, write(false, keys...))
+		keys := fillFile(t, f, 500, 0)
 		const leaf = 5
 		root := f.tree.root
 		first, end := slices.Index(keys, string(root.Key(leaf))), slices.Index(keys, string(root.Key(leaf+1)))
@@ -158,7 +183,7 @@ func TestDamagedNeighbourIsNotMerged(t *testing.T) {
 		binary.NativeEndian.PutUint64(image[f.tree.rootID*boltfile.PageSize:][24+16*(leaf+side):], f.tree.rootID)
 		check(t, os.WriteFile(f.path, image, 0o600))
 		f.tree.root = nil // as if it were read only now
-		if err := write(true, keys[first+1:end]...); err == nil || !strings.Contains(err.Error(), "its place") {
+		if err := writeKeys(f, true, keys[first+1:end]); err == nil || !strings.Contains(err.Error(), "its place") {
 			t.Errorf("side %d: the neighbour is the root, and the write returns %v", side, err)
 		}
 		check(t, f.Close())

@@ -1,6 +1,7 @@
 package statefile
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/internal/boltfile"
@@ -34,7 +35,10 @@ func (n *neighbours) verify(key string) error {
 			p, _, err = n.at(p.first, true, height)
 		}
 		for more := true; more && err == nil && next != ""; more = p.isSmallBranch() {
-			p, next, err = n.at(next, false, height)
+			first := next
+			if p, next, err = n.at(first, false, height); err == nil && p.first != first {
+				err = errors.New("a branch has a key that begins no page")
+			}
 		}
 		if err != nil {
 			return err

@@ -199,17 +199,28 @@ func (t *tree) From(key string) (k, v []byte, err error) {
 
 func (t *tree) Before(key string) (k, v []byte, err error) {
 	how := access{from: t.file.data, keep: true}
-	if _, _, err := t.seek(key, how); err != nil { // a branch's key that is too high would hide a child
-		return nil, nil, err
-	}
+	// A branch's key that is too high would hide a child, so the one after the path must fit, too.
+	checkNext := func() error { return errors.New("the last record is missing") }
 	page, err := t.top(how)
-	for height := t.height; height > 0 && err == nil; height-- {
-		page, err = t.child(page, max(page.Search(key)-1, 0), height-1, how)
+	for height := t.height - 1; height >= 0 && err == nil; height-- {
+		branch, i := page, max(page.Search(key)-1, 0)
+		if i+1 < branch.Len() {
+			checkNext = func() error {
+				_, err := t.child(branch, i+1, height, how)
+				return err
+			}
+		}
+		page, err = t.child(branch, i, height, how)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	i := page.Search(key) - 1
+	if i == page.Len()-1 {
+		if err := checkNext(); err != nil {
+			return nil, nil, err
+		}
+	}
 	if i < 0 || string(page.Key(i)) == stored.Lowest {
 		return nil, nil, nil
 	}
