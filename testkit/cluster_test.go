@@ -21,6 +21,7 @@ func TestCluster(t *testing.T) { testkit.Run(t, randomCluster()) }
 
 func randomCluster() testkit.Scenario {
 	return testkit.Scenario{
+		Parallel: true,
 		Vary: func(r *rand.Rand, s *testkit.Scenario) {
 			testkit.VaryCluster(r, s)
 			if r.IntN(2) == 0 { // with more faults, less work gets done

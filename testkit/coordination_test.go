@@ -20,7 +20,7 @@ import (
 // TestCoordination runs an app with transactions, watches, leases, locks, a semaphore and a
 // singleton, while nodes crash, pause, are cut off and have wrong clocks. Some seeds end with a restore.
 func TestCoordination(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) {
+	testkit.Run(t, testkit.Scenario{Parallel: true, Vary: func(r *rand.Rand, s *testkit.Scenario) {
 		if varyCoordination(r, s); r.IntN(5) == 0 {
 			aimAtLeases(s)
 		}

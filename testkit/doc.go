@@ -70,7 +70,7 @@
 // # Flags
 //
 //	-testkit.seed N       first seed, 1 by default; if it is given, saved plans are not replayed
-//	-testkit.seeds N      how many seeds, 3 by default
+//	-testkit.seeds N      how many seeds, 3 by default; with Scenario.Parallel they use all processors
 //	-testkit.budget D     begin no seed after this much real time
 //	-testkit.twice        run each seed twice, compare the traces, and name the first actor that differs
 //	-testkit.plan FILE    replay a saved plan instead of seeds
@@ -84,6 +84,6 @@
 //
 // # Limits
 //
-// A world runs on the goroutine that calls [Run], so tests may run side by side with t.Parallel. Actors that start goroutines or use protoactor's own
+// A world runs on one goroutine, so tests may run side by side with t.Parallel. Actors that start goroutines or use protoactor's own
 // timers need [Scenario.Bubble], which is several times slower.
 package testkit

@@ -18,7 +18,7 @@ func TestSums(t *testing.T) { testkit.Run(t, randomDurable(varySums)) }
 
 func randomDurable(vary func(*rand.Rand, *testkit.Scenario)) testkit.Scenario {
 	return testkit.Scenario{
-		Vary: vary,
+		Vary: vary, Parallel: true,
 		Setup: func(w *testkit.World) {
 			w.Eventually("all replicas agree", 60*time.Second, testkit.SameIndexes)
 		},

@@ -17,7 +17,7 @@ import (
 )
 
 // TestOrdinary sends numbered messages to ordinary actors and to a subject, under all faults.
-func TestOrdinary(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary}) }
+func TestOrdinary(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary, Parallel: true}) }
 
 func varyOrdinary(r *rand.Rand, s *testkit.Scenario) {
 	testkit.VaryCluster(r, s)

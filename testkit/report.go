@@ -187,7 +187,7 @@ func savedPlans(t *testing.T) []string {
 	return files
 }
 
-func replay(t *testing.T, s Scenario, file string) {
+func readPlan(t *testing.T, file string) savedPlan {
 	t.Helper()
 	f, err := os.Open(file) //nolint:gosec // a file of the test's own
 	if err != nil {
@@ -201,8 +201,24 @@ func replay(t *testing.T, s Scenario, file string) {
 	if err != nil {
 		t.Fatalf("plan %s: %v", file, err)
 	}
-	if r := runSeed(t, p.Seed, s, runOptions{faults: append([]Fault{}, p.Faults...), vary: p.Vary}); r.failure != nil {
-		t.Fatalf("saved plan %s fails again: %s\nreproduce: go test %s -run '^%s$' -testkit.plan=%s -testkit.stop=%d -testkit.trace",
-			file, r.report, packagePath(), t.Name(), file, r.failure.Step)
+	return p
+}
+
+// replay runs saved plans.
+func replay(t *testing.T, s Scenario, files ...string) {
+	t.Helper()
+	var plans []savedPlan
+	for _, file := range files {
+		plans = append(plans, readPlan(t, file))
+	}
+	run := func(i int) result {
+		return runSeed(t, plans[i].Seed, s, runOptions{faults: append([]Fault{}, plans[i].Faults...), vary: plans[i].Vary})
+	}
+	for r := range inOrder(t, s.workers(), len(plans), func() bool { return true }, run) {
+		if r.failure != nil {
+			t.Fatalf("saved plan %s fails again: %s\nreproduce: go test %s -run '^%s$' -testkit.plan=%s -testkit.stop=%d -testkit.trace",
+				files[0], r.report, packagePath(), t.Name(), files[0], r.failure.Step)
+		}
+		files = files[1:]
 	}
 }

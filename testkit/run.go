@@ -37,11 +37,13 @@ type result struct {
 	seed      uint64
 	vary      uint64
 	hash      uint64
+	again     uint64 // the hash of the second run, if there was one
 	steps     uint64
 	simulated time.Duration
 	faults    map[string]int
 	sometimes map[string]bool
 	ended     [3]int
+	succeeded []int // in a sum: the operations of each seed that ended with OK
 	injected  []Fault
 	failure   *world.Failure
 	report    string // why and where it failed
@@ -58,36 +60,38 @@ func Run(t *testing.T, s Scenario) {
 		return
 	}
 	if !isSet("testkit.seed") {
-		for _, file := range savedPlans(t) {
-			replay(t, s, file)
-		}
+		replay(t, s, savedPlans(t)...)
 	}
-	count := *seedsFlag
-	if count == 0 {
-		count = defaultSeeds
-	}
+	count := cmp.Or(*seedsFlag, defaultSeeds)
 	total := result{faults: make(map[string]int), sometimes: make(map[string]bool)}
-	began, seeds := time.Now(), 0
-	for i := range count {
-		if *budgetFlag > 0 && time.Since(began) > *budgetFlag {
+	began := time.Now()
+	inBudget := func() bool { return *budgetFlag == 0 || time.Since(began) <= *budgetFlag }
+	var failed result
+	for r := range inOrder(t, s.workers(), count, inBudget, func(i int) result { return runAsFlagsSay(t, *seedFlag+uint64(i), s) }) { //nolint:gosec // counted from 0
+		r.appendTo(t, *reportFlag)
+		if r.failure != nil || r.again != r.hash {
+			failed = r
 			break
 		}
-		seed := *seedFlag + uint64(i)
-		r := runSeed(t, seed, s, runOptions{vary: *varyFlag})
-		r.appendTo(t, *reportFlag)
-		if r.failure == nil && *twiceFlag {
-			if again := runSeed(t, seed, s, runOptions{vary: *varyFlag}); again.hash != r.hash {
-				t.Fatalf("seed %d is not deterministic: traces %016x and %016x; %s", seed, r.hash, again.hash, divergence(t, seed, s))
-			}
-		}
-		if r.failure != nil {
-			reportFailure(t, s, r)
-			return
-		}
 		total.add(r)
-		seeds++
 	}
-	total.print(t, seeds, time.Since(began), seeds == count && count >= 20, s.ActorsOnly)
+	switch {
+	case failed.failure != nil:
+		reportFailure(t, s, failed)
+	case failed.again != failed.hash:
+		t.Fatalf("seed %d is not deterministic: traces %016x and %016x; %s", failed.seed, failed.hash, failed.again, divergence(t, failed.seed, s))
+	default:
+		total.print(t, time.Since(began), len(total.succeeded) == count && count >= 20, s.ActorsOnly)
+	}
+}
+
+// runAsFlagsSay runs a seed, and with -testkit.twice runs it again.
+func runAsFlagsSay(t testing.TB, seed uint64, s Scenario) result {
+	r := runSeed(t, seed, s, runOptions{vary: *varyFlag})
+	if r.again = r.hash; r.failure == nil && *twiceFlag {
+		r.again = runSeed(t, seed, s, runOptions{vary: *varyFlag}).hash
+	}
+	return r
 }
 
 // Find runs the scenario for the first seeds, and returns the first failure with what led to it, nil where there is none. Tests call [Run], which also
@@ -115,6 +119,7 @@ func isSet(name string) (set bool) {
 
 func (total *result) add(r result) {
 	total.hash = total.hash*1099511628211 ^ r.hash
+	total.succeeded = append(total.succeeded, r.ended[OK])
 	total.steps += r.steps
 	total.simulated += r.simulated
 	for k, v := range r.faults {
@@ -128,11 +133,15 @@ func (total *result) add(r result) {
 	}
 }
 
-func (total *result) print(t *testing.T, seeds int, took time.Duration, demand, actorsOnly bool) {
+func (total *result) print(t *testing.T, took time.Duration, demand, actorsOnly bool) {
 	t.Helper()
+	seeds, median := len(total.succeeded), 0
+	if slices.Sort(total.succeeded); seeds > 0 {
+		median = total.succeeded[seeds/2]
+	}
 	t.Logf("seeds=%d simulated=%v turns=%d speed=%.0f simulated s/s", seeds, total.simulated.Round(time.Second), total.steps,
 		total.simulated.Seconds()/took.Seconds())
-	t.Logf("operations ok=%d failed=%d unknown=%d", total.ended[OK], total.ended[Failed], total.ended[Unknown])
+	t.Logf("operations ok=%d failed=%d unknown=%d, median ok=%d", total.ended[OK], total.ended[Failed], total.ended[Unknown], median)
 	t.Logf("faults %s", counted(total.faults))
 	if !actorsOnly && total.faults[snapshotRestored] == 0 {
 		t.Log("warning: no replica ever started or continued from a snapshot, so that code was not tested: let the scenario run longer, write more, or lower Raft.SnapshotThreshold")

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -212,20 +214,17 @@ func TestPlanted(t *testing.T) {
 	if mode == "events" {
 		chaos = Plan{OnEvent: 0.02, Pause: time.Second, Cut: time.Second}
 	}
-	runs := 0
-	high, now := 0, 0
-	Run(t, Scenario{
-		Nodes: 3, For: 20 * time.Second, Chaos: chaos,
-		OnReady: func(w *World, n *Node) {
+	var runs atomic.Int64
+	Run(t, Scenario{Nodes: 3, For: 20 * time.Second, Chaos: chaos, Parallel: mode != "moody", Vary: func(_ *rand.Rand, s *Scenario) {
+		high, now := 0, 0
+		s.OnReady = func(w *World, n *Node) {
 			if n.ID() == 2 && mode != "fixed" {
 				_, err := n.Spawn(actor.PropsFromProducer(func() actor.Actor { return &forgetful{now: &now} }), "forgetful")
 				w.Require("it starts", err == nil, "%v", err)
 			}
-		},
-		Setup: func(w *World) {
-			high, now = 0, 0
-			runs++
-			if mode == "moody" && runs%2 == 0 {
+		}
+		s.Setup = func(w *World) {
+			if mode == "moody" && runs.Add(1)%2 == 0 {
 				w.At(time.Second, func() { w.Record(Event{Kind: "mood"}) })
 			}
 			w.Sometimes("never hit", mode == "")
@@ -236,8 +235,8 @@ func TestPlanted(t *testing.T) {
 				high = now
 				return nil
 			})
-		},
-	})
+		}
+	}})
 }
 
 type forgetful struct {
@@ -388,7 +387,7 @@ func TestTwiceFindsWhatIsNotDeterministic(t *testing.T) {
 }
 
 func TestBudgetEndsSeeds(t *testing.T) {
-	out, ok := planted(t, t.TempDir(), "fixed", "-testkit.seeds=100000", "-testkit.budget=1ms")
+	out, ok := planted(t, t.TempDir(), "fixed", "-testkit.seeds=100000", "-testkit.budget=1ms", "-test.parallel=1")
 	if !ok || !strings.Contains(out, "seeds=1 ") {
 		t.Fatalf("a budget of 1 ms:\n%s", out)
 	}

@@ -84,6 +84,10 @@ type Scenario struct {
 	ActorsOnly bool
 	// AllowPanics lets actors panic; otherwise a panic that does not wrap actors.ErrFatal fails the seed.
 	AllowPanics bool
+	// Parallel lets [Run] run as many seeds at the same time as go test's -parallel allows, with the
+	// same results. The scenario's functions must then share no variables between seeds: make those
+	// in Vary or Setup. It has no effect with Bubble.
+	Parallel bool
 }
 
 func (s *Scenario) setDefaults() {

@@ -231,7 +231,7 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 	t.Helper()
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), binary, "-test.run", "^"+strings.ReplaceAll(testOf(hunt), "/", "$/^")+"$", "-test.v", "-test.timeout", "55m", //nolint:gosec // a binary that was just built
-		"-testkit.seed="+strconv.Itoa(first), "-testkit.seeds="+strconv.Itoa(seeds), "-testkit.shrink=false", "-testkit.report=seeds")
+		"-test.parallel=1", "-testkit.seed="+strconv.Itoa(first), "-testkit.seeds="+strconv.Itoa(seeds), "-testkit.shrink=false", "-testkit.report=seeds")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), mutants.Variable+"="+active)
 	out, err := cmd.CombinedOutput()
 	f.took, f.traces = cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), readTraces(t, filepath.Join(dir, "seeds"))

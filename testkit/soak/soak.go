@@ -22,7 +22,7 @@ type batch struct {
 
 func (b batch) args(o options) []string {
 	args := []string{
-		"-test.run=" + o.test, "-test.v", "-test.timeout=0",
+		"-test.run=" + o.test, "-test.v", "-test.timeout=0", "-test.parallel=1",
 		"-testkit.seed=" + strconv.FormatUint(b.first, 10), "-testkit.seeds=" + strconv.Itoa(b.seeds),
 		"-testkit.twice=" + strconv.FormatBool(o.twice),
 	}

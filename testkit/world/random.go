@@ -56,18 +56,22 @@ func (r *cryptoReader) Read(b []byte) (int, error) {
 
 func (r *cryptoReader) own() *rand2.ChaCha8 {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.worlds) == 0 {
+	none := len(r.worlds) == 0
+	r.mu.Unlock()
+	if none {
 		return nil
 	}
-	return r.worlds[goroutineID()]
+	id := goroutineID() // it is slow, and other worlds must not wait for it
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.worlds[id]
 }
 
 // set changes the generator of the calling goroutine, and returns the earlier one.
 func (r *cryptoReader) set(next *rand2.ChaCha8) (before *rand2.ChaCha8) {
+	id := goroutineID()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	id := goroutineID()
 	before = r.worlds[id]
 	if r.worlds[id] = next; next == nil {
 		delete(r.worlds, id)
