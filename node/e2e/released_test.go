@@ -22,12 +22,15 @@ var recordReleases = flag.Bool("e2e.record", false, "let the releases that have 
 type release struct {
 	commit string
 	level  uint64 // its feature level
+	// kills are the moments at which its process was killed for the archive "COMMIT-kills.zip".
+	kills []killPoint
 }
 
 // releases are all released versions, the oldest first.
 var releases = []release{
-	{"ed7cc7e", 1},
-	{"8264f03", 2},
+	{commit: "ed7cc7e", level: 1},
+	{commit: "8264f03", level: 2},
+	{commit: "8d6ac20", level: 3, kills: killPointsOf8d6ac20},
 }
 
 // recordedAt is what the app's clock shows when a release writes its data.
@@ -42,6 +45,7 @@ func (r release) batches() []batch { return []batch{{"snapshot", r.level}, {"log
 // TestReleasedDataOpens runs this version on what the programs of each release wrote. It reads all
 // of it, writes more, and reads both after a crash.
 func TestReleasedDataOpens(t *testing.T) {
+	t.Parallel()
 	for _, r := range releases {
 		if _, err := os.Stat(r.archive()); err != nil && *recordReleases {
 			r.record(t)
@@ -50,7 +54,7 @@ func TestReleasedDataOpens(t *testing.T) {
 			t.Run(r.commit+"/"+source, func(t *testing.T) {
 				t.Parallel()
 				c, m := newRecordedCluster(t)
-				r.unpack(c, source)
+				c.unpack(r.archive(), source)
 				c.startAfter(2 * time.Minute)
 				c.has(r.batches()...)
 				more := batch{"more", metadata.FeatureLevel}
@@ -64,8 +68,9 @@ func TestReleasedDataOpens(t *testing.T) {
 	}
 }
 
-func (r release) unpack(c *appCluster, source string) {
-	files, err := zip.OpenReader(r.archive())
+// unpack gives the only node a data directory of an archive, or restores its file "backup".
+func (c *appCluster) unpack(archive, source string) {
+	files, err := zip.OpenReader(archive)
 	if err != nil {
 		c.t.Fatalf("%v: a new release writes its data with -e2e.record", err)
 	}
@@ -113,7 +118,7 @@ func newRecordedCluster(t *testing.T) (*appCluster, *member) {
 // startAfter starts the only node with its clock at this time after recordedAt.
 func (c *appCluster) startAfter(d time.Duration) {
 	c.t.Helper()
-	c.flags = []string{"-clock", fmt.Sprint(recordedAt.Add(d).Unix())}
+	c.flags = append(c.flags, "-clock", fmt.Sprint(recordedAt.Add(d).Unix())) // the last one counts
 	c.start(c.members...)
 	c.ready(c.members...)
 	if c.programs.app != "" {
@@ -124,42 +129,52 @@ func (c *appCluster) startAfter(d time.Duration) {
 	}
 }
 
-// record builds the release from the history and lets it write its archive.
+// record builds the release from the history and lets it write its archive. It doesn't check what
+// the release has stored, because a check delivers the messages that are to stay open.
 func (r release) record(t *testing.T) {
 	c, m := newRecordedCluster(t)
 	c.programs = r.build(t)
 	out := t.TempDir()
-	keep := func(name string) {
-		replace(t, filepath.Join(out, name), m.dataDir())
-		if err := os.RemoveAll(filepath.Join(out, name, "tls")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.startAfter(0)
-	c.store(r.batches()[0])
-	raft, err := c.api.Raft(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, group := range raft.Groups {
-		c.command(m, "raft", "snapshot", group)
-	}
-	c.store(r.batches()[1])
+	c.storeAroundSnapshots(r)
 	m.kill()
-	keep("killed")
+	c.keepDataDir(filepath.Join(out, "killed"))
 	c.startAfter(30 * time.Second)
-	c.has(r.batches()...)
+	c.wait(m, 1)
 	c.stop(m)
-	keep("stopped")
+	c.keepDataDir(filepath.Join(out, "stopped"))
 	c.startAfter(time.Minute)
-	c.has(r.batches()...)
+	c.wait(m, 1)
 	c.command(m, "backup", "save", filepath.Join(out, "backup"))
 	c.stop(m)
+	pack(t, out, r.archive())
+}
 
+// storeAroundSnapshots starts the only node and stores the batches of a release.
+func (c *appCluster) storeAroundSnapshots(r release) {
+	c.startAfter(0)
+	c.store(r.batches()[0])
+	raft, err := c.api.Raft(c.t.Context())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, group := range raft.Groups {
+		c.command(c.members[0], "raft", "snapshot", group)
+	}
+	c.store(r.batches()[1])
+}
+
+// keepDataDir copies the data directory of the only node, without its certificate.
+func (c *appCluster) keepDataDir(to string) {
+	if err := errors.Join(os.CopyFS(to, os.DirFS(c.members[0].dataDir())), os.RemoveAll(filepath.Join(to, "tls"))); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func pack(t *testing.T, dir, archive string) {
 	var packed bytes.Buffer
 	w := zip.NewWriter(&packed)
-	if err := errors.Join(w.AddFS(os.DirFS(out)), w.Close()); err != nil {
+	if err := errors.Join(w.AddFS(os.DirFS(dir)), w.Close()); err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, r.archive(), packed.Bytes())
+	writeFile(t, archive, packed.Bytes())
 }

@@ -90,8 +90,9 @@ func (c *cluster) featureLevel(seenBy *member) uint64 {
 	return level
 }
 
-// build builds the programs of a release. It skips the test if this is no clone with that commit.
-func (r release) build(t *testing.T) programs {
+// build builds the programs of a release, which can kill themselves at the given points. It skips
+// the test if this is no clone with that commit.
+func (r release) build(t *testing.T, kills ...killPoint) programs {
 	t.Helper()
 	source, err := stdoutOf("git", "-C", repositoryRoot(t), "archive", r.commit)
 	if err != nil {
@@ -108,6 +109,9 @@ func (r release) build(t *testing.T) programs {
 	}
 	writeFile(t, filepath.Join(tree, "node", "e2e", "internal", "app", "main.go"), app)
 	extract(t, source, tree) // a release that has the app replaces that file
+	for _, k := range kills {
+		k.insert(t, tree)
+	}
 	built := programs{node: filepath.Join(bin, "rivven-node")}
 	// The flags are those of releases, so that CI compiles the dependencies once. With -trimpath the cache also works for another directory.
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", bin, "./node/rivven-node")
