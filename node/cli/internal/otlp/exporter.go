@@ -15,8 +15,6 @@ import (
 	"strconv"
 	"time"
 
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
 )
@@ -138,95 +136,4 @@ func retryAfter(text string) time.Duration {
 func (e *exporter) Shutdown(context.Context) error {
 	e.http.CloseIdleConnections()
 	return nil
-}
-
-// The messages of opentelemetry/proto/trace/v1/trace.proto, as far as spans of this project have their fields.
-type (
-	request struct {
-		ResourceSpans []resourceSpans `json:"resourceSpans"`
-	}
-	resourceSpans struct {
-		Resource   attributed   `json:"resource"`
-		ScopeSpans []scopeSpans `json:"scopeSpans"`
-	}
-	attributed struct {
-		Attributes []keyValue `json:"attributes,omitempty"`
-	}
-	scopeSpans struct {
-		Scope scope  `json:"scope"`
-		Spans []span `json:"spans"`
-	}
-	scope struct {
-		Name string `json:"name"`
-	}
-	span struct {
-		TraceID      string     `json:"traceId"`
-		SpanID       string     `json:"spanId"`
-		ParentSpanID string     `json:"parentSpanId,omitempty"`
-		Name         string     `json:"name"`
-		Kind         int        `json:"kind"`
-		Start        string     `json:"startTimeUnixNano"`
-		End          string     `json:"endTimeUnixNano"`
-		Attributes   []keyValue `json:"attributes,omitempty"`
-		Status       status     `json:"status"`
-	}
-	status struct {
-		Code    int    `json:"code,omitempty"`
-		Message string `json:"message,omitempty"`
-	}
-	keyValue struct {
-		Key   string         `json:"key"`
-		Value map[string]any `json:"value"`
-		typed attribute.Value
-	}
-)
-
-// encode groups the spans of one process by their scope.
-func encode(spans []trace.ReadOnlySpan) request {
-	out := resourceSpans{Resource: attributed{keyValues(spans[0].Resource().Attributes())}}
-	scopes := map[string]int{}
-	for _, s := range spans {
-		name := s.InstrumentationScope().Name
-		i, ok := scopes[name]
-		if !ok {
-			i = len(out.ScopeSpans)
-			scopes[name] = i
-			out.ScopeSpans = append(out.ScopeSpans, scopeSpans{Scope: scope{name}})
-		}
-		out.ScopeSpans[i].Spans = append(out.ScopeSpans[i].Spans, encodeSpan(s))
-	}
-	return request{[]resourceSpans{out}}
-}
-
-func encodeSpan(s trace.ReadOnlySpan) span {
-	out := span{
-		TraceID: s.SpanContext().TraceID().String(), SpanID: s.SpanContext().SpanID().String(),
-		Name: s.Name(), Kind: int(s.SpanKind()), Attributes: keyValues(s.Attributes()),
-		Start: strconv.FormatInt(s.StartTime().UnixNano(), 10), End: strconv.FormatInt(s.EndTime().UnixNano(), 10),
-	}
-	if s.Parent().HasSpanID() {
-		out.ParentSpanID = s.Parent().SpanID().String()
-	}
-	switch s.Status().Code { // OpenTelemetry's constants have other numbers than OTLP's
-	case codes.Ok:
-		out.Status.Code = 1
-	case codes.Error:
-		out.Status = status{2, s.Status().Description}
-	}
-	return out
-}
-
-func keyValues(attributes []attribute.KeyValue) []keyValue {
-	out := make([]keyValue, 0, len(attributes))
-	for _, a := range attributes {
-		value := map[string]any{"stringValue": a.Value.String()}
-		switch a.Value.Type() {
-		case attribute.INT64:
-			value = map[string]any{"intValue": a.Value.String()} // 64-bit numbers are strings in JSON
-		case attribute.BOOL:
-			value = map[string]any{"boolValue": a.Value.AsBool()}
-		}
-		out = append(out, keyValue{string(a.Key), value, a.Value})
-	}
-	return out
 }
