@@ -298,6 +298,8 @@ linters:
           files: ["**/ringactor/internal/gateway/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/origin$
+            - github.com/hupe1980/rivven-cluster/internal/sse$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/partition$
             - google.golang.org/protobuf

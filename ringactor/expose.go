@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // Expose lets HTTP clients send messages of type M to the keys of a durable kind, through [Handler]
@@ -81,8 +82,15 @@ func (k Kind) forGateway(n Node) gateway.Kind {
 	for _, add := range k.exposed {
 		exposed = add(exposed)
 	}
+	sort := gateway.Other
+	if k.Type == metadata.KindDurable {
+		sort = gateway.Durable
+	} else if k.Type.IsOrdinary() {
+		sort = gateway.Ordinary
+	}
 	return gateway.Kind{
 		Name:    k.Name,
+		Sort:    sort,
 		Exposed: exposed,
 		Request: func(ctx context.Context, key, id string, message proto.Message) (proto.Message, error) {
 			return Request[proto.Message](ctx, n, k, key, message, WithRequestID(id))

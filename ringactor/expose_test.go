@@ -43,3 +43,25 @@ func TestCopiesOfAKindExposeTheirOwnMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestDocumentOffersOnlyWhatAKindTakes(t *testing.T) {
+	system := actor.NewActorSystem()
+	defer system.Shutdown()
+	exposed := []ringactor.KindOption{ringactor.Expose[*lateMessage, *lateMessage](), ringactor.ExposeEvent[*lateMessage]()}
+	for _, c := range []struct {
+		kind           ringactor.Kind
+		calls, durable bool
+	}{
+		{lateKind, true, true},
+		{ringactor.Actors("room", actor.PropsFromFunc(func(actor.Context) {}), exposed...), true, false},
+		{ringactor.Machine("ledger", nil, exposed...), false, false},
+	} {
+		w := httptest.NewRecorder()
+		ringactor.Handler(idleNode{system}, c.kind).ServeHTTP(w, httptest.NewRequest("GET", "/v1/kinds/openapi.json", nil))
+		for text, want := range map[string]bool{"{key}/StringValue": c.calls, "Idempotency-Key": c.durable, "/events": c.durable} {
+			if strings.Contains(w.Body.String(), text) != want {
+				t.Errorf("the document of %s has %q: %t", c.kind.Name, text, !want)
+			}
+		}
+	}
+}

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/node/admin/internal/sse"
+	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -38,7 +38,7 @@ func (s eventHandlers) getEvents(w http.ResponseWriter, r *http.Request) error {
 			return invalid("%v", err)
 		}
 	}
-	return s.serveStream(w, r, func(out *sse.Stream) error {
+	return s.serveStream(w, r, func(out *streams.Stream) error {
 		for {
 			page := history.Events.Read(position, eventsPerRead)
 			if !complete || page.Lost {
@@ -66,7 +66,7 @@ func (s eventHandlers) getEvents(w http.ResponseWriter, r *http.Request) error {
 }
 
 // serveStream answers with a stream of events. Each stream also counts as a request.
-func (s eventHandlers) serveStream(w http.ResponseWriter, r *http.Request, run func(*sse.Stream) error) error {
+func (s eventHandlers) serveStream(w http.ResponseWriter, r *http.Request, run func(*streams.Stream) error) error {
 	follow := true
 	if r.URL.Query().Has("follow") {
 		var err error
@@ -75,7 +75,7 @@ func (s eventHandlers) serveStream(w http.ResponseWriter, r *http.Request, run f
 		}
 	}
 	err := s.streams.Serve(w, r, follow, run)
-	if errors.Is(err, sse.ErrTooMany) {
+	if errors.Is(err, streams.ErrTooMany) {
 		s.countRefusal(client.CodeBusy)
 		w.Header().Set("Retry-After", "1")
 		return &client.Error{Code: client.CodeBusy, Message: err.Error() + ": try again, or ask another node"}
@@ -119,7 +119,7 @@ func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error
 		complete = s.reached(r.Context(), position)
 	}
 	log := s.cfg.History.Config
-	return s.serveStream(w, r, func(out *sse.Stream) error {
+	return s.serveStream(w, r, func(out *streams.Stream) error {
 		var known listing
 		for {
 			page := log.Read(position, eventsPerRead)
@@ -155,7 +155,7 @@ func (s eventHandlers) reached(ctx context.Context, revision uint64) bool {
 }
 
 // sendChanges sends the changes of one revision. Only the last one has an id, so that a client gets all of them or none.
-func (q watch) sendChanges(out *sse.Stream, changes []client.ConfigEvent, known listing) error {
+func (q watch) sendChanges(out *streams.Stream, changes []client.ConfigEvent, known listing) error {
 	var selected []client.ConfigEvent
 	for _, c := range changes {
 		if q.selects(c.Key) && !known.contains(c.Key, c.Revision) {
@@ -193,7 +193,7 @@ func (l listing) contains(key string, revision uint64) bool {
 }
 
 // sendEntries sends the selected keys as they are now, between a ConfigReset and a ConfigCurrent.
-func (q watch) sendEntries(ctx context.Context, out *sse.Stream) (listing, error) {
+func (q watch) sendEntries(ctx context.Context, out *streams.Stream) (listing, error) {
 	var pages listing
 	request := &metadata.ListConfig{Prefix: q.key + q.prefix}
 	if q.key != "" {

@@ -207,3 +207,12 @@ func TestNumberOfStreamsIsLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestProxiesAreToldNotToBufferStreams(t *testing.T) {
+	w := newWorld(t)
+	for _, path := range []string{"/v1/events", "/v1/watch"} {
+		if res, _ := (request{method: "GET", path: path + "?follow=false"}).do(t, w.url); res.Header.Get("X-Accel-Buffering") != "no" {
+			t.Errorf("%s has the headers %v", path, res.Header)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/internal/origin"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -65,11 +66,10 @@ func (s *Server) limitRequests(next http.Handler, most int) http.Handler {
 // authorize refuses requests from other origins, with an unknown host name, without a token, or with a token that is not sufficient.
 // It writes the audit stream.
 func (s *Server) authorize(next http.Handler) http.Handler {
-	origin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		needed := s.needOf(r)
 		principal, refusal := s.identify(r, needed)
-		if err := checkOrigin(origin, r); err != nil {
+		if err := checkOrigin(r); err != nil {
 			refusal = err
 		}
 		var record access.Record
@@ -218,13 +218,13 @@ func (s *Server) identify(r *http.Request, needed need) (access.Principal, *clie
 }
 
 // checkOrigin refuses requests that a browser sends for a page of another site. Links to this server are allowed.
-func checkOrigin(protection *http.CrossOriginProtection, r *http.Request) *client.Error {
-	if err := protection.Check(r); err != nil {
+func checkOrigin(r *http.Request) *client.Error {
+	if err := origin.Check(r); err != nil {
 		return &client.Error{Code: client.CodeForbidden, Message: err.Error()}
 	}
 	site := r.Header.Get("Sec-Fetch-Site")
 	if (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Mode") != "navigate" {
-		return &client.Error{Code: client.CodeForbidden, Message: "the request comes from a page of another site"}
+		return &client.Error{Code: client.CodeForbidden, Message: origin.ErrOtherSite.Error()}
 	}
 	return nil
 }

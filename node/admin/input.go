@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/strictjson"
 )
 
 // input is what a route reads from a request beside its path.
@@ -137,7 +139,7 @@ func (in input) checkBody(r *http.Request) error {
 	}
 	const most = 16
 	b, err := io.ReadAll(io.LimitReader(r.Body, most))
-	if err != nil || len(b) == most || !slices.Contains([]string{"", "{}", "null"}, strings.TrimSpace(string(b))) {
+	if err != nil || len(b) == most || !slices.Contains([]string{"", "{}", "null"}, strings.TrimSpace(string(strictjson.TrimBOM(b)))) {
 		return invalid("this request takes no body; its parameters in the query: %s", in.parameters())
 	}
 	return nil

@@ -41,6 +41,11 @@ func TestInputIsHonouredOrRefused(t *testing.T) {
 		{request{method: "DELETE", path: "/v1/repair/set-aside?group=g&node=1"}, "is unknown"},
 		{request{method: "GET", path: "/v1/watch?key=&follow=false"}, "empty"},
 		{request{method: "GET", path: "/v1/kinds?prefix=b&limit=1"}, `"name":"b"`},
+		{request{method: "PUT", path: "/v1/config/bom", body: "\ufeff" + other}, `"key":"bom"`},
+		{request{method: "PUT", path: "/v1/log/level", body: "\ufeff" + `{"level":"warn"}`}, `{"level":"warn"}`},
+		{request{method: "PUT", path: lock, body: "\xff\xfe{\x00}\x00"}, "UTF-16"},
+		{request{method: "GET", path: lock, body: "\ufeff{}\r\n"}, "😀"},
+		{request{method: "PUT", path: lock, body: other, header: map[string]string{"Origin": "http://ops.example"}}, "proxy_set_header Host $http_host"},
 		{request{method: "GET", path: lock + "?_=1", body: "{}"}, "😀"},
 	} {
 		if _, body := c.request.do(t, w.url); !strings.Contains(body, c.want) {

@@ -33,7 +33,7 @@ paths:
     get:
       summary: Check that the node has joined, has caught up, and is not draining.
       parameters:
-        - {name: verbose, in: query, description: List the conditions, and diagnose the cluster., schema: {type: boolean}}
+        - {name: verbose, in: query, description: "List the conditions, and diagnose the cluster.", schema: {type: boolean}}
       responses:
         "200": {$ref: "#/components/responses/Health"}
         "400": {$ref: "#/components/responses/Error"}
@@ -461,7 +461,7 @@ paths:
     post:
       summary: Send an exposed message to a key, as protobuf JSON.
       parameters:
-        - {name: Idempotency-Key, in: header, description: "A request that repeats this value has no further effect, and gets the first answer.", schema: {type: string, minLength: 1, maxLength: 64}}
+        - {name: Idempotency-Key, in: header, description: "For durable kinds only; others refuse it. A request that repeats this value has no further effect, and gets the first answer.", schema: {type: string, minLength: 1, maxLength: 64}}
       requestBody:
         required: true
         description: The message, of at most 2 MiB. /v1/kinds/openapi.json has its schema.
@@ -712,7 +712,7 @@ paths:
       summary: Store lines of an export.
       description: All lines are checked before one is stored. An error names its line, and says if others were stored.
       parameters:
-        - {name: existing, in: query, description: What becomes of a line whose key has a state, items or reminders., schema: {type: string, enum: [refuse, skip, overwrite], default: refuse}}
+        - {name: existing, in: query, description: "What becomes of a line whose key has a state, items or reminders.", schema: {type: string, enum: [refuse, skip, overwrite], default: refuse}}
         - {name: check, in: query, description: Store nothing., schema: {type: boolean}}
         - {name: first_line, in: query, description: The number of the first line., schema: {type: integer, minimum: 1, default: 1}}
       requestBody:

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/admin/console"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
-	"github.com/hupe1980/rivven-cluster/node/admin/internal/sse"
+	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
 )
 
@@ -34,7 +34,7 @@ type Server struct {
 
 	requests    requests     // requests to the API, without health, metrics and profiles
 	connections atomic.Int64 // to the API
-	streams     *sse.Streams
+	streams     *streams.Streams
 	owners      owners
 	bundles     enroll.Bundles
 	measuring   sync.Mutex // held by a performance check
@@ -54,7 +54,7 @@ func New(cfg Config) (*Server, error) {
 	if system, ok := actors.From(cfg.System); ok {
 		s.metrics = system.Metrics()
 	}
-	s.streams = sse.New(s.metrics)
+	s.streams = streams.New(s.metrics)
 	s.cluster = &cluster{cfg: &s.cfg, backend: s.backend}
 	if cfg.PIDs.Health == nil {
 		s.cluster.startSurvey()

@@ -16,6 +16,10 @@ import (
 // Decode refuses invalid UTF-8, unknown and repeated fields, and halves of surrogate pairs. Its
 // errors begin with what, such as "body". out must have no maps.
 func Decode(what string, b []byte, out any) error {
+	b = TrimBOM(b)
+	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) || bytes.IndexByte(b[:min(len(b), 2)], 0) >= 0 {
+		return fmt.Errorf("%s is UTF-16 or UTF-32: convert it to UTF-8", what)
+	}
 	if !utf8.Valid(b) {
 		return fmt.Errorf("%s is not UTF-8: give bytes as base64, in value_base64", what)
 	}
@@ -30,6 +34,9 @@ func Decode(what string, b []byte, out any) error {
 	}
 	return checkLossless(what, b)
 }
+
+// TrimBOM removes the byte order mark that editors on Windows put before UTF-8.
+func TrimBOM(b []byte) []byte { return bytes.TrimPrefix(b, []byte("\ufeff")) }
 
 // withArticle completes the JSON package's description of a value, such as "number -1".
 func withArticle(value string) string {

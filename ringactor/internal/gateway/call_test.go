@@ -85,6 +85,7 @@ func TestWrongRequestsHaveNoEffect(t *testing.T) {
 		{post("{}", "Sec-Fetch-Site", "cross-site"), 403, codeForbidden, "another site"},
 		{post("{}", "Sec-Fetch-Site", "same-site"), 403, codeForbidden, "another site"},
 		{post("{}", "Origin", "https://other.example"), 403, codeForbidden, "another site"},
+		{post("{}", "Origin", "http://behind-a-proxy.example"), 403, codeForbidden, "proxy_set_header Host $http_host"},
 		{at("POST", "cart/keys/k/Add?dry_run=true"), 400, codeInvalid, `"dry_run" is unknown`},
 		{at("POST", "cart/keys/k/Add?a;b"), 400, codeInvalid, "malformed"},
 		{at("GET", "cart/keys/k/Add"), 405, codeMethod, "only POST"},

@@ -4,19 +4,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/sse"
 )
 
 const (
 	// afterNow is the value of the parameter after that skips all earlier events.
 	afterNow = "now"
 
-	keepAliveInterval = 15 * time.Second
-	writeTimeout      = 10 * time.Second
-	// lastWriteTimeout is what remains for writing once the stream has ended.
-	lastWriteTimeout = time.Second
 	// resumeDelay is how long a resumed stream without events holds back its status, which is then
 	// 410 for a lost cursor. Only a status keeps a browser from resuming again and again.
 	resumeDelay = time.Second
@@ -43,13 +40,12 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, ke
 		return failf(codeBusy, "this node has %d open streams already: try again, or ask another node", h.limits.streams.most)
 	}
 	defer h.limits.streams.release(1)
-	s := &stream{w: w, control: http.NewResponseController(w), exposed: k.Exposed}
-	_ = s.control.SetReadDeadline(time.Time{}) // it would end the request
 
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(h.serverContext(r), cancel)()
-	defer s.hurryAfter(ctx)()
+	s := &stream{out: sse.NewWriter(ctx, w), exposed: k.Exposed}
+	defer s.out.Close()
 
 	// A browser repeats the whole request with the header.
 	cursor := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after"))
@@ -64,14 +60,14 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, ke
 		delay = resumeDelay
 	}
 	if r.Method == http.MethodHead {
-		s.start()
+		s.out.Start()
 		return nil
 	}
 	f = s.run(ctx, follow(ctx, k, key, cursor), delay)
-	if f == nil || !s.started {
+	if f == nil || !s.out.Started() {
 		return f
 	}
-	s.send(ctx, s.position()+"event: end\ndata: "+string(f.encode())+"\n\n")
+	s.send(sse.Frame{Event: "end", Data: string(f.encode())})
 	return nil
 }
 
@@ -113,30 +109,12 @@ func follow(ctx context.Context, k Kind, key, cursor string) <-chan watched {
 	return out
 }
 
-// stream writes server-sent events.
+// stream sends the exposed events of a watch.
 type stream struct {
-	w       http.ResponseWriter
-	control *http.ResponseController
+	out     *sse.Writer
 	exposed Exposed
-	started bool
 	// unsent returns the cursor if the client doesn't have it, because events were skipped.
 	unsent func() string
-}
-
-// hurryAfter shortens a write that blocks when ctx ends. The handler must call the result before
-// it returns, because the connection may then serve another request.
-func (s *stream) hurryAfter(ctx context.Context) (stop func()) {
-	done := make(chan struct{})
-	cancel := context.AfterFunc(ctx, func() {
-		defer close(done)
-		_ = s.control.SetWriteDeadline(time.Now().Add(lastWriteTimeout))
-	})
-	return func() {
-		if !cancel() {
-			<-done
-		}
-		_ = s.control.SetWriteDeadline(time.Now().Add(lastWriteTimeout)) // for the end of the answer
-	}
 }
 
 // run sends events, and returns why the stream ends, or nil if the client can't be told.
@@ -145,12 +123,12 @@ func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Dura
 	idle := time.NewTimer(delay)
 	defer idle.Stop()
 	for {
-		var frame string
+		var frame sse.Frame
 		select {
 		case <-ctx.Done():
 			return ended
 		case <-idle.C:
-			frame = s.position() + ": keep-alive\n\n"
+			frame = sse.Frame{Comment: "keep-alive"}
 		case next, open := <-events:
 			switch {
 			case !open || ctx.Err() != nil:
@@ -167,56 +145,35 @@ func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Dura
 			}
 			s.unsent = nil
 		}
-		if !s.send(ctx, frame) {
+		if !s.send(frame) {
 			return nil
 		}
-		idle.Reset(keepAliveInterval)
+		idle.Reset(sse.KeepAliveInterval)
 	}
 }
 
-// position returns a frame without data that moves the client's cursor behind skipped events, so
-// that it isn't lost although the client has missed nothing.
-func (s *stream) position() string {
-	if s.unsent == nil {
-		return ""
-	}
-	cursor := s.unsent()
-	s.unsent = nil
-	return "id: " + cursor + "\n\n"
-}
-
-func frameOf(e Event) (string, *failure) {
+func frameOf(e Event) (sse.Frame, *failure) {
 	name := fullName(e.Message.ProtoReflect().Type())
 	data, err := encode(e.Message)
 	if err == nil {
 		data, err = json.Marshal(eventJSON{Key: e.Key, Sequence: e.Sequence, Time: e.Time.UTC(), Type: name, Message: data})
 	}
 	if err != nil {
-		return "", failf(codeInternal, "event %d of key %q, a %s, can't be written as JSON: %.300s; to skip it, resume after %s",
+		return sse.Frame{}, failf(codeInternal, "event %d of key %q, a %s, can't be written as JSON: %.300s; to skip it, resume after %s",
 			e.Sequence, e.Key, name, causeOf(err), e.Cursor())
 	}
-	return "id: " + e.Cursor() + "\ndata: " + string(data) + "\n\n", nil
+	return sse.Frame{ID: e.Cursor(), Data: string(data)}, nil
 }
 
-func (s *stream) start() {
-	s.started = true
-	s.w.Header().Set("Content-Type", "text/event-stream")
-	s.w.Header().Set("X-Accel-Buffering", "no") // or nginx holds events back
-	s.w.WriteHeader(http.StatusOK)
-}
-
-// send writes frames, and reports whether the client has taken them in time.
-func (s *stream) send(ctx context.Context, frames string) bool {
-	if !s.started {
-		s.start()
+// send writes a frame, and reports whether the client has taken it in time. If events were skipped,
+// a frame without data comes first and moves the client's cursor past them. Otherwise that cursor
+// could be lost although the client has missed nothing.
+func (s *stream) send(frame sse.Frame) bool {
+	if s.unsent != nil {
+		position := sse.Frame{ID: s.unsent()}
+		if s.unsent = nil; s.out.Write(position) != nil {
+			return false
+		}
 	}
-	// Errors mean that the connection has no deadlines.
-	_ = s.control.SetWriteDeadline(time.Now().Add(writeTimeout))
-	if ctx.Err() != nil { // after that line, which may have undone hurryAfter
-		_ = s.control.SetWriteDeadline(time.Now().Add(lastWriteTimeout))
-	}
-	_, err := io.WriteString(s.w, frames)
-	err = cmp.Or(err, s.control.Flush())
-	_ = s.control.SetWriteDeadline(time.Time{}) // in HTTP/2 it would end an idle stream
-	return err == nil
+	return s.out.Write(frame) == nil && s.out.Flush() == nil
 }

@@ -17,12 +17,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/origin"
 )
 
 // Kind is a kind as the gateway uses it. The errors of its functions are those of package
 // partition.
 type Kind struct {
 	Name    string
+	Sort    Sort
 	Exposed Exposed
 	// Request sends a message to a key. An empty id means none.
 	Request func(ctx context.Context, key, id string, message proto.Message) (proto.Message, error)
@@ -32,6 +34,16 @@ type Kind struct {
 	// CurrentCursor returns the cursor after the latest event.
 	CurrentCursor func(ctx context.Context) (string, error)
 }
+
+// Sort says which requests the keys of a kind take, so that the OpenAPI document offers no others.
+type Sort int
+
+// The sorts of kinds.
+const (
+	Durable  Sort = iota // messages with or without a request id, and watches
+	Ordinary             // messages without a request id
+	Other                // none
+)
 
 // Event is an event that a key has published.
 type Event struct {
@@ -51,7 +63,6 @@ const (
 type handler struct {
 	kinds   map[string]Kind
 	metrics actors.Metrics
-	origins *http.CrossOriginProtection
 	limits  limits
 	// succeeded has the counters of most requests, by kind and for none: finding one takes a lock.
 	succeeded map[string]func() actors.Counter
@@ -66,7 +77,6 @@ func New[Node comparable](node Node, metrics actors.Metrics, kinds []Kind) http.
 	h := &handler{
 		kinds:   map[string]Kind{},
 		metrics: metrics,
-		origins: http.NewCrossOriginProtection(),
 		limits:  newLimits(node, metrics),
 		servers: map[*http.Server]context.Context{},
 	}
@@ -105,8 +115,8 @@ func (h *handler) requests(kind, code string) actors.Counter {
 
 // serve answers a request, unless it returns a failure.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, to target) *failure {
-	if err := h.origins.Check(r); err != nil {
-		return failf(codeForbidden, "the request comes from a page of another site")
+	if err := origin.Check(r); err != nil {
+		return failf(codeForbidden, "%v", err)
 	}
 	if to.last == documentName && to.kind == "" {
 		return h.serveDocument(w, r)

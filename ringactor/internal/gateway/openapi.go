@@ -54,11 +54,14 @@ func (h *handler) document(server string) object {
 	}}
 	for _, name := range slices.Sorted(maps.Keys(h.kinds)) {
 		k := h.kinds[name]
+		if k.Sort == Other {
+			continue
+		}
 		keyPath := kindsPath + name + "/keys/{key}/"
 		for _, m := range k.Exposed.messages {
 			paths[keyPath+m.name] = object{"post": callOperation(k, m, types)}
 		}
-		if len(k.Exposed.events) == 0 {
+		if len(k.Exposed.events) == 0 || k.Sort != Durable {
 			continue
 		}
 		event := eventSchema(k, types)
@@ -98,21 +101,26 @@ func errorResponse(description string) object {
 }
 
 func callOperation(k Kind, m message, types schemas) object {
+	parameters, unknown := []object{keyParameter}, "The request may have taken effect."
+	if k.Sort == Durable {
+		parameters = append(parameters, object{
+			"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string", "minLength": 1, "maxLength": maxIDBytes},
+			"description": "A request that repeats this value has no further effect, and gets the first answer.",
+		})
+		unknown += " Repeat it with the same Idempotency-Key."
+	}
 	return object{
 		"operationId": k.Name + "." + m.name,
 		"tags":        []string{k.Name},
 		"summary":     "Send " + fullName(m.request) + " to a key.",
-		"parameters": []object{keyParameter, {
-			"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string", "minLength": 1, "maxLength": maxIDBytes},
-			"description": "A request that repeats this value has no further effect, and gets the first answer.",
-		}},
+		"parameters":  parameters,
 		"requestBody": object{"required": true, "content": content("application/json", types.message(m.request.Descriptor()))},
 		"responses": object{
 			"200":     object{"description": "The handler's answer.", "content": content("application/json", types.message(m.answer.Descriptor()))},
 			"409":     errorResponse("The handler refused the request, which had no effect."),
 			"4XX":     errorResponse("The request is wrong, and had no effect."),
 			"503":     errorResponse("The request had no effect. Try again later."),
-			"504":     errorResponse("The request may have taken effect. Repeat it with the same Idempotency-Key."),
+			"504":     errorResponse(unknown),
 			"default": errorResponse("A defect. Unless the code is panicked, the request may have taken effect."),
 		},
 	}

@@ -62,7 +62,7 @@ func readTxn(in io.Reader, file string) (coord.Txn, error) {
 		return coord.Txn{}, fmt.Errorf("%s has zero bytes, as UTF-16 has: save it as UTF-8", what)
 	}
 	var t coordwire.Txn
-	if err := strictjson.Decode(what, bytes.TrimPrefix(b, []byte("\ufeff")), &t); err != nil {
+	if err := strictjson.Decode(what, b, &t); err != nil {
 		return coord.Txn{}, err
 	}
 	return t.Decode()

@@ -1,3 +1,3 @@
-// Package conformance tests the OpenAPI document of package gateway with an independent validator.
-// No package imports it, so the modules of apps don't depend on the validator.
+// Package conformance checks the OpenAPI documents of package gateway and of the admin API with an
+// independent validator. It is a module of its own, so that apps don't depend on the validator.
 package conformance

@@ -81,8 +81,15 @@ func TestDocumentsAreValid(t *testing.T) {
 		t.Errorf("the server %s has the paths %q, want %q", document.Servers[0].URL, got, want)
 	}
 	load(t, http.StripPrefix("/api", gateway.New(t, actors.NoMetrics, nil)))
-	if _, err := openapi3.NewLoader().LoadFromFile("../../../../node/admin/openapi.yaml"); err != nil {
-		t.Errorf("the document of the admin API: %v", err)
+}
+
+func TestDocumentOfTheAdminAPIIsValid(t *testing.T) {
+	document, err := openapi3.NewLoader().LoadFromFile("../../../../node/admin/openapi.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := document.Validate(t.Context(), openapi3.EnableMultiError()); err != nil {
+		t.Error(err)
 	}
 }
 
