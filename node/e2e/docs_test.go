@@ -24,6 +24,7 @@ func TestDocs(t *testing.T) {
 	t.Run("reference", checkReference)
 	t.Run("links", checkLinks)
 	t.Run("names", checkNamesInDocs)
+	t.Run("excerpts", checkExcerpts)
 	t.Run("tutorial", runTutorial)
 	t.Run("examples", func(t *testing.T) { runPage(t, "examples.md") })
 	t.Run("coordination", func(t *testing.T) { runPage(t, "coordination.md") })
@@ -101,6 +102,22 @@ func runPage(t *testing.T, page string) {
 	for _, text := range want {
 		if !strings.Contains(out, strings.TrimSpace(text)) {
 			t.Errorf("the commands didn't print:\n%s", text)
+		}
+	}
+}
+
+// checkExcerpts checks that each block of building-blocks.md is part of the example that it names.
+func checkExcerpts(t *testing.T) {
+	root := repositoryRoot(t)
+	blocks := blocksOf(t, filepath.Join(root, "docs", "building-blocks.md"))
+	if len(blocks) == 0 {
+		t.Fatal("building-blocks.md has no examples")
+	}
+	for _, b := range blocks {
+		if !strings.HasSuffix(b.saveAs, "example_test.go") {
+			t.Errorf("building-blocks.md:%d: add the path of its example_test.go after the language", b.line)
+		} else if !strings.Contains(textOf(t, filepath.Join(root, b.saveAs)), b.text) {
+			t.Errorf("building-blocks.md:%d differs from %s: copy it from there", b.line, b.saveAs)
 		}
 	}
 }
