@@ -18,15 +18,27 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// TestUpgrade replaces the processes of the last release one by one with those of this version, as
+// TestUpgrade replaces the processes of a release one by one with those of this version, as
 // docs/upgrades.md tells operators. Before the last one it takes a node back, which is possible
-// until then. Callers write all the time: no request may fail, be lost or take effect twice.
+// until then. If the release can split partitions, one splits at each step. Callers write all the
+// time: no request may fail, be lost or take effect twice.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
+	for _, r := range releases {
+		if r.level >= metadata.LevelKinds { // earlier ones can't be upgraded node by node
+			t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
+		}
+	}
+}
+
+func upgradeFrom(t *testing.T, last release) {
+	t.Parallel()
 	c := newAppCluster(t, 3)
-	last := releases[len(releases)-1]
 	previous, next := last.build(t), c.programs
 	c.programs = previous
+	if last.level >= metadata.LevelSplits {
+		c.flags = []string{"-partitions", "3"}
+	}
 	c.start(c.members...)
 	c.wait(c.members[0], 3)
 	if got := c.featureLevel(c.members[0]); got != last.level {
@@ -39,6 +51,9 @@ func TestUpgrade(t *testing.T) {
 
 	restart := func(m *member, with programs, level uint64) {
 		t.Helper()
+		if last.level >= metadata.LevelSplits {
+			c.command(m, "kinds", "split", "counter", "--to", strconv.Itoa(3+len(batches)))
+		}
 		c.stop(m)
 		load.served() // so that the node has to catch up
 		c.programs = with
