@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/child"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/run"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -21,8 +22,12 @@ import (
 //
 // The program has all commands of rivven-node. "dev" runs the app on three nodes in one process,
 // without a configuration or certificates to create. "run" runs it on one node in production.
+// "lock" starts the program a second time to supervise its command. That process may initialize some
+// of the app's packages, but never calls main.
 func MainWith(app App) {
-	os.Exit(app.Run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
+	code, interrupt := app.execute(context.Background(), os.Args[1:], os.Stdout, os.Stderr)
+	child.ExitBy(interrupt)
+	os.Exit(code)
 }
 
 // App is what a program adds to a node. All fields are optional.

@@ -46,7 +46,19 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // [MainWith]. SIGINT, SIGTERM or the end of ctx stops the commands run and dev after they have
 // drained; another signal a second later ends the process at once.
 func (a App) Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	code, _ := a.execute(ctx, args, stdout, stderr)
+	return code
+}
+
+// execute also returns the signal that has cut the command short, or nil.
+func (a App) execute(ctx context.Context, args []string, stdout, stderr io.Writer) (int, os.Signal) {
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	ctx, stopContext := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	stop := func() {
+		stopContext()
+		signal.Stop(interrupts)
+	}
 	defer stop()
 	// A second signal ends the process at once. Within the first second it is ignored: some tools send the same signal twice.
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })()
@@ -62,12 +74,17 @@ func (a App) Run(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	}
 	var exit *command.ExitError
 	if errors.As(err, &exit) {
-		return exit.Code
+		return exit.Code, exit.Signal
 	}
-	if err != nil {
-		i.report(err)
+	if err == nil {
+		return ExitOK, nil
 	}
-	return exitCode(err)
+	i.report(err)
+	stop() // A signal that has ended the context is now in the channel.
+	if len(interrupts) > 0 && c.Name() != "run" && c.Name() != "dev" { // Ctrl-C is the usual way to stop these two.
+		return exitCode(err), os.Interrupt
+	}
+	return exitCode(err), nil
 }
 
 // invocation is one run of the program.
@@ -107,7 +124,8 @@ func (a *invocation) trackRun(c *cobra.Command) {
 
 const exitCodesHelp = `Exit codes: 0 success, 1 failure, 2 wrong usage or configuration, 3 not found, 4 conflict (it exists, a
 condition is false, or a lock is held), 5 unavailable (no node, leader or quorum answers), 6 the outcome of a write is unknown,
-7 the token is missing, wrong or not sufficient. "status" has further codes, one for each cause, and "lock" passes on that of its command.`
+7 the token is missing, wrong or not sufficient. "status" has further codes, one for each cause, and "lock" passes on that of its command.
+A command that Ctrl-C cuts short dies of SIGINT, so that a calling script stops too.`
 
 func (a *invocation) report(err error) {
 	if a.Output != command.FormatJSON {
@@ -135,8 +153,6 @@ func exitCode(err error) int {
 	var config *config.Error
 	var failure *client.Error
 	switch {
-	case err == nil:
-		return ExitOK
 	case errors.As(err, &usage), errors.As(err, &config):
 		return ExitUsage
 	case !errors.As(err, &failure):

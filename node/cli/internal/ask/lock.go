@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,8 +20,12 @@ import (
 
 const (
 	exitLockLost = 125
-	// graceParts divides the time to live into the time that a command has to exit.
+	// graceParts divides the time to live into the time that a job has to exit when the lock is lost.
 	graceParts = 5
+	// defaultGrace is the time that processes have to exit after the command has.
+	defaultGrace = 10 * time.Second
+	// minRenewalCheck is the shortest pause between two looks at the lease's remaining time.
+	minRenewalCheck = 10 * time.Millisecond
 	// signalDelay is the longest that a signal takes to arrive after it has ended the context.
 	signalDelay = 200 * time.Millisecond
 )
@@ -29,23 +34,34 @@ const lockHelp = `Wait for a lock, run a command, and release the lock when the 
 lock is granted in the order of the requests. The command gets the variables
 RIVVEN_LOCK_NAME, RIVVEN_LOCK_TOKEN and RIVVEN_LOCK_LEASE. Signals are passed on.
 
-If the lease can't be renewed, the command's process group gets SIGTERM a fifth
-of --ttl before the lease may expire, and SIGKILL when it may. After a revocation
-it gets the same two signals. It is also killed if this program is, and so is what
-the command leaves behind. On Windows its processes are killed without a warning.
+The lock covers the whole job: the command and all processes that descend from it,
+also those in other process groups or sessions. What the command leaves behind is
+asked to exit, and killed after --grace. The lock is held until the last process
+has exited. If this program is killed, so is the job.
+
+If the lease can't be renewed, the job gets SIGTERM a fifth of --ttl before the
+lease may expire, and SIGKILL when it may. After a revocation it gets the same two
+signals. Ctrl-Z suspends the renewals too, so continue within half of --ttl.
+
+Only Linux and Windows can track all descendants. On other systems, such as macOS
+and FreeBSD, a process can escape if its parent exits within a second of starting
+it. Windows kills processes without a warning. No system stops the processes of
+another user, as under sudo, or those that a service such as Docker starts.
 
 A paused or suspended machine stops nothing in time, so what the command writes to
 must refuse old tokens.
 
 The exit code is that of the command, or 128 plus the signal that ended it. It is
 4 if the lock was not granted, 125 if it was lost, 126 if the command can't be run,
-and 127 if it doesn't exist.`
+and 127 if it doesn't exist. If Ctrl-C, SIGTERM or SIGHUP ends the command, this
+program dies of the same signal, so that a calling script stops.`
 
 // lockCommand is the command "lock" with its flags.
 type lockCommand struct {
 	program
 	connection command.Connection
 	ttl, wait  time.Duration
+	grace      time.Duration
 	limit      int
 	value      string
 	try        bool
@@ -81,6 +97,7 @@ func (a program) lock() *cobra.Command {
 	l.connection.Flags(c)
 	c.Flags().DurationVar(&l.ttl, "ttl", defaultTTL, ttlHelp+"; the lock of\na machine that fails is free after this time")
 	c.Flags().DurationVar(&l.wait, "wait", 0, "give up after this time (default: never)")
+	c.Flags().DurationVar(&l.grace, "grace", defaultGrace, "how long other processes of the job may run after the command has exited")
 	c.Flags().BoolVar(&l.try, "try", false, "give up if the lock is held; with --limit or --value, use --wait")
 	c.Flags().IntVar(&l.limit, "limit", 1, "make it a semaphore with so many holders")
 	c.Flags().StringVar(&l.value, "value", "", "make it an election: \"locks leader\" shows this value")
@@ -109,24 +126,34 @@ func (l *lockCommand) run(ctx context.Context, c *coord.Client, name string, cmd
 		lock, err = l.acquire(waiting, lease, name)
 	}
 	if s := interrupted(); s != nil {
-		return &command.ExitError{Code: child.SignalCode(s)}
+		return &command.ExitError{Code: child.SignalCode(s), Signal: s}
 	}
 	if err != nil {
 		return err
 	}
 
 	cmd.Env = append(os.Environ(), "RIVVEN_LOCK_NAME="+name, fmt.Sprint("RIVVEN_LOCK_TOKEN=", lock.Token()), fmt.Sprint("RIVVEN_LOCK_LEASE=", lease.ID()))
-	process, err := child.Start(cmd)
+	job, err := child.Start(cmd, l.grace, l.deadline(lease))
 	if err != nil {
 		return l.fail(child.StartFailure(err), err)
 	}
-	if lost := l.supervise(ctx, process, lease, signals); lost != nil {
+	received := l.supervise(ctx, job, lease, signals)
+	result := job.Wait()
+	if lost := cmp.Or(result.Err, context.Cause(lease.Context())); lost != nil || result.Expired {
+		lost = cmp.Or(lost, fmt.Errorf("no keep-alive of lease %d was confirmed for %v", lease.ID(), l.ttl-l.ttl/graceParts))
 		return l.fail(exitLockLost, fmt.Errorf("lock %s was lost while the command ran: %w", name, lost))
 	}
-	if code := process.ExitCode(); code != 0 {
-		return &command.ExitError{Code: code}
+	if result.Code == 0 {
+		return nil
 	}
-	return nil
+	if result.Code == child.SignalCode(os.Interrupt) && received[result.Code] == nil {
+		select { // Ctrl-C may end the job before this process notices it.
+		case s := <-signals:
+			received[child.SignalCode(s)] = s
+		case <-time.After(signalDelay):
+		}
+	}
+	return &command.ExitError{Code: result.Code, Signal: received[result.Code]}
 }
 
 // untilSignal returns a context that a signal ends. The function ends it too, and returns that
@@ -182,40 +209,42 @@ func (l *lockCommand) acquire(ctx context.Context, lease *coord.Lease, name stri
 	return nil, err
 }
 
-// supervise returns when the command has exited. Its error is why the lock was lost.
-func (l *lockCommand) supervise(ctx context.Context, process *child.Process, lease *coord.Lease, signals <-chan os.Signal) error {
-	grace := l.ttl / graceParts
-	stopped, signalled := ctx.Done(), false
+// deadline returns when the job must end unless the lease is renewed.
+func (l *lockCommand) deadline(lease *coord.Lease) child.Deadline {
+	now, grace := time.Now(), l.ttl/graceParts
+	remaining := lease.Remaining()
+	if lease.Context().Err() != nil {
+		remaining = min(remaining, grace)
+	}
+	return child.Deadline{Terminate: now.Add(remaining - grace), Kill: now.Add(remaining)}
+}
+
+// supervise passes signals and renewals on to the job until it has ended. It returns these signals,
+// by the exit code that each would cause.
+func (l *lockCommand) supervise(ctx context.Context, job *child.Job, lease *coord.Lease, signals <-chan os.Signal) map[int]os.Signal {
+	received := map[int]os.Signal{}
+	stopped, ended := ctx.Done(), lease.Context().Done()
 	var terminate <-chan time.Time
-	for lease.Context().Err() == nil && lease.Remaining() > grace {
+	for {
+		deadline := l.deadline(lease)
+		job.SetDeadline(deadline)
 		select {
-		case <-process.Done():
-			return context.Cause(lease.Context())
-		case <-lease.Context().Done():
-		case <-time.After(lease.Remaining() - grace):
+		case <-job.Done():
+			return received
+		case <-ended:
+			ended = nil
+		case <-time.After(max(time.Until(deadline.Terminate)/2, minRenewalCheck)):
 		case s := <-signals:
-			signalled = true
-			process.Signal(s)
+			received[child.SignalCode(s)] = s
+			job.Signal(s)
 		case <-stopped: // usually by a signal, which the command must get only once
 			stopped, terminate = nil, time.After(signalDelay)
 		case <-terminate:
-			if !signalled {
-				process.Terminate()
+			if len(received) == 0 {
+				job.Terminate()
 			}
 		}
 	}
-	lost := context.Cause(lease.Context())
-	if lost == nil {
-		lost = fmt.Errorf("no keep-alive of lease %d was confirmed for %v", lease.ID(), l.ttl-grace)
-	}
-	process.Terminate()
-	select {
-	case <-process.Done():
-	case <-time.After(min(grace, lease.Remaining())):
-		process.Kill()
-		<-process.Done()
-	}
-	return lost
 }
 
 // release ends the lease, and with it the lock or the place in its queue.

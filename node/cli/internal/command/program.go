@@ -56,7 +56,11 @@ func (e *UsageError) Unwrap() error { return e.cause }
 func Usage(format string, args ...any) error { return &UsageError{fmt.Errorf(format, args...)} }
 
 // ExitError ends the program with a code of its own, without a message: the command has printed everything.
-type ExitError struct{ Code int }
+type ExitError struct {
+	Code int
+	// Signal is set if a signal has ended the command. The process then dies of it, if it can.
+	Signal os.Signal
+}
 
 func (e *ExitError) Error() string { return fmt.Sprintf("exit code %d", e.Code) }
 

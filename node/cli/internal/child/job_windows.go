@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"sync"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
@@ -15,38 +16,47 @@ import (
 // Signals returns the signals that must not end this process before the command.
 func Signals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
 
-// group is a job. Windows kills its processes when its handle is closed, also by the end of this
-// process.
-type group struct {
-	mu  sync.Mutex
-	job windows.Handle // 0 after close
+// ExitBy does nothing, because a process on Windows can't end by a signal.
+func ExitBy(os.Signal) {}
+
+// control is a job object. Windows kills its processes when its handle is closed, also by the end of
+// this process.
+type control struct {
+	cmd *exec.Cmd
+
+	mu       sync.Mutex
+	job      windows.Handle // 0 after close
+	deadline *time.Timer
+	expired  bool
 }
 
-// startGroup starts the command suspended, so that it starts no process before it is in the job.
-func startGroup(cmd *exec.Cmd) (*group, error) {
+// start starts the command suspended, so that it starts no process before it is in the job.
+func start(cmd *exec.Cmd, _ time.Duration, deadline Deadline) (*control, error) {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
 		return nil, fmt.Errorf("create a job: %w", err)
 	}
-	g := &group{job: job}
+	c := &control{cmd: cmd, job: job}
+	cmd.WaitDelay = outputDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED}
 	if err := cmd.Start(); err != nil {
-		g.close()
+		c.close()
 		return nil, err
 	}
-	if err := g.adopt(uint32(cmd.Process.Pid)); err != nil {
+	if err := c.adopt(uint32(cmd.Process.Pid)); err != nil {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it reports the kill
-		g.close()
+		c.close()
 		return nil, fmt.Errorf("put the command into a job: %w", err)
 	}
-	return g, nil
+	c.deadline = time.AfterFunc(time.Until(deadline.Terminate), c.expire)
+	return c, nil
 }
 
-func (g *group) adopt(id uint32) error {
+func (c *control) adopt(id uint32) error {
 	var limits windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION
 	limits.BasicLimitInformation.LimitFlags = windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE
-	if _, err := windows.SetInformationJobObject(g.job, windows.JobObjectExtendedLimitInformation,
+	if _, err := windows.SetInformationJobObject(c.job, windows.JobObjectExtendedLimitInformation,
 		uintptr(unsafe.Pointer(&limits)), uint32(unsafe.Sizeof(limits))); err != nil {
 		return err
 	}
@@ -54,7 +64,7 @@ func (g *group) adopt(id uint32) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(windows.AssignProcessToJobObject(g.job, process), windows.CloseHandle(process)); err != nil {
+	if err := errors.Join(windows.AssignProcessToJobObject(c.job, process), windows.CloseHandle(process)); err != nil {
 		return err
 	}
 	return resume(id)
@@ -85,24 +95,38 @@ func resume(process uint32) error {
 }
 
 // signal does nothing, because the console sends its events to the command too.
-func (g *group) signal(os.Signal) {}
+func (c *control) signal(os.Signal) {}
 
-func (g *group) terminate() { g.kill() }
+func (c *control) setDeadline(d Deadline) { c.deadline.Reset(time.Until(d.Terminate)) }
 
-func (g *group) kill() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.job != 0 {
-		_ = windows.TerminateJobObject(g.job, 1) // all may have exited
+func (c *control) expire() {
+	c.mu.Lock()
+	c.expired = true
+	c.mu.Unlock()
+	c.terminate()
+}
+
+func (c *control) terminate() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.job != 0 {
+		_ = windows.TerminateJobObject(c.job, 1) // all may have exited
 	}
 }
 
-func (g *group) close() {
-	g.kill()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	_ = windows.CloseHandle(g.job) // it is valid
-	g.job = 0
+func (c *control) close() {
+	c.terminate()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_ = windows.CloseHandle(c.job) // it is valid
+	c.job = 0
 }
 
-func exitCode(state *os.ProcessState) int { return state.ExitCode() }
+func (c *control) wait() Result {
+	_ = c.cmd.Wait() // the state has the result
+	c.deadline.Stop()
+	c.close()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Result{Code: c.cmd.ProcessState.ExitCode(), Expired: c.expired}
+}
