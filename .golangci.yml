@@ -120,6 +120,7 @@ linters:
           files: ["**/raftactor/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/lowered$
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
@@ -314,6 +315,7 @@ linters:
           files: ["**/ringactor/router/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/lowered$
             - github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
@@ -86,7 +87,7 @@ func (s *snapshotter) replacesFile(index uint64) bool {
 func (s *snapshotter) checkpointIfDue(ctx actor.Context) {
 	u := s.budget.usage
 	due := s.budget.account.MustCheckpoint() || s.budget.account.NoRoom() ||
-		u.Changes >= checkpointChanges || s.bytes >= checkpointLogBytes+checkpointLogFactor*u.Unwritten
+		u.Changes >= s.changesLimit() || s.bytes >= checkpointLogBytes+checkpointLogFactor*u.Unwritten
 	switch {
 	case !due || s.taking || s.settling || s.writes.movesSnapshot():
 	case s.applied <= s.snapshotIndex() && !s.replacesFile(s.applied): // the log is being replayed
@@ -95,6 +96,10 @@ func (s *snapshotter) checkpointIfDue(ctx actor.Context) {
 	default:
 		s.take(ctx)
 	}
+}
+
+func (s *snapshotter) changesLimit() int {
+	return s.low.Int(lowered.CheckpointChanges, checkpointChanges)
 }
 
 // checkpointFrees reports whether so much was deleted that the file should shrink.
@@ -129,7 +134,7 @@ func (s *snapshotter) holdsEntries() bool {
 	if s.budget.account.NoRoom() { // deletes must get through
 		factor = 8
 	}
-	return u.OnDisk && (s.budget.account.MustWait() || u.Changes >= factor*checkpointChanges) &&
+	return u.OnDisk && (s.budget.account.MustWait() || u.Changes >= factor*s.changesLimit()) &&
 		(s.applied > s.snapshotIndex() || s.taking || s.settling) && s.writes.installing() == 0
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/raftactor/guard"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/meters"
@@ -36,6 +37,7 @@ const (
 type groupState struct {
 	cfg Config
 	env actors.Env
+	low *lowered.Limits
 	log *zap.Logger
 	// routine is the level for events that every replica has. The groups of a kind are too many to log them as information.
 	routine zapcore.Level

@@ -22,10 +22,8 @@ import (
 // the events.
 func TestBank(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) }
 
-// varyBank has short worlds with few nodes and frequent faults, so that a seed is cheap.
-func varyBank(r *rand.Rand, s *testkit.Scenario) {
-	varySums(r, s)
-	varyTiming(r, &s.Chaos)
+// shorten gives a world few nodes, a short time and slow timers, so that a seed is cheap.
+func shorten(r *rand.Rand, s *testkit.Scenario) {
 	s.Nodes = []int{1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 4, 5}[r.IntN(12)]
 	s.For = time.Duration(7+r.IntN(5)) * time.Second
 	s.Disk.File = s.Disk.File && r.IntN(4) == 0
@@ -38,8 +36,14 @@ func varyBank(r *rand.Rand, s *testkit.Scenario) {
 		cfg.Raft.ElectionTimeoutMin, cfg.Raft.Heartbeat = election, election*2/5
 		cfg.Gossip.ProtocolPeriod = max(cfg.Gossip.ProtocolPeriod, 500*time.Millisecond)
 	}
+}
+
+func varyBank(r *rand.Rand, s *testkit.Scenario) {
+	varySums(r, s)
+	varyTiming(r, &s.Chaos)
+	shorten(r, s)
 	s.Workload = testkit.Workload{
-		Accounts: 1 + r.IntN(4), Rate: 1 + 3*r.Float64(),
+		Accounts: 1 + r.IntN(8), Rate: 4 + 8*r.Float64(),
 		Backups: time.Duration(r.IntN(3)) * 1500 * time.Millisecond, Restore: r.IntN(3) == 0,
 	}
 	if r.IntN(4) == 0 { // among all other faults, few transfers get far

@@ -396,6 +396,7 @@ func (w *World) Heal(core ...int) {
 	w.Record(Event{Kind: "heal"})
 	w.chaos.faultsOver, w.chaos.healedAt = true, w.Now()
 	w.chaos.correctClocks()
+	w.raiseLimits()
 	w.net.ClearFaults()
 	w.net.SetModel(NetModel{Latency: w.net.Model().Latency})
 	for _, n := range w.nodes {

@@ -20,7 +20,8 @@ func randomDurable(vary func(*rand.Rand, *testkit.Scenario)) testkit.Scenario {
 	return testkit.Scenario{
 		Vary: vary, Parallel: true,
 		Setup: func(w *testkit.World) {
-			w.Eventually("all replicas agree", 60*time.Second, testkit.SameIndexes)
+			// It comes after the workload's expectations, which stop the clients.
+			w.After(0, func() { w.Eventually("all replicas agree", 60*time.Second, testkit.SameIndexes) })
 		},
 	}
 }

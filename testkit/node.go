@@ -95,6 +95,7 @@ func (n *Node) start() {
 	w := n.world
 	n.generation = max(n.generation+1, world.Epoch.Add(w.Now()).UnixMilli())
 	system := n.host.Boot(actors.WithLogger(w.log.logger(n)))
+	system.Extensions.Register(w.load.Limits)
 	life := n.host.Life()
 	cfg := node.Config{
 		ID: n.NodeID(), NodeName: "n" + strconv.Itoa(n.ID()), Bind: n.Address(), Advertise: n.Address(), DataDir: "disk",

@@ -21,7 +21,8 @@ import (
 type savedPlan struct {
 	Test      string  `json:"test"`
 	Seed      uint64  `json:"seed"`
-	Vary      uint64  `json:"vary,omitempty"` // see -testkit.vary
+	Vary      uint64  `json:"vary,omitempty"`       // see -testkit.vary
+	LowLimits bool    `json:"low_limits,omitempty"` // the seed has drawn the limits that have no setting
 	Invariant string  `json:"invariant"`
 	Message   string  `json:"message"`
 	Faults    []Fault `json:"faults"`
@@ -66,7 +67,7 @@ func reportFailure(t *testing.T, s Scenario, r result) {
 	if *shrinkFlag && len(faults) > 0 && r.failure.Invariant != world.Blocked { // each try may take seconds
 		faults = shrink(t, s, r)
 	}
-	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, Invariant: r.failure.Invariant, Message: r.failure.Message, Faults: faults}, r.log)
+	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Invariant: r.failure.Invariant, Message: r.failure.Message, Faults: faults}, r.log)
 	t.Fatalf("seed %d: %s\nfaults: %d, cut down to %d, saved as %s with a .log of the whole run\nreproduce: %s",
 		r.seed, r.report, len(r.injected), len(faults), path, reproduce(t.Name(), r))
 }
@@ -212,7 +213,8 @@ func replay(t *testing.T, s Scenario, files ...string) {
 		plans = append(plans, readPlan(t, file))
 	}
 	run := func(i int) result {
-		return runSeed(t, plans[i].Seed, s, runOptions{faults: append([]Fault{}, plans[i].Faults...), vary: plans[i].Vary})
+		p := plans[i]
+		return runSeed(t, p.Seed, s, runOptions{faults: append([]Fault{}, p.Faults...), vary: p.Vary, usualLimits: !p.LowLimits})
 	}
 	for r := range inOrder(t, s.workers(), len(plans), func() bool { return true }, run) {
 		if r.failure != nil {

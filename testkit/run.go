@@ -36,6 +36,7 @@ const defaultSeeds = 3
 type result struct {
 	seed      uint64
 	vary      uint64
+	lowLimits bool
 	hash      uint64
 	again     uint64 // the hash of the second run, if there was one
 	steps     uint64
@@ -178,9 +179,10 @@ func sortedKeys[V any](m map[string]V) []string {
 
 // runOptions change one run of a seed.
 type runOptions struct {
-	faults []Fault // instead of the plan's own, unless nil
-	vary   uint64  // from which the scenario is varied; 0: from the seed
-	marks  *[]world.Mark
+	faults      []Fault // instead of the plan's own, unless nil
+	vary        uint64  // from which the scenario is varied; 0: from the seed
+	marks       *[]world.Mark
+	usualLimits bool // see savedPlan.LowLimits
 }
 
 // tuneGC makes collections rarer: a world allocates much and keeps little. A heap that is much larger than that doesn't fit the processor's caches.
@@ -195,6 +197,7 @@ func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
 	if s.Vary != nil {
 		s.Vary(world.SeededRand(cmp.Or(o.vary, seed), "vary"), &s)
 	}
+	s.lowLimits = s.lowLimits && !o.usualLimits
 	if o.faults != nil {
 		s.Chaos = Plan{Fixed: o.faults}
 	}
@@ -217,7 +220,7 @@ func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
 			n.disk.Close()
 		}
 		r = w.result()
-		r.vary = o.vary
+		r.vary, r.lowLimits = o.vary, s.lowLimits
 	})
 	return r
 }

@@ -15,6 +15,8 @@ func TestSplits(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) }
 func varySplits(r *rand.Rand, s *testkit.Scenario) {
 	if r.IntN(3) == 0 {
 		varyCalls(r, s)
+		shorten(r, s)
+		s.Workload.Callers, s.Workload.Rate = 4*s.Workload.Callers, 15+30*r.Float64()
 	} else {
 		varyBank(r, s)
 	}

@@ -127,6 +127,7 @@ func VaryCluster(r *rand.Rand, s *Scenario) {
 		s.Chaos.Wipe = 0
 	}
 	s.Disk.Cache = oneOf[uint64](r, 0, 2<<10, 8<<10, 32<<10)
+	s.lowLimits = true
 }
 
 func varyConfig(r *rand.Rand, before func(int, *node.Config)) func(int, *node.Config) {

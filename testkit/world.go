@@ -88,6 +88,8 @@ type Scenario struct {
 	// same results. The scenario's functions must then share no variables between seeds: make those
 	// in Vary or Setup. It has no effect with Bubble.
 	Parallel bool
+
+	lowLimits bool // the seed may also lower limits that have no setting
 }
 
 func (s *Scenario) setDefaults() {
@@ -133,6 +135,7 @@ func newWorld(t testing.TB, s Scenario, c world.Config) *World {
 	c.TurnTime = s.Turns.time(world.SeededRand(c.Seed, "turns"))
 	w.World = world.New(c)
 	w.load = w.newLoad()
+	w.lowerLimits()
 	if s.Workload.Callers > 0 {
 		w.calls = load.NewCalls(&w.load, max(s.Workload.Keys, 1))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 )
 
 // repliesBytes bounds the answers in one message, unless a single one is larger.
@@ -60,7 +61,7 @@ func (s *server) sendReplies(ctx actor.Context, to *router, replies []*Reply) {
 	for len(replies) > 0 {
 		n := 1
 		for size := replies[0].SizeVT(); n < len(replies); n++ {
-			if size += replies[n].SizeVT(); size > repliesBytes {
+			if size += replies[n].SizeVT(); size > s.around.low.Int(lowered.RepliesBytes, repliesBytes) {
 				break
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
@@ -111,7 +112,10 @@ func (b *batch) trace() actors.TraceContext {
 	return ""
 }
 
-func (b *batch) full() bool { return b.size >= batchBytes || len(b.requests) >= batchRequests }
+func (b *batch) full() bool {
+	low := b.around.low
+	return b.size >= low.Int(lowered.EntryBytes, batchBytes) || len(b.requests) >= low.Int(lowered.EntryRequests, batchRequests)
+}
 
 // changes reports whether the entry has an effect. Otherwise all requests were reads.
 func (b *batch) changes() bool {

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
@@ -81,7 +82,7 @@ func (b *batch) exportItems(record *effects.KeyRecord, size int, from *effects.B
 			shown := showItem(view, name, value)
 			exactly(shown.Value)
 			grown := size + heading + max(shown.SizeVT(), len(name)+len(value)) + itemRecordBytes
-			if size > 0 && grown > maxExportRecord {
+			if size > 0 && grown > b.around.low.Int(lowered.ExportRecordBytes, maxExportRecord) {
 				return &effects.Bookmark{Key: record.GetKey(), After: &effects.Ref{}, Collection: c.GetName(), Item: []byte(after)}
 			}
 			if len(view.Items) == 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -33,6 +34,7 @@ type surroundings struct {
 	origin   uint64 // see effects.Epoch
 	cluster  *effects.Cluster
 	runner   runner
+	low      *lowered.Limits
 }
 
 // runner is the one who evaluates batches.
@@ -266,7 +268,7 @@ func (b *batch) dropOldEvents() {
 		keep -= keep / 8 // or each event would be followed by an entry that drops one
 	}
 	for e := range b.effects.Events("", 0) {
-		if count == eventsDroppedPerEntry || bytes <= keep && b.nowMs()-e.GetElapsedMs() <= settings.EventTime.Milliseconds() {
+		if count == b.around.low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry) || bytes <= keep && b.nowMs()-e.GetElapsedMs() <= settings.EventTime.Milliseconds() {
 			break
 		}
 		bytes -= e.Memory()

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -34,7 +35,7 @@ func (b *batch) exportKeys(m *effects.ExportKeys) *effects.ExportPage {
 		return page
 	}
 	for key := range b.base.usedKeys(m.GetPrefix(), from.GetKey()) {
-		if len(page.Records) == maxPageKeys || size > shownPageBytes {
+		if len(page.Records) == b.around.low.Int(lowered.PageKeys, maxPageKeys) || size > shownPageBytes {
 			return page
 		}
 		if add(&effects.Bookmark{Key: key}); page.Next.After != nil {
@@ -64,7 +65,7 @@ func (b *batch) recordOf(from *effects.Bookmark) (record *effects.KeyRecord, nex
 			Message: exactly(b.showMessage(r.GetMessage())),
 		}
 		grown := size + max(added.SizeVT(), r.SizeVT()) + reminderRecordBytes
-		if size > 0 && grown > maxExportRecord {
+		if size > 0 && grown > b.around.low.Int(lowered.ExportRecordBytes, maxExportRecord) {
 			return record, &effects.Bookmark{Key: key, After: rest}
 		}
 		record.Reminders = append(record.Reminders, added)

@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -100,7 +101,9 @@ func (b *batch) receive(r *request, it *effects.Item) bool {
 
 func isFromKey(it *effects.Item) bool { return it.GetOtherKind() != "" }
 
-func (b *batch) hasRoom(place effects.Place) bool { return hasRoom(&b.effects, place) }
+func (b *batch) hasRoom(place effects.Place) bool {
+	return hasRoom(&b.effects, place) && (place != effects.Inbox || b.effects.Usage(place).Count < b.around.low.Int(lowered.Inbox, maxKept))
+}
 
 func hasRoom(state *effects.State, place effects.Place) bool {
 	u := state.Usage(place)

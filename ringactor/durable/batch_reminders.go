@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 )
 
 const (
@@ -147,7 +148,7 @@ func (b *batch) cancelReminders(key string) {
 	for _, id := range b.earlierReminders(key) {
 		b.remove(id)
 	}
-	if b.entry.Clock != nil && len(b.entry.Removed)-listed > maxListedCancels {
+	if b.entry.Clock != nil && len(b.entry.Removed)-listed > b.around.low.Int(lowered.ListedCancels, maxListedCancels) {
 		b.entry.Removed = b.entry.Removed[:listed]
 		b.entry.Cancelled = append(b.entry.Cancelled, key)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -51,7 +52,7 @@ func (b *batch) serve(r *request) *Reply {
 	case *effects.ReadEvents:
 		answer, reply.Failed = b.readEvents(r, m)
 	case *effects.ReadKeys:
-		answer = b.base.readKeys(m)
+		answer = b.base.readKeys(m, b.around.low.Int(lowered.PageKeys, maxPageKeys))
 	default:
 		return b.inspect(reply, request)
 	}
@@ -83,7 +84,7 @@ func (b *batch) readEvents(r *request, m *effects.ReadEvents) (*effects.EventPag
 	return page, nil
 }
 
-func (s State) readKeys(m *effects.ReadKeys) *effects.KeyPage {
+func (s State) readKeys(m *effects.ReadKeys, most int) *effects.KeyPage {
 	first := string(m.GetPrefix())
 	if bytes.Compare(m.GetAfter(), m.GetPrefix()) >= 0 {
 		first = string(m.GetAfter()) + "\x00"
@@ -96,7 +97,7 @@ func (s State) readKeys(m *effects.ReadKeys) *effects.KeyPage {
 		if !s.share.Owns(key) {
 			continue
 		}
-		if len(page.Keys) == maxPageKeys || size > min(int(m.GetBytes()), maxKeyPageBytes) {
+		if len(page.Keys) == most || size > min(int(m.GetBytes()), maxKeyPageBytes) {
 			page.More = true
 			break
 		}

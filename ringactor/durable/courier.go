@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -132,7 +133,7 @@ func (s *server) sendDelivery(ctx actor.Context, r *route) {
 	}
 	epoch, n, applied := r.queue[0].epoch, 0, s.cfg.Replica.effects()
 	delivery := &effects.Deliver{Kind: s.cfg.Group.Kind, Partition: s.cfg.Group.Partition, Epoch: applied.EpochByID(epoch), Confirmed: r.position}
-	for size := 0; n < min(len(r.queue), r.window) && size < deliveryBytes && r.queue[n].epoch == epoch; n++ {
+	for size := 0; n < min(len(r.queue), s.around.low.Int(lowered.DeliveryMessages, r.window)) && size < deliveryBytes && r.queue[n].epoch == epoch; n++ {
 		it := applied.Item(r.queue[n].number)
 		if it == nil {
 			return // another leader has removed it
@@ -214,7 +215,7 @@ func (s *server) untilRemoval() (time.Duration, bool) {
 
 // removeConfirmed removes the messages from the outbox that their receivers have committed.
 func (c *courier) removeConfirmed(b *batch) {
-	for left := confirmedPerEntry; len(c.confirmed) > 0 && left > 0; {
+	for left := b.around.low.Int(lowered.ConfirmedPerEntry, confirmedPerEntry); len(c.confirmed) > 0 && left > 0; {
 		r := c.confirmed[0]
 		n := min(len(r.done), left)
 		for _, it := range r.done[:n] {

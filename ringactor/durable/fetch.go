@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 )
 
@@ -44,7 +45,7 @@ func (s *State) isWarm(key string, id []byte) bool {
 
 // fetch starts children for the parked keys.
 func (s *server) fetch(ctx actor.Context) {
-	for f := &s.fetching; len(f.next) > 0 && f.running < fetchersMax; f.next = f.next[1:] {
+	for f := &s.fetching; len(f.next) > 0 && f.running < s.around.low.Int(lowered.Fetchers, fetchersMax); f.next = f.next[1:] {
 		k := f.next[0]
 		if !k.parked {
 			continue

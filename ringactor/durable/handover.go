@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
@@ -67,6 +68,7 @@ func (s *server) beginHandover(began *batch, group uint64) {
 	child := kind.NextChild(index)
 	s.split.handover = &handover{
 		child: effects.Share{Modulus: 2 * (child - index), Partition: child}, group: group, began: began, patience: closePatienceMin,
+		walk: walk{low: s.around.low},
 	}
 	s.metrics.splitAttempts.Add(1)
 }
@@ -88,7 +90,7 @@ func (s *server) passOn(e *Entry, after *State) {
 	if h == nil || !h.hasBegunToCopy() {
 		return
 	}
-	if h.push(changesOf(e, after, &h.child, h.walk.stage == walkEnded)); h.bytes > maxBacklogBytes {
+	if h.push(changesOf(e, after, &h.child, h.walk.stage == walkEnded)); h.bytes > s.around.low.Int(lowered.MaxBacklogBytes, maxBacklogBytes) {
 		s.abandonHandover("the new partition doesn't keep up")
 	}
 }
@@ -102,10 +104,15 @@ func (s *server) abandonHandover(why string) {
 	s.log.Warn("a split has to begin again", zap.String("reason", why), zap.Duration("in", sp.pause))
 }
 
+// keepsUp reports whether the child lacks so little that more may be queued for it.
+func (s *server) keepsUp(h *handover) bool {
+	return h.bytes <= s.around.low.Int(lowered.BacklogBytes, backlogBytes)
+}
+
 // holdsBack reports whether requests must wait for the child.
 func (s *server) holdsBack(ctx actor.Context) bool {
 	h := s.split.handover
-	if h == nil || h.closesUntil == 0 && h.bytes <= backlogBytes {
+	if h == nil || h.closesUntil == 0 && s.keepsUp(h) {
 		return false
 	}
 	now, until := s.env.Boot(), h.closesUntil
@@ -157,17 +164,17 @@ func (s *server) makeFill(ctx actor.Context, h *handover) bool {
 		h.fill = fill
 		return true
 	}
-	if h.walk.stage < walkEnded && h.bytes <= backlogBytes {
+	if h.walk.stage < walkEnded && s.keepsUp(h) {
 		h.push(h.walk.copyStep(&s.head, &h.child))
 	}
-	if h.walk.stage == walkEnded && h.closesUntil == 0 && h.bytes <= backlogBytes {
+	if h.walk.stage == walkEnded && h.closesUntil == 0 && s.keepsUp(h) {
 		s.close(ctx, h)
 	}
 	if h.walk.stage == walkEnded && h.bytes == 0 && (h.mayClose || h.closesUntil != 0) {
 		return false
 	}
 	size := 0
-	for ; len(h.backlog) > 0 && size < fillBytes; h.backlog = h.backlog[1:] {
+	for ; len(h.backlog) > 0 && size < s.around.low.Int(lowered.FillBytes, fillBytes); h.backlog = h.backlog[1:] {
 		fill.Parts = append(fill.Parts, h.backlog[0])
 		size += len(h.backlog[0])
 		h.backlog[0] = nil
@@ -223,7 +230,7 @@ func (s *server) onFilled(h *handover, res any, sentAt time.Duration) {
 	default:
 		h.position, h.fill, h.pause = filled.GetPosition(), nil, 0
 		h.confirmedAt, h.mayClose = now, true
-		if h.walk.stage < walkEnded && h.bytes < fillBytes {
+		if h.walk.stage < walkEnded && h.bytes < s.around.low.Int(lowered.FillBytes, fillBytes) {
 			h.sendAt = s.afterRest(sentAt)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -66,7 +67,7 @@ func (s *server) expiredHolds() (ids []uint64) {
 			since = seenHold{h.GetRenewals(), now}
 		}
 		seen[h.GetId()] = since
-		if h.GetOrigin() != s.around.origin || now-since.at >= holdLifetime {
+		if h.GetOrigin() != s.around.origin || now-since.at >= s.around.low.Duration(lowered.HoldLifetime, holdLifetime) {
 			ids = append(ids, h.GetId())
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 )
 
 // sharedAnswerBytes is the size from which an entry has one copy of an answer for session and id.
@@ -65,7 +66,7 @@ func (b *batch) addID(r *request, reply *Reply) {
 		b.ids = map[keyID]*RequestID{}
 	}
 	b.ids[keyID{r.key, string(r.id)}] = id
-	if clock != nil && len(reply.GetMessage().GetValue()) >= sharedAnswerBytes {
+	if clock != nil && len(reply.GetMessage().GetValue()) >= b.around.low.Int(lowered.SharedAnswerBytes, sharedAnswerBytes) {
 		id = &RequestID{Key: id.Key, Id: id.Id, TimeMs: id.TimeMs, MessageType: id.MessageType, Reply: &Reply{Number: r.number}, AnsweredTo: r.router.node}
 	}
 	b.edits++

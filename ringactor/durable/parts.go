@@ -3,6 +3,7 @@ package durable
 import (
 	"iter"
 
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
@@ -185,18 +186,19 @@ type walk struct {
 	size      int // of the last step, in records
 	left      int // in this step
 	bytesLeft int
+	low       *lowered.Limits
 }
 
 // step calls visit for the stages until it is used up. Steps grow from one record, so that the
 // small states of simulations are interrupted like large ones.
 func (w *walk) step(visit func()) {
-	w.size = min(max(2*w.size, 1), stepRecords)
+	w.size = min(max(2*w.size, 1), w.low.Int(lowered.StepRecords, stepRecords))
 	w.left, w.bytesLeft = w.size, stepBytes
 	for w.stage < walkEnded {
 		if visit(); w.isUsedUp() {
 			return
 		}
-		*w = walk{stage: w.stage + 1, size: w.size, left: w.left, bytesLeft: w.bytesLeft}
+		*w = walk{stage: w.stage + 1, size: w.size, left: w.left, bytesLeft: w.bytesLeft, low: w.low}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 )
 
 // remindersAtOnce is how many reminders are delivered before the next ones are looked for.
@@ -46,8 +47,9 @@ func (s *server) queueReminders(ctx actor.Context) {
 	now := s.now()
 	s.clock.latest = max(s.clock.latest, now.wallMs)
 	var ready []*Reminder
+	atOnce := s.around.low.Int(lowered.RemindersAtOnce, remindersAtOnce)
 	for _, relative := range [...]bool{false, true} {
-		limit := len(ready) + remindersAtOnce
+		limit := len(ready) + atOnce
 		for r := range s.head.remindersByTime(relative) {
 			if now.until(r.GetId()) > 0 || len(ready) == limit {
 				break
@@ -58,7 +60,7 @@ func (s *server) queueReminders(ctx actor.Context) {
 	slices.SortFunc(ready, func(a, b *Reminder) int {
 		return cmp.Or(cmp.Compare(now.until(a.Id), now.until(b.Id)), cmp.Compare(a.Id.Number, b.Id.Number))
 	})
-	for _, r := range ready[:min(len(ready), remindersAtOnce)] {
+	for _, r := range ready[:min(len(ready), atOnce)] {
 		s.order++
 		s.reminders.queued++
 		s.enqueue(&request{key: r.GetKey(), message: r.GetMessage(), reminder: r.GetId(), order: s.order})

@@ -55,7 +55,7 @@ func (s *server) receive(ctx actor.Context, node uint64, m *Requests) {
 		if r != nil {
 			r.ended = true
 		}
-		r = &router{node: node, incarnation: m.GetIncarnation(), open: map[uint64]*request{}}
+		r = &router{node: node, incarnation: m.GetIncarnation(), open: map[uint64]*request{}, passives: passives{low: s.around.low}}
 		s.routers[node] = r
 	}
 	if r.incarnation > m.GetIncarnation() || m.GetStream() < r.stream {

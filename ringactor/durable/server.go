@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -134,6 +135,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.group = sys.NewLocalPID(actors.RaftName(s.name))
 		s.routers, s.searches = map[uint64]*router{}, map[uint64]*actor.PID{}
 		s.around = surroundings{settings: s.cfg.Settings.WithDefaults(), group: s.cfg.Group, cluster: cmp.Or(s.cfg.Replica.cluster.Load(), &effects.Cluster{}), runner: s}
+		s.around.low = lowered.Of(ctx.ActorSystem())
+		s.cfg.MaxOpen = s.around.low.Int(lowered.OpenRequests, s.cfg.MaxOpen)
 		s.around.origin = effects.Origin(s.around.cluster.ID, s.name)
 		s.attempts = attempts{open: map[uint64]*attempt{}, running: map[string]int{}}
 		s.retried = map[uint64]bool{}

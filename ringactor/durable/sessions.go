@@ -2,6 +2,7 @@ package durable
 
 import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 )
 
 // maxPassiveBytes bounds the answers in the passives of one router.
@@ -18,6 +19,7 @@ type passives struct {
 	last     map[string]uint64 // the number of the latest one, by key
 	order    []*passive        // oldest first
 	bytes    int
+	low      *lowered.Limits
 }
 
 type passive struct {
@@ -41,7 +43,7 @@ func (ps *passives) keep(key string, reply *Reply) *passive {
 	}
 	ps.void(p)
 	size := reply.SizeVT()
-	if ps.bytes+size > maxPassiveBytes && size > len(answerLost.Message) {
+	if ps.bytes+size > ps.low.Int(lowered.PassiveBytes, maxPassiveBytes) && size > len(answerLost.Message) {
 		reply = &Reply{Number: p.number, Failed: answerLost}
 		size = reply.SizeVT()
 	}

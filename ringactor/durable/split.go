@@ -276,7 +276,7 @@ func (b *batch) sweep(from sweep) sweep {
 		return sweep{}
 	}
 	if of := [...]uint64{uint64(share.GetModulus()), share.GetFilledBy(), share.GetAttempt()}; from.of != of {
-		from = sweep{of: of}
+		from = sweep{of: of, walk: walk{low: b.around.low}}
 	}
 	if len(b.entry.Parts) > 0 { // they are not in the base
 		return from

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -86,7 +87,7 @@ func (s *server) queueInbox(ctx actor.Context, nowMs int64) {
 			s.tendIn(ctx, time.Duration(wait)*time.Millisecond)
 			return
 		}
-		if len(s.retried) == retriesAtOnce {
+		if len(s.retried) == s.around.low.Int(lowered.RetriesAtOnce, retriesAtOnce) {
 			return
 		}
 		if !s.retried[number] {

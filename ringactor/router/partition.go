@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
@@ -132,12 +133,12 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 	var batch []*durable.Request
 	bytes := 0
 	now := p.r.env.Boot()
-	for ; p.next < len(p.open) && p.next < maxInFlight; p.next++ {
+	for ; p.next < len(p.open) && p.next < p.r.low.Int(lowered.RequestsInFlight, maxInFlight); p.next++ {
 		q := p.open[p.next]
 		if q.answered || q.deadline < now { // after a pause of the process, the timer may come later
 			continue
 		}
-		if bytes > 0 && bytes+q.bytes > maxBatchBytes || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
+		if bytes > 0 && bytes+q.bytes > p.r.low.Int(lowered.RequestsBytes, maxBatchBytes) || p.inFlightBytes > 0 && p.inFlightBytes+q.bytes > maxInFlightBytes {
 			break
 		}
 		timeoutMs := uint64(max(q.deadline-now, 0).Milliseconds()) + 1

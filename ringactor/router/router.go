@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
@@ -25,6 +26,7 @@ const unknownKindGrace = 5 * time.Second
 type router struct {
 	cfg     Config
 	env     actors.Env
+	low     *lowered.Limits
 	rand    *rand.Rand
 	metrics instruments
 	tracer  actors.Tracer
@@ -70,6 +72,7 @@ func (r *router) Receive(ctx actor.Context) {
 	case *actor.Started:
 		sys := actors.Of(ctx)
 		r.env, r.metrics, r.tracer = sys.Env(), newInstruments(sys.Metrics()), sys.Tracer()
+		r.low = lowered.Of(sys.ActorSystem)
 		r.rand = r.env.Rand("router")
 		ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameRemote), &actors.SubscribePeers{})
 	case *actor.Stopping, *actor.Restarting:

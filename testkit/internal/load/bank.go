@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 	"github.com/hupe1980/rivven-cluster/testkit/check"
@@ -30,6 +31,9 @@ const (
 	bankReminders   = "bank: reminders come as set"
 	bankEvents      = "bank: each event once and in order"
 	bankScan        = "bank: a scan has all keys"
+	bankExport      = "bank: an export has all keys"
+	bankReads       = "bank: a read is linearizable"
+	bankPunctual    = "bank: reminders are punctual"
 	bankSettles     = "bank: all transfers end"
 )
 
@@ -83,6 +87,8 @@ type habits struct {
 	refusals float64
 	failures float64
 	stuck    float64
+	// The share of the requests that only read.
+	inquiries float64
 	// Shares of the turns.
 	runs      float64
 	reminders float64
@@ -114,6 +120,7 @@ func NewBank(w *Cluster, accounts int) *Bank {
 		failures:    oneOf(r, 0, 0.05, 0.15),
 		runs:        oneOf(r, 0, 0.1, 0.3),
 		reminders:   oneOf(r, 0, 0.1, 0.3),
+		inquiries:   oneOf(r, 0.4, 0.6, 0.8),
 	}
 	for _, kind := range []string{checkingKind, savingsKind} {
 		b.addKind(kind, oneOf[uint32](r, 1, 1, 1, 2))
@@ -129,7 +136,9 @@ func NewBank(w *Cluster, accounts int) *Bank {
 		b.addKind(lateKind, 1)
 		b.accounts = append(b.accounts, &account{lateKind, "0"})
 	case 2, 3:
-		b.stuck = 0.02
+		if !w.lowers(lowered.Inbox) { // a full inbox holds up all senders
+			b.stuck = 0.02
+		}
 	}
 	return b
 }
@@ -154,6 +163,7 @@ func (b *Bank) Upgrade() bool {
 func (b *Bank) Start(perSecond float64) {
 	b.orderLater(perSecond)
 	b.startWatchers()
+	b.scanLater()
 	b.auditLater()
 	b.world.Eventually(bankSettles, 3*time.Minute, b.Settled())
 }
@@ -167,16 +177,29 @@ func (b *Bank) orderLater(perSecond float64) {
 	})
 }
 
+// orderBurst sends orders and inquiries at once. They share messages and entries, so a burst costs
+// little more to simulate than a single request.
 func (b *Bank) orderBurst() {
-	n, to := b.world.anyNode(b.rand), b.accounts[b.rand.IntN(b.customers)]
-	for range oneOf(b.rand, 1, 1, 1, 3) {
-		b.order(n, to)
+	n, to := b.world.anyNode(b.rand), b.anyCustomer()
+	for range oneOf(b.rand, 1, 2, 4, 8, 12) {
+		if b.chance(0.5) {
+			to = b.anyCustomer()
+		}
+		if b.chance(b.inquiries) {
+			b.inquire(n, to)
+		} else {
+			b.order(n, to)
+		}
 	}
 }
 
+func (b *Bank) anyCustomer() *account { return b.accounts[b.rand.IntN(b.customers)] }
+
+func (b *Bank) exportsInParts() bool { return b.world.lowers(lowered.ExportRecordBytes) }
+
 // order asks an account to begin some transfers.
 func (b *Bank) order(n Node, to *account) {
-	m := b.register(&transfer{sort: ordered, from: to, to: to, hops: 1 + b.rand.IntN(3)})
+	m := b.register(&transfer{sort: ordered, from: to, to: to, hops: oneOf(b.rand, 0, 0, 1, 1, 1, 2, 3)})
 	b.request(n, to.kind, to.key, m.payload(), KeyTimeout, func(res any, err error) {
 		_, err = partition.Reply[*wrapperspb.UInt64Value](res, err)
 		b.world.checkType(err)

@@ -20,6 +20,7 @@ const auditInterval = 500 * time.Millisecond
 
 // The names of places in stored items.
 const (
+	inbox       = "PLACE_INBOX"
 	activities  = "PLACE_ACTIVITIES"
 	deadLetters = "PLACE_DEAD_LETTERS"
 )
@@ -113,6 +114,16 @@ func (b *Bank) places(states partitionStates) map[*transfer][]item {
 		}
 	}
 	return places
+}
+
+// inboxed returns the number of messages in the inbox of a partition.
+func inboxed(state durable.State) (count int64) {
+	for it := range state.Effects().Items(0) {
+		if it.GetPlace().String() == inbox {
+			count++
+		}
+	}
+	return count
 }
 
 // audit checks that each transfer that has begun and not ended is in one place, that no other is in

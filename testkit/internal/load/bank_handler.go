@@ -18,6 +18,10 @@ const (
 	attemptTimeout = time.Second
 	// maxAttempts is the limit of the activity that has one.
 	maxAttempts = 2
+	// While so many are open, turns ask for no more. A backlog would cost time after the faults
+	// have ended, when there is little to find.
+	maxMessages   = 40
+	maxActivities = 4
 )
 
 // transferSort says how a transfer gets to its account.
@@ -59,6 +63,7 @@ type transfer struct {
 	name    string
 	delay   time.Duration
 	repeats bool
+	late    lateness
 }
 
 func (m *transfer) String() string {
@@ -117,6 +122,7 @@ type bankTurn struct {
 	published int // events of the account so far
 	cancels   string
 	asks      []*transfer
+	reminders []string // the names that are set after it, once it is committed
 }
 
 func (t *bankTurn) String() string {
@@ -157,6 +163,9 @@ func (b *Bank) addKind(name string, partitions uint32) {
 }
 
 func (b *Bank) handle(a *account, api *ringactor.Turn, state *wrapperspb.StringValue, received proto.Message) (proto.Message, error) {
+	if _, inquiry := received.(*wrapperspb.BoolValue); inquiry {
+		return wrapperspb.String(state.GetValue()), nil
+	}
 	failure, failed := received.(*ringactor.Failure)
 	m := b.transferOf(received)
 	if failed {
@@ -167,6 +176,9 @@ func (b *Bank) handle(a *account, api *ringactor.Turn, state *wrapperspb.StringV
 		return nil, ringactor.Unhandled(received)
 	}
 	b.checkArrival(a, api, m, failure)
+	if m.late.overtaken = 0; b.world.Now() < m.failUntil {
+		m.late.due = forever
+	}
 	switch {
 	case m.sort == ordered && b.over:
 		return nil, ringactor.Refuse(refusalReason, "the bank has closed")
@@ -247,8 +259,10 @@ func (b *Bank) act(t *bankTurn, api *ringactor.Turn) proto.Message {
 		api.Cancel(t.cancels)
 	}
 	if m.hops > 0 && !t.failure {
-		b.send(t, api)
-		if b.chance(b.runs) {
+		if b.hasRoomFor(maxMessages, sent, called) {
+			b.send(t, api)
+		}
+		if b.chance(b.runs) && b.hasRoomFor(maxActivities, started) {
 			b.run(t, api)
 		}
 		if b.chance(b.reminders) {
@@ -261,6 +275,14 @@ func (b *Bank) act(t *bankTurn, api *ringactor.Turn) proto.Message {
 		return answer.payload()
 	}
 	return wrapperspb.UInt64(uint64(t.number))
+}
+
+// hasRoomFor reports whether fewer transfers of some sorts are open than a limit.
+func (b *Bank) hasRoomFor(limit int, sorts ...transferSort) bool {
+	for _, sort := range sorts {
+		limit -= b.ledger.open[sort]
+	}
+	return limit > 0
 }
 
 // ask adds a transfer to a turn.
@@ -301,11 +323,15 @@ func (b *Bank) run(t *bankTurn, api *ringactor.Turn) {
 	api.Run(m.payload())
 }
 
-func (b *Bank) reminderName() string { return oneOf(b.rand, "interest", "fees") }
+// reminderNames are sorted.
+var reminderNames = []string{"fees", "interest"}
+
+func (b *Bank) reminderName() string { return oneOf(b.rand, reminderNames...) }
 
 func (b *Bank) remind(t *bankTurn, api *ringactor.Turn) {
 	m := b.ask(t, reminded, t.account)
 	m.name, m.delay = b.reminderName(), time.Duration(200+b.rand.IntN(1500))*time.Millisecond
+	m.late = dueAfter(t, m.delay)
 	switch b.rand.IntN(3) {
 	case 0:
 		api.Remind(m.name, m.delay, m.payload())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -32,6 +33,7 @@ type ledger struct {
 	committed map[*bankTurn]bool
 	last      map[*account]*bankTurn
 	fates     map[*transfer]fate
+	open      map[transferSort]int // how many have that fate
 	// queues has the messages between two accounts that come after the last one that took effect.
 	queues    map[[2]*account][]*transfer
 	reminders map[reminderName]*transfer
@@ -45,12 +47,21 @@ type reminderName struct {
 
 func newLedger() *ledger {
 	return &ledger{
-		committed: map[*bankTurn]bool{}, last: map[*account]*bankTurn{}, fates: map[*transfer]fate{},
+		committed: map[*bankTurn]bool{}, last: map[*account]*bankTurn{}, fates: map[*transfer]fate{}, open: map[transferSort]int{},
 		queues: map[[2]*account][]*transfer{}, reminders: map[reminderName]*transfer{}, repeats: map[*transfer]int{},
 	}
 }
 
 func (l *ledger) has(t *bankTurn) bool { return l.committed[t] }
+
+func (l *ledger) setFate(m *transfer, f fate) {
+	if l.fates[m] == open {
+		l.open[m.sort]--
+	}
+	if l.fates[m] = f; f == open {
+		l.open[m.sort]++
+	}
+}
 
 func (m *transfer) pair() [2]*account { return [2]*account{m.from, m.to} }
 
@@ -68,11 +79,11 @@ func (l *ledger) add(t *bankTurn) {
 		l.queues[m.pair()] = queue[slices.Index(queue, m)+1:]
 		fallthrough
 	default:
-		l.fates[m] = ended
+		l.setFate(m, ended)
 	}
 	l.cancel(t.account, t.cancels)
 	for _, m := range t.asks {
-		l.fates[m] = open
+		l.setFate(m, open)
 		if m.betweenKeys() {
 			l.queues[m.pair()] = append(l.queues[m.pair()], m)
 		} else if m.sort == reminded {
@@ -80,11 +91,12 @@ func (l *ledger) add(t *bankTurn) {
 			l.reminders[reminderName{t.account, m.name}] = m
 		}
 	}
+	t.reminders = slices.DeleteFunc(slices.Clone(reminderNames), func(name string) bool { return l.reminders[reminderName{t.account, name}] == nil })
 }
 
 func (l *ledger) cancel(a *account, name string) {
 	if m := l.reminders[reminderName{a, name}]; m != nil {
-		l.fates[m] = ended
+		l.setFate(m, ended)
 		delete(l.reminders, reminderName{a, name})
 	}
 }
@@ -94,9 +106,9 @@ func (l *ledger) note(it item) {
 	switch {
 	case l.fates[it.transfer] != open:
 	case it.place == deadLetters:
-		l.fates[it.transfer] = dead
+		l.setFate(it.transfer, dead)
 	case it.failure:
-		l.fates[it.transfer] = bounced
+		l.setFate(it.transfer, bounced)
 	}
 }
 
@@ -177,6 +189,9 @@ func (b *Bank) observe(p partitionID, e *durable.Entry) {
 		if stream := change.GetStream(); stream != nil && b.states[p].Effects().HoldCount() > 0 {
 			b.world.Fail(bankCut, "partition %v moves a stream under a hold: %v", p, stream)
 		}
+		if b.world.lowers(lowered.Inbox) && change.GetPut().GetPlace().String() == inbox && inboxed(b.states[p]) >= b.world.Limits[lowered.Inbox] {
+			b.reached("inbox full")
+		}
 		put := change.GetPut()
 		if put.GetWaits() {
 			b.reached("waits in the inbox")
@@ -206,7 +221,9 @@ func (b *Bank) observe(p partitionID, e *durable.Entry) {
 	for _, t := range turns {
 		b.checkTurn(t)
 		b.ledger.add(t)
-		t.cause.took = t
+		if t.cause.took = t; t.cause.repeats {
+			t.cause.late = dueAfter(t, t.cause.delay)
+		}
 		b.reached("turn for " + string(t.cause.sort))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -41,6 +42,8 @@ type Node interface {
 type Cluster struct {
 	*world.World
 	Nodes []Node
+	// Limits are those of all nodes that the seed has lowered; may be nil.
+	Limits *lowered.Limits
 	// Over is set once clients begin no more operations.
 	Over bool
 	// FaultsOver reports whether the faults are over, and HealedAt since when.
@@ -61,5 +64,7 @@ func (c *Cluster) checkType(err error) {
 		c.Fail(RightType, "%v", err)
 	}
 }
+
+func (c *Cluster) lowers(name lowered.Name) bool { return c.Limits != nil && c.Limits[name] != 0 }
 
 func (c *Cluster) anyNode(r *rand.Rand) Node { return c.Nodes[r.IntN(len(c.Nodes))] }

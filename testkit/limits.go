@@ -1,0 +1,66 @@
+package testkit
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
+)
+
+// lowValues are what a seed may choose for each limit that has no setting.
+var lowValues = [lowered.Count][]int64{
+	lowered.EntryRequests:         {1, 2, 5},
+	lowered.EntryBytes:            {200, 1 << 10},
+	lowered.OpenRequests:          {8, 32},
+	lowered.RepliesBytes:          {1, 100},
+	lowered.PassiveBytes:          {1, 300},
+	lowered.SharedAnswerBytes:     {1},
+	lowered.Fetchers:              {1},
+	lowered.RemindersAtOnce:       {1, 2},
+	lowered.ListedCancels:         {1},
+	lowered.Inbox:                 {1, 2, 6},
+	lowered.RetriesAtOnce:         {1},
+	lowered.DeliveryMessages:      {1, 3},
+	lowered.ConfirmedPerEntry:     {1, 3},
+	lowered.EventsDroppedPerEntry: {1, 4},
+	lowered.PageKeys:              {1, 2},
+	lowered.ExportRecordBytes:     {1},
+	lowered.HoldLifetime:          {int64(time.Millisecond), int64(20 * time.Millisecond), int64(300 * time.Millisecond)},
+	lowered.StepRecords:           {2, 8},
+	lowered.FillBytes:             {1, 500},
+	lowered.BacklogBytes:          {100, 1 << 10},
+	lowered.MaxBacklogBytes:       {2 << 10},
+	lowered.RequestsInFlight:      {1, 4},
+	lowered.RequestsBytes:         {1, 300},
+	lowered.CheckpointChanges:     {4, 30},
+}
+
+// drawLimits lowers none, a few or most of the limits, because one can keep a world from reaching
+// another.
+func drawLimits(r *rand.Rand) *lowered.Limits {
+	var l lowered.Limits
+	share := oneOf(r, 0, 0.15, 0.3, 0.6)
+	for name, values := range lowValues {
+		if value := oneOf(r, values...); r.Float64() < share {
+			l[name] = value
+		}
+	}
+	return &l
+}
+
+// lowerLimits draws the limits of a varied world with the kit's own durable kinds. An app's kinds
+// keep the limits that its author was promised.
+func (w *World) lowerLimits() {
+	s := &w.scenario
+	if s.lowLimits && len(s.Kinds) == 0 && s.KindsOf == nil {
+		w.load.Limits = drawLimits(w.SeededRand("limits"))
+	}
+}
+
+// raiseLimits gives their usual values back to the limits that act as faults: with them a backup
+// or a split may never succeed.
+func (w *World) raiseLimits() {
+	if l := w.load.Limits; l != nil {
+		l[lowered.HoldLifetime], l[lowered.MaxBacklogBytes] = 0, 0
+	}
+}
