@@ -15,6 +15,7 @@ import (
 
 // Five nodes are restored, and one of them is reset late. Then they are recovered.
 func TestNewClusterKeepsFiveVotersAndNamesAnOldNode(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	f := newFleet(t, 5)
 	for i := range 5 {
@@ -71,6 +72,7 @@ func TestNewClusterKeepsFiveVotersAndNamesAnOldNode(t *testing.T) {
 }
 
 func TestOnlyNodeIsNotDrained(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	f.ready(f.start(0))
 	server := f.nodes[0].AdminAddress()

@@ -15,6 +15,7 @@ import (
 )
 
 func TestOperatorsAndAppsSeeTheBudget(t *testing.T) {
+	t.Parallel()
 	f, kind := newFleet(t, 1), ringactor.Machine("table", metadata.New, ringactor.Replicas(1))
 	cfg := f.config(0)
 	cfg.Budget.StateMiB = 1

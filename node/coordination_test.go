@@ -14,6 +14,7 @@ import (
 
 // At its budget a node takes no new leases, but locks are still passed on and leases end.
 func TestLeasesAtTheBudget(t *testing.T) {
+	t.Parallel()
 	f, ctx := newFleet(t, 1), t.Context()
 	cfg := f.config(0)
 	cfg.Budget.StateMiB = 1
@@ -44,6 +45,7 @@ func TestLeasesAtTheBudget(t *testing.T) {
 }
 
 func TestContextOfALockEndsWithoutItsNode(t *testing.T) {
+	t.Parallel()
 	f, ctx := newFleet(t, 1), t.Context()
 	n := f.start(0)
 	f.ready(n)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestStatusNamesAFullDisk(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	f.mountSmallDisk(60 << 20)
 	n := f.start(0)

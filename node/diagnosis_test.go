@@ -76,6 +76,7 @@ func (c *wrongClock) Now() time.Time { return c.Env.Now().Add(time.Duration(c.of
 // A cluster gets one fault after the other, the least urgent first. The command status reports each with its exit code, and with a remedy
 // that works.
 func TestStatusNamesTheFaultsOfACluster(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	expiring, err := f.ca.IssueNode(1, time.Now(), 5*time.Minute, "127.0.0.1", "localhost")
 	if err != nil {
@@ -139,6 +140,7 @@ func TestStatusNamesTheFaultsOfACluster(t *testing.T) {
 
 // A node that can't join says why, and what to do.
 func TestStatusNamesWhyANodeCannotJoin(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 2)
 	waiting := f.start(0)
 	diagnosed(t, waiting, client.CauseNotJoined, fmt.Sprintf("cluster yet: 127.0.0.1:%d: ", f.ports[1]), "start that node")
@@ -187,6 +189,7 @@ func (d *hangingDisk) hang(hangs bool) {
 }
 
 func TestStatusNamesASlowDisk(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	disk := &hangingDisk{hangs: true}
 	n := f.start(0, node.WithStorage(func(cfg node.Config, env actors.Env) (node.Storage, error) {

@@ -23,6 +23,7 @@ import (
 
 // A key's state can have the documented size, together with an answer of the same size. A larger one is refused and changes nothing.
 func TestLargestStateOfAKey(t *testing.T) {
+	t.Parallel()
 	const documented = 1 << 20
 	blobs := ringactor.Durable("blob", func(_ *ringactor.Turn, blob *wrapperspb.BytesValue, message proto.Message) (proto.Message, error) {
 		size := int(message.(*wrapperspb.Int64Value).GetValue())
@@ -56,6 +57,7 @@ func brokenHandler(*ringactor.Turn, *wrapperspb.Int64Value, proto.Message) (prot
 
 // The log says where a handler has panicked. It has no line for the start of each replica, and one warning for all groups that the last node can't hand over.
 func TestLogOfAKind(t *testing.T) {
+	t.Parallel()
 	kind := ringactor.Durable("broken", brokenHandler, ringactor.Partitions(4))
 	out, f := &lockedBuffer{}, newFleet(t, 3)
 	for i := range f.nodes {
@@ -83,6 +85,7 @@ func TestLogOfAKind(t *testing.T) {
 }
 
 func TestKindNamesTheReplicasThatAreDown(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range f.nodes {
 		f.start(i, node.WithKinds(ringactor.Durable("broken", brokenHandler, ringactor.Partitions(1))))

@@ -19,6 +19,7 @@ import (
 )
 
 func TestTraceFollowsMessagesAndActivities(t *testing.T) {
+	t.Parallel()
 	recorder := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder), sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())))
 	steps := ringactor.Durable("step", func(t *ringactor.Turn, _ *wrapperspb.Int64Value, message proto.Message) (proto.Message, error) {

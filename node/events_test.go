@@ -13,6 +13,7 @@ import (
 
 // A client sees a node die and a new leader, and every change of a key, while the nodes that it is connected to stop one after the other.
 func TestEventsAndChangesOfARunningCluster(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {
 		f.start(i)

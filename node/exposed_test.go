@@ -96,6 +96,7 @@ func (c kindsClient) open(path, lastID string) func() eventFrame {
 }
 
 func TestHTTPEvents(t *testing.T) {
+	t.Parallel()
 	notes := newNotes("note", ringactor.Partitions(2))
 	brief := newNotes("brief", ringactor.Partitions(1), ringactor.EventRetention(time.Hour, 1<<20))
 	f, tokens := newFleet(t, 1), filepath.Join(t.TempDir(), "tokens")

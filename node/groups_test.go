@@ -36,6 +36,7 @@ func (f *fleet) addCounter(n *node.Node) *actor.PID {
 
 // An app's own group is added and removed while the node runs. A later group with the same name starts empty.
 func TestGroupsAreAddedAndRemovedAtRunTime(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	n := f.start(0)
 	f.ready(n)
@@ -76,6 +77,7 @@ func TestGroupsAreAddedAndRemovedAtRunTime(t *testing.T) {
 
 // A replica that still has a vote is not removed: not as leader, not as follower, and not after it was stopped.
 func TestGroupIsNotRemovedWhileItsReplicaVotes(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range f.nodes {
 		f.start(i)

@@ -46,6 +46,7 @@ func wantSum(t *testing.T, n *node.Node, k ringactor.Kind, key string, add, want
 
 // The only voter of an app's own group may be removed, but not that of a partition.
 func TestPartitionIsNotRemovedLikeAnOwnGroup(t *testing.T) {
+	t.Parallel()
 	kind := sumKind("sum", ringactor.Partitions(1))
 	n := newFleet(t, 1).start(0, node.WithKinds(kind))
 	wantSum(t, n, kind, "a", 1, 1)
@@ -58,6 +59,7 @@ func TestPartitionIsNotRemovedLikeAnOwnGroup(t *testing.T) {
 }
 
 func TestLaterOptionsOfAKindLeaveItsKeysAndIDs(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	for _, kind := range []ringactor.Kind{
 		sumKind("sum", ringactor.Partitions(2)),
@@ -84,6 +86,7 @@ func TestLaterOptionsOfAKindLeaveItsKeysAndIDs(t *testing.T) {
 func ofSize(size int64) proto.Message { return wrapperspb.Bytes(make([]byte, size-4)) }
 
 func TestLimitsOfATurn(t *testing.T) {
+	t.Parallel()
 	const mib = 1 << 20
 	kind := ringactor.Durable("edges", func(turn *ringactor.Turn, state *wrapperspb.BytesValue, m proto.Message) (proto.Message, error) {
 		number, _ := m.(*wrapperspb.Int64Value)
@@ -140,6 +143,7 @@ func TestLimitsOfATurn(t *testing.T) {
 
 // A Duration is an Int64Value with a second field.
 func TestOldHandlerKeepsUnknownFieldsOfTheState(t *testing.T) {
+	t.Parallel()
 	newer := ringactor.Durable("sum", func(_ *ringactor.Turn, d *durationpb.Duration, _ proto.Message) (proto.Message, error) {
 		d.Nanos += 10
 		return wrapperspb.Int64(d.GetSeconds() + int64(d.GetNanos())), nil

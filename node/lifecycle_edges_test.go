@@ -14,6 +14,7 @@ import (
 )
 
 func TestStoppedNodeIsNotReady(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	n := f.start(0)
 	f.ready(n)
@@ -44,6 +45,7 @@ func TestStoppedNodeIsNotReady(t *testing.T) {
 }
 
 func TestReloadReportsThatItResetsTheLogLevel(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	level := zap.NewAtomicLevel()
 	n := f.start(0, node.WithLogControl(level, nil))
@@ -54,6 +56,7 @@ func TestReloadReportsThatItResetsTheLogLevel(t *testing.T) {
 }
 
 func TestReloadBeforeTheClusterFormsTakesEffect(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 2)
 	// The controller's setting counts, and either node may become the controller.
 	start := func(i int) *node.Node {
@@ -78,6 +81,7 @@ func TestReloadBeforeTheClusterFormsTakesEffect(t *testing.T) {
 }
 
 func TestConflictingMetricDoesNotEndTheProcess(t *testing.T) {
+	t.Parallel()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "rivven_build_info", Help: "Of the app."}))
 	core, logs := observer.New(zap.WarnLevel)

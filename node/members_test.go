@@ -20,6 +20,7 @@ import (
 
 // A node with leaderships and replicas of a topic and a kind is drained, stopped and removed. Requests succeed all the time.
 func TestDrainAndRemoveAMember(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	counters := ringactor.Durable("counter", func(_ *ringactor.Turn, n *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		n.Value++

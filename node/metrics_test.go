@@ -44,6 +44,7 @@ func countSeries(t *testing.T, registry *prometheus.Registry) (n int, labels map
 
 // The series of a node don't grow with the number of groups that it runs. How many it has for each peer is tested in package remote.
 func TestSeriesAreBounded(t *testing.T) {
+	t.Parallel()
 	const partitions, most = 200, 600
 	carts := ringactor.Durable("cart", func(_ *ringactor.Turn, n *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		n.Value++
@@ -88,6 +89,7 @@ func (l *lockedBuffer) String() string {
 
 // An app with log/slog gets the node's log with the same messages and fields, at its own level.
 func TestWithSlog(t *testing.T) {
+	t.Parallel()
 	out := &lockedBuffer{}
 	f := newFleet(t, 1)
 	n := f.start(0, node.WithSlog(slog.New(slog.NewJSONHandler(out, &slog.HandlerOptions{Level: slog.LevelInfo})).With("app", "shop")))

@@ -86,6 +86,7 @@ func agreeOnKeys(want int, nodes ...*node.Node) error {
 }
 
 func TestThreeNodesFormAndAgreeAndRestart(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {
 		f.start(i)
@@ -123,6 +124,7 @@ func TestThreeNodesFormAndAgreeAndRestart(t *testing.T) {
 }
 
 func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	n := f.start(0)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -141,6 +143,7 @@ func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 }
 
 func TestSecondProcessOnOneDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	f.start(0)
 	cfg := f.config(0)
@@ -153,6 +156,7 @@ func TestSecondProcessOnOneDirectoryIsRefused(t *testing.T) {
 }
 
 func TestErrIsNilWhileRunningAndAfterShutdown(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	n := f.start(0)
 	if n.Err() != nil {
@@ -168,6 +172,7 @@ func TestErrIsNilWhileRunningAndAfterShutdown(t *testing.T) {
 
 // The error of WaitReady names the peers that don't answer, with the reason.
 func TestWaitReadyNamesThePeersThatAreMissing(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	n := f.start(0)
 	f.start(1)

@@ -19,6 +19,7 @@ import (
 // If two of three nodes are down, the log and the readiness of the third one, and the error of a write, report the lost quorum and the
 // missing nodes.
 func TestLostQuorumIsReported(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	f := newFleet(t, 3)
 	core, logged := observer.New(zap.InfoLevel)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestRaftCommandsWorkOnAnyNode(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {
 		f.start(i)

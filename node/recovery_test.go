@@ -72,6 +72,7 @@ func voters(n *node.Node, want int) func() error {
 }
 
 func TestBackupOfAClusterBecomesAnother(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	f := newFleet(t, 3)
 	for i := range 3 {
@@ -115,6 +116,7 @@ func TestBackupOfAClusterBecomesAnother(t *testing.T) {
 }
 
 func TestSurvivorOfALostMajorityFormsANewCluster(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	f := newFleet(t, 3)
 	for i := range 3 {
@@ -191,6 +193,7 @@ func (f *fleet) commit(i int, command *anypb.Any) (index uint64) {
 }
 
 func TestSkippedCommandNoLongerHaltsTheMetadata(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	f.ready(f.start(0))
 	until(t, "a write", 10*time.Second, func() error { return put(f.nodes[0], "a", "1") })

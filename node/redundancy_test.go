@@ -33,6 +33,7 @@ func requireCommand(t *testing.T, n *node.Node, line string, exit int, part stri
 }
 
 func TestWaitMakesARollingResetSafe(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	kind := sums
 	kind.Partitions, kind.ReplicationFactor = 16, 3
@@ -82,6 +83,7 @@ func (haltingMachine) Apply(consensus.Entry) (proto.Message, error) {
 }
 
 func TestStatusNamesHaltedReplicasOfKinds(t *testing.T) {
+	t.Parallel()
 	kind := ringactor.Kind{Name: "store", Type: metadata.KindMachine, Partitions: 2, ReplicationFactor: 1, Open: func(partition.Group) ringactor.Replica {
 		return ringactor.Replica{Machine: func() consensus.Machine { return haltingMachine{metadata.New()} }}
 	}}
@@ -122,6 +124,7 @@ func TestStatusNamesHaltedReplicasOfKinds(t *testing.T) {
 }
 
 func TestStatusNamesAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	n := f.start(0)
 	healthy(t, n)

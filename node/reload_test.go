@@ -15,6 +15,7 @@ import (
 
 // Reload changes the log level and the default replication factor of a running node. An invalid configuration changes nothing.
 func TestReload(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	level := zap.NewAtomicLevel()
 	n := f.start(0, node.WithLogControl(level, nil))

@@ -13,6 +13,7 @@ import (
 
 // The remote uses the network settings of the configuration.
 func TestRemoteFollowsTheConfiguration(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	for name, c := range map[string]struct {
 		change func(*node.Config)
@@ -50,6 +51,7 @@ func TestRemoteFollowsTheConfiguration(t *testing.T) {
 
 // The admin API reports the connections of a node, and which peer is down.
 func TestPeersOverTheAdminAPI(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {
 		f.start(i)

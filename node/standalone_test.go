@@ -18,6 +18,7 @@ import (
 
 // StartRaft runs one group on three nodes, without membership and partitions.
 func TestStartRaftAlone(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -51,6 +52,7 @@ func TestStartRaftAlone(t *testing.T) {
 
 // StartSwim runs only the membership.
 func TestStartSwimAlone(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 2)
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -96,6 +98,7 @@ func TestStartRaftNeedsAGroupAndAMachine(t *testing.T) {
 
 // A permanent storage failure stops the node. Done is closed and Err returns the reason.
 func TestFatalStorageErrorStopsTheNode(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	broken := errors.New("the platter fell off")
 	n, err := f.tryStart(f.config(0), node.WithStorage(brokenAfterStart(broken)))

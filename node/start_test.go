@@ -71,6 +71,7 @@ func TestPropsRefuseWhatCannotRun(t *testing.T) {
 }
 
 func TestStartRaftRefusesAWrongNameBeforeItStoresIt(t *testing.T) {
+	t.Parallel()
 	cfg := newFleet(t, 1).config(0)
 	_, err := node.StartRaft(t.Context(), node.RaftConfig{
 		Node: cfg, Group: "a/b", Machine: func() consensus.Machine { return &counter{} },
@@ -93,6 +94,7 @@ func TestNodeRunsTheMostKinds(t *testing.T) {
 
 // A root actor that has failed can't go on, but it frees its files and ports for new Props.
 func TestNewPropsFollowANodeThatHasFailed(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	system := live.NewSystem(actors.WithLogger(zap.NewNop()))
 	started := make(chan *node.Node, 1)
@@ -179,6 +181,7 @@ func TestNodeBeforeAndAfterItIsReady(t *testing.T) {
 }
 
 func TestOptionsReplaceCertificatesAndMetrics(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	cfg := f.config(0)
 	files := cfg.DataDir + "/tls/"
@@ -207,6 +210,7 @@ func TestOptionsReplaceCertificatesAndMetrics(t *testing.T) {
 }
 
 func TestNodeWithActorsOnlyServesNoKind(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 1)
 	n := f.start(0, node.WithActorsOnly())
 	f.ready(n)

@@ -113,6 +113,7 @@ func (d smallDisk) awaitRoom(bytes int64) {
 }
 
 func TestStateThatFillsItsDiskCanBeDeleted(t *testing.T) {
+	t.Parallel()
 	d := startOnSmallDisk(t)
 	keys := d.fill(0)
 	if keys*fileBytes < smallDiskBytes/4 {
@@ -124,6 +125,7 @@ func TestStateThatFillsItsDiskCanBeDeleted(t *testing.T) {
 }
 
 func TestStateCanBeDeletedFromADiskThatOthersFilled(t *testing.T) {
+	t.Parallel()
 	d := startOnSmallDisk(t)
 	const keys = 200
 	for key := range keys {

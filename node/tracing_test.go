@@ -40,6 +40,7 @@ func spansOf(recorder *tracetest.SpanRecorder, traceID string) (names []string) 
 
 // A client's trace continues through the node that it asks to the log and the state of all replicas.
 func TestTraceFromClientToAllReplicas(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	recorder := tracetest.NewSpanRecorder()
 	provider := trace.NewTracerProvider(trace.WithSpanProcessor(recorder), trace.WithSampler(trace.ParentBased(trace.NeverSample())))

@@ -54,6 +54,7 @@ func addTo(t testing.TB, n *node.Node, key string, amount int64) int64 {
 // Every actor of a running node must have a reserved id and an entry in WireTypes. An actor without them would accept any message from
 // other nodes, even Stop.
 func TestEveryActorOfANodeIsReserved(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 2)
 	f.start(0, node.WithKinds(sums))
 	f.start(1, node.WithKinds(sums))

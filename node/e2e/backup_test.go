@@ -11,6 +11,7 @@ import (
 // Nodes of the release that introduced kinds save only their own groups, and send none to others.
 // A backup is whole as soon as each group has a replica on an upgraded node.
 func TestBackupDuringAnUpgrade(t *testing.T) {
+	t.Parallel()
 	c := newAppCluster(t, 5)
 	next, first := c.programs, c.members[0]
 	c.programs = releases[slices.IndexFunc(releases, func(r release) bool { return r.level == metadata.LevelKinds })].build(t)

@@ -15,6 +15,7 @@ import (
 // TestBlockedNode blocks a node. It loses its vote and its connections and can't rejoin, even with an empty data directory, until it
 // is unblocked.
 func TestBlockedNode(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	cl, blocked := c.clientOf(c.members[:2]...), c.members[2]

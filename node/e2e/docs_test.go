@@ -21,6 +21,7 @@ import (
 
 // TestDocs checks the manual against the code.
 func TestDocs(t *testing.T) {
+	t.Parallel()
 	t.Run("reference", checkReference)
 	t.Run("links", checkLinks)
 	t.Run("names", checkNamesInDocs)

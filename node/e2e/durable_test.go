@@ -76,6 +76,7 @@ type sumCaller struct {
 // TestDurableKills kills a random one of three nodes that run durable actors, repeatedly, while callers on a fourth node add to sums. The callers wait for a moment, but no request fails and
 // none takes effect twice.
 func TestDurableKills(t *testing.T) {
+	t.Parallel()
 	seed := *killSeed
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())

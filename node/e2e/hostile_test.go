@@ -231,6 +231,7 @@ func (i *intruder) answerOthersRequests(f *forger) {
 // neither read nor change anything. A member may change topics, keys and the replicas of a group, but can't impersonate other nodes,
 // stop their actors, or act as leader of a group that it doesn't lead.
 func TestHostileMember(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 4)
 	for _, m := range c.members {
 		// Members must not be declared dead on a busy machine, and no partition may move.

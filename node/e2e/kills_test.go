@@ -31,6 +31,7 @@ const (
 // client asks a random node each time. No acknowledged write may be lost and no read may be stale. Each round uses its own keys, which
 // keeps the check fast; a final check includes what every node reads at the end.
 func TestKills(t *testing.T) {
+	t.Parallel()
 	seed := *killSeed
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())

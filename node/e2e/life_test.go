@@ -51,6 +51,7 @@ func roles(status *client.Status) map[uint64]client.Role {
 
 // A new node waits for all configured peers and names the missing ones. Any order of starts results in one cluster.
 func TestClusterWaitsForALateNode(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.members[2].start()
 	c.members[0].start()
@@ -73,6 +74,7 @@ func TestClusterWaitsForALateNode(t *testing.T) {
 
 // A voter with a wiped disk returns as a new replica, catches up and replaces its old replica.
 func TestWipedVoterReturns(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.write(c.members[0], "before")
@@ -109,6 +111,7 @@ func TestWipedVoterReturns(t *testing.T) {
 
 // A new node joins an existing cluster instead of forming its own.
 func TestBlankNodeJoins(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.write(c.members[0], "old")
@@ -132,6 +135,7 @@ func TestBlankNodeJoins(t *testing.T) {
 
 // A node with a certificate of another CA is refused, and both sides log it once.
 func TestForeignCertificateIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	foreign, err := certs.NewCA("rivven", time.Now(), time.Hour)
@@ -147,6 +151,7 @@ func TestForeignCertificateIsRefused(t *testing.T) {
 
 // A node of another cluster, with the same CA and name, is refused by its cluster id.
 func TestOtherClusterIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2)
 	for _, m := range c.members {
 		m.peers = []string{m.address()} // each alone
@@ -193,6 +198,7 @@ func (c *cluster) refusedOnce(dialer *member, dialerWord string, listener *membe
 
 // A node does not start with the certificate of another node, and the error names that node.
 func TestCertificateOfAnotherNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.members[0]
 	c.certify(c.ca, 9, m.dataDir())
@@ -207,6 +213,7 @@ func TestCertificateOfAnotherNodeIsRefused(t *testing.T) {
 
 // SIGTERM drains the node: others take over its leaderships and partitions, the members see it leave, and the exit code is 0.
 func TestDrainOnSIGTERM(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.createTopic()
@@ -236,6 +243,7 @@ func TestDrainOnSIGTERM(t *testing.T) {
 
 // A terminal that is closed sends SIGHUP to the development cluster, which drains then.
 func TestDevDrainsAfterSIGHUP(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.members[0]
 	data := filepath.Join(c.dir, "dev")

@@ -15,6 +15,7 @@ import (
 // Nodes 1 and 2 acknowledge writes and are killed. Node 1 refuses a journal that was cut. It can't
 // recognise a copy that was taken while it ran, so node 2 reports the loss.
 func TestLostWritesAreNotSilent(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	faulty, keeper, away := c.members[0], c.members[1], c.members[2]

@@ -101,6 +101,7 @@ func blocksOf(t *testing.T, file string) []readmeBlock {
 
 // TestReadme runs the README's shell blocks in order.
 func TestReadme(t *testing.T) {
+	t.Parallel()
 	var script strings.Builder
 	for _, b := range shellBlocks(t, filepath.Join(repositoryRoot(t), "README.md")) {
 		script.WriteString(b.text)

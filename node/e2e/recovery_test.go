@@ -9,6 +9,7 @@ import (
 // TestRecoveryFollowsItsHelp loses one of three nodes permanently while the others are stopped, and follows the steps of "recover
 // --help": node 1 starts a new cluster, and node 2 archives its state and joins with its certificates.
 func TestRecoveryFollowsItsHelp(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.write(c.members[0], "before")

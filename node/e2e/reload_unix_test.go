@@ -16,6 +16,7 @@ import (
 
 // SIGHUP makes a node read its configuration again. systemd learns of the start, the reload and the stop.
 func TestReloadAfterSIGHUP(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.members[0]
 	path := filepath.Join(c.dir, "notify")

@@ -20,6 +20,7 @@ const (
 // TestRollingRestart restarts each of three nodes five times, one at a time, as an upgrade does. Four clients write meanwhile, and
 // none of their requests may fail.
 func TestRollingRestart(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	w := c.startWriters(restartClients)

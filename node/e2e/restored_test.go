@@ -46,6 +46,7 @@ func (c *cluster) sees(by, other *member) {
 // them. The node must stop with the reason, even if the only other running node did not see the writes but only the node's later
 // start.
 func TestRestoredDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	const keys = 10
 	c := newCluster(t, 3)
 	c.startAll()

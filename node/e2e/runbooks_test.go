@@ -52,6 +52,7 @@ journalctl() { cat "$LOG"; }
 
 // TestRunbooks runs all shell blocks of the runbooks in their order on a cluster of three nodes, of which node 1 has the alerts.
 func TestRunbooks(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	bash, err := exec.LookPath("bash")
 	if err != nil {

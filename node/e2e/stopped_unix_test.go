@@ -14,6 +14,7 @@ import (
 
 // A process that is stopped for longer than the suspect timeout is declared dead, and is alive again after it continues.
 func TestStoppedProcessIsNoticedAndRecovers(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	victim, other := c.members[2], c.members[0]

@@ -44,6 +44,7 @@ func ledBy(status *client.Status) (led map[uint64]int, epochs uint64) {
 // No acknowledged write may be lost, the history must be linearizable, the partitions must get new leaders at higher epochs, and the
 // killed node must catch up after its restart.
 func TestThreeProcesses(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.createTopic()

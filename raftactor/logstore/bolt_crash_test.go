@@ -149,6 +149,7 @@ func (s *taped) crash(n int, keep func() bool) error {
 // TestBoltSurvivesPowerFailure draws what several groups write, and lets power fail at drawn points, with any sectors of
 // what was not synced on the disk.
 func TestBoltSurvivesPowerFailure(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := tapeBolt(t, true)
@@ -175,6 +176,7 @@ var crashImages = flag.Int("crash.images", 500, "images of a power failure that 
 // move from the journal to the database. For each prefix it tries several subsets of the sectors that were not synced. Files and images cover journal
 // and database together.
 func TestBoltSurvivesPowerFailureAtEveryPoint(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	images, events, acknowledged := 0, 0, 0

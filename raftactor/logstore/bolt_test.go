@@ -348,6 +348,7 @@ func digest(s Store) (string, error) {
 // TestBoltFindsFlippedBits flips single bits anywhere in the file, at rest and while the store is open: what was written
 // comes back the same, or as damage; never different, and never as a crash.
 func TestBoltFindsFlippedBits(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	opts := testOptions()
 	opts.SegmentBytes, opts.PreallocateBytes = 4000, 4096

@@ -12,6 +12,7 @@ import (
 )
 
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(*testing.T) *storetest.Target {
 		return &storetest.Target{Store: logstore.NewMemory(logstore.Identity{NodeID: 1, DirectoryID: actors.ID{1}, Generation: 1})}
 	})
@@ -19,12 +20,14 @@ func TestMemory(t *testing.T) {
 
 // TestBolt has small segments and a small cache, so that segments begin, are emptied and dropped, and entries are read from disk.
 func TestBolt(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(t *testing.T) *storetest.Target {
 		return boltTarget(t, logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, SegmentBytes: 4000, CacheBytes: 12000, PreallocateBytes: 64 << 10, JournalBytes: 64 << 10})
 	})
 }
 
 func TestBoltWithDefaults(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(t *testing.T) *storetest.Target {
 		return boltTarget(t, logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, PreallocateBytes: 64 << 10, JournalBytes: 64 << 10})
 	})

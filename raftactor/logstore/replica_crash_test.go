@@ -256,6 +256,7 @@ func (h *replicaHistory) check(image map[string][]byte, acked int) (err error) {
 
 // The images cover journal, log, snapshots and state file together.
 func TestReplicaSurvivesPowerFailureAtEveryPoint(t *testing.T) {
+	t.Parallel()
 	await.Long(t)
 	rng, images := rand.New(rand.NewPCG(3, 4)), 0
 	for images < *crashImages {
