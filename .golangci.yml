@@ -234,7 +234,10 @@ linters:
             - github.com/hupe1980/rivven-cluster/actors/membership$
             - github.com/hupe1980/rivven-cluster/actors/partition$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore
-            - github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb$
+            - github.com/hupe1980/rivven-cluster/raftactor/internal/budget$
+            - github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots$
+            - github.com/hupe1980/rivven-cluster/internal/logbase$
+            - github.com/hupe1980/rivven-cluster/internal/snapshotpb$
             - github.com/asynkron/protoactor-go/actor$
             - github.com/asynkron/protoactor-go/eventstream$
             - github.com/asynkron/protoactor-go/extensions$
@@ -245,13 +248,16 @@ linters:
             - go.etcd.io/raft/v3/raftpb$
         snapshots:
           list-mode: strict
-          files: ["**/raftactor/snapshots/**", "!$test"]
+          files: ["**/raftactor/snapshots/**", "**/raftactor/internal/snapshots/**", "!$test"]
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore$
-            - github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb$
+            - github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots$
+            - github.com/hupe1980/rivven-cluster/internal/filesystem$
+            - github.com/hupe1980/rivven-cluster/internal/logbase$
+            - github.com/hupe1980/rivven-cluster/internal/snapshotpb$
             - github.com/asynkron/protoactor-go/actor$
             - go.uber.org/zap
             - go.etcd.io/raft/v3/raftpb$

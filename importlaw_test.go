@@ -55,7 +55,8 @@ var laws = []law{
 	{"internal/sse", nil, nil, "it writes frames, and knows no events"},
 	{"internal/stored", nil, nil, "machines and the store of checkpoints meet here, and know nothing else of each other"},
 	{"internal/lowered", protoactor, nil, "limits have names here, and their values where they are enforced"},
-	{"internal/checkpoint", allow([]string{"actors", "internal/stored", "raftactor/logstore"}, protobuf), nil, "checkpoints are of any machine, and their files lie behind a seam"},
+	{"internal/logbase", allow([]string{"internal/snapshotpb"}, protobuf, raftpb), nil, "the log store, snapshots and checkpoints share these types"},
+	{"internal/checkpoint", allow([]string{"actors", "internal/logbase", "internal/stored"}, protobuf), nil, "checkpoints are of any machine, and their files lie behind a seam"},
 	{"internal/checkpoint/statefile", allow([]string{"actors", "internal/boltfile", "internal/checkpoint", "internal/filesystem", "internal/stored", "raftactor/logstore"}, bbolt), nil, "a file of records knows no machine"},
 	{"raftactor", allow([]string{"internal/lowered", "internal/checkpoint"}, actors, protoactor, zap, protobuf, etcdRaft), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"raftactor/wire", allow([]string{"actors/consensus", "raftactor/logstore"}, protobuf, raftpb), nil, "formats know no actor"},
@@ -71,14 +72,15 @@ var laws = []law{
 	{"raftactor/ticker", allow([]string{"actors", "raftactor/wire"}, protoactor, protobuf), nil, "the timer serves any group and knows no Raft"},
 	{"raftactor/applier", allow([]string{"internal/checkpoint", "internal/stored", "raftactor/internal/answers", "actors", "actors/consensus", "raftactor/logstore", "raftactor/snapshots", "raftactor/wire"}, protoactor, protobuf, raftpb, xxhash), nil, "the state machine's actor gets committed entries and knows no RawNode"},
 	{"raftactor/hosting", allow([]string{"internal/checkpoint", "raftactor/ticker", "actors", "actors/consensus", "actors/partition", "raftactor", "raftactor/logstore", "raftactor/members", "raftactor/snapshots"}, protoactor, raftpb, zap, protobuf, raftpb), nil, "the actor that runs replicas knows them by their messages, and the metadata not at all"},
-	{"raftactor/logstore", allow([]string{"internal/boltfile", "internal/filesystem", "raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, bbolt, raftpb), nil, "the store keeps logs for any group and knows no group actor"},
+	{"raftactor/logstore", allow([]string{"internal/boltfile", "internal/filesystem", "internal/logbase", "internal/snapshotpb", "raftactor/internal/budget", "raftactor/internal/snapshots"}, actors, protoactor, zap, protobuf, bbolt, raftpb), nil, "the store keeps logs for any group and knows no group actor"},
 	{"raftactor/logstore/journal", []string{"raftactor/logstore/storetest"}, nil, "a journal of bytes knows no logs; its tests record what is written"},
 	{"internal/boltfile", allow([]string{"internal/filesystem"}, bbolt), nil, "the file below the database knows no logs"},
 	{"raftactor/logstore/internal/entrycache", allow(protobuf, raftpb), nil, "a cache of entries knows no files"},
 	{"internal/filesystem", xsys, nil, "it has calls of the operating system"},
 	{"raftactor/internal/budget", []string{"actors", "actors/consensus"}, nil, "the accounts of a node know no group actor"},
-	{"raftactor/internal/snapshotpb", protobuf, nil, "generated code"},
-	{"raftactor/snapshots", allow([]string{"internal/checkpoint", "raftactor/logstore/...", "raftactor/internal/snapshotpb"}, actors, protoactor, zap, protobuf, raftpb), nil, "snapshot files are of any group; the log store gives the types that both share"},
+	{"internal/snapshotpb", protobuf, nil, "generated code"},
+	{"raftactor/internal/snapshots", allow([]string{"internal/checkpoint", "internal/filesystem", "internal/logbase", "internal/snapshotpb"}, actors, protoactor, zap, protobuf, raftpb), nil, "snapshot files are of any group, and the log store exports their earlier names"},
+	{"raftactor/snapshots", allow([]string{"raftactor/logstore/...", "raftactor/internal/snapshots"}, actors, protoactor, zap, protobuf, raftpb), nil, "snapshot files are of any group; the log store gives the types that both share"},
 	{"raftactor/logstore/storetest", allow([]string{"raftactor/logstore"}, actors, protoactor, zap, protobuf, raftpb, testOnly), nil, "the conformance suite is test code and knows the contract alone"},
 	{"swimactor", allow(actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"swimactor/swim", nil, nil, "the protocol is a pure state machine"},
@@ -141,6 +143,7 @@ var laws = []law{
 var testsOf = map[string][]string{
 	// They cut the power of a whole replica.
 	"raftactor/logstore":   {"internal/checkpoint", "internal/checkpoint/statefile", "internal/stored", "raftactor", "raftactor/snapshots", "raftactor/ticker", "ringactor/durable"},
+	"raftactor":            {"internal/snapshotpb"},                                                        // they lose messages of transfers
 	"ringactor/durable":    {"internal/checkpoint", "internal/checkpoint/statefile", "raftactor/logstore"}, // they keep states in real files
 	"node/internal/survey": {"node"},                                                                       // they survey whole clusters
 	"node/coord":           {"node"},                                                                       // its example runs an app

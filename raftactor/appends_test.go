@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/budget"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -133,7 +134,7 @@ func TestAppendsInMemoryAreLimitedForTheNode(t *testing.T) {
 				c.Store.Budget = NewBudget(c.NodeID, 0, 0, actors.NoMetrics)
 			})
 			lag := w.followers()[0]
-			other := lag.cfg.Store.Budget.ledger.Open(func() {})
+			other := budget.LedgerOf(lag.cfg.Store.Budget).Open(func() {})
 			other.Received(test.others)
 			w.isolate(lag)
 			for range values {

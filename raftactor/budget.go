@@ -17,28 +17,18 @@ import (
 // Budget limits the logs and the states of all groups that have it in their [NodeStorage]. Groups
 // compact their logs to stay below it, and their leaders refuse growth with
 // [consensus.ErrOverBudget]. It is safe for concurrent use.
-type Budget struct{ ledger *budget.Ledger }
+//
+// Its method Used returns the bytes of logs and of states that the running replicas use. Before the
+// first group starts, LimitMemory sets two further limits: for the states that are in memory, and
+// for the changes that states on disk keep in memory. UsedMemory returns the use of these two.
+// SetDiskFull makes the groups refuse growth as at the budget, or ends that.
+type Budget = budget.Shared
 
 // NewBudget returns the budget of a node: the bytes of all log entries, and of all states.
 // 0 is no limit.
 func NewBudget(node, logBytes, stateBytes uint64, m actors.Metrics) *Budget {
-	return &Budget{budget.New(node, logBytes, stateBytes, m)}
+	return budget.Share(budget.New(node, logBytes, stateBytes, m))
 }
-
-// Used returns what the running replicas use of the budget.
-func (b *Budget) Used() (logBytes, stateBytes uint64) { return b.ledger.Used() }
-
-// LimitMemory sets two further limits, before the first group starts: for the states that are in
-// memory, and for the changes that states on disk keep in memory. 0 is no limit.
-func (b *Budget) LimitMemory(stateBytes, changeBytes uint64) {
-	b.ledger.LimitMemory(stateBytes, changeBytes)
-}
-
-// UsedMemory returns what the running replicas use of the limits of [Budget.LimitMemory].
-func (b *Budget) UsedMemory() (stateBytes, changeBytes uint64) { return b.ledger.UsedMemory() }
-
-// SetDiskFull makes the groups refuse growth as at the budget, or ends that.
-func (b *Budget) SetDiskFull(full bool) { b.ledger.SetDiskFull(full) }
 
 const (
 	entryOverhead = 16 // bytes that the log store needs for an entry beside its data
@@ -81,7 +71,7 @@ func (a *accounting) start(ctx actor.Context, group *groupState, machine consens
 		shared = NewBudget(group.cfg.NodeID, 0, 0, actors.NoMetrics)
 	}
 	root, self := ctx.ActorSystem().Root, ctx.Self()
-	a.group, a.ledger = group, shared.ledger
+	a.group, a.ledger = group, budget.LedgerOf(shared)
 	a.account = a.ledger.Open(func() { root.Send(self, &budgetDue{}) })
 	_, a.sized = machine.(consensus.Sizer)
 	a.grower, _ = machine.(consensus.Grower)

@@ -13,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
-	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 
@@ -182,10 +181,4 @@ func (c *Config) raftConfig(storage raft.Storage, applied uint64, logger raft.Lo
 }
 
 // NodeStorage is the storage of a node as its groups use it: the actors that write, and the readers of what they wrote.
-type NodeStorage struct {
-	Writer    *actor.PID // the actor of logstore.Props
-	Reader    logstore.Reader
-	Snapshots *actor.PID // the actor of snapshots.Props
-	Files     snapshots.Reader
-	Budget    *Budget // shared by the groups; nil: no limit
-}
+type NodeStorage = logstore.Handle

@@ -8,13 +8,13 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 // Snapshots is the snapshot files of a node.
 type Snapshots interface {
-	Open(logstore.SnapshotRef) (io.ReadCloser, error)
+	Open(logbase.SnapshotRef) (io.ReadCloser, error)
 }
 
 // OpenSnapshot returns the data of the snapshot that a log refers to, which must have some.
@@ -22,7 +22,7 @@ type Snapshots interface {
 // For a checkpoint it first writes a snapshot to a temporary file, which takes time and as much
 // space as the state. That is of the group's last checkpoint, which may be later than ref. So the
 // caller continues with the reference that it gets.
-func OpenSnapshot(files Snapshots, ref *logstore.SnapshotRef) (*logstore.SnapshotRef, io.ReadCloser, error) {
+func OpenSnapshot(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotRef, io.ReadCloser, error) {
 	if !ref.IsCheckpoint() {
 		data, err := files.Open(*ref)
 		return ref, data, err
@@ -46,7 +46,7 @@ func OpenSnapshot(files Snapshots, ref *logstore.SnapshotRef) (*logstore.Snapsho
 }
 
 // Verify reads all that OpenSnapshot would, and returns the reference of what it has read.
-func Verify(files Snapshots, ref *logstore.SnapshotRef) (*logstore.SnapshotRef, error) {
+func Verify(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotRef, error) {
 	if s := Of(files); s != nil && ref.IsCheckpoint() {
 		exported, err := s.writeSnapshot(ref, io.Discard)
 		if err != nil {
@@ -62,11 +62,11 @@ func Verify(files Snapshots, ref *logstore.SnapshotRef) (*logstore.SnapshotRef, 
 }
 
 // Missing returns the error for a checkpoint that the log refers to, and that the disk lacks.
-func Missing(ref *logstore.SnapshotRef) error {
-	return &logstore.DamageError{Group: ref.Group, Index: ref.Index, Detail: "the state file is missing, or doesn't fit the log"}
+func Missing(ref *logbase.SnapshotRef) error {
+	return &logbase.DamageError{Group: ref.Group, Index: ref.Index, Detail: "the state file is missing, or doesn't fit the log"}
 }
 
-func (s *Store) writeSnapshot(ref *logstore.SnapshotRef, to io.Writer) (*logstore.SnapshotRef, error) {
+func (s *Store) writeSnapshot(ref *logbase.SnapshotRef, to io.Writer) (*logbase.SnapshotRef, error) {
 	p, err := s.pin(ref)
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ type pin struct {
 	release func()
 }
 
-func (s *Store) pin(ref *logstore.SnapshotRef) (*pin, error) {
+func (s *Store) pin(ref *logbase.SnapshotRef) (*pin, error) {
 	g, err := s.lock(ref.Group)
 	if err != nil {
 		return nil, err

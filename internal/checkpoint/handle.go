@@ -9,13 +9,13 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 // A Checkpoint is the state of a group at one index.
 type Checkpoint struct {
-	Ref *logstore.SnapshotRef
+	Ref *logbase.SnapshotRef
 	// Prefix is what a snapshot has before the machine's data. Head is the machine's.
 	Prefix  []byte
 	Head    []byte
@@ -37,11 +37,11 @@ func decodeCheckpoint(head []byte) (*Checkpoint, error) {
 		}
 		parts[i], head = part, head[n:]
 	}
-	encoded := new(logstore.SnapshotRef).ToProto()
+	encoded := new(logbase.SnapshotRef).ToProto()
 	if err := proto.Unmarshal(parts[0], encoded); err != nil {
 		return nil, fmt.Errorf("head: %w", err)
 	}
-	ref, err := logstore.SnapshotRefFromProto(encoded)
+	ref, err := logbase.SnapshotRefFromProto(encoded)
 	return &Checkpoint{Ref: ref, Prefix: parts[1], Head: parts[2]}, err
 }
 
@@ -84,7 +84,7 @@ func (h *Handle) locked(f func(*group) error) error {
 // Enabled reports whether a group without a checkpoint may write one. h may be nil.
 func (h *Handle) Enabled() bool { return h != nil && h.group.store.enabled.Load() }
 
-// Err returns a *logstore.DamageError once damage was found in the file. h may be nil.
+// Err returns a *logbase.DamageError once damage was found in the file. h may be nil.
 func (h *Handle) Err() error {
 	if h == nil {
 		return nil
@@ -168,7 +168,7 @@ func (h *Handle) Prepare(m stored.Machine, base *stored.Version, prefix []byte, 
 }
 
 // Write makes the checkpoint durable, and returns the reference for the log. It may take long.
-func (c *Commit) Write(at logstore.SnapshotRef) (logstore.SnapshotRef, error) {
+func (c *Commit) Write(at logbase.SnapshotRef) (logbase.SnapshotRef, error) {
 	c.next.Ref = at.AsCheckpoint(c.bytes)
 	return *c.next.Ref, c.handle.locked(func(g *group) error {
 		last, err := g.open()

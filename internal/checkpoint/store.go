@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
 // Store has the checkpoints of one node. It is safe for concurrent use.
@@ -162,7 +162,7 @@ type group struct {
 
 	// Readers report damage without the lock.
 	owner  atomic.Pointer[Handle]
-	damage atomic.Pointer[logstore.DamageError]
+	damage atomic.Pointer[logbase.DamageError]
 
 	mu        sync.Mutex
 	ended     bool        // it is no longer in the store
@@ -182,10 +182,10 @@ func (g *group) wakeOwner() {
 
 // damaged notes that the file can't be trusted, and returns the error that says so.
 func (g *group) damaged(cause error) error {
-	if errors.Is(cause, logstore.ErrNewerFormat) {
+	if errors.Is(cause, logbase.ErrNewerFormat) {
 		return cause
 	}
-	if g.damage.CompareAndSwap(nil, &logstore.DamageError{Group: g.name, Detail: "state file: " + cause.Error()}) {
+	if g.damage.CompareAndSwap(nil, &logbase.DamageError{Group: g.name, Detail: "state file: " + cause.Error()}) {
 		g.store.meter.damaged.Add(1)
 		g.wakeOwner()
 	}

@@ -60,6 +60,13 @@ type Config struct {
 	// Report receives *Ready, and until then *Waiting each time the reasons to wait change. It receives *Ready again if the node has lost its replica while it
 	// was away, and is an observer now.
 	Report *actor.PID
+
+	// Deprecated: Use InitialState.
+	Initial func(voters []*consensus.Peer) []logstore.GroupWrite
+	// Deprecated: Use Group.
+	Meta *actor.PID
+	// Deprecated: Use PollInterval.
+	RoundInterval time.Duration
 }
 
 // Ready reports that the node belongs to a cluster: its identity is durable, and the remote sends the cluster id to peers.
@@ -83,6 +90,7 @@ func WireTypes() []proto.Message {
 
 // Props returns the props of the actor [actors.NameBootstrap], or an error with every fault of the config.
 func Props(cfg Config) (*actor.Props, error) {
+	cfg = cfg.withEarlierNames()
 	if cfg.PollInterval == 0 {
 		cfg.PollInterval = 250 * time.Millisecond
 	}

@@ -1,7 +1,11 @@
 package logstore
 
 import (
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots"
 )
 
 // Durable is a name of an earlier release.
@@ -45,5 +49,67 @@ const (
 var (
 	Reason_name                             = snapshotpb.Reason_name
 	Reason_value                            = snapshotpb.Reason_value
-	File_raftactor_logstore_snapshots_proto = snapshotpb.File_raftactor_internal_snapshotpb_snapshot_proto
+	File_raftactor_logstore_snapshots_proto = snapshotpb.File_internal_snapshotpb_snapshot_proto
 )
+
+// These types have moved to package raftactor/snapshots.
+type (
+	// Deprecated: Use snapshots.Files.
+	SnapshotFiles = snapshots.Files
+	// Deprecated: Use snapshots.Reader.
+	SnapshotReader = snapshots.Reader
+	// Deprecated: Use snapshots.Writer.
+	SnapshotWriter = snapshots.Writer
+	// Deprecated: Use snapshots.Damaged.
+	DamagedSnapshot = snapshots.Damaged
+	// Deprecated: Use snapshots.Config.
+	SnapshotsConfig = snapshots.Config
+	// Deprecated: Use snapshots.RefusedError.
+	RefusedError = snapshots.RefusedError
+	// Deprecated: Use snapshots.Save.
+	SaveSnapshot = snapshots.Save
+	// Deprecated: Use snapshots.Saved.
+	SnapshotSaved = snapshots.Saved
+	// Deprecated: Use snapshots.Send.
+	SendSnapshot = snapshots.Send
+	// Deprecated: Use snapshots.Sent.
+	SnapshotSent = snapshots.Sent
+	// Deprecated: Use snapshots.Prune.
+	PruneSnapshots = snapshots.Prune
+	// Deprecated: Use snapshots.Remove.
+	RemoveSnapshots = snapshots.Remove
+	// Deprecated: Use snapshots.Removed.
+	SnapshotsRemoved = snapshots.Removed
+)
+
+// These errors have moved to package raftactor/snapshots.
+var (
+	// Deprecated: Use snapshots.ErrNotFound.
+	ErrNoSnapshot = snapshots.ErrNotFound
+	// Deprecated: Use snapshots.ErrChecksum.
+	ErrSnapshotChecksum = snapshots.ErrChecksum
+	// Deprecated: Use snapshots.ErrStalled.
+	ErrStalled = snapshots.ErrStalled
+)
+
+// NewSnapshotDir is a name of an earlier release.
+//
+// Deprecated: Use snapshots.OpenDirectory.
+func NewSnapshotDir(dir string) (SnapshotFiles, error) { return snapshots.OpenDirectory(dir) }
+
+// NewSnapshotMemory is a name of an earlier release.
+//
+// Deprecated: Use snapshots.NewMemory.
+func NewSnapshotMemory() SnapshotFiles { return snapshots.NewMemory() }
+
+// SnapshotsProps is a name of an earlier release.
+//
+// Deprecated: Use snapshots.Props.
+func SnapshotsProps(files SnapshotFiles, cfg SnapshotsConfig) *actor.Props {
+	return snapshots.Props(files, cfg)
+}
+
+// SnapshotsWireTypes is a name of an earlier release.
+//
+// Deprecated: Use snapshots.WireTypes.
+func SnapshotsWireTypes() []proto.Message { return snapshots.WireTypes() }

@@ -7,10 +7,12 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // MaxGroupName is the length limit of group names, in bytes.
-const MaxGroupName = 128
+const MaxGroupName = logbase.MaxGroupName
 
 // MaxEntryBytes is the size limit of an entry's data.
 const MaxEntryBytes = 64 << 20

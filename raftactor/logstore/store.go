@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // Identity describes to which node and cluster a data directory belongs. It is written at the first start and checked at every open.
@@ -149,21 +150,11 @@ var (
 	// ErrForeign: the directory belongs to another node or cluster.
 	ErrForeign = errors.New("data directory belongs to another node")
 	// ErrNewerFormat: the directory was written by a newer version.
-	ErrNewerFormat = errors.New("data directory has a newer format")
+	ErrNewerFormat = logbase.ErrNewerFormat
 	// ErrLocked: another process has the directory open.
 	ErrLocked = filesystem.ErrLocked
 )
 
-// DamageError reports data that differs from what was written. The replica stops, and has to be rebuilt from the others.
-type DamageError struct {
-	Group  string
-	Index  uint64
-	Detail string
-}
-
-func (e *DamageError) Error() string {
-	if e.Group == "" {
-		return fmt.Sprintf("damage: %s: if the other nodes have a quorum, rebuild this one from them: rivven-node recover reset", e.Detail)
-	}
-	return fmt.Sprintf("group %q: damage at index %d: %s", e.Group, e.Index, e.Detail)
-}
+// DamageError reports data that differs from what was written, with the Group, the Index and a Detail. The replica stops, and has to be
+// rebuilt from the others.
+type DamageError = logbase.DamageError

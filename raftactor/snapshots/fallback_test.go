@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
 )
@@ -20,13 +22,24 @@ func TestEarlierSnapshotMustContinueInTheLog(t *testing.T) {
 		log.Submit([]logstore.GroupWrite{w}, 1)
 	}
 	submit(logstore.GroupWrite{Group: "meta", Entries: storetest.Entries(1, 3, 50, 10)})
-	for _, index := range []uint64{10, 20, 30} {
-		putSnapshot(t, files, testRef("meta", index), testData(10))
+	put := func(index, term uint64) logstore.SnapshotRef {
+		t.Helper()
+		w, err := files.Create(logstore.SnapshotRef{Group: "meta", Index: index, Term: term, ConfState: &raftpb.ConfState{Voters: []uint64{1}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Write([]byte("state"))
+		ref, err := w.Commit()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ref
 	}
-	otherTerm := testRef("meta", 35)
-	otherTerm.Term = 2
-	putSnapshot(t, files, otherTerm, testData(10))
-	newest := putSnapshot(t, files, testRef("meta", 40), testData(10))
+	for _, index := range []uint64{10, 20, 30} {
+		put(index, 3)
+	}
+	put(35, 2) // of another term
+	newest := put(40, 3)
 	submit(logstore.GroupWrite{Group: "meta", Snapshot: &newest, Compact: 20})
 
 	unreadable := &newest

@@ -23,7 +23,7 @@ var deterministic = []string{
 var exempt = []string{
 	"actors/live/**", "actors/goroutine.go", // clocks, random sources and waiting of the real world
 	"remote/internal/quictransport/**", "remote/certs/**", // behind the seam of transports
-	"raftactor/logstore/bolt*.go", "raftactor/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
+	"raftactor/logstore/bolt*.go", "raftactor/internal/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
 	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
 	"internal/boltfile/**", "internal/filesystem/**", "internal/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"raftactor/logstore/storetest/**",                                                                 // tests stores that do real I/O

@@ -12,14 +12,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
-func testRef(group string, index uint64) logstore.SnapshotRef {
-	return logstore.SnapshotRef{Group: group, Index: index, Term: 3, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}}, Peers: []byte("peers")}
+func testRef(group string, index uint64) logbase.SnapshotRef {
+	return logbase.SnapshotRef{Group: group, Index: index, Term: 3, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}}, Peers: []byte("peers")}
 }
 
-func putSnapshot(t *testing.T, files Files, ref logstore.SnapshotRef, data []byte) logstore.SnapshotRef {
+func putSnapshot(t *testing.T, files Files, ref logbase.SnapshotRef, data []byte) logbase.SnapshotRef {
 	t.Helper()
 	w, err := files.Create(ref)
 	if err != nil {
@@ -135,7 +135,7 @@ func TestSnapshotDirFindsEveryFlippedBit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var damage *logstore.DamageError
+		var damage *logbase.DamageError
 		if _, err := files.Open(ref); !errors.As(err, &damage) || damage.Index != 11 {
 			t.Fatalf("%s: %v", what, err)
 		}

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 // testHost is a host of a simulated world, with one actor system.
@@ -123,9 +123,9 @@ func (w *testRemote) SendClass(class actors.Class, pid *actor.PID, envelope *act
 	w.net.After(0, func() { to.Deliver(to.pid, &actors.Inbound{Peer: w.from.info, Class: class, Message: got}) })
 }
 
-func (n *testNode) save(t *testing.T, index uint64, data []byte) logstore.SnapshotRef {
+func (n *testNode) save(t *testing.T, index uint64, data []byte) logbase.SnapshotRef {
 	t.Helper()
-	ref := logstore.SnapshotRef{Group: "meta", Index: index, Term: 2, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}}, Peers: []byte("peers")}
+	ref := logbase.SnapshotRef{Group: "meta", Index: index, Term: 2, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}}, Peers: []byte("peers")}
 	n.probe.Request(n.pid, &Save{Ref: ref, Data: bytes.NewBuffer(data)})
 	n.Settle()
 	got := n.probe.Take()
@@ -135,7 +135,7 @@ func (n *testNode) save(t *testing.T, index uint64, data []byte) logstore.Snapsh
 	return got[0].(*Saved).Ref
 }
 
-func (n *testNode) sendTo(to string, ref logstore.SnapshotRef, token uint64) {
+func (n *testNode) sendTo(to string, ref logbase.SnapshotRef, token uint64) {
 	n.probe.Request(n.pid, &Send{Ref: ref, To: actor.NewPID(to, actors.NameSnapshots), Token: token})
 }
 
@@ -148,7 +148,7 @@ func (n *testNode) sent(t *testing.T) *Sent {
 	return got[0].(*Sent)
 }
 
-func (n *testNode) mustHave(t *testing.T, ref logstore.SnapshotRef, data []byte) {
+func (n *testNode) mustHave(t *testing.T, ref logbase.SnapshotRef, data []byte) {
 	t.Helper()
 	f, err := n.files.Open(ref)
 	if err != nil {
@@ -453,7 +453,7 @@ func TestSenderAcceptsAnswersOnlyFromItsReceiver(t *testing.T) {
 func TestPruneKeepsThreeAndWhatIsBeingSent(t *testing.T) {
 	net := newTestNetwork(t, Config{}, "a", "b")
 	a := net.nodes["a"]
-	var refs []logstore.SnapshotRef
+	var refs []logbase.SnapshotRef
 	for i := range uint64(6) {
 		refs = append(refs, a.save(t, 10+i, testData(100)))
 	}
@@ -491,7 +491,7 @@ func TestSaveReportsFailuresAndGoesOn(t *testing.T) {
 	net := newTestNetwork(t, Config{MaxSaves: 1}, "a")
 	a := net.nodes["a"]
 	for _, panics := range []bool{false, true} {
-		a.probe.Request(a.pid, &Save{Ref: logstore.SnapshotRef{Group: "meta", Index: 1}, Data: failingData{panics}})
+		a.probe.Request(a.pid, &Save{Ref: logbase.SnapshotRef{Group: "meta", Index: 1}, Data: failingData{panics}})
 		net.Settle()
 		if got := a.probe.Take(); len(got) != 1 || got[0].(*Saved).Err == nil {
 			t.Fatalf("panics %v: %v", panics, got)
@@ -502,7 +502,7 @@ func TestSaveReportsFailuresAndGoesOn(t *testing.T) {
 	if empty := a.save(t, 6, nil); empty.Size != 0 {
 		t.Fatalf("empty snapshot has %d bytes", empty.Size)
 	}
-	a.sendTo("nowhere", logstore.SnapshotRef{Group: "meta", Index: 6}, 3)
+	a.sendTo("nowhere", logbase.SnapshotRef{Group: "meta", Index: 6}, 3)
 	net.Settle()
 	if got := a.sent(t); got.Err != nil {
 		t.Fatalf("a snapshot without a file was not sent: %v", got.Err)

@@ -1,4 +1,4 @@
-package logstore
+package logbase
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 // SnapshotRef identifies one snapshot of a group's state. The log refers to snapshots by it; package snapshots keeps the files. A
@@ -36,6 +36,9 @@ func (r *SnapshotRef) AsCheckpoint(size uint64) *SnapshotRef {
 	c.Size, c.Checksum = max(size, 1), checkpointMark
 	return &c
 }
+
+// MaxGroupName is the length limit of group names, in bytes.
+const MaxGroupName = 128
 
 // Limits of a reference that is read from a file or received from a peer.
 const (

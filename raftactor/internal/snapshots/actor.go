@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 // WireTypes returns the messages that the snapshot actor accepts from other nodes, all in class Bulk.
@@ -29,8 +29,8 @@ func Props(files Files, cfg Config) *actor.Props {
 			files: files, cfg: cfg,
 			saves: make(map[string]*saveJob), sends: make(map[uint64]*sendJob),
 			receives: make(map[refKey]*receiveJob), transfers: make(map[transferKey]*receiveJob),
-			received: make(map[string][]logstore.SnapshotRef), refusals: make(map[snapshotpb.Reason]refusalLog),
-			current: make(map[string]logstore.SnapshotRef), damaged: make(map[string]damagedFiles),
+			received: make(map[string][]logbase.SnapshotRef), refusals: make(map[snapshotpb.Reason]refusalLog),
+			current: make(map[string]logbase.SnapshotRef), damaged: make(map[string]damagedFiles),
 		}
 	}, actors.Named(actors.NameSnapshots), actor.WithSupervisor(stopFailed{}))
 }
@@ -61,11 +61,11 @@ type manager struct {
 	receives  map[refKey]*receiveJob
 	transfers map[transferKey]*receiveJob
 
-	received map[string][]logstore.SnapshotRef // by group, not installed yet, oldest first
+	received map[string][]logbase.SnapshotRef // by group, not installed yet, oldest first
 	refusals map[snapshotpb.Reason]refusalLog
 
-	current map[string]logstore.SnapshotRef // by group: the snapshot that its log begins after, from the last Prune
-	damaged map[string]damagedFiles         // by group
+	current map[string]logbase.SnapshotRef // by group: the snapshot that its log begins after, from the last Prune
+	damaged map[string]damagedFiles        // by group
 }
 
 type saveJob struct {
@@ -165,7 +165,7 @@ func (s *manager) hasRoomFor(job *saveJob) bool {
 // saveResult is sent by the child that writes a file.
 type saveResult struct {
 	job string
-	ref logstore.SnapshotRef
+	ref logbase.SnapshotRef
 	err error
 }
 
@@ -185,7 +185,7 @@ func (s *manager) finishSave(ctx actor.Context, msg *saveResult) {
 	s.startSaves(ctx)
 }
 
-func writeSnapshot(files Files, msg *Save) (logstore.SnapshotRef, error) {
+func writeSnapshot(files Files, msg *Save) (logbase.SnapshotRef, error) {
 	if msg.Checkpoint != nil {
 		return msg.Checkpoint.Write(msg.Ref)
 	}

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: raftactor/internal/snapshotpb/snapshot.proto
+// source: internal/snapshotpb/snapshot.proto
 
 package snapshotpb
 
@@ -72,11 +72,11 @@ func (x Reason) String() string {
 }
 
 func (Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_enumTypes[0].Descriptor()
+	return file_internal_snapshotpb_snapshot_proto_enumTypes[0].Descriptor()
 }
 
 func (Reason) Type() protoreflect.EnumType {
-	return &file_raftactor_internal_snapshotpb_snapshot_proto_enumTypes[0]
+	return &file_internal_snapshotpb_snapshot_proto_enumTypes[0]
 }
 
 func (x Reason) Number() protoreflect.EnumNumber {
@@ -85,7 +85,7 @@ func (x Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reason.Descriptor instead.
 func (Reason) EnumDescriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{0}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{0}
 }
 
 // Ref identifies a snapshot in messages, in the head of its file and in log records.
@@ -107,7 +107,7 @@ type Ref struct {
 
 func (x *Ref) Reset() {
 	*x = Ref{}
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[0]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -119,7 +119,7 @@ func (x *Ref) String() string {
 func (*Ref) ProtoMessage() {}
 
 func (x *Ref) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[0]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -132,7 +132,7 @@ func (x *Ref) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ref.ProtoReflect.Descriptor instead.
 func (*Ref) Descriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{0}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Ref) GetGroup() string {
@@ -196,7 +196,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[1]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -208,7 +208,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[1]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -221,7 +221,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{1}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Offer) GetTransfer() uint64 {
@@ -249,7 +249,7 @@ type Accept struct {
 
 func (x *Accept) Reset() {
 	*x = Accept{}
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[2]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -261,7 +261,7 @@ func (x *Accept) String() string {
 func (*Accept) ProtoMessage() {}
 
 func (x *Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[2]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -274,7 +274,7 @@ func (x *Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accept.ProtoReflect.Descriptor instead.
 func (*Accept) Descriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{2}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Accept) GetTransfer() uint64 {
@@ -305,7 +305,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[3]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +317,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[3]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +330,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{3}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Chunk) GetTransfer() uint64 {
@@ -372,7 +372,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[4]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +384,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[4]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +397,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{4}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Ack) GetTransfer() uint64 {
@@ -424,7 +424,7 @@ type Complete struct {
 
 func (x *Complete) Reset() {
 	*x = Complete{}
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[5]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -436,7 +436,7 @@ func (x *Complete) String() string {
 func (*Complete) ProtoMessage() {}
 
 func (x *Complete) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[5]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -449,7 +449,7 @@ func (x *Complete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Complete.ProtoReflect.Descriptor instead.
 func (*Complete) Descriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{5}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Complete) GetTransfer() uint64 {
@@ -471,7 +471,7 @@ type Refuse struct {
 
 func (x *Refuse) Reset() {
 	*x = Refuse{}
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[6]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -483,7 +483,7 @@ func (x *Refuse) String() string {
 func (*Refuse) ProtoMessage() {}
 
 func (x *Refuse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes[6]
+	mi := &file_internal_snapshotpb_snapshot_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -496,7 +496,7 @@ func (x *Refuse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refuse.ProtoReflect.Descriptor instead.
 func (*Refuse) Descriptor() ([]byte, []int) {
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{6}
+	return file_internal_snapshotpb_snapshot_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Refuse) GetTransfer() uint64 {
@@ -520,11 +520,11 @@ func (x *Refuse) GetMessage() string {
 	return ""
 }
 
-var File_raftactor_internal_snapshotpb_snapshot_proto protoreflect.FileDescriptor
+var File_internal_snapshotpb_snapshot_proto protoreflect.FileDescriptor
 
-const file_raftactor_internal_snapshotpb_snapshot_proto_rawDesc = "" +
+const file_internal_snapshotpb_snapshot_proto_rawDesc = "" +
 	"\n" +
-	",raftactor/internal/snapshotpb/snapshot.proto\x12\x13rivven.snapshots.v1\"\xaa\x01\n" +
+	"\"internal/snapshotpb/snapshot.proto\x12\x13rivven.snapshots.v1\"\xaa\x01\n" +
 	"\x03Ref\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -561,23 +561,23 @@ const file_raftactor_internal_snapshotpb_snapshot_proto_rawDesc = "" +
 	"\x0eREASON_INVALID\x10\x03\x12\x13\n" +
 	"\x0fREASON_CHECKSUM\x10\x04\x12\r\n" +
 	"\tREASON_IO\x10\x05\x12\x12\n" +
-	"\x0eREASON_UNKNOWN\x10\x06BBZ@github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpbb\x06proto3"
+	"\x0eREASON_UNKNOWN\x10\x06B8Z6github.com/hupe1980/rivven-cluster/internal/snapshotpbb\x06proto3"
 
 var (
-	file_raftactor_internal_snapshotpb_snapshot_proto_rawDescOnce sync.Once
-	file_raftactor_internal_snapshotpb_snapshot_proto_rawDescData []byte
+	file_internal_snapshotpb_snapshot_proto_rawDescOnce sync.Once
+	file_internal_snapshotpb_snapshot_proto_rawDescData []byte
 )
 
-func file_raftactor_internal_snapshotpb_snapshot_proto_rawDescGZIP() []byte {
-	file_raftactor_internal_snapshotpb_snapshot_proto_rawDescOnce.Do(func() {
-		file_raftactor_internal_snapshotpb_snapshot_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_raftactor_internal_snapshotpb_snapshot_proto_rawDesc), len(file_raftactor_internal_snapshotpb_snapshot_proto_rawDesc)))
+func file_internal_snapshotpb_snapshot_proto_rawDescGZIP() []byte {
+	file_internal_snapshotpb_snapshot_proto_rawDescOnce.Do(func() {
+		file_internal_snapshotpb_snapshot_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_snapshotpb_snapshot_proto_rawDesc), len(file_internal_snapshotpb_snapshot_proto_rawDesc)))
 	})
-	return file_raftactor_internal_snapshotpb_snapshot_proto_rawDescData
+	return file_internal_snapshotpb_snapshot_proto_rawDescData
 }
 
-var file_raftactor_internal_snapshotpb_snapshot_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
-var file_raftactor_internal_snapshotpb_snapshot_proto_goTypes = []any{
+var file_internal_snapshotpb_snapshot_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_internal_snapshotpb_snapshot_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_internal_snapshotpb_snapshot_proto_goTypes = []any{
 	(Reason)(0),      // 0: rivven.snapshots.v1.Reason
 	(*Ref)(nil),      // 1: rivven.snapshots.v1.Ref
 	(*Offer)(nil),    // 2: rivven.snapshots.v1.Offer
@@ -587,7 +587,7 @@ var file_raftactor_internal_snapshotpb_snapshot_proto_goTypes = []any{
 	(*Complete)(nil), // 6: rivven.snapshots.v1.Complete
 	(*Refuse)(nil),   // 7: rivven.snapshots.v1.Refuse
 }
-var file_raftactor_internal_snapshotpb_snapshot_proto_depIdxs = []int32{
+var file_internal_snapshotpb_snapshot_proto_depIdxs = []int32{
 	1, // 0: rivven.snapshots.v1.Offer.ref:type_name -> rivven.snapshots.v1.Ref
 	0, // 1: rivven.snapshots.v1.Refuse.reason:type_name -> rivven.snapshots.v1.Reason
 	2, // [2:2] is the sub-list for method output_type
@@ -597,27 +597,27 @@ var file_raftactor_internal_snapshotpb_snapshot_proto_depIdxs = []int32{
 	0, // [0:2] is the sub-list for field type_name
 }
 
-func init() { file_raftactor_internal_snapshotpb_snapshot_proto_init() }
-func file_raftactor_internal_snapshotpb_snapshot_proto_init() {
-	if File_raftactor_internal_snapshotpb_snapshot_proto != nil {
+func init() { file_internal_snapshotpb_snapshot_proto_init() }
+func file_internal_snapshotpb_snapshot_proto_init() {
+	if File_internal_snapshotpb_snapshot_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftactor_internal_snapshotpb_snapshot_proto_rawDesc), len(file_raftactor_internal_snapshotpb_snapshot_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_snapshotpb_snapshot_proto_rawDesc), len(file_internal_snapshotpb_snapshot_proto_rawDesc)),
 			NumEnums:      1,
 			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_raftactor_internal_snapshotpb_snapshot_proto_goTypes,
-		DependencyIndexes: file_raftactor_internal_snapshotpb_snapshot_proto_depIdxs,
-		EnumInfos:         file_raftactor_internal_snapshotpb_snapshot_proto_enumTypes,
-		MessageInfos:      file_raftactor_internal_snapshotpb_snapshot_proto_msgTypes,
+		GoTypes:           file_internal_snapshotpb_snapshot_proto_goTypes,
+		DependencyIndexes: file_internal_snapshotpb_snapshot_proto_depIdxs,
+		EnumInfos:         file_internal_snapshotpb_snapshot_proto_enumTypes,
+		MessageInfos:      file_internal_snapshotpb_snapshot_proto_msgTypes,
 	}.Build()
-	File_raftactor_internal_snapshotpb_snapshot_proto = out.File
-	file_raftactor_internal_snapshotpb_snapshot_proto_goTypes = nil
-	file_raftactor_internal_snapshotpb_snapshot_proto_depIdxs = nil
+	File_internal_snapshotpb_snapshot_proto = out.File
+	file_internal_snapshotpb_snapshot_proto_goTypes = nil
+	file_internal_snapshotpb_snapshot_proto_depIdxs = nil
 }

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // Retention rule for each group: the snapshot that the log begins after stays, and so do the two intact ones before it. Of the older damaged
@@ -65,7 +65,7 @@ func (s *manager) remove(ctx actor.Context, group string, sender *actor.PID) {
 }
 
 // limitReceived keeps the last maxReceived snapshots that a group received and did not install, and removes the one before them.
-func (s *manager) limitReceived(ctx actor.Context, ref logstore.SnapshotRef) {
+func (s *manager) limitReceived(ctx actor.Context, ref logbase.SnapshotRef) {
 	received := append(s.received[ref.Group], ref)
 	if len(received) > maxReceived {
 		first := received[0]
@@ -82,8 +82,8 @@ type discardResult struct {
 }
 
 // forgetInstalled forgets the received snapshots that are not newer than the one that the group's log now begins after.
-func (s *manager) forgetInstalled(standing logstore.SnapshotRef) {
-	left := slices.DeleteFunc(s.received[standing.Group], func(r logstore.SnapshotRef) bool { return newestFirst(r, standing) >= 0 })
+func (s *manager) forgetInstalled(standing logbase.SnapshotRef) {
+	left := slices.DeleteFunc(s.received[standing.Group], func(r logbase.SnapshotRef) bool { return newestFirst(r, standing) >= 0 })
 	if s.received[standing.Group] = left; len(left) == 0 {
 		delete(s.received, standing.Group)
 	}
@@ -140,7 +140,7 @@ func removeSnapshots(files Files, group string) *pruneResult {
 	return out
 }
 
-func pruneSnapshots(files Files, ref logstore.SnapshotRef, sending map[refKey]bool) *pruneResult {
+func pruneSnapshots(files Files, ref logbase.SnapshotRef, sending map[refKey]bool) *pruneResult {
 	out := &pruneResult{group: ref.Group}
 	refs, err := files.List(ref.Group)
 	if err != nil {
@@ -148,7 +148,7 @@ func pruneSnapshots(files Files, ref logstore.SnapshotRef, sending map[refKey]bo
 		return out
 	}
 	var errs []error
-	var oldest logstore.SnapshotRef // of those that are kept, zero if fewer than keepBefore are kept
+	var oldest logbase.SnapshotRef // of those that are kept, zero if fewer than keepBefore are kept
 	kept := 0
 	for _, old := range refs {
 		if ref.IsCheckpoint() && old.Index <= ref.Index && !sending[keyOf(&old)] {

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 // transferKey identifies a transfer at its receiver. The sender chose the transfer id.
@@ -25,7 +25,7 @@ type transferKey struct {
 
 // receiveJob is a file that is being received.
 type receiveJob struct {
-	ref         logstore.SnapshotRef
+	ref         logbase.SnapshotRef
 	from        transferKey
 	child       *actor.PID
 	unstored    int           // bytes that the child has not written yet
@@ -54,7 +54,7 @@ func (s *manager) inbound(ctx actor.Context, in *actors.Inbound) {
 }
 
 func (s *manager) receiveOffer(ctx actor.Context, peer *actors.PeerInfo, msg *snapshotpb.Offer) {
-	ref, err := logstore.SnapshotRefFromProto(msg.GetRef())
+	ref, err := logbase.SnapshotRefFromProto(msg.GetRef())
 	switch {
 	case err != nil:
 		s.refuse(ctx, peer, msg.GetTransfer(), snapshotpb.Reason_REASON_INVALID, err.Error())
@@ -207,7 +207,7 @@ type receiver struct {
 	files  Files
 	cfg    Config
 	parent *actor.PID
-	ref    logstore.SnapshotRef
+	ref    logbase.SnapshotRef
 	env    actors.Env
 
 	peer         *actors.PeerInfo

@@ -5,13 +5,13 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // Release frees more space than [Prune]: it removes the group's intact snapshots that are older
 // than Ref and have an index below Before. Files that are being sent stay. There is no answer.
 type Release struct {
-	Ref    logstore.SnapshotRef
+	Ref    logbase.SnapshotRef
 	Before uint64
 }
 

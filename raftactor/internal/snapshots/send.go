@@ -12,8 +12,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 var chunkTable = crc32.MakeTable(crc32.Castagnoli)
@@ -31,7 +31,7 @@ func (e *RefusedError) Error() string {
 // sendJob is a transfer and everything that waits for its result.
 type sendJob struct {
 	transfer uint64
-	ref      logstore.SnapshotRef
+	ref      logbase.SnapshotRef
 	to       *actor.PID
 	child    *actor.PID
 	peer     uint64 // node id of the receiver, 0 until its first answer
@@ -147,7 +147,7 @@ func (s *manager) forwardToSender(ctx actor.Context, peer *actors.PeerInfo, tran
 
 type sendResult struct {
 	transfer uint64
-	ref      logstore.SnapshotRef
+	ref      logbase.SnapshotRef
 	err      error
 }
 
@@ -158,7 +158,7 @@ type sender struct {
 	cfg      Config
 	parent   *actor.PID
 	transfer uint64
-	ref      logstore.SnapshotRef
+	ref      logbase.SnapshotRef
 	size     *atomic.Uint64
 	to       *actor.PID
 	env      actors.Env

@@ -17,8 +17,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 // A snapshot file consists of
@@ -111,12 +112,12 @@ func (d *directory) groupDir(group string) string {
 	return filepath.Join(d.dir, name)
 }
 
-func (d *directory) path(ref *logstore.SnapshotRef) string {
+func (d *directory) path(ref *logbase.SnapshotRef) string {
 	return filepath.Join(d.groupDir(ref.Group), fmt.Sprintf("%016x-%016x%s", ref.Index, ref.Term, fileSuffix))
 }
 
 // Create begins a temporary file in the group's directory.
-func (d *directory) Create(ref logstore.SnapshotRef) (Writer, error) {
+func (d *directory) Create(ref logbase.SnapshotRef) (Writer, error) {
 	if err := ref.Check(); err != nil {
 		return nil, fmt.Errorf("create a snapshot of group %q: %w", ref.Group, err)
 	}
@@ -138,7 +139,7 @@ func (d *directory) Create(ref logstore.SnapshotRef) (Writer, error) {
 }
 
 // encodeHead returns a head whose length doesn't depend on size and checksum.
-func encodeHead(ref *logstore.SnapshotRef) []byte {
+func encodeHead(ref *logbase.SnapshotRef) []byte {
 	fixed := ref.ToProto()
 	fixed.Size, fixed.Checksum = 0, 0
 	// Marshaling can't fail: the message has no required fields, and its only string was checked.
@@ -154,7 +155,7 @@ func encodeHead(ref *logstore.SnapshotRef) []byte {
 }
 
 // readHead reads a head and leaves r at the data. It returns the length of the head.
-func readHead(r io.Reader) (ref *logstore.SnapshotRef, length int64, err error) {
+func readHead(r io.Reader) (ref *logbase.SnapshotRef, length int64, err error) {
 	fixed := make([]byte, fixedHeadBytes+16)
 	if _, err := io.ReadFull(r, fixed); err != nil {
 		return nil, 0, fmt.Errorf("head: %w", err)
@@ -164,9 +165,9 @@ func readHead(r io.Reader) (ref *logstore.SnapshotRef, length int64, err error) 
 	case string(fixed[:6]) != fileMagic[:6]:
 		return nil, 0, errors.New("not a snapshot file")
 	case string(fixed[:8]) != fileMagic:
-		return nil, 0, fmt.Errorf("%w: snapshot format %q, this version reads %q", logstore.ErrNewerFormat, fixed[6:8], fileMagic[6:])
-	case size > logstore.MaxSnapshotRefBytes:
-		return nil, 0, fmt.Errorf("head of %d bytes, want at most %d", size, logstore.MaxSnapshotRefBytes)
+		return nil, 0, fmt.Errorf("%w: snapshot format %q, this version reads %q", logbase.ErrNewerFormat, fixed[6:8], fileMagic[6:])
+	case size > logbase.MaxSnapshotRefBytes:
+		return nil, 0, fmt.Errorf("head of %d bytes, want at most %d", size, logbase.MaxSnapshotRefBytes)
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {
@@ -180,7 +181,7 @@ func readHead(r io.Reader) (ref *logstore.SnapshotRef, length int64, err error) 
 	if err := proto.Unmarshal(body, &wire); err != nil {
 		return nil, 0, fmt.Errorf("head: %w", err)
 	}
-	if ref, err = logstore.SnapshotRefFromProto(&wire); err != nil {
+	if ref, err = logbase.SnapshotRefFromProto(&wire); err != nil {
 		return nil, 0, err
 	}
 	ref.Size, ref.Checksum = binary.LittleEndian.Uint64(fixed[16:]), binary.LittleEndian.Uint64(fixed[24:])
@@ -203,7 +204,7 @@ func (w *fileWriter) Write(p []byte) (int, error) {
 }
 
 // Commit renames the complete, synced file to its final name.
-func (w *fileWriter) Commit() (logstore.SnapshotRef, error) {
+func (w *fileWriter) Commit() (logbase.SnapshotRef, error) {
 	ref, err := w.sum.finish()
 	if err == nil && ref.Size > 0 {
 		err = w.publish(&ref)
@@ -212,12 +213,12 @@ func (w *fileWriter) Commit() (logstore.SnapshotRef, error) {
 		w.Abort()
 	}
 	if err != nil {
-		return logstore.SnapshotRef{}, fmt.Errorf("write the snapshot of group %q at index %d: %w", w.sum.ref.Group, w.sum.ref.Index, err)
+		return logbase.SnapshotRef{}, fmt.Errorf("write the snapshot of group %q at index %d: %w", w.sum.ref.Group, w.sum.ref.Index, err)
 	}
 	return ref, nil
 }
 
-func (w *fileWriter) publish(ref *logstore.SnapshotRef) error {
+func (w *fileWriter) publish(ref *logbase.SnapshotRef) error {
 	if err := w.buf.Flush(); err != nil {
 		return err
 	}
@@ -231,7 +232,7 @@ func (w *fileWriter) publish(ref *logstore.SnapshotRef) error {
 	if err := os.Rename(w.file.Name(), path); err != nil {
 		return err
 	}
-	if err := errors.Join(logstore.SyncDirectory(filepath.Dir(path)), logstore.SyncDirectory(w.to.dir)); err != nil {
+	if err := errors.Join(filesystem.SyncDir(filepath.Dir(path)), filesystem.SyncDir(w.to.dir)); err != nil {
 		return err
 	}
 	w.to.recordCheck(path, nil)
@@ -245,7 +246,7 @@ func (w *fileWriter) Abort() {
 }
 
 // Open verifies head and data before it returns.
-func (d *directory) Open(ref logstore.SnapshotRef) (io.ReadCloser, error) {
+func (d *directory) Open(ref logbase.SnapshotRef) (io.ReadCloser, error) {
 	path := d.path(&ref)
 	found, f, err := openFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -253,7 +254,7 @@ func (d *directory) Open(ref logstore.SnapshotRef) (io.ReadCloser, error) {
 	}
 	if err != nil {
 		d.recordCheck(path, err)
-		return nil, &logstore.DamageError{Group: ref.Group, Index: ref.Index, Detail: fmt.Sprintf("snapshot %s: %v", path, err)}
+		return nil, &logbase.DamageError{Group: ref.Group, Index: ref.Index, Detail: fmt.Sprintf("snapshot %s: %v", path, err)}
 	}
 	if !sameData(found, &ref) {
 		_ = f.Close()
@@ -265,7 +266,7 @@ func (d *directory) Open(ref logstore.SnapshotRef) (io.ReadCloser, error) {
 }
 
 // openFile returns a verified file, positioned at its data.
-func openFile(path string) (*logstore.SnapshotRef, *dataReader, error) {
+func openFile(path string) (*logbase.SnapshotRef, *dataReader, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, nil, err
@@ -279,7 +280,7 @@ func openFile(path string) (*logstore.SnapshotRef, *dataReader, error) {
 	return ref, f, nil
 }
 
-func verifyFile(file *os.File) (*logstore.SnapshotRef, int64, error) {
+func verifyFile(file *os.File) (*logbase.SnapshotRef, int64, error) {
 	r := bufio.NewReaderSize(file, 256<<10)
 	ref, head, err := readHead(r)
 	if err != nil {
@@ -308,7 +309,7 @@ func (f *dataReader) Close() error { return f.file.Close() }
 // succeed.
 func isDamage(err error) bool {
 	var unread *fs.PathError
-	return err != nil && !errors.Is(err, logstore.ErrNewerFormat) && !errors.As(err, &unread)
+	return err != nil && !errors.Is(err, logbase.ErrNewerFormat) && !errors.As(err, &unread)
 }
 
 // recordCheck stores the result of a complete check of a file. An error that is no damage is not stored, so the file is checked again.
@@ -339,7 +340,7 @@ func (d *directory) forget(path string) {
 }
 
 // List returns intact snapshots. Another group with the same escaped name may have files in the directory; they are skipped.
-func (d *directory) List(group string) ([]logstore.SnapshotRef, error) {
+func (d *directory) List(group string) ([]logbase.SnapshotRef, error) {
 	refs, _, err := d.scan(group)
 	return refs, err
 }
@@ -350,7 +351,7 @@ func (d *directory) Damaged(group string) ([]Damaged, error) {
 	return damaged, err
 }
 
-func (d *directory) scan(group string) (sound []logstore.SnapshotRef, damaged []Damaged, err error) {
+func (d *directory) scan(group string) (sound []logbase.SnapshotRef, damaged []Damaged, err error) {
 	dir := d.groupDir(group)
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -381,14 +382,14 @@ func (d *directory) scan(group string) (sound []logstore.SnapshotRef, damaged []
 }
 
 // parsePath returns the reference that belongs to a file's name.
-func (d *directory) parsePath(group, path string) (logstore.SnapshotRef, bool) {
-	ref := logstore.SnapshotRef{Group: group}
+func (d *directory) parsePath(group, path string) (logbase.SnapshotRef, bool) {
+	ref := logbase.SnapshotRef{Group: group}
 	n, err := fmt.Sscanf(filepath.Base(path), "%016x-%016x"+fileSuffix, &ref.Index, &ref.Term)
 	return ref, err == nil && n == 2 && d.path(&ref) == path
 }
 
 // check returns what a file holds. It reads all of a file only once: later only the head, or nothing if the file is damaged.
-func (d *directory) check(path string) (*logstore.SnapshotRef, error) {
+func (d *directory) check(path string) (*logbase.SnapshotRef, error) {
 	sound, damage := d.checkResult(path)
 	if damage != "" {
 		return nil, errors.New(damage)
@@ -414,7 +415,7 @@ func (d *directory) check(path string) (*logstore.SnapshotRef, error) {
 }
 
 // Remove deletes the file of a snapshot.
-func (d *directory) Remove(ref logstore.SnapshotRef) error {
+func (d *directory) Remove(ref logbase.SnapshotRef) error {
 	path := d.path(&ref)
 	d.forget(path)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // NewMemory returns snapshot files that are kept in memory, for tests and nodes without a disk. It is safe for concurrent use.
@@ -21,15 +21,15 @@ type memory struct {
 }
 
 type memoryFile struct {
-	ref  logstore.SnapshotRef
+	ref  logbase.SnapshotRef
 	data []byte
 }
 
-func (m *memory) Create(ref logstore.SnapshotRef) (Writer, error) {
+func (m *memory) Create(ref logbase.SnapshotRef) (Writer, error) {
 	return &memoryWriter{sum: dataChecksum{ref: ref}, to: m}, nil
 }
 
-func (m *memory) Open(ref logstore.SnapshotRef) (io.ReadCloser, error) {
+func (m *memory) Open(ref logbase.SnapshotRef) (io.ReadCloser, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	file, ok := m.files[keyOf(&ref)]
@@ -42,10 +42,10 @@ func (m *memory) Open(ref logstore.SnapshotRef) (io.ReadCloser, error) {
 	}{bytes.NewReader(file.data), io.NopCloser(nil)}, nil
 }
 
-func (m *memory) List(group string) ([]logstore.SnapshotRef, error) {
+func (m *memory) List(group string) ([]logbase.SnapshotRef, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var refs []logstore.SnapshotRef
+	var refs []logbase.SnapshotRef
 	for key, file := range m.files {
 		if key.group == group {
 			refs = append(refs, file.ref)
@@ -58,7 +58,7 @@ func (m *memory) List(group string) ([]logstore.SnapshotRef, error) {
 // Damaged returns nothing, because files in memory are not checked.
 func (m *memory) Damaged(string) ([]Damaged, error) { return nil, nil }
 
-func (m *memory) Remove(ref logstore.SnapshotRef) error {
+func (m *memory) Remove(ref logbase.SnapshotRef) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.files, keyOf(&ref))
@@ -79,7 +79,7 @@ func (w *memoryWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (w *memoryWriter) Commit() (logstore.SnapshotRef, error) {
+func (w *memoryWriter) Commit() (logbase.SnapshotRef, error) {
 	ref, err := w.sum.finish()
 	if err != nil || ref.Size == 0 {
 		return ref, err

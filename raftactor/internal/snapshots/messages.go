@@ -8,14 +8,14 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // Messages of the actor [actors.NameSnapshots]. All are sent as pointers, by actors of the same node.
 
 // Save writes a snapshot file. Size and Checksum of Ref are computed from the data. The answer is *Saved.
 type Save struct {
-	Ref  logstore.SnapshotRef
+	Ref  logbase.SnapshotRef
 	Data io.WriterTo
 	// Checkpoint, if set, is written in place of Data, and Saved has its reference.
 	Checkpoint *checkpoint.Commit
@@ -23,14 +23,14 @@ type Save struct {
 
 // Saved answers Save. Without Err the file is complete and synced; the log doesn't refer to it yet.
 type Saved struct {
-	Ref logstore.SnapshotRef
+	Ref logbase.SnapshotRef
 	Err error
 }
 
 // Send transfers a snapshot file to the snapshot actor of another node. The answer *Sent comes when the receiver has verified and synced
 // the file, when it refused it, or when the transfer made no progress for Config.StallTimeout.
 type Send struct {
-	Ref   logstore.SnapshotRef
+	Ref   logbase.SnapshotRef
 	To    *actor.PID // the actor "snapshots" at the receiver's address
 	Token uint64     // returned in Sent
 	// Percent, if not nil, is kept at the share of the data that the receiver has, from 0 to 100.
@@ -39,14 +39,14 @@ type Send struct {
 
 // Sent answers Send.
 type Sent struct {
-	Ref   logstore.SnapshotRef // for a checkpoint, that of the snapshot which was made of it
+	Ref   logbase.SnapshotRef // for a checkpoint, that of the snapshot which was made of it
 	Token uint64
 	Err   error
 }
 
 // Prune removes old files of a group whose log now begins after Ref: it keeps that snapshot, the two intact ones before it, and at most one
 // damaged file (see the retention rule in DESIGN.md). Files that are being sent stay. There is no answer.
-type Prune struct{ Ref logstore.SnapshotRef }
+type Prune struct{ Ref logbase.SnapshotRef }
 
 // Remove removes all snapshot files of a group whose log was removed. The answer is *Removed.
 type Remove struct{ Group string }

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 func FuzzSnapshotHead(f *testing.F) {
@@ -22,7 +22,7 @@ func FuzzSnapshotHead(f *testing.F) {
 		if length > int64(len(head)) {
 			t.Fatalf("a head of %d bytes in %d", length, len(head))
 		}
-		if _, err := logstore.SnapshotRefFromProto(proto.Clone(got.ToProto()).(*snapshotpb.Ref)); err != nil {
+		if _, err := logbase.SnapshotRefFromProto(proto.Clone(got.ToProto()).(*snapshotpb.Ref)); err != nil {
 			t.Fatal(err)
 		}
 	})

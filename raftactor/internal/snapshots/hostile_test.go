@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshotpb"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
 )
 
 // A peer that floods the actor with chunks of no transfer is answered each time and logged once a second.
@@ -77,7 +77,7 @@ func TestSnapshotOfAGroupThatDoesNotRunIsRefused(t *testing.T) {
 func TestReceivedSnapshotsThatAreNotInstalledAreLimited(t *testing.T) {
 	net := newTestNetwork(t, Config{}, "a", "b")
 	a, b := net.nodes["a"], net.nodes["b"]
-	var last logstore.SnapshotRef
+	var last logbase.SnapshotRef
 	for i := range uint64(3 * maxReceived) {
 		last = a.save(t, 10+i, testData(1000))
 		a.sendTo("b", last, i)
@@ -100,7 +100,7 @@ func TestOrphanSnapshotsAreRemoved(t *testing.T) {
 	}
 	for _, group := range []string{"meta", "Gone", "gone"} {
 		for i := range uint64(2) {
-			w, err := files.Create(logstore.SnapshotRef{Group: group, Index: 1 + i, Term: 1})
+			w, err := files.Create(logbase.SnapshotRef{Group: group, Index: 1 + i, Term: 1})
 			if err == nil {
 				_, err = fmt.Fprint(w, "state of ", group)
 			}

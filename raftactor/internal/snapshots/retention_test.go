@@ -9,7 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // testMetrics contains the sum of each counter and the value of each gauge, by name.
@@ -61,7 +61,7 @@ func (p *pruner) start() {
 }
 
 // damage changes a byte of a file's data.
-func (p *pruner) damage(ref logstore.SnapshotRef) {
+func (p *pruner) damage(ref logbase.SnapshotRef) {
 	p.t.Helper()
 	path := p.files.path(&ref)
 	b, err := os.ReadFile(path)
@@ -74,7 +74,7 @@ func (p *pruner) damage(ref logstore.SnapshotRef) {
 	}
 }
 
-func (p *pruner) prune(ref logstore.SnapshotRef) {
+func (p *pruner) prune(ref logbase.SnapshotRef) {
 	p.Root.Send(p.pid, &Prune{Ref: ref})
 	p.Settle()
 }
@@ -106,8 +106,8 @@ func (p *pruner) mustHave(what string, damaged, removed float64, indexes ...uint
 // Whatever is damaged and when it is found, a group keeps three whole snapshots and the newest damaged one among them.
 func TestPruneKeepsTheNewestDamagedSnapshotAndNoOther(t *testing.T) {
 	p := newPruner(t)
-	var refs []logstore.SnapshotRef
-	add := func() logstore.SnapshotRef {
+	var refs []logbase.SnapshotRef
+	add := func() logbase.SnapshotRef {
 		refs = append(refs, putSnapshot(t, p.files, testRef("meta", 10+uint64(len(refs))), testData(100)))
 		return refs[len(refs)-1]
 	}
