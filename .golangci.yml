@@ -463,6 +463,7 @@ linters:
             - github.com/hupe1980/rivven-cluster/node/events$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$
             - github.com/hupe1980/rivven-cluster/ringactor/metadata$
+            - github.com/hupe1980/rivven-cluster/ringactor/observer$
             - github.com/asynkron/protoactor-go/actor$
             - go.uber.org/zap
             - google.golang.org/protobuf

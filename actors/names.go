@@ -19,6 +19,8 @@ const (
 	NameRing      = ReservedPrefix + "ring"
 	// NameMetadataFeed tells nodes without a replica of the metadata what changes.
 	NameMetadataFeed = ReservedPrefix + "feed"
+	// NameMetadata gives the actors of a node the metadata, through another node if this one doesn't reach the leader.
+	NameMetadata = ReservedPrefix + "metadata"
 	// NameGroups runs the Raft groups of kinds.
 	NameGroups = ReservedPrefix + "groups"
 	// NameHealth observes the replicas of all groups for the status.

@@ -19,6 +19,6 @@ func (n *Node) coordination() coordapi.Service {
 }
 
 func (r *root) spawnCoordinator(ctx actor.Context) error {
-	props := coordinator.Props(coordinator.Config{Meta: r.node.Group(), ClusterID: r.identity.ClusterID})
+	props := coordinator.Props(coordinator.Config{Meta: r.node.metadata(), ClusterID: r.identity.ClusterID})
 	return r.spawn(ctx, props, nil, coordinator.Name)
 }

@@ -191,7 +191,7 @@ func (d *drainer) checkHandOver(ctx actor.Context, m *handOverCheck) {
 // wait for an answer, are notified immediately.
 func (d *drainer) stopActors(ctx actor.Context) {
 	// The actor that runs the groups of kinds stops before these, because it would start them again.
-	names := []string{actors.NameRouter, actors.NameRing, actors.NameGroups, actors.NameSwim, actors.NameBootstrap}
+	names := []string{actors.NameMetadata, actors.NameRouter, actors.NameRing, actors.NameGroups, actors.NameSwim, actors.NameBootstrap}
 	for _, group := range d.root.runningGroups() {
 		names = append(names, actors.RaftName(group))
 	}

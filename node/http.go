@@ -43,7 +43,9 @@ func (r *root) startHTTPServers(actor.Context) error {
 	r.history = events.NewHistory(n.system.Env(), n.system.Metrics())
 	server, err := admin.New(admin.Config{
 		System: n.system.ActorSystem,
-		PIDs:   admin.PIDs{Meta: n.Group(), Swim: n.Swim(), Ring: n.PartitionManager(), Remote: r.pid(actors.NameRemote), Health: r.pid(actors.NameHealth)},
+		PIDs: admin.PIDs{
+			Meta: n.Group(), Metadata: n.metadata(), Swim: n.Swim(), Ring: n.PartitionManager(), Remote: r.pid(actors.NameRemote), Health: r.pid(actors.NameHealth),
+		},
 		Self: admin.Self{
 			ID: n.cfg.ID, Name: n.cfg.NodeName, ClusterName: n.cfg.Name, Address: n.Address(), GossipAddress: n.GossipAddress(), ClusterID: n.ClusterID,
 		},

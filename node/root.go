@@ -151,7 +151,8 @@ func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
 		runs  bool
 		spawn func(actor.Context) error
 	}{
-		{run.swim, r.spawnSwim}, {run.raft, r.spawnGroup}, {r.history != nil, r.spawnEvents}, {run.raft && run.ring, r.spawnHosting}, {run.ring, r.spawnRing},
+		{run.swim, r.spawnSwim}, {run.raft, r.spawnGroup}, {run.raft && run.ring, r.spawnProxy},
+		{r.history != nil, r.spawnEvents}, {run.raft && run.ring, r.spawnHosting}, {run.ring, r.spawnRing},
 		{run.raft && run.ring, r.spawnRepair}, {run.raft && run.ring, r.spawnCoordinator},
 	} {
 		if !step.runs {

@@ -39,6 +39,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameRing:         ringactor.WireTypes(),
 		actors.NameRouter:       router.WireTypes(),
 		actors.NameMetadataFeed: observer.WireTypes(),
+		actors.NameMetadata:     observer.ProxyWireTypes(),
 		actors.NameTicks:        ticker.WireTypes(),
 		actors.NameGroups:       hosting.WireTypes(),
 		coordinator.Name:        coordinator.WireTypes(),
@@ -48,6 +49,11 @@ func WireTypes() map[string][]proto.Message {
 		actors.DurablePrefix:    durable.WireTypes(),
 		actors.NameActivator:    {&remote.ActorPidRequest{}},
 	}
+}
+
+// relayedTypes returns the messages that may reach the leader of the metadata through another node.
+func relayedTypes() map[string][]proto.Message {
+	return map[string][]proto.Message{actors.NameRing: ringactor.WireTypes(), coordinator.Name: {&coordinator.KeepAlive{}}}
 }
 
 // reservedActors returns WireTypes as options of the remote.

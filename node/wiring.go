@@ -189,6 +189,7 @@ func (r *root) spawnBootstrap(ctx actor.Context) error {
 		Store:         r.storage.Store,
 		Remote:        r.pid(actors.NameRemote),
 		Group:         r.node.Group(),
+		Metadata:      r.node.metadata(),
 		Members:       r.clusterMembers,
 		HoldsMetadata: r.node.opts.components.ring,
 		HasReplica:    r.storage.Store.State(r.node.opts.group).LastIndex > 0,
@@ -269,6 +270,13 @@ func (r *root) spawnGroup(ctx actor.Context) error {
 	return r.spawnAutopilot(ctx)
 }
 
+// spawnProxy starts the actor through which the others use the metadata.
+func (r *root) spawnProxy(ctx actor.Context) error {
+	return r.spawn(ctx, observer.ProxyProps(observer.ProxyConfig{
+		NodeID: r.node.cfg.ID, ClusterID: r.identity.ClusterID, Group: r.node.Group(), Membership: r.membership(), Relayed: relayedTypes(),
+	}), nil, actors.NameMetadata)
+}
+
 // replaceGroup stops this node's replica of the metadata, or its observer. Once it has stopped, onReplaced starts an observer of the given
 // replicas, or a replica if there are none.
 func (r *root) replaceGroup(ctx actor.Context, observed []string) {
@@ -301,7 +309,7 @@ func (r *root) onReplaced(ctx actor.Context, name string) {
 func (r *root) spawnEvents(ctx actor.Context) error {
 	cfg := events.Config{NodeID: r.node.cfg.ID, Membership: r.membership()}
 	if r.node.opts.components.raft {
-		cfg.Meta, cfg.Replayed = r.node.Group(), r.storage.Store.State(r.node.opts.group).LastIndex
+		cfg.Meta, cfg.Replayed = r.node.metadata(), r.storage.Store.State(r.node.opts.group).LastIndex
 	}
 	return r.spawn(ctx, events.Props(r.history, cfg), nil, "events")
 }
@@ -317,7 +325,7 @@ func (r *root) spawnHosting(ctx actor.Context) error {
 // spawnRepair starts the actor that gives partitions without a quorum new groups.
 func (r *root) spawnRepair(ctx actor.Context) error {
 	self := raftactor.Peer{NodeID: r.node.cfg.ID, Replica: actors.ReplicaID(r.identity.DirectoryID), Address: r.node.Address()}
-	return r.spawn(ctx, repair.Props(repair.Config{Self: self, Store: r.node.Store(), Meta: r.node.Group()}), nil, repair.Name)
+	return r.spawn(ctx, repair.Props(repair.Config{Self: self, Store: r.node.Store(), Meta: r.node.metadata()}), nil, repair.Name)
 }
 
 // spawnAutopilot starts the autopilot, which keeps the number of voters at its target.
@@ -366,7 +374,7 @@ func (r *root) spawnRing(ctx actor.Context) error {
 		return err
 	}
 	props, err := ringactor.Props(ringactor.Config{
-		NodeID: cfg.ID, Meta: r.node.Group(), Membership: r.node.Swim(), Members: r.clusterMembers, Kinds: r.node.opts.kinds, InitialVoters: len(initialVoters.GetVoters()),
+		NodeID: cfg.ID, Meta: r.node.metadata(), Membership: r.node.Swim(), Members: r.clusterMembers, Kinds: r.node.opts.kinds, InitialVoters: len(initialVoters.GetVoters()),
 		ReplicationFactor: cfg.Partitioning.ReplicationFactor, FailoverGrace: cfg.Partitioning.FailoverGrace, ReplacementDelay: cfg.Partitioning.ReplacementDelay,
 		Draining: &r.drainingNodes, ClusterID: r.storage.Store.Identity().ClusterID,
 	})

@@ -159,6 +159,18 @@ func (f *failover) checkLateLeader(ctx actor.Context) {
 	}
 }
 
+// forgetSilentLeader does for a replica that doesn't campaign, such as a learner, what the election timeout does for the others. Without it the replica would name a leader
+// that it no longer hears, and send its requests there.
+func (f *failover) forgetSilentLeader(ctx actor.Context) {
+	leader := f.view.Leader
+	if leader == raft.None || f.network.silence(leader) <= 2*f.cfg.ElectionTimeoutMin || leader != f.follows() {
+		return
+	}
+	if !f.canCampaign() || !slices.Contains(f.config.Voters(), f.cfg.Replica) {
+		f.forgetLeader(ctx, "the leader is silent")
+	}
+}
+
 // planCampaign schedules this voter's campaigns. exited is the leader whose process has exited, or raft.None.
 func (f *failover) planCampaign(exited uint64) {
 	voters := elections.Voters{Group: f.cfg.Group, IDs: f.config.Voters(), Self: f.cfg.Replica, Exited: exited}

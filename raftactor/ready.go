@@ -33,6 +33,7 @@ func (g *group) tick(ctx actor.Context, m *ticker.Tick) {
 	g.clock.advance(m.At)
 	g.failover.campaignInTurn(ctx)
 	g.failover.checkLateLeader(ctx)
+	g.failover.forgetSilentLeader(ctx)
 	g.reads.expire(ctx)
 	g.proposals.expire(ctx)
 	g.leadership.expireTransfer(ctx)

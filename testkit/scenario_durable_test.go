@@ -98,7 +98,8 @@ func want(w *testkit.World, kind ringactor.Kind, nodes ...int) {
 		for _, id := range nodes {
 			command.Replicas = append(command.Replicas, &metadata.KindReplica{NodeId: w.Node(id).NodeID(), Replica: w.Node(id).Replica()})
 		}
-		_, err := consensus.Reply[*consensus.Proposed](w.Node(1).Ask(metaActor, consensus.NewPropose(command), time.Second))
+		leader, _ := w.Leader()
+		_, err := consensus.Reply[*consensus.Proposed](cmp.Or(leader, w.Node(1)).Ask(metaActor, consensus.NewPropose(command), time.Second))
 		return err
 	})
 }

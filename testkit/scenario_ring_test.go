@@ -160,6 +160,7 @@ func TestScenarioLargestTopic(t *testing.T) {
 			created, err := partition.Reply[*partition.TopicCreated](via.Ask(actors.NameRing, &partition.CreateTopic{Name: "big", Partitions: metadata.MaxPartitions, ReplicationFactor: 3}, 15*time.Second))
 			w.Require("the topic is made", err == nil, "%v", err)
 			w.Await("all replicas agree", 5*time.Second, testkit.SameIndexes)
+			w.RunFor(time.Millisecond) // until the manager has the replica's event
 			described, err := partition.Reply[*partition.Topic](via.Ask(actors.NameRing, &partition.DescribeTopic{Name: "big"}, time.Second))
 			w.Require("it is whole", err == nil && len(described.GetPartitions()) == metadata.MaxPartitions && string(described.GetId()) == string(created.GetTopic().GetId()),
 				"%d partitions, %v", len(described.GetPartitions()), err)

@@ -80,6 +80,8 @@ type PIDs struct {
 	Ring   *actor.PID // partition manager
 	Remote *actor.PID // connections to the peers
 	Health *actor.PID // observes all groups; if nil, the server starts such an actor
+	// Metadata gets the reads and writes of the metadata; default Meta.
+	Metadata *actor.PID
 }
 
 // Self identifies the node.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log"
@@ -49,7 +50,7 @@ func New(cfg Config) (*Server, error) {
 	cfg.ensureDefaults()
 	s := &Server{
 		cfg: cfg, log: cfg.Log, metrics: actors.NoMetrics, tracer: newTracer(cfg.Tracing),
-		backend: backend.New(cfg.System, cfg.PIDs.Meta, cfg.PIDs.Ring, cfg.RequestTimeout),
+		backend: backend.New(cfg.System, cmp.Or(cfg.PIDs.Metadata, cfg.PIDs.Meta), cfg.PIDs.Ring, cfg.RequestTimeout),
 	}
 	if system, ok := actors.From(cfg.System); ok {
 		s.metrics = system.Metrics()

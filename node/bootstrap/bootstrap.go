@@ -37,6 +37,8 @@ type Config struct {
 	Store        Store
 	Remote       *actor.PID // answers actors.Lookup, actors.Resolve and actors.SetClusterID
 	Group        *actor.PID // the node's Raft group: the metadata, or an app's own; it starts after *Ready
+	// Metadata answers queries for the registered and the blocked nodes; default Group.
+	Metadata *actor.PID
 	// Members is the set of nodes whose messages this node accepts. This actor updates it.
 	Members *actors.Members
 	// HoldsMetadata is set if the group holds the cluster's metadata. Nodes that are registered there are members as well, and nodes
@@ -96,6 +98,9 @@ func Props(cfg Config) (*actor.Props, error) {
 	}
 	if cfg.MaxReplicas == 0 {
 		cfg.MaxReplicas = MaxReplicas
+	}
+	if cfg.Metadata == nil {
+		cfg.Metadata = cfg.Group
 	}
 	var faults []error
 	if cfg.Store == nil || cfg.Remote == nil || cfg.Group == nil || cfg.InitialState == nil || cfg.Report == nil {

@@ -96,7 +96,7 @@ func (l *memberList) refresh(ctx actor.Context) {
 }
 
 func (l *memberList) readRegisteredNodes(ctx actor.Context, next *memberList) {
-	actors.Ask(ctx, l.bootstrap.cfg.Group, consensus.NewStaleQuery(&metadata.ListNodes{}), askTimeout, func(res any, err error) {
+	actors.Ask(ctx, l.bootstrap.cfg.Metadata, consensus.NewStaleQuery(&metadata.ListNodes{}), askTimeout, func(res any, err error) {
 		list, err := consensus.Reply[*metadata.NodeList](res, err)
 		if err != nil {
 			l.finishRefresh()
@@ -112,7 +112,7 @@ func (l *memberList) readRegisteredNodes(ctx actor.Context, next *memberList) {
 // readBlockedNodes reads the block list page by page.
 func (l *memberList) readBlockedNodes(ctx actor.Context, next *memberList, after string) {
 	page := &metadata.ListConfig{Prefix: BlockedPrefix, After: after}
-	actors.Ask(ctx, l.bootstrap.cfg.Group, consensus.NewStaleQuery(page), askTimeout, func(res any, err error) {
+	actors.Ask(ctx, l.bootstrap.cfg.Metadata, consensus.NewStaleQuery(page), askTimeout, func(res any, err error) {
 		list, err := consensus.Reply[*metadata.ConfigList](res, err)
 		if err != nil {
 			l.finishRefresh()

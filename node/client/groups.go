@@ -10,7 +10,7 @@ const (
 	GroupHealthy         GroupState = "healthy"          // its voters are the wanted ones, and have caught up
 	GroupMoving          GroupState = "moving"           // it has enough voters, but others are wanted
 	GroupUnderReplicated GroupState = "under_replicated" // a voter is missing or behind
-	GroupLeaderless      GroupState = "leaderless"       // a quorum runs, but follows no leader
+	GroupLeaderless      GroupState = "leaderless"       // a quorum runs, but has no leader that serves
 	GroupLost            GroupState = "lost"             // too many voters are down, have halted or have lost their data
 	GroupUnknown         GroupState = "unknown"          // too few of its replicas could be observed
 )

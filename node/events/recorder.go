@@ -95,13 +95,19 @@ func (r *recorder) followStream(ctx actor.Context) {
 	r.stream = ctx.ActorSystem().EventStream.Subscribe(func(event any) {
 		switch e := event.(type) {
 		case *consensus.LeaderChanged:
-			if r.cfg.Meta == nil || actors.RaftName(e.GetGroup()) != r.cfg.Meta.GetId() {
+			if !r.isSubscribedTo(e.GetGroup()) {
 				root.Send(self, &groupLeader{e})
 			}
 		case *remote.PeerRefusedEvent:
 			root.Send(self, e)
 		}
 	})
+}
+
+// isSubscribedTo reports whether Meta is the actor of a group, or stands for it.
+func (r *recorder) isSubscribedTo(group string) bool {
+	id := r.cfg.Meta.GetId()
+	return id == actors.RaftName(group) || id == actors.NameMetadata && group == actors.GroupMeta
 }
 
 func (r *recorder) renew(ctx actor.Context) {

@@ -80,3 +80,14 @@ func (s *server) redirect(ctx actor.Context, to *actor.PID, stream uint64) {
 func busy(waiting int) *partition.Failed {
 	return &partition.Failed{Code: partition.CodeBusy, Message: fmt.Sprintf("%d requests wait for the partition, this one had no effect: try again later", waiting)}
 }
+
+// obstacle says why requests wait or are sent elsewhere, "" if they are handled.
+func (s *server) obstacle() string {
+	switch {
+	case !s.serving:
+		return "it has not begun its term"
+	case !s.isOpen():
+		return "it waits for the metadata to end its split"
+	}
+	return ""
+}

@@ -192,6 +192,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		if m.after.resets == s.resets {
 			s.pollClocks(ctx, m.after.round+1)
 		}
+	case *partition.GetServing:
+		ctx.Respond(&partition.Serving{Obstacle: s.obstacle()})
 	case *Requests:
 		s.receive(ctx, s.node, m)
 	case *actors.Inbound:

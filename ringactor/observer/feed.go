@@ -35,20 +35,34 @@ func FeedProps(group *actor.PID) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor { return &feed{group: group} }, actors.Named(actors.NameMetadataFeed))
 }
 
-// feed passes the commands that the local replica applies on to observers. It subscribes to them when the first observer asks, so that it costs nothing in a cluster without observers.
+// feed passes the commands that the local replica applies on to observers. It keeps the newest ones even while no observer follows, because a node whose link
+// to the leader breaks needs those that it has just missed.
 type feed struct {
 	group      *actor.PID
 	env        actors.Env
 	busy       actors.Counter
-	renewing   bool // the first observer has asked
 	subscribed bool
-	commands   []*Command // all that the replica applied above the index after
+	commands   []keptCommand // all that the replica applied above the index after
 	bytes      int
 	after      uint64
 	followers  []follower
 	asking     bool // for the replica's status
 	waiting    bool // the timer for the followers runs
 	state      *encodedState
+}
+
+// keptCommand is encoded when the first observer asks for it.
+type keptCommand struct {
+	entry   consensus.Entry
+	size    int
+	encoded *Command
+}
+
+func (c *keptCommand) encode() *Command {
+	if c.encoded == nil {
+		c.encoded = &Command{Index: c.entry.Index, Term: c.entry.Term, Id: c.entry.ID, Command: consensus.Pack(c.entry.Command)}
+	}
+	return c.encoded
 }
 
 // follower is an observer that waits for an answer.
@@ -77,6 +91,7 @@ func (f *feed) Receive(ctx actor.Context) {
 		sys := actors.Of(ctx)
 		f.env = sys.Env()
 		f.busy = sys.Metrics().Counter("rivven_ring_feed_busy_total", "Observers that this node refused because too many follow the metadata through it.")
+		f.renew(ctx)
 	case *renewal:
 		f.renew(ctx)
 	case *followOver:
@@ -114,13 +129,13 @@ func (f *feed) renew(ctx actor.Context) {
 func (f *feed) restart(index uint64) { f.commands, f.bytes, f.after = nil, 0, index }
 
 func (f *feed) add(m *consensus.Applied) {
-	c := &Command{Index: m.Entry.Index, Term: m.Entry.Term, Id: m.Entry.ID, Command: consensus.Pack(m.Entry.Command)}
+	c := keptCommand{entry: m.Entry, size: proto.Size(m.Entry.Command)}
 	f.commands = append(f.commands, c)
-	f.bytes += len(c.Command.GetValue())
+	f.bytes += c.size
 	for len(f.commands) > commandsMax || f.bytes > commandBytesMax && len(f.commands) > 1 {
-		f.after = f.commands[0].Index
-		f.bytes -= len(f.commands[0].Command.GetValue())
-		f.commands[0] = nil
+		f.after = f.commands[0].entry.Index
+		f.bytes -= f.commands[0].size
+		f.commands[0] = keptCommand{}
 		f.commands = f.commands[1:]
 	}
 }
@@ -128,10 +143,6 @@ func (f *feed) add(m *consensus.Applied) {
 func (f *feed) serve(ctx actor.Context, request any) {
 	switch m := request.(type) {
 	case *Follow:
-		if !f.renewing {
-			f.renewing = true
-			f.renew(ctx)
-		}
 		if len(f.followers) >= followersMax {
 			f.busy.Add(1)
 			ctx.Respond(consensus.NewFailed(consensus.CodeBusy, "", nil))
@@ -152,7 +163,7 @@ func (f *feed) serve(ctx actor.Context, request any) {
 
 // has reports whether the feed has news for an observer that has all commands up to an index.
 func (f *feed) has(after uint64) bool {
-	return after < f.after || len(f.commands) > 0 && f.commands[len(f.commands)-1].GetIndex() > after
+	return after < f.after || len(f.commands) > 0 && f.commands[len(f.commands)-1].entry.Index > after
 }
 
 // answerAll answers all observers that wait, once the replica has sent its status. The status is a message, and not the answer to actors.Ask, which could overtake the events of
@@ -181,15 +192,16 @@ func (f *feed) answer(after uint64, status *consensus.Status) *Followed {
 		return a
 	}
 	bytes := 0
-	for _, c := range f.commands {
-		if c.GetIndex() <= after {
+	for i := range f.commands {
+		c := &f.commands[i]
+		if c.entry.Index <= after {
 			continue
 		}
-		if bytes += len(c.GetCommand().GetValue()); bytes > answerBytesMax && len(a.Commands) > 0 {
+		if bytes += c.size; bytes > answerBytesMax && len(a.Commands) > 0 {
 			a.More = true
 			return a
 		}
-		a.Commands = append(a.Commands, c)
+		a.Commands = append(a.Commands, c.encode())
 	}
 	return a
 }

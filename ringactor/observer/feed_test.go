@@ -16,8 +16,8 @@ func TestFeedLeavesOutNoCommand(t *testing.T) {
 	for index := uint64(2); index <= last; index++ {
 		f.add(&consensus.Applied{Entry: consensus.Entry{Index: index, Command: wrapperspb.Bytes(make([]byte, size))}})
 	}
-	if len(f.commands) > commandsMax || f.bytes > commandBytesMax || f.commands[0].GetIndex() != f.after+1 {
-		t.Fatalf("the feed keeps %d commands of %d bytes above index %d, the first one is %d", len(f.commands), f.bytes, f.after, f.commands[0].GetIndex())
+	if len(f.commands) > commandsMax || f.bytes > commandBytesMax || f.commands[0].entry.Index != f.after+1 {
+		t.Fatalf("the feed keeps %d commands of %d bytes above index %d, the first one is %d", len(f.commands), f.bytes, f.after, f.commands[0].entry.Index)
 	}
 	status := &consensus.Status{Applied: last}
 	if a := f.answer(f.after-1, status); !a.GetCompacted() || len(a.GetCommands()) > 0 {

@@ -23,8 +23,7 @@ const (
 	// compareInterval is the time between two comparisons of the digest with that of a replica.
 	compareInterval = 10 * time.Second
 	// stateBytesMax is the largest state that an observer loads.
-	stateBytesMax  = 1 << 30
-	subscribersMax = 1_024
+	stateBytesMax = 1 << 30
 )
 
 // Config of an observer.
@@ -45,63 +44,77 @@ type Config struct {
 // Promoted reports that this node has become a member of the group. It has to replace the observer with a replica.
 type Promoted struct{}
 
-// Props returns the props of an observer, whose id is that of the metadata group's actor. The error names all faults of the configuration.
-func Props(cfg Config) (*actor.Props, error) {
+func (cfg Config) withDefaults() Config {
 	if cfg.RequestTimeout == 0 {
 		cfg.RequestTimeout = 10 * time.Second
 	}
 	if cfg.MaxPending == 0 {
 		cfg.MaxPending = 16_384
 	}
+	return cfg
+}
+
+// Props returns the props of an observer, whose id is that of the metadata group's actor. The error names all faults of the configuration.
+func Props(cfg Config) (*actor.Props, error) {
 	if cfg.NodeID == 0 || cfg.Replica == 0 || cfg.Address == "" || len(cfg.Replicas) == 0 || cfg.Report == nil {
 		return nil, errors.New("observer of the metadata: set NodeID, Replica, Address, Replicas and Report")
 	}
-	return actor.PropsFromProducer(func() actor.Actor { return &observer{cfg: cfg} }, actors.Named(actors.RaftName(actors.GroupMeta))), nil
+	return actor.PropsFromProducer(func() actor.Actor {
+		o := &observer{cfg: cfg.withDefaults()}
+		o.publish = o.subscribers.publish
+		return o
+	}, actors.Named(actors.RaftName(actors.GroupMeta))), nil
 }
 
-// observer takes the place of the group's actor on a node without a replica.
+// observer takes the place of the group's actor on a node without a replica. During a detour, the proxy runs one as a part of itself.
 type observer struct {
-	cfg    Config
-	env    actors.Env
-	log    *zap.Logger
-	rand   *rand.Rand
-	loads  actors.Counter
-	behind actors.Gauge
+	cfg     Config
+	env     actors.Env
+	log     *zap.Logger
+	rand    *rand.Rand
+	loads   actors.Counter
+	behind  actors.Gauge
+	publish func(ctx actor.Context, event any)
 
-	member  string            // the address of the node whose feed it follows
-	status  *consensus.Status // of that node's replica, nil before the first answer
-	heardAt time.Duration     // when that came
+	member    string            // the address of the node whose feed it follows
+	status    *consensus.Status // of that node's replica, nil before the first answer
+	heardAt   time.Duration     // when that came
+	silent    bool              // no feed has answered for contactValidity
+	unreached string            // the address of the leader if that doesn't answer this node directly
+	route     Route             // as last published
 
 	state  metadata.State
 	index  uint64 // up to which the state has all commands
 	loaded bool   // false until the first load has ended, and while a wrong state is replaced
 	halted string // why no more commands can be applied
 
-	subscribers []*actor.PID
+	subscribers subscribers
 	promoted    bool
 	stopped     bool
 	forwarder   forwarder
 }
 
-// Timers.
-type (
-	retry   struct{}
-	compare struct{}
-)
+// timer carries a function to the incarnation of the actor that has set it.
+type timer struct {
+	owner actor.Actor
+	run   func()
+}
+
+// IgnoreDeadLetterLogging keeps the timers of a stopped actor out of the log.
+func (*timer) IgnoreDeadLetterLogging() {}
 
 func (o *observer) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		o.start(ctx)
 	case *actor.Stopping, *actor.Restarting:
-		o.stopped = true
-		o.forwarder.abandon(ctx)
+		o.stop(ctx)
 	case *actor.Terminated:
-		o.unsubscribe(m.Who)
-	case *retry:
-		o.follow(ctx)
-	case *compare:
-		o.compare(ctx)
+		o.subscribers.remove(m.Who)
+	case *timer:
+		if m.owner == ctx.Actor() {
+			m.run()
+		}
 	case *consensus.Subscribe:
 		o.subscribe(ctx, ctx.Sender())
 	case *actors.Inbound:
@@ -115,12 +128,29 @@ func (o *observer) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	o.env, o.log, o.rand = sys.Env(), sys.Log().Named("observer"), sys.Env().Rand("observer")
 	o.loads = sys.Metrics().Counter("rivven_ring_observer_loads_total", "Times this node loaded the whole metadata from a replica on another node.")
-	o.behind = sys.Metrics().Gauge("rivven_ring_observer_silent_seconds", "Time since this node last heard a replica of the metadata. Only nodes without a replica of their own report it.")
+	o.behind = sys.Metrics().Gauge("rivven_ring_observer_silent_seconds", "Time since this node last heard a replica of the metadata. Only nodes without a replica of their own, or on a detour, report it.")
 	o.forwarder = forwarder{cfg: o.cfg, waiting: map[uint64]*actor.PID{}}
 	o.heardAt = o.env.Boot()
 	o.member = o.cfg.Replicas[o.rand.IntN(len(o.cfg.Replicas))]
+	if o.member == o.unreached {
+		o.member = o.nextMember()
+	}
 	o.follow(ctx)
-	o.env.After(compareInterval, ctx.Self(), &compare{})
+	o.after(ctx, compareInterval, func() { o.compare(ctx) })
+	o.probeLeader(ctx)
+}
+
+func (o *observer) stop(ctx actor.Context) {
+	o.stopped = true
+	o.forwarder.abandon(ctx)
+}
+
+func (o *observer) after(ctx actor.Context, d time.Duration, run func()) {
+	o.env.After(d, ctx.Self(), &timer{ctx.Actor(), func() {
+		if !o.stopped {
+			run()
+		}
+	}})
 }
 
 func feedAt(address string) *actor.PID { return actor.NewPID(address, actors.NameMetadataFeed) }
@@ -148,14 +178,19 @@ func (o *observer) follow(ctx actor.Context) {
 			return
 		}
 		o.heardAt = o.env.Boot()
-		if m.GetCompacted() || !o.loaded {
-			o.noteStatus(ctx, m.GetStatus())
-			o.load(ctx, nil, 0)
-			return
+		needsState := m.GetCompacted() || !o.loaded
+		if !needsState {
+			o.apply(ctx, m)
 		}
-		o.apply(ctx, m)
-		o.noteStatus(ctx, m.GetStatus())
-		o.follow(ctx)
+		current := o.noteStatus(ctx, m.GetStatus())
+		switch {
+		case needsState && (current || o.needsAnyState()):
+			o.load(ctx, nil, 0)
+		case current || m.GetMore():
+			o.follow(ctx)
+		default: // that replica may be cut off itself
+			o.changeMember(ctx, consensus.ErrNotLeader)
+		}
 	})
 }
 
@@ -169,20 +204,44 @@ func failure(res any, err error) error {
 	return err
 }
 
+// needsAnyState reports whether this node has no other copy of the metadata, so that an old one is better than none.
+func (o *observer) needsAnyState() bool { return !o.loaded && o.cfg.Report != nil }
+
 // changeMember continues with the feed of another node after a pause.
 func (o *observer) changeMember(ctx actor.Context, why error) {
-	others := slices.Clone(o.cfg.Replicas)
-	for _, p := range slices.Concat(o.status.GetVoters(), o.status.GetLearners()) {
-		if p.GetAddress() != "" {
-			others = append(others, p.GetAddress())
+	o.log.Debug("the feed of the metadata is of no use", zap.String("address", o.member), zap.Error(why))
+	o.member = o.nextMember()
+	if !o.silent && o.env.Boot()-o.heardAt > contactValidity {
+		o.silent = true
+		o.publish(ctx, o.leaderChanged())
+	}
+	o.publishRoute(ctx)
+	o.after(ctx, retryInterval, func() { o.follow(ctx) })
+}
+
+// nextMember draws another replica. It leaves out this node and a leader that it doesn't reach, unless there is no other.
+func (o *observer) nextMember() string {
+	all := slices.Concat(o.cfg.Replicas, replicasOf(o.status))
+	for _, unwanted := range [][]string{{o.cfg.Address, o.member, o.unreached}, {o.cfg.Address, o.member}} {
+		if others := slices.DeleteFunc(slices.Clone(all), func(address string) bool { return slices.Contains(unwanted, address) }); len(others) > 0 {
+			return others[o.rand.IntN(len(others))]
 		}
 	}
-	if reachable := slices.DeleteFunc(slices.Clone(others), func(address string) bool { return address == o.member }); len(reachable) > 0 {
-		others = reachable
+	return o.member
+}
+
+// replicasOf returns the addresses of the group's members.
+func replicasOf(status *consensus.Status) (addresses []string) {
+	for _, p := range slices.Concat(status.GetVoters(), status.GetLearners()) {
+		if p.GetAddress() != "" {
+			addresses = append(addresses, p.GetAddress())
+		}
 	}
-	o.log.Debug("the feed of the metadata does not answer", zap.String("address", o.member), zap.Error(why))
-	o.member = others[o.rand.IntN(len(others))]
-	o.env.After(retryInterval, ctx.Self(), &retry{})
+	return addresses
+}
+
+func hasReplica(status *consensus.Status, replica uint64) bool {
+	return slices.ContainsFunc(slices.Concat(status.GetVoters(), status.GetLearners()), func(p *consensus.Peer) bool { return p.GetReplica() == replica })
 }
 
 // apply applies the commands of an answer and passes them on.
@@ -218,26 +277,37 @@ func (o *observer) apply(ctx actor.Context, m *Followed) {
 	}
 }
 
-// noteStatus notifies the subscribers of a new leader, and reports to the root actor when the group has added this node.
-func (o *observer) noteStatus(ctx actor.Context, status *consensus.Status) {
-	before := o.status
-	if status.GetTerm() < before.GetTerm() { // the feed's replica is behind that of the last feed
-		return
+// noteStatus notifies the subscribers of a new leader, and reports to the root actor when the group has added this node. It returns whether the feed's replica follows the
+// newest leader.
+func (o *observer) noteStatus(ctx actor.Context, status *consensus.Status) (current bool) {
+	before := o.leaderChanged()
+	// A replica without a leader may have a term in which nobody was elected, so any leader is news after it.
+	if status.GetTerm() < before.GetTerm() && before.GetLeader() != nil {
+		return false
 	}
-	o.status = status
+	o.status, o.silent = status, false
+	o.publishRoute(ctx)
 	if status.GetTerm() != before.GetTerm() || status.GetLeader().GetReplica() != before.GetLeader().GetReplica() {
 		o.publish(ctx, o.leaderChanged())
 	}
-	isMember := slices.ContainsFunc(slices.Concat(status.GetVoters(), status.GetLearners()), func(p *consensus.Peer) bool { return p.GetReplica() == o.cfg.Replica })
-	if isMember && !o.promoted {
+	if o.cfg.Report != nil && !o.promoted && hasReplica(status, o.cfg.Replica) {
 		o.promoted = true
 		o.log.Info("this node gets a replica of the metadata")
 		ctx.Send(o.cfg.Report, &Promoted{})
 	}
+	return status.GetLeader() != nil
+}
+
+// leader returns nil if none is known, or if no replica has answered for a while.
+func (o *observer) leader() *consensus.Peer {
+	if o.silent {
+		return nil
+	}
+	return o.status.GetLeader()
 }
 
 func (o *observer) leaderChanged() *consensus.LeaderChanged {
-	return &consensus.LeaderChanged{Group: actors.GroupMeta, Term: o.status.GetTerm(), Leader: o.status.GetLeader()}
+	return &consensus.LeaderChanged{Group: actors.GroupMeta, Term: o.status.GetTerm(), Leader: o.leader()}
 }
 
 // load loads the state part by part, and then follows from its index.
@@ -283,12 +353,13 @@ func (o *observer) install(ctx actor.Context, data []byte, index uint64) error {
 	o.loads.Add(1)
 	o.state, o.index, o.loaded, o.halted = state, index, true, ""
 	o.publish(ctx, &consensus.Restored{Group: actors.GroupMeta, Index: index})
+	o.publishRoute(ctx)
 	return nil
 }
 
 // compare compares the digest with that of a replica. If they differ at the same index, a command was missed, and the state is loaded again.
 func (o *observer) compare(ctx actor.Context) {
-	o.env.After(compareInterval, ctx.Self(), &compare{})
+	o.after(ctx, compareInterval, func() { o.compare(ctx) })
 	if !o.loaded {
 		return
 	}

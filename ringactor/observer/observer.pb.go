@@ -333,6 +333,72 @@ func (x *StatePart) GetData() []byte {
 	return nil
 }
 
+// ToLeader carries a message to an actor on the node that leads the metadata, from a node that doesn't
+// reach that one. It goes to the proxy of a node with a replica, and from there to the proxy of the
+// leader. The actor's answer takes the same way back. Feature level 4.
+type ToLeader struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the actor.
+	Actor   string     `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Message *anypb.Any `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// The node whose certificate the relay saw. Set on the second hop only, and accepted only from a
+	// replica of the metadata.
+	From          uint64 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ToLeader) Reset() {
+	*x = ToLeader{}
+	mi := &file_ringactor_observer_observer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ToLeader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ToLeader) ProtoMessage() {}
+
+func (x *ToLeader) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_observer_observer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ToLeader.ProtoReflect.Descriptor instead.
+func (*ToLeader) Descriptor() ([]byte, []int) {
+	return file_ringactor_observer_observer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ToLeader) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *ToLeader) GetMessage() *anypb.Any {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *ToLeader) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
 var File_ringactor_observer_observer_proto protoreflect.FileDescriptor
 
 const file_ringactor_observer_observer_proto_rawDesc = "" +
@@ -357,7 +423,11 @@ const file_ringactor_observer_observer_proto_rawDesc = "" +
 	"\tStatePart\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04dataB7Z5github.com/hupe1980/rivven-cluster/ringactor/observerb\x06proto3"
+	"\x04data\x18\x03 \x01(\fR\x04data\"d\n" +
+	"\bToLeader\x12\x14\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\x12.\n" +
+	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\x04R\x04fromB7Z5github.com/hupe1980/rivven-cluster/ringactor/observerb\x06proto3"
 
 var (
 	file_ringactor_observer_observer_proto_rawDescOnce sync.Once
@@ -371,27 +441,29 @@ func file_ringactor_observer_observer_proto_rawDescGZIP() []byte {
 	return file_ringactor_observer_observer_proto_rawDescData
 }
 
-var file_ringactor_observer_observer_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_ringactor_observer_observer_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_ringactor_observer_observer_proto_goTypes = []any{
 	(*Follow)(nil),               // 0: rivven.observer.v1.Follow
 	(*Command)(nil),              // 1: rivven.observer.v1.Command
 	(*Followed)(nil),             // 2: rivven.observer.v1.Followed
 	(*GetState)(nil),             // 3: rivven.observer.v1.GetState
 	(*StatePart)(nil),            // 4: rivven.observer.v1.StatePart
-	(*consensus.ProposalID)(nil), // 5: rivven.consensus.v1.ProposalID
-	(*anypb.Any)(nil),            // 6: google.protobuf.Any
-	(*consensus.Status)(nil),     // 7: rivven.consensus.v1.Status
+	(*ToLeader)(nil),             // 5: rivven.observer.v1.ToLeader
+	(*consensus.ProposalID)(nil), // 6: rivven.consensus.v1.ProposalID
+	(*anypb.Any)(nil),            // 7: google.protobuf.Any
+	(*consensus.Status)(nil),     // 8: rivven.consensus.v1.Status
 }
 var file_ringactor_observer_observer_proto_depIdxs = []int32{
-	5, // 0: rivven.observer.v1.Command.id:type_name -> rivven.consensus.v1.ProposalID
-	6, // 1: rivven.observer.v1.Command.command:type_name -> google.protobuf.Any
-	7, // 2: rivven.observer.v1.Followed.status:type_name -> rivven.consensus.v1.Status
+	6, // 0: rivven.observer.v1.Command.id:type_name -> rivven.consensus.v1.ProposalID
+	7, // 1: rivven.observer.v1.Command.command:type_name -> google.protobuf.Any
+	8, // 2: rivven.observer.v1.Followed.status:type_name -> rivven.consensus.v1.Status
 	1, // 3: rivven.observer.v1.Followed.commands:type_name -> rivven.observer.v1.Command
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	7, // 4: rivven.observer.v1.ToLeader.message:type_name -> google.protobuf.Any
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_observer_observer_proto_init() }
@@ -405,7 +477,7 @@ func file_ringactor_observer_observer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_observer_observer_proto_rawDesc), len(file_ringactor_observer_observer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -14,28 +14,11 @@ import (
 )
 
 func (o *observer) subscribe(ctx actor.Context, subscriber *actor.PID) {
-	if subscriber == nil {
-		return
+	first := []any{&consensus.Subscribed{Applied: o.index, Self: o.self()}, o.leaderChanged()}
+	if o.route != (Route{}) {
+		first = append(first, o.route)
 	}
-	o.unsubscribe(subscriber)
-	if len(o.subscribers) >= subscribersMax {
-		ctx.Send(subscriber, consensus.NewFailed(consensus.CodeBusy, fmt.Sprintf("there are %d subscribers, which is the limit", subscribersMax), nil))
-		return
-	}
-	o.subscribers = append(o.subscribers, subscriber)
-	ctx.Watch(subscriber)
-	ctx.Send(subscriber, &consensus.Subscribed{Applied: o.index, Self: o.self()})
-	ctx.Send(subscriber, o.leaderChanged())
-}
-
-func (o *observer) unsubscribe(subscriber *actor.PID) {
-	o.subscribers = slices.DeleteFunc(o.subscribers, func(pid *actor.PID) bool { return pid.Id == subscriber.Id && pid.Address == subscriber.Address })
-}
-
-func (o *observer) publish(ctx actor.Context, event any) {
-	for _, pid := range o.subscribers {
-		ctx.Send(pid, event)
-	}
+	o.subscribers.add(ctx, subscriber, first...)
 }
 
 func (o *observer) self() *consensus.Peer {
@@ -53,11 +36,7 @@ func (o *observer) serve(ctx actor.Context, request proto.Message) {
 	}
 	switch request.(type) {
 	case *consensus.Propose, *consensus.Query, *consensus.ReadIndex, *consensus.OpenSession, *consensus.TransferLeadership, *consensus.ChangeMembership, *consensus.TakeSnapshot:
-		to := o.member
-		if leader := o.status.GetLeader().GetAddress(); leader != "" {
-			to = leader
-		}
-		o.forwarder.forward(ctx, groupAt(to), request)
+		o.forwarder.forward(ctx, groupAt(o.nextHop()), request)
 	}
 }
 
@@ -126,7 +105,7 @@ func (f *forwarder) forward(ctx actor.Context, to *actor.PID, request proto.Mess
 	f.last++
 	number := f.last
 	f.waiting[number] = from
-	actors.Ask(ctx, to, request, f.cfg.RequestTimeout, func(res any, err error) {
+	actors.Ask(ctx, to, actors.WithTrace(actors.TraceOf(ctx), request), f.cfg.RequestTimeout, func(res any, err error) {
 		if _, waits := f.waiting[number]; !waits { // answered when this actor stopped
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 )
 
 // Name is the id of the coordinator on every node.
@@ -28,7 +29,7 @@ const (
 
 // Config of a coordinator.
 type Config struct {
-	Meta      *actor.PID // the node's replica of the metadata, or its observer
+	Meta      *actor.PID // answers like a replica of the metadata
 	ClusterID string
 }
 
@@ -51,6 +52,7 @@ type coordinator struct {
 
 	self   *consensus.Peer // nil while it is not subscribed to the metadata
 	leader *consensus.Peer // nil while none is known
+	route  observer.Route  // to the leader's node
 	// state is the metadata after the last event, which had the index stateIndex.
 	state      metadata.State
 	stateIndex uint64
@@ -135,6 +137,8 @@ func (a *coordinator) Receive(ctx actor.Context) {
 		a.onGap(ctx, m.Index)
 	case *consensus.LeaderChanged:
 		a.onLeader(ctx, m.GetLeader())
+	case observer.Route:
+		a.onRoute(ctx, m)
 	case *consensus.Applied:
 		a.onApplied(ctx, m)
 	case *consensus.Status:
@@ -207,6 +211,14 @@ func (a *coordinator) onLeader(ctx actor.Context, leader *consensus.Peer) {
 	a.renewals.sendAgain(ctx)
 	if leader == nil { // this node may be cut off, and callers may know another one
 		a.endWaits()
+	}
+}
+
+// onRoute doesn't wait for the keep-alives that have taken the old route.
+func (a *coordinator) onRoute(ctx actor.Context, route observer.Route) {
+	if route != a.route {
+		a.route = route
+		a.renewals.sendAgain(ctx)
 	}
 }
 

@@ -65,7 +65,8 @@ func (r *renewals) send(ctx actor.Context) {
 		batch.Leases = append(batch.Leases, leasesOf(r.waiting[n])...)
 	}
 	r.sent, r.waiting = r.waiting[:n:n], r.waiting[n:]
-	r.ask(ctx, keeper, batch, renewalTimeout, func(res any, err error) {
+	to, message := r.route.To(keeper, batch)
+	r.ask(ctx, to, message, renewalTimeout, func(res any, err error) {
 		kept, err := consensus.Reply[*KeptAlive](res, err)
 		switch {
 		case round != r.round:

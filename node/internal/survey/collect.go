@@ -54,7 +54,7 @@ func collect(ctx actor.Context, cfg Config, r *reporter, then func(*View)) {
 	steps := []func(next func()){
 		c.readMembers, c.askMetadataReplicas,
 		c.readNodes, c.readBlocked, c.findRefusal, c.readTopics, c.readKinds,
-		c.askForReports, c.askOldNodes, c.judgeAndRecheck,
+		c.askForReports, c.askOldNodes, c.judgeAndRecheck, c.recheckObstacles,
 	}
 	var next func()
 	next = func() {
@@ -302,7 +302,7 @@ func (c *collection) askReplica(s sighting, done func()) {
 	}
 	askStatus(c.ctx, c.pid(s.node, actors.RaftName(s.Group)), func(st *consensus.Status, _ error) {
 		r := replicaOf(s.Group, st)
-		r.Waits, r.WaitedMs = s.Waits, s.WaitedMs
+		r.Waits, r.WaitedMs, r.Obstacle = s.Waits, s.WaitedMs, s.Obstacle
 		c.view.addReplica(s.node, r)
 		done()
 	})
@@ -325,6 +325,33 @@ func (c *collection) judgeAndRecheck(next func()) {
 	again = slices.DeleteFunc(again, func(s sighting) bool { return s.Id == 0 })
 	c.after(recheckPause, func() {
 		forEach(again, c.askReplica, func() {
+			c.view.judge()
+			next()
+		})
+	})
+}
+
+// recheckObstacles asks again for the reports of leaders that don't serve. After an election and at
+// the end of a split, a pause of some milliseconds is normal.
+func (c *collection) recheckObstacles(next func()) {
+	again := map[*node]bool{}
+	for _, g := range c.view.Groups {
+		if g.obstacle() != "" && g.leader.Obstacle != "" && g.leader.node.serves(g.Kind) {
+			again[g.leader.node] = true
+		}
+	}
+	if len(again) == 0 || c.late() {
+		next()
+		return
+	}
+	c.after(recheckPause, func() {
+		c.eachNode(func(n *node) bool { return again[n] }, func(n *node, done func()) {
+			known := n.problems
+			c.askForReport(n, "", func() {
+				n.problems = known
+				done()
+			})
+		}, func() {
 			c.view.judge()
 			next()
 		})

@@ -124,7 +124,7 @@ func (v *View) stateFindings() []client.Finding {
 		}
 	}
 	out := slices.Concat(
-		summarize(client.CausePartitionDown, v.inState(client.GroupLeaderless), below(leaving), "no leader is elected",
+		summarize(client.CausePartitionDown, slices.DeleteFunc(v.inState(client.GroupLeaderless), (*Group).works), below(leaving), "no leader is elected",
 			`wait some seconds for an election, then look at the connections with "rivven-node peers"`),
 		summarize(client.CauseUnderReplicated, weak, below(caughtUp), "redundancy is reduced", step),
 		summarize(client.CauseUnknown, v.inState(client.GroupUnknown), below(detached), "the state is unknown", askAgain),
@@ -161,6 +161,16 @@ func (v *View) leaderFindings() []client.Finding {
 			Cause:    client.CauseKindUnserved,
 			Message:  fmt.Sprintf("the leader doesn't run the kind in %s, such as %s on node %d", groupCount(len(unserved)), g.title(), g.leader.node.id),
 			NextStep: fmt.Sprintf("start nodes with a program that has the kind %s, or delete the kind if it is no longer needed", g.Kind.GetName()),
+		})
+	}
+	idle := v.filter(func(g *Group) bool { return g.obstacle() != "" && g.leader.node.serves(g.Kind) })
+	if len(idle) > 0 {
+		g := idle[0]
+		out = append(out, client.Finding{
+			Cause:    client.CausePartitionDown,
+			Nodes:    []uint64{g.leader.node.id},
+			Message:  fmt.Sprintf("the leader serves no requests in %s, such as %s", groupCount(len(idle)), g.example()),
+			NextStep: fmt.Sprintf(`look at the log of node %d, and at its connections with "rivven-node peers"`, g.leader.node.id),
 		})
 	}
 	return out

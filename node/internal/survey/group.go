@@ -205,7 +205,37 @@ func isMajority(members []member, matches func(member) bool) bool {
 // works reports whether a quorum follows the leader.
 func (g *Group) works() bool { return g.hasQuorum(atLeast(leaving)) }
 
+// obstacle says why a partition serves no requests although a quorum follows its leader. It returns
+// "" if it does, and for a partition that has no keys yet.
+func (g *Group) obstacle() string {
+	switch {
+	case g.Kind == nil || g.Partition.GetFilling() || !g.works():
+		return ""
+	case !g.leader.node.serves(g.Kind):
+		return "it doesn't run the kind"
+	case g.Kind.GetType() == metadata.KindMachine: // its replicas need no server
+		return ""
+	}
+	return clip(g.leader.Obstacle)
+}
+
 func (g *Group) state() client.GroupState {
+	if g.obstacle() != "" {
+		return client.GroupLeaderless
+	}
+	return g.stateOfReplicas()
+}
+
+// isIncomplete reports whether it is worth waiting for the group before the next node is stopped.
+// It is not for a kind that no node runs, because the next restart may be the one that brings it.
+func (g *Group) isIncomplete() bool {
+	if g.obstacle() != "" && !g.leader.node.serves(g.Kind) {
+		return g.stateOfReplicas() != client.GroupHealthy
+	}
+	return g.State != client.GroupHealthy
+}
+
+func (g *Group) stateOfReplicas() client.GroupState {
 	switch {
 	case len(g.wanted) == 0:
 		return client.GroupUnknown
@@ -243,7 +273,7 @@ func (g *Group) disagrees() bool {
 }
 
 func (g *Group) isDown() bool {
-	return g.State == client.GroupLost || g.State == client.GroupLeaderless
+	return g.State == client.GroupLost || g.State == client.GroupLeaderless && !g.works()
 }
 
 // members returns the voters, and then the wanted replicas. Most are in it twice.
@@ -267,6 +297,9 @@ func (g *Group) detail() string {
 	}
 	if len(g.wanted) == 0 || g.isEmpty() {
 		return "no replica with its data answers"
+	}
+	if obstacle := g.obstacle(); obstacle != "" {
+		return fmt.Sprintf("node %d leads, but %s", g.leader.node.id, obstacle)
 	}
 	worst := slices.MinFunc(g.members(), func(a, b member) int { return cmp.Compare(a.standing, b.standing) })
 	switch {

@@ -99,8 +99,9 @@ func TestJudgement(t *testing.T) {
 			f.keepVoters(actors.GroupMeta, 2)
 			f.node(3).record.Drain = true
 		}, healthy, unsafe, "", client.CauseMoveBlocked},
-		"silent replicas":         {func(f fixture) { f.replicas[cart] = f.r[:1] }, client.GroupUnknown, unknown, "does not answer", client.CauseUnknown},
-		"leader without the kind": {func(f fixture) { f.node(1).record.Kinds = nil }, healthy, safe, "", client.CauseKindUnserved},
+		"silent replicas":           {func(f fixture) { f.replicas[cart] = f.r[:1] }, client.GroupUnknown, unknown, "does not answer", client.CauseUnknown},
+		"leader without the kind":   {func(f fixture) { f.node(1).record.Kinds = nil }, client.GroupLeaderless, safe, "", client.CauseKindUnserved},
+		"leader that doesn't serve": {func(f fixture) { f.r[0].Obstacle = "it waits" }, client.GroupLeaderless, safe, "node 1 leads, but it waits", down},
 		"only new replicas": {func(f fixture) {
 			f.keepVoters(cart, 0)
 			f.p.Version, f.r[0].Leader = 2, 0

@@ -126,9 +126,25 @@ func describe(ctx actor.Context, groups []hosting.Group, then func([]*Replica)) 
 				r.Halted = r.Waits // why it could not be started, if that was tried
 			}
 			out[i] = r
-			done()
+			findObstacle(ctx, r, done)
 		})
 	}, func() { then(out) })
+}
+
+// findObstacle asks the server beside a replica that leads a partition whether it handles requests.
+func findObstacle(ctx actor.Context, r *Replica, done func()) {
+	if _, ofKind := partition.ParseGroup(r.Group); !ofKind || r.Id == 0 || r.Id != r.Leader {
+		done()
+		return
+	}
+	ask(ctx, ctx.ActorSystem().NewLocalPID(actors.DurablePrefix+r.Group), &partition.GetServing{}, servingTimeout, func(res any, err error) {
+		if serving, ok := res.(*partition.Serving); ok {
+			r.Obstacle = serving.Obstacle
+		} else if errors.Is(err, actors.ErrDeadLetter) {
+			r.Obstacle = "it runs no server for the partition"
+		}
+		done()
+	})
 }
 
 // replicaOf condenses a status, which may be nil.

@@ -96,8 +96,8 @@ func (v *View) Redundancy() *client.Redundancy {
 	}
 	return &client.Redundancy{
 		Groups:                Count(v.Groups),
-		Missing:               missing(func(g *Group) bool { return g.State != client.GroupHealthy }),
-		MissingOnRunningNodes: missing(func(g *Group) bool { return g.State != client.GroupHealthy && !g.lacksOnlyAbsentNodes() }),
+		Missing:               missing((*Group).isIncomplete),
+		MissingOnRunningNodes: missing(func(g *Group) bool { return g.isIncomplete() && !g.lacksOnlyAbsentNodes() }),
 	}
 }
 

@@ -179,6 +179,8 @@ type Replica struct {
 	WaitedMs int64  `protobuf:"varint,19,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
 	// Set by a leader whose last change of the voters is not yet durable on a majority.
 	ChangePending bool `protobuf:"varint,20,opt,name=change_pending,json=changePending,proto3" json:"change_pending,omitempty"`
+	// Set by a leader of a kind's partition: why its node handles no requests for the partition.
+	Obstacle      string `protobuf:"bytes,21,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -353,6 +355,13 @@ func (x *Replica) GetChangePending() bool {
 	return false
 }
 
+func (x *Replica) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
 // Problem is an actors.Problem.
 type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -434,7 +443,7 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
 	"\bstopping\x18\x03 \x01(\bR\bstopping\x125\n" +
 	"\bproblems\x18\x04 \x03(\v2\x19.rivven.survey.v1.ProblemR\bproblems\x12\x16\n" +
-	"\x06failed\x18\x05 \x01(\bR\x06failed\"\x9e\x04\n" +
+	"\x06failed\x18\x05 \x01(\bR\x06failed\"\xba\x04\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x12\n" +
@@ -458,7 +467,8 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\aproblem\x18\x11 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05waits\x18\x12 \x01(\tR\x05waits\x12\x1b\n" +
 	"\twaited_ms\x18\x13 \x01(\x03R\bwaitedMs\x12%\n" +
-	"\x0echange_pending\x18\x14 \x01(\bR\rchangePending\"l\n" +
+	"\x0echange_pending\x18\x14 \x01(\bR\rchangePending\x12\x1a\n" +
+	"\bobstacle\x18\x15 \x01(\tR\bobstacle\"l\n" +
 	"\aProblem\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // maxReported bounds the groups in one report to the controller.
@@ -76,7 +77,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 		g.syncServers(ctx)
 	}
 	ctx.Request(g.m.cfg.Groups, g.sentGroups)
-	ctx.Send(g.m.cfg.Router, g.m.detour.table(*g.sentState))
+	ctx.Send(g.m.cfg.Router, &router.Table{State: *g.sentState})
 }
 
 // wantedGroups derives from one state of the metadata which groups should exist, and with which replicas. It is immutable.
@@ -281,6 +282,6 @@ func (g *kindGroups) report(ctx actor.Context) {
 	case g.m.isController():
 		g.m.controller.kinds.onReport(ctx, g.m.cfg.NodeID, report)
 	case g.m.leader != nil:
-		ctx.Send(g.m.controllerPID(), report)
+		ctx.Send(g.m.toController(report))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
@@ -35,6 +36,8 @@ type manager struct {
 
 	// leader is the replica that leads the metadata group, nil while none is known.
 	leader *consensus.Peer
+	// route is how messages reach the leader's node.
+	route observer.Route
 	// subscribed is true once the metadata group has answered a subscription.
 	subscribed bool
 	// handingOver is true while the leadership of the metadata group is being transferred.
@@ -44,7 +47,6 @@ type manager struct {
 
 	cache      metadataCache
 	freshness  freshness
-	detour     detour
 	monitor    nodeMonitor
 	controller controller
 	requests   topicRequests
@@ -57,7 +59,6 @@ type tick struct{ _ byte }
 
 func newManager(cfg Config, opened *openedReplicas) *manager {
 	m := &manager{cfg: cfg, tick: &tick{}}
-	m.detour = detour{m: m}
 	m.cache = metadataCache{m: m}
 	m.monitor = nodeMonitor{m: m, downSince: map[uint64]time.Duration{}, deadOrLeftSince: map[uint64]time.Duration{}}
 	m.controller = controller{m: m, retryDelay: retryMin, kinds: newKindPlanner(m)}
@@ -115,6 +116,8 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.cache.onSubscribed(ctx, msg)
 	case *consensus.LeaderChanged:
 		m.onLeaderChanged(ctx, msg)
+	case observer.Route:
+		m.route = msg
 	case *consensus.Applied:
 		m.cache.onApplied(ctx, msg)
 		m.confirmFreshness(ctx)
@@ -167,7 +170,6 @@ func (m *manager) onTick(ctx actor.Context) {
 		ctx.Request(m.cfg.Membership, &membership.Subscribe{})
 	}
 	m.confirmFreshness(ctx)
-	m.detour.onTick(ctx)
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
 	m.actors.onTick(ctx)

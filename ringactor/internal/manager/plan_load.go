@@ -57,7 +57,7 @@ func (m *manager) reportLoad(ctx actor.Context) {
 	case m.isController():
 		m.controller.kinds.onLoad(m.cfg.NodeID, report)
 	case m.leader != nil:
-		ctx.Send(m.controllerPID(), report)
+		ctx.Send(m.toController(report))
 	}
 }
 

@@ -26,7 +26,8 @@ func (m *manager) previewPlan(ctx actor.Context, request *partition.GetPlan, don
 	default:
 		forwarded := proto.CloneOf(request)
 		forwarded.Forwarded = true
-		actors.Ask(ctx, m.controllerPID(), forwarded, m.cfg.RequestTimeout, func(res any, err error) {
+		to, message := m.toController(forwarded)
+		actors.Ask(ctx, to, message, m.cfg.RequestTimeout, func(res any, err error) {
 			switch answer := res.(type) {
 			case *partition.Plan:
 				done(ctx, answer)

@@ -161,7 +161,8 @@ func (r *topicRequests) forward(ctx actor.Context, request proto.Message, timeou
 		change.Forwarded = true
 		request = change
 	}
-	actors.Ask(ctx, r.m.controllerPID(), request, timeout, func(res any, err error) {
+	to, message := r.m.toController(request)
+	actors.Ask(ctx, to, message, timeout, func(res any, err error) {
 		switch answer := res.(type) {
 		case *partition.TopicCreated:
 			done(ctx, answer)
@@ -176,13 +177,13 @@ func (r *topicRequests) forward(ctx actor.Context, request proto.Message, timeou
 	})
 }
 
-// controllerPID returns the partition manager of the node that leads the metadata group. Its membership record has the newest address.
-func (m *manager) controllerPID() *actor.PID {
+// toController returns where to send a message for the controller, and what to send there. The controller's membership record has its newest address.
+func (m *manager) toController(message proto.Message) (*actor.PID, any) {
 	address := m.leader.GetAddress()
 	if member := m.monitor.view[m.leader.GetNodeId()]; member.GetAddress() != "" {
 		address = member.GetAddress()
 	}
-	return actor.NewPID(address, actors.NameRing)
+	return m.route.To(actor.NewPID(address, actors.NameRing), message)
 }
 
 func (r *topicRequests) tooMany() *partition.Failed {

@@ -90,6 +90,8 @@ func (s *server) Receive(ctx actor.Context) {
 		}
 	case *Retire:
 		s.retire(ctx)
+	case *partition.GetServing:
+		ctx.Respond(&partition.Serving{Obstacle: s.obstacle()})
 
 	case *renew:
 		if m == s.renewal {

@@ -2,7 +2,6 @@ package ordinary
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -19,8 +18,8 @@ import (
 const (
 	tokenTimeout = time.Second
 	tokenPause   = 20 * time.Millisecond
-	// detourAfter is how long this node's replica of the metadata is the only one that is asked.
-	detourAfter = 2 * time.Second
+	// tokenPatience is how long a leader may be without a token before that is logged.
+	tokenPatience = 2 * time.Second
 )
 
 // tokenAttempt is the state of getting a token, and the timer of the next attempt.
@@ -50,24 +49,6 @@ func (s *server) askForToken(ctx actor.Context, a *tokenAttempt) {
 	}
 	timeout := tokenTimeout << min(a.failures/4, 3) // the disks may only be slow
 	meta := cmp.Or(s.host.meta, ctx.ActorSystem().NewLocalPID(actors.RaftName(actors.GroupMeta)))
-	if s.env.Boot()-a.since < detourAfter {
-		s.propose(ctx, a, meta, timeout)
-		return
-	}
-	// Only this node may be cut off from the leader of the metadata.
-	actors.Ask(ctx, s.group, &consensus.GetStatus{}, timeout, func(res any, _ error) {
-		status, _ := res.(*consensus.Status)
-		others := slices.DeleteFunc(slices.Clone(status.GetVoters()), func(p *consensus.Peer) bool {
-			return p.GetNodeId() == s.node || p.GetAddress() == ""
-		})
-		if i := a.failures % (len(others) + 1); i < len(others) {
-			meta = actor.NewPID(others[i].GetAddress(), meta.GetId())
-		}
-		s.propose(ctx, a, meta, timeout)
-	})
-}
-
-func (s *server) propose(ctx actor.Context, a *tokenAttempt, meta *actor.PID, timeout time.Duration) {
 	command := &metadata.IssueToken{Group: s.name, Epoch: metadata.NewEpoch(s.host.clusterID, s.env.Now())}
 	actors.Ask(ctx, meta, consensus.NewPropose(command), timeout, func(res any, err error) {
 		issued, err := consensus.Reply[*metadata.TokenIssued](res, err)
@@ -104,10 +85,18 @@ func (s *server) retry(ctx actor.Context, a *tokenAttempt, err error) {
 	a.failures++
 	s.metrics.tokenFailures.Add(1)
 	waited := s.env.Boot() - a.since
-	if waited >= detourAfter && a.failures&(a.failures-1) == 0 {
+	if waited >= tokenPatience && a.failures&(a.failures-1) == 0 {
 		s.warn("the partition has no fencing token yet, so its actors don't run", zap.Duration("for", waited), zap.Error(err))
 	}
 	s.env.After(min(max(waited/8, tokenPause), time.Second), ctx.Self(), a)
+}
+
+// obstacle says why a leader runs no actors, "" if it does.
+func (s *server) obstacle() string {
+	if s.serving {
+		return ""
+	}
+	return "it has no fencing token from the metadata"
 }
 
 func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {

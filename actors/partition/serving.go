@@ -1,0 +1,11 @@
+package partition
+
+// GetServing asks the server of a partition whether it handles requests. The status of the cluster
+// asks it on the node whose replica leads. Local message; the answer is a [*Serving].
+type GetServing struct{}
+
+// Serving answers GetServing.
+type Serving struct {
+	// Obstacle says why the server handles no requests at the moment. It is empty if it does.
+	Obstacle string
+}
