@@ -31,6 +31,9 @@ type Plan struct {
 	Factor time.Duration
 	// Split lets an operator split a partition of a durable kind. Some of its steps meet a fault.
 	Split time.Duration
+	// Link breaks the link between two nodes for long, in one direction or both. At the end of a workload
+	// the last one breaks again, as the only fault, and the cluster must serve.
+	Link time.Duration
 	// Lose takes up to two disks, although partitions lose their quorum by that, and an operator
 	// repairs them. One replica with all acknowledged writes survives.
 	Lose time.Duration
@@ -131,6 +134,7 @@ func (p Plan) draw(w *World) []Fault {
 	})
 	add("hang", p.Hang, func(f *Fault) { length(f, 11*time.Second, 3*time.Second); f.Arg = r.IntN(2) })
 	add("split", p.Split, func(f *Fault) { f.Arg = r.IntN(1 << 16) })
+	add("link", p.Link, func(f *Fault) { other(f); length(f, 15*time.Second, 15*time.Second); f.Arg = r.IntN(1 << 16) })
 	return out
 }
 
@@ -170,6 +174,8 @@ func (c *chaos) inject(f Fault) {
 		if f.Other != f.Node {
 			w.net.CutFor(f.Node, f.Other, f.During)
 		}
+	case "link":
+		c.breakLink(f)
 	case "flap":
 		if f.Other != f.Node {
 			w.net.Flap(f.Node, f.Other, 400*time.Millisecond, f.During)

@@ -142,13 +142,19 @@ func (ch *checks) checkVoters(group string, p *metadata.KindPartition) {
 	}
 }
 
-// checkSumAnswers reads a key of a partition through a node.
-func (ch *checks) checkSumAnswers(n *Node, kind *metadata.Kind, p *metadata.KindPartition) {
-	w := ch.world
+// keyOf returns a key of a partition.
+func keyOf(kind *metadata.Kind, p *metadata.KindPartition) string {
 	key := "s0"
 	for i := 1; router.PartitionOf(key, kind.Modulus(p)) != p.GetPartition(); i++ {
 		key = "s" + strconv.Itoa(i)
 	}
+	return key
+}
+
+// checkSumAnswers reads a key of a partition through a node.
+func (ch *checks) checkSumAnswers(n *Node, kind *metadata.Kind, p *metadata.KindPartition) {
+	w := ch.world
+	key := keyOf(kind, p)
 	pid := router.PID(kind.GetName(), key)
 	process, _ := n.System().ProcessRegistry.Get(pid)
 	answered := false

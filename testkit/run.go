@@ -270,6 +270,7 @@ func (w *World) run() {
 	}
 	if w.scenario.Workload != (Workload{}) {
 		w.checks.checkHealth()
+		w.checks.checkBrokenLink()
 	}
 	if w.Failure() == nil && len(w.checks.models) > 0 {
 		w.RunFor(load.ClientTimeout + time.Second)

@@ -21,4 +21,5 @@ func varySplits(r *rand.Rand, s *testkit.Scenario) {
 		varyBank(r, s)
 	}
 	s.Chaos.Split = s.For / time.Duration(4+r.IntN(20))
+	s.Chaos.Link = time.Duration(r.IntN(3)) * s.For / 2
 }
