@@ -307,6 +307,7 @@ linters:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/origin$
             - github.com/hupe1980/rivven-cluster/internal/sse$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/footprint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/partition$
             - google.golang.org/protobuf

@@ -86,11 +86,12 @@ var laws = []law{
 	{"swimactor/swim", nil, nil, "the protocol is a pure state machine"},
 	{"ringactor", allow(actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"ringactor/internal/manager", allow(actors, []string{"ringactor/durable", "ringactor/internal/balance", "ringactor/internal/effects", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
-	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition", "internal/origin", "internal/sse"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
+	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition", "internal/origin", "internal/sse", "ringactor/internal/footprint"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
+	{"ringactor/internal/footprint", protobuf, nil, "an estimate knows types and bytes, and no requests"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
 	{"ringactor/internal/balance", nil, nil, "it is pure integer arithmetic"},
 	{"ringactor/placement", xxhash, nil, "the solver is pure integer arithmetic"},
-	{"ringactor/durable", allow([]string{"internal/lowered", "internal/stored", "ringactor/internal/collections", "ringactor/internal/table", "actors", "actors/consensus", "actors/partition", "ringactor/internal/effects", "ringactor/internal/records", "ringactor/internal/tree", "github.com/robfig/cron/v3"}, protoactor, protobuf, zap, xxhash), nil, "the state of a partition knows neither routers nor placement"},
+	{"ringactor/durable", allow([]string{"ringactor/internal/footprint", "internal/lowered", "internal/stored", "ringactor/internal/collections", "ringactor/internal/table", "actors", "actors/consensus", "actors/partition", "ringactor/internal/effects", "ringactor/internal/records", "ringactor/internal/tree", "github.com/robfig/cron/v3"}, protoactor, protobuf, zap, xxhash), nil, "the state of a partition knows neither routers nor placement"},
 	{"ringactor/internal/table", []string{"internal/stored", "ringactor/internal/records", "ringactor/internal/tree"}, nil, "a table reads checkpoints through their vocabulary"},
 	{"ringactor/internal/collections", allow([]string{"actors/partition", "internal/stored", "ringactor/internal/records", "ringactor/internal/table"}, protobuf), nil, "the state of items is pure, and knows no type of the app"},
 	{"ringactor/internal/records", allow(protobuf, xxhash), nil, "snapshots of sorted records know no state"},
@@ -150,7 +151,8 @@ var testsOf = map[string][]string{
 	"testkit/world":        {"actors/live"},                                                                // their tasks wait in it
 	"ringactor/observer":   {"node"},                                                                       // they observe whole clusters that the test kit simulates
 
-	"internal/checkpoint/statefile": {"golang.org/x/sys/unix"}, // they look at the cache of the system
+	"ringactor/internal/footprint":  {"ringactor/internal/gateway/testpb"}, // it has a field of every sort
+	"internal/checkpoint/statefile": {"golang.org/x/sys/unix"},             // they look at the cache of the system
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.

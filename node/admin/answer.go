@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"mime"
 	"net/http"
 	"strconv"
@@ -54,14 +53,13 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, most int64, out any) err
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return &client.Error{Code: client.CodeMediaType, Message: fmt.Sprintf("content type is %.100q, want application/json", r.Header.Get("Content-Type"))}
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		return &client.Error{Code: client.CodeTooLarge, Message: fmt.Sprintf("body has more than %d bytes", most)}
-	}
+	body, err := readBody(w, r, most, "")
 	if err != nil {
-		return invalid("reading the body: %v", err)
+		return err
 	}
-	if err := strictjson.Decode("body", body, out); err != nil {
+	if err = strictjson.Decode("body", body, out); errors.Is(err, strictjson.ErrTooManyValues) {
+		return &client.Error{Code: client.CodeTooLarge, Message: err.Error()}
+	} else if err != nil {
 		return invalid("%v", err)
 	}
 	return nil

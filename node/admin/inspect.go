@@ -5,14 +5,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/node/access"
-	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -184,12 +181,9 @@ func (inspectHandlers) export(ctx context.Context, n ringactor.Node, name string
 }
 
 func (inspectHandlers) importLines(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	lines, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxImportBody))
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return nil, &client.Error{Code: client.CodeTooLarge, Message: fmt.Sprintf("body has more than %d bytes: send fewer lines at once", maxImportBody)}
-	}
+	lines, err := readBody(nil, r, maxImportBody, ": send fewer lines at once")
 	if err != nil {
-		return nil, invalid("reading the body: %v", err)
+		return nil, err
 	}
 	first, badNumber := number(r, "first_line")
 	check, badFlag := flag(r, "check")

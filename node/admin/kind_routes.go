@@ -42,7 +42,7 @@ func (s *Server) kindRouteTable() []kindRoute {
 	}
 	table = append(table, inspectHandlers{s}.routes()...)
 	for i, r := range table {
-		table[i].serve = s.trackRequest(inputs[r.method+" "+r.path].only(r.serve))
+		table[i].serve = s.checked(r.route)
 	}
 	return table
 }

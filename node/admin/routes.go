@@ -105,7 +105,7 @@ func (s *Server) routeTable() []route {
 	}
 	table = append(table, s.coordinationTable()...)
 	for i, r := range table {
-		table[i].serve = s.trackRequest(inputs[r.method+" "+r.path].only(r.serve))
+		table[i].serve = s.checked(r)
 	}
 	return append(s.healthTable(), table...)
 }

@@ -36,6 +36,7 @@ type Server struct {
 	requests    requests     // requests to the API, without health, metrics and profiles
 	connections atomic.Int64 // to the API
 	streams     *streams.Streams
+	bodies      bodies
 	owners      owners
 	bundles     enroll.Bundles
 	measuring   sync.Mutex // held by a performance check
@@ -55,6 +56,7 @@ func New(cfg Config) (*Server, error) {
 	if system, ok := actors.From(cfg.System); ok {
 		s.metrics = system.Metrics()
 	}
+	s.bodies.gauge = s.metrics.Gauge("rivven_admin_body_bytes", "Bytes that count for the bodies of running requests to the admin API; at most 64 MiB.")
 	s.streams = streams.New(s.metrics)
 	s.cluster = &cluster{cfg: &s.cfg, backend: s.backend}
 	if cfg.PIDs.Health == nil {

@@ -78,10 +78,7 @@ func (b *batch) importKeys(m *effects.ImportKeys) *effects.ImportedKeys {
 	out := &effects.ImportedKeys{}
 	for _, record := range m.GetRecords() {
 		key := record.GetKey()
-		e, err := b.effectOf(record)
-		if err == nil {
-			e.draft, err = b.importItems(record, m.GetCheck())
-		}
+		e, err := b.decodeRecord(record, m.GetCheck())
 		switch e.cancelled = !record.GetContinues() && b.isUsed(key); {
 		case err != nil:
 		case e.cancelled && m.GetExisting() == effects.ImportKeys_EXISTING_SKIP:

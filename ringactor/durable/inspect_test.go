@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -254,6 +256,35 @@ func TestImportRefusesWhatNoTurnCouldStore(t *testing.T) {
 	}
 	if r := o.run(o.request("", "", &effects.DeleteKey{Key: "a"})); r.Failed != nil || o.replica.State().Len()+o.replica.State().Reminders() != 0 {
 		t.Errorf("a deletion at the budget: %v", r)
+	}
+}
+
+func TestImportMeasuresBeforeItDecodes(t *testing.T) {
+	list := &structpb.ListValue{}
+	o := newOperated(t, effects.Settings{State: list.ProtoReflect().Type()})
+	lists := func(n int) *effects.Payload {
+		return &effects.Payload{Type: "google.protobuf.ListValue", Json: []byte("[" + strings.Repeat("[],", n) + "[]]")}
+	}
+	store := func(record *effects.KeyRecord) *effects.ImportedKeys {
+		return operate[*effects.ImportedKeys](o, &effects.ImportKeys{Records: []*effects.KeyRecord{record}})
+	}
+	part := &effects.NamedValue{Name: "a", Value: lists(200_000)}
+	for name, record := range map[string]*effects.KeyRecord{
+		"JSON":     {Key: "a", State: lists(600_000)},
+		"binary":   {Key: "a", State: &effects.Payload{Binary: []byte(strings.Repeat("\x0a\x00", 1_000_000))}},
+		"reminder": {Key: "a", Reminders: []*effects.ReminderRecord{{Message: lists(600_000)}}},
+		"items":    {Key: "a", Collections: []*effects.CollectionView{{Name: "c", Type: part.Value.Type, Items: []*effects.NamedValue{part, part, part}}}},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		got := store(record)
+		runtime.ReadMemStats(&after)
+		if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; partition.Code(got.Code) != partition.CodeTooLarge || allocated > 24 {
+			t.Errorf("%s: got %v after %d MiB were allocated", name, got, allocated)
+		}
+	}
+	if got := store(&effects.KeyRecord{Key: "a", State: lists(1000)}); got.Done != 1 {
+		t.Errorf("a state of the usual size: %v", got)
 	}
 }
 

@@ -13,8 +13,15 @@ import (
 	"unicode/utf8"
 )
 
-// Decode refuses invalid UTF-8, unknown and repeated fields, and halves of surrogate pairs. Its
-// errors begin with what, such as "body". out must have no maps.
+// maxValues is several times what the largest valid text has: a transaction, or a keep-alive of
+// 1,000 leases. Without a limit, each three bytes of an array could become a whole struct.
+const maxValues = 4096
+
+// ErrTooManyValues is the error for a text that is refused before it is decoded.
+var ErrTooManyValues = fmt.Errorf("has more than %d values: send fewer at once", maxValues)
+
+// Decode refuses too many values, invalid UTF-8, unknown and repeated fields, and halves of
+// surrogate pairs. Its errors begin with what, such as "body". out must have no maps.
 func Decode(what string, b []byte, out any) error {
 	b = TrimBOM(b)
 	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) || bytes.IndexByte(b[:min(len(b), 2)], 0) >= 0 {
@@ -22,6 +29,9 @@ func Decode(what string, b []byte, out any) error {
 	}
 	if !utf8.Valid(b) {
 		return fmt.Errorf("%s is not UTF-8: give bytes as base64, in value_base64", what)
+	}
+	if hasTooManyValues(b) {
+		return fmt.Errorf("%s %w", what, ErrTooManyValues)
 	}
 	if !json.Valid(b) {
 		return syntaxError(what, b)
@@ -33,6 +43,25 @@ func Decode(what string, b []byte, out any) error {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	return checkLossless(what, b)
+}
+
+// hasTooManyValues counts the commas outside strings.
+func hasTooManyValues(b []byte) bool {
+	if bytes.Count(b, []byte(",")) < maxValues {
+		return false
+	}
+	commas, inString := 0, false
+	for i := 0; i < len(b) && commas < maxValues; i++ {
+		switch {
+		case b[i] == '"':
+			inString = !inString
+		case b[i] == '\\':
+			i++
+		case b[i] == ',' && !inString:
+			commas++
+		}
+	}
+	return commas == maxValues
 }
 
 // TrimBOM removes the byte order mark that editors on Windows put before UTF-8.

@@ -30,6 +30,8 @@ type Directory interface {
 type Cluster struct {
 	// ID is that of the cluster.
 	ID string
+	// Decoding is the footprint of the imported records that are being decoded, in bytes.
+	Decoding atomic.Int64
 
 	directory atomic.Pointer[Directory]
 	mu        sync.Mutex

@@ -13,6 +13,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/footprint"
 )
 
 const (
@@ -47,6 +49,14 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 	body, f := readBody(w, r, counted)
 	if f != nil {
 		return f
+	}
+	// The reservation lasts until the answer, because the partition's leader decodes the message again.
+	reserved, f := h.reserve(body, m)
+	if f != nil {
+		return f
+	}
+	if reserved > 0 {
+		defer h.limits.decodedBytes.release(reserved)
 	}
 	request := m.request.New().Interface()
 	if f := decode(body, request); f != nil {
@@ -152,11 +162,24 @@ func readBody(w http.ResponseWriter, r *http.Request, from io.ReadCloser) ([]byt
 	case err != nil:
 		return nil, failf(codeInvalid, "reading the body: %v", err)
 	}
-	return body, nil
+	return bytes.TrimPrefix(body, []byte("\ufeff")), nil // editors on Windows add it
+}
+
+// reserve takes the memory that a body will decode to from the node's limit, and returns how much.
+func (h *handler) reserve(body []byte, m message) (int, *failure) {
+	switch size := footprint.OfJSON(m.request.Descriptor(), body, maxDepth); {
+	case size <= footprint.Small:
+		return 0, nil
+	case size > footprint.Max:
+		return 0, failf(codeTooLarge, "decoding the body would take more than %d MiB: send fewer values at once, or fewer levels of Any", footprint.Max>>20)
+	case !h.limits.decodedBytes.take(size):
+		return 0, failf(codeBusy, "the calls at this node decode to too many bytes, this one had no effect: try again")
+	default:
+		return size, nil
+	}
 }
 
 func decode(body []byte, into proto.Message) *failure {
-	body = bytes.TrimPrefix(body, []byte("\ufeff")) // editors on Windows add it
 	switch {
 	case len(bytes.TrimSpace(body)) == 0:
 		return failf(codeInvalid, "the body is empty: send {} for a message without fields")

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/footprint"
 )
 
 // The limits of a node, for all its handlers together.
@@ -13,16 +14,17 @@ const (
 	maxStreams   = 10_000
 )
 
-type limits struct{ calls, callBytes, streams *limit }
+type limits struct{ calls, callBytes, decodedBytes, streams *limit }
 
 func newLimits[Node comparable](node Node, metrics actors.Metrics) limits {
 	of := func(name string, most int, gauge actors.Gauge) *limit {
 		return &limit{account{node, name}, most, gauge}
 	}
 	return limits{
-		calls:     of("calls", maxCalls, metrics.Gauge("rivven_http_calls", "Exposed messages that are being received or wait for their answer; at most 4,096.")),
-		callBytes: of("bytes", maxCallBytes, metrics.Gauge("rivven_http_call_bytes", "Bytes that were read of the bodies of these calls; at most 64 MiB.")),
-		streams:   of("streams", maxStreams, metrics.Gauge("rivven_http_streams", "Open streams of exposed events; at most 10,000.")),
+		calls:        of("calls", maxCalls, metrics.Gauge("rivven_http_calls", "Exposed messages that are being received or wait for their answer; at most 4,096.")),
+		callBytes:    of("bytes", maxCallBytes, metrics.Gauge("rivven_http_call_bytes", "Bytes that were read of the bodies of these calls; at most 64 MiB.")),
+		decodedBytes: of("decoded", footprint.MaxTotal, metrics.Gauge("rivven_http_call_decoded_bytes", "Estimated memory of the decoded messages of large calls; at most 128 MiB.")),
+		streams:      of("streams", maxStreams, metrics.Gauge("rivven_http_streams", "Open streams of exposed events; at most 10,000.")),
 	}
 }
 

@@ -168,13 +168,19 @@ func encoding(text []byte, p *effects.Payload, others fields) error {
 // array reads each element of an array.
 func array(element func(json.RawMessage) error) field {
 	return func(text []byte) error {
-		var list []json.RawMessage
-		if err := plain(&list, "an array")(text); err != nil {
-			return err
+		// One by one, so that the first wrong element ends it: a list of all would be much larger than its text.
+		d := json.NewDecoder(bytes.NewReader(text))
+		if token, _ := d.Token(); token != json.Delim('[') {
+			return fmt.Errorf("it is %.50s, want an array", text)
 		}
-		for i, text := range list {
-			if err := element(text); err != nil {
-				return fmt.Errorf("number %d: %w", i+1, err)
+		for number := 1; d.More(); number++ {
+			var value json.RawMessage
+			err := d.Decode(&value)
+			if err == nil {
+				err = element(value)
+			}
+			if err != nil {
+				return fmt.Errorf("number %d: %w", number, err)
 			}
 		}
 		return nil

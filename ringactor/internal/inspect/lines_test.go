@@ -3,6 +3,7 @@ package inspect
 import (
 	"bytes"
 	"encoding/json"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -95,4 +96,15 @@ func FuzzID(f *testing.F) {
 			t.Errorf("%s becomes %s", id, idOf(index, ref))
 		}
 	})
+}
+
+func TestALongArrayEndsAtItsFirstWrongElement(t *testing.T) {
+	line := []byte(`{"key":"a","reminders":[` + strings.Repeat("0,", 2_000_000) + "0]}")
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := parseLine(line)
+	runtime.ReadMemStats(&after)
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); err == nil || !strings.Contains(err.Error(), "number 1:") || allocated > 10*len(line) {
+		t.Errorf("got %v after %d MiB were allocated", err, allocated>>20)
+	}
 }

@@ -1,0 +1,213 @@
+package footprint
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+)
+
+// dynamicCost is that of a google.protobuf.Value, and again that of its Struct or ListValue.
+const dynamicCost = 80
+
+// OfJSON returns the footprint of protobuf JSON, which is decoded with that recursion limit.
+func OfJSON(d protoreflect.MessageDescriptor, text []byte, recursionLimit int) int {
+	// A level of messages has up to two of JSON. The margin leaves the exact limit to the decoder.
+	s := scanner{text: text, meter: meter{depth: 2*recursionLimit + 8}}
+	s.value(shapeOf(d))
+	return s.total
+}
+
+// scanner walks through JSON. It must accept all that protojson accepts, and may accept more.
+type scanner struct {
+	meter
+	text []byte // that is left
+}
+
+// peek returns the first byte of the next token, or 0 at the end. Commas and colons are no tokens.
+func (s *scanner) peek() byte {
+	for i, c := range s.text {
+		if c > ' ' && c != ',' && c != ':' {
+			s.text = s.text[i:]
+			return c
+		}
+	}
+	s.text = nil
+	return 0
+}
+
+// token removes the token that peek has found, and returns it. A string has its quotes.
+func (s *scanner) token() []byte {
+	text, end := s.text, 1
+	switch {
+	case len(text) == 0:
+		return nil
+	case text[0] == '"':
+		for end < len(text) && text[end] != '"' {
+			if text[end] == '\\' {
+				end++
+			}
+			end++
+		}
+		end = min(end+1, len(text))
+	case !isDelimiter(text[0]):
+		for end < len(text) && !isDelimiter(text[end]) {
+			end++
+		}
+	}
+	s.text = text[end:]
+	return text[:end]
+}
+
+func isDelimiter(c byte) bool {
+	return c <= ' ' || c == ',' || c == ':' || c == '"' || c == '{' || c == '}' || c == '[' || c == ']'
+}
+
+// more reports whether the open object or array has another element. If not, it closes that.
+func (s *scanner) more() bool {
+	c := s.peek()
+	if c == '}' || c == ']' {
+		s.token()
+		return false
+	}
+	return c != 0 && !s.exceeded()
+}
+
+// unquote returns the text of a string.
+func unquote(token []byte) []byte {
+	if bytes.IndexByte(token, '\\') < 0 {
+		return bytes.Trim(token, `"`)
+	}
+	var text string
+	_ = json.Unmarshal(token, &text) // the decoder reports it
+	return []byte(text)
+}
+
+// value counts the next value, which is a message of that shape or an array of them. Without a
+// shape it is a scalar, an array of them, or something that the decoder refuses.
+func (s *scanner) value(of *shape) {
+	if s.depth < 0 {
+		s.text = nil // the decoder ends at its recursion limit
+	}
+	c := s.peek()
+	token := s.token()
+	s.total += valueCost + len(token)
+	switch {
+	case of == nil:
+	case of.form == asDynamic && (c == '{' || c == '['):
+		s.total += 2 * dynamicCost
+	case of.form == asDynamic:
+		s.total += dynamicCost
+	case of.form == asPaths:
+		s.total += of.size + 2*valueCost*bytes.Count(unquote(token), []byte(","))
+	case c != '[':
+		s.total += of.size
+	}
+	switch c {
+	case '[':
+		s.enter(nil)
+		for s.more() {
+			s.value(of)
+		}
+		s.leave(nil)
+	case '{':
+		s.enter(of)
+		s.object(of)
+		s.leave(of)
+	}
+}
+
+// object counts the members of an open object.
+func (s *scanner) object(of *shape) {
+	switch {
+	case of == nil || of.form == asDynamic:
+		s.entries(of)
+	case of.form == asAny:
+		s.packed()
+	default:
+		s.fields(of)
+	}
+}
+
+func (s *scanner) entries(values *shape) {
+	for s.more() {
+		s.total += entryCost + len(s.token())
+		s.value(values)
+	}
+}
+
+func (s *scanner) fields(of *shape) {
+	for s.more() {
+		switch f := of.field(unquote(s.token())); {
+		case f == nil:
+			s.value(nil)
+		case f.IsMap() && s.peek() == '{':
+			s.token()
+			s.total += entryCost
+			s.entries(shapeOf(f.MapValue().Message()))
+		default:
+			s.value(shapeOf(f.Message()))
+		}
+	}
+}
+
+// field returns nil for a name that is unknown.
+func (s *shape) field(name []byte) protoreflect.FieldDescriptor {
+	if f, ok := s.fields[string(name)]; ok || !bytes.HasPrefix(name, []byte("[")) {
+		return f
+	}
+	extension, err := protoregistry.GlobalTypes.FindExtensionByName(protoreflect.FullName(strings.Trim(string(name), "[]")))
+	if err != nil {
+		return nil
+	}
+	return extension.TypeDescriptor()
+}
+
+// packed counts the members of an open Any.
+func (s *scanner) packed() {
+	inner := s.findType()
+	if inner == nil {
+		s.entries(nil)
+		return
+	}
+	s.total += inner.size
+	if inner.form == asObject {
+		s.fields(inner)
+		return
+	}
+	for s.more() { // a type with a form of its own is in the member "value"
+		if string(unquote(s.token())) == "value" {
+			s.value(inner)
+		} else {
+			s.value(nil)
+		}
+	}
+}
+
+// findType looks ahead for the "@type" of an open Any. The decoder does the same, to the end of the
+// object, and later encodes the content again. Both are counted here, which also bounds this search.
+func (s *scanner) findType() (inner *shape) {
+	ahead := scanner{text: s.text}
+	for depth, isName := 1, true; depth > 0 && !s.exceeded(); {
+		c := ahead.peek()
+		token := ahead.token()
+		s.total += valueCost + 2*len(token)
+		switch {
+		case c == 0:
+			return inner
+		case c == '{' || c == '[':
+			depth++
+		case c == '}' || c == ']':
+			depth--
+		case depth == 1 && isName && string(unquote(token)) == "@type" && ahead.peek() == '"':
+			url := ahead // the next round takes it as the value
+			inner = packedShape(string(unquote(url.token())))
+		}
+		if depth == 1 {
+			isName = !isName
+		}
+	}
+	return inner
+}
