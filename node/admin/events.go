@@ -87,6 +87,7 @@ func (s eventHandlers) serveStream(w http.ResponseWriter, r *http.Request, run f
 type watch struct {
 	*Server
 	key, prefix string
+	positions   *positions
 }
 
 func (q watch) selects(key string) bool {
@@ -95,7 +96,7 @@ func (q watch) selects(key string) bool {
 
 // watchConfig streams the changes of configuration keys that this node's replica applies.
 func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error {
-	q := watch{s.Server, r.URL.Query().Get("key"), r.URL.Query().Get("prefix")}
+	q := watch{s.Server, r.URL.Query().Get("key"), r.URL.Query().Get("prefix"), &positions{server: s.Server}}
 	if q.key+q.prefix == "" && r.URL.Query().Has("key") {
 		return invalid("parameter key is empty: leave it out to watch all keys")
 	}
@@ -113,10 +114,9 @@ func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error
 	position, complete := uint64(0), false
 	if text := afterOf(r); text != "" {
 		var err error
-		if position, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return invalid("the position to continue after is %.50q, want a revision", text)
+		if position, complete, err = q.positions.resume(r.Context(), text); err != nil {
+			return err
 		}
-		complete = s.reached(r.Context(), position)
 	}
 	log := s.cfg.History.Config
 	return s.serveStream(w, r, func(out *streams.Stream) error {
@@ -132,30 +132,20 @@ func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error
 				continue
 			}
 			for _, changes := range page.Values {
-				if err := q.sendChanges(out, changes, known); err != nil {
+				if err := q.sendChanges(r.Context(), out, changes, known); err != nil {
 					return err
 				}
 			}
 			position = page.Last
-			if page.Changed != nil && !out.Wait(page.Changed, strconv.FormatUint(position, 10)) {
+			if page.Changed != nil && !out.Wait(page.Changed, q.positions.id(r.Context(), position)) {
 				return nil
 			}
 		}
 	})
 }
 
-// reached returns false if no write can have had this revision yet. Then it is that of another cluster, for example from before a
-// restore.
-func (s eventHandlers) reached(ctx context.Context, revision uint64) bool {
-	if revision <= s.cfg.History.Config.Last() {
-		return true
-	}
-	index, err := s.backend.ReadIndex(ctx)
-	return err != nil || revision <= index
-}
-
 // sendChanges sends the changes of one revision. Only the last one has an id, so that a client gets all of them or none.
-func (q watch) sendChanges(out *streams.Stream, changes []client.ConfigEvent, known listing) error {
+func (q watch) sendChanges(ctx context.Context, out *streams.Stream, changes []client.ConfigEvent, known listing) error {
 	var selected []client.ConfigEvent
 	for _, c := range changes {
 		if q.selects(c.Key) && !known.contains(c.Key, c.Revision) {
@@ -165,7 +155,7 @@ func (q watch) sendChanges(out *streams.Stream, changes []client.ConfigEvent, kn
 	for i, c := range selected {
 		id := ""
 		if i == len(selected)-1 {
-			id = strconv.FormatUint(c.Revision, 10)
+			id = q.positions.id(ctx, c.Revision)
 		}
 		if err := out.Send(id, c); err != nil {
 			return err
@@ -224,7 +214,7 @@ func (q watch) sendEntries(ctx context.Context, out *streams.Stream) (listing, e
 		}
 		pages = append(pages, listedPage{"", index})
 		first := pages[0].index // changes since then may follow
-		return pages, out.Send(strconv.FormatUint(first, 10), client.ConfigEvent{Type: client.ConfigCurrent, Revision: first})
+		return pages, out.Send(q.positions.id(ctx, first), client.ConfigEvent{Type: client.ConfigCurrent, Revision: first, Cluster: q.cfg.Self.ClusterID()})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -213,6 +214,69 @@ func TestProxiesAreToldNotToBufferStreams(t *testing.T) {
 	for _, path := range []string{"/v1/events", "/v1/watch"} {
 		if res, _ := (request{method: "GET", path: path + "?follow=false"}).do(t, w.url); res.Header.Get("X-Accel-Buffering") != "no" {
 			t.Errorf("%s has the headers %v", path, res.Header)
+		}
+	}
+}
+
+// upgrade gives all nodes this version's feature level.
+func (w *world) upgrade(t *testing.T) {
+	t.Helper()
+	for id := uint64(1); id <= 3; id++ {
+		w.setUp(t, &metadata.RegisterNode{Node: &metadata.Node{
+			NodeId: id, Replica: id * 10, Name: fmt.Sprint("node", id), Address: fmt.Sprintf("node%d:9093", id),
+			GossipAddress: fmt.Sprintf("node%d:7946", id), Weight: 1, Generation: 2, FeatureLevel: metadata.FeatureLevel,
+		}})
+	}
+}
+
+func TestWatchResetsAfterARestore(t *testing.T) {
+	first := newWorld(t)
+	restored := newWorld(t, func(c *admin.Config) { c.Self.ClusterID = func() string { return "c2" } })
+	for _, w := range []*world{first, restored} {
+		w.upgrade(t)
+		w.write(t, "k", "saved")
+	}
+	c, err := client.New(client.Config{Addresses: []string{first.url, restored.url}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	expect := func(change func() client.ConfigEvent, texts ...string) (last client.ConfigEvent) {
+		t.Helper()
+		for _, want := range texts {
+			if last = change(); changeText(last) != want {
+				t.Fatalf("got %q, want %q", changeText(last), want)
+			}
+		}
+		return last
+	}
+	running := next(t, c.WatchConfig(t.Context(), client.WatchOptions{Key: "k"}))
+	current := expect(running, "reset", "put k saved", "current")
+	first.write(t, "k", "lost")
+	stored := client.WatchOptions{Key: "k", After: expect(running, "put k lost").Revision, Cluster: current.Cluster}
+
+	restored.write(t, "other", "takes the revision of the lost write")
+	restored.write(t, "other", "passes it")
+	_ = first.http.Listener.Close()
+	first.http.CloseClientConnections()
+	expect(running, "reset", "put k saved", "current")
+	expect(next(t, c.WatchConfig(t.Context(), stored)), "reset", "put k saved", "current")
+
+	stored.Cluster = "c2"
+	restored.write(t, "k", "new")
+	expect(next(t, c.WatchConfig(t.Context(), stored)), "put k new")
+}
+
+// A client may continue at a node of an older version, which takes only revisions.
+func TestPositionsAreRevisionsUntilAllNodesAreUpgraded(t *testing.T) {
+	w := newWorld(t)
+	for _, suffix := range []string{"", "@c1"} {
+		want := fmt.Sprintf("id: %d%s\n", w.write(t, "k", "v"), suffix)
+		if _, body := (request{method: "GET", path: "/v1/watch?follow=false"}).do(t, w.url); !strings.Contains(body, want) {
+			t.Errorf("got %q, want %q", body, want)
+		}
+		if suffix == "" {
+			w.upgrade(t)
 		}
 	}
 }

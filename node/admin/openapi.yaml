@@ -1128,14 +1128,15 @@ paths:
     get:
       summary: The changes of configuration keys, as server-sent events.
       description: |
-        The data of each frame is a ConfigEvent. The ids are revisions. A stream without a position begins with a reset, the present values
-        and a frame of the type current; then each change follows in its order. The same happens if the node no longer has all changes
-        after the position. It keeps the last changes up to 16 MiB.
+        The data of each frame is a ConfigEvent. The ids are REVISION@CLUSTER, or revisions while a node has a feature level below 4.
+        A stream without a position begins with a reset, the present values and a frame of the type current; then each change follows in
+        its order. The same happens if the position is from before a restore, or if the node no longer has all changes after it. A node
+        keeps the last changes up to 16 MiB.
       parameters:
         - {name: key, in: query, description: Watch this key., schema: {type: string, maxLength: 256}}
         - {name: prefix, in: query, description: Watch all keys that begin with it. Without key and prefix all keys are watched., schema: {type: string, maxLength: 256}}
         - {$ref: "#/components/parameters/lastEventID"}
-        - {name: after, in: query, description: The revision of the last change that the client has., schema: {type: integer, minimum: 0}}
+        - {name: after, in: query, description: "The id of the last frame that the client has. A revision alone will do, but then a restore may go unnoticed.", schema: {type: string, pattern: "^[0-9]+(@.+)?$"}}
         - {$ref: "#/components/parameters/follow"}
       responses:
         "200":
@@ -2151,6 +2152,7 @@ components:
         value_base64: {type: string, description: The value in base64 if it is not UTF-8.}
         revision: {type: integer, minimum: 1}
         lease: {type: integer, minimum: 1, description: The lease with which the key ends.}
+        cluster: {type: string, description: "With the type current: the id of the cluster, which a restore changes."}
     ConfigEntry:
       type: object
       additionalProperties: false

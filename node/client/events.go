@@ -108,6 +108,7 @@ type ConfigEvent struct {
 	Value    []byte // for ConfigPut
 	Revision uint64 // of the change; for ConfigCurrent, that of the cluster
 	Lease    uint64 // for ConfigPut: with which the key ends; 0 for none
+	Cluster  string // for ConfigCurrent: the id of the cluster, see WatchOptions.Cluster
 }
 
 // ConfigEventType says what a ConfigEvent means.
@@ -130,6 +131,10 @@ type WatchOptions struct {
 	// After is the revision of the last change that the caller has. The changes after it follow, or a ConfigReset if the node no longer
 	// has all of them. With 0 the stream begins with a ConfigReset.
 	After uint64
+	// Cluster is the id of the cluster in which After was read, from a ConfigList or a ConfigCurrent. If the cluster was
+	// restored since then, the stream begins with a ConfigReset. Set it when you continue from a stored revision. All nodes
+	// need feature level 4.
+	Cluster string
 	// Recorded ends the stream after the changes that have already happened.
 	Recorded bool
 	// Interrupted is called when the connection is lost, before the client connects again. Optional.
@@ -137,7 +142,7 @@ type WatchOptions struct {
 }
 
 // WatchConfig returns the changes of configuration keys in their order, until ctx ends. It continues after a lost connection like
-// Events, and misses no change without saying so.
+// Events, and misses no change without saying so. After a restore of the cluster it sends a ConfigReset.
 func (c *Client) WatchConfig(ctx context.Context, o WatchOptions) iter.Seq2[ConfigEvent, error] {
 	s := subscription{path: "/v1/watch", query: url.Values{}, recorded: o.Recorded, interrupted: o.Interrupted}
 	if o.Key != "" {
@@ -148,6 +153,9 @@ func (c *Client) WatchConfig(ctx context.Context, o WatchOptions) iter.Seq2[Conf
 	}
 	if o.After != 0 {
 		s.after = strconv.FormatUint(o.After, 10)
+		if o.Cluster != "" {
+			s.after += "@" + o.Cluster
+		}
 	}
 	return follow[ConfigEvent](ctx, c, s)
 }
@@ -158,11 +166,12 @@ type encodedChange struct {
 	coordwire.Value
 	Revision uint64 `json:"revision,omitempty"`
 	Lease    uint64 `json:"lease,omitempty"`
+	Cluster  string `json:"cluster,omitempty"`
 }
 
 // MarshalJSON writes the value as text or as base64, like that of a ConfigEntry.
 func (e ConfigEvent) MarshalJSON() ([]byte, error) {
-	out := encodedChange{Type: e.Type, Key: e.Key, Revision: e.Revision, Lease: e.Lease}
+	out := encodedChange{Type: e.Type, Key: e.Key, Revision: e.Revision, Lease: e.Lease, Cluster: e.Cluster}
 	if e.Type == ConfigPut {
 		out.Value = coordwire.EncodeValue(e.Value)
 	}
@@ -175,7 +184,7 @@ func (e *ConfigEvent) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &in); err != nil {
 		return err
 	}
-	*e = ConfigEvent{Type: in.Type, Key: in.Key, Revision: in.Revision, Lease: in.Lease}
+	*e = ConfigEvent{Type: in.Type, Key: in.Key, Revision: in.Revision, Lease: in.Lease, Cluster: in.Cluster}
 	if in.Type != ConfigPut {
 		return nil
 	}

@@ -42,13 +42,14 @@ const (
 
 // Client reaches the keys, leases and locks of a cluster. It is safe for concurrent use.
 type Client struct {
-	backend coordapi.Backend
-	runtime coordapi.Runtime
+	backend   coordapi.Backend
+	runtime   coordapi.Runtime
+	handedOut *revisions
 }
 
 // New is for the node and the client of the HTTP API. Call their method Coordination instead.
 func New(backend coordapi.Backend, runtime coordapi.Runtime) *Client {
-	return &Client{backend: backend, runtime: runtime}
+	return &Client{backend: backend, runtime: runtime, handedOut: &revisions{}}
 }
 
 // persist repeats a request that is safe to repeat, until it gets a definite answer or ctx ends.

@@ -68,6 +68,7 @@ func (c *Client) list(ctx context.Context, prefix string) ([]Entry, uint64, erro
 		}
 		updates, r.After = append(updates, changes.Updates...), changes.Revision
 	}
+	c.handedOut.note(first.Cluster, r.After)
 	return patch(entries, updates), r.After, nil
 }
 
@@ -98,16 +99,18 @@ func patch(entries []Entry, updates []Update) []Entry {
 // Watch returns the changes of the keys with a prefix after a revision, in order and without a gap.
 // It waits while the cluster is unavailable. The last value is an error: that of ctx, or
 // [ErrHistoryLost] if the node no longer has the changes or the cluster was restored meanwhile.
-// Take the revision from [Client.List], and don't store it: a restore uses revisions again.
+// Take the revision from [Client.List] or an update of the same Client, and don't store it: a restore uses revisions again.
 func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
 		r := coordapi.ChangesRequest{Prefix: prefix, After: after}
-		cluster := ""
+		cluster := c.handedOut.clusterOf(after)
 		// The first request doesn't wait, so that the id of the cluster is known from the start.
 		for ; ; r.Wait = pollWait {
 			var changes coordapi.Changes
 			err := c.persist(ctx, func() (err error) {
-				changes, err = c.backend.Changes(ctx, r)
+				if changes, err = c.backend.Changes(ctx, r); err != nil {
+					r.Wait = 0 // the cluster that answers next may be a restored one
+				}
 				return err
 			})
 			if err == nil && cluster != "" && changes.Cluster != cluster {
@@ -118,6 +121,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Se
 				return
 			}
 			for _, update := range changes.Updates {
+				c.handedOut.note(changes.Cluster, update.Revision)
 				if !yield(update, nil) {
 					return
 				}

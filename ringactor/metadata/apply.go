@@ -26,6 +26,9 @@ const LevelSplits = 3
 // LevelRelay is the feature level at which nodes pass messages on to the leader of the metadata.
 const LevelRelay = 4
 
+// LevelWatchPositions is the feature level at which the positions of a watch name their cluster.
+const LevelWatchPositions = 4
+
 // validator is a command with rules that don't depend on the state.
 type validator interface{ validate() error }
 

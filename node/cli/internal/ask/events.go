@@ -94,13 +94,14 @@ func (a kvCommands) watch(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "watch [KEY]", Short: "Show a key and each change of it", Args: cobra.MaximumNArgs(1),
 		Long: `Show the present value of a key, and then each change until Ctrl-C; without KEY, those of
-all keys. No change is left
-out: if the node no longer has all changes, for example after a long interruption, the
-present values are shown again, after a line that says so.
+all keys. No change is left out: if the node no longer has all changes, for example after
+a long interruption, or if the cluster was restored, the present values are shown again,
+after a line that says so.
 
 With -o json each change is an object on a line of its own. Its type is put or delete;
 reset, after which the present values follow; or current, after the last of them. To
-continue later, give the revision of the last change to --after.`,
+continue later, give the revision of the last change to --after, and the cluster in
+the last object of the type current to --cluster.`,
 		ValidArgsFunction: o.CompleteKeys,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			if len(args) == 1 && args[0] == "" && !prefix {
@@ -108,6 +109,9 @@ continue later, give the revision of the last change to --after.`,
 			}
 			if options.Key = command.First(args); prefix {
 				options.Key, options.Prefix = "", options.Key
+			}
+			if options.Cluster != "" && options.After == 0 {
+				return command.Usage("--cluster needs --after")
 			}
 			options.Interrupted = a.reportInterruption
 			begun := options.After != 0
@@ -127,6 +131,7 @@ continue later, give the revision of the last change to --after.`,
 	}
 	c.Flags().BoolVar(&prefix, "prefix", false, "watch all keys that begin with KEY")
 	c.Flags().Uint64Var(&options.After, "after", 0, "begin after the change with this revision")
+	c.Flags().StringVar(&options.Cluster, "cluster", "", "id of the cluster that --after is from, so that\na restore since then is noticed")
 	return c
 }
 

@@ -129,8 +129,8 @@ func (a kvCommands) list(o *command.Connection) *cobra.Command {
 	var stale bool
 	c := &cobra.Command{
 		Use: "list [PREFIX]", Short: "List keys", Args: cobra.MaximumNArgs(1),
-		Long: `List keys as they were at one revision. With -o json the output has that revision,
-and "kv watch --after" continues from it.`,
+		Long: `List keys as they were at one revision. With -o json the output has that revision
+and the cluster's id, and "kv watch --after --cluster" continues from them.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			all, err := listKeys(ctx, c, client.ListOptions{Prefix: command.First(args), Stale: stale})
 			if err != nil {
