@@ -11,7 +11,11 @@ type Problem struct {
 	// of a replica ends when the replica is stopped.
 	Group string
 	// Message says what is wrong, with the values. The status adds the node and the group.
+	// Anybody may read it, even without a token, so it must not contain users' data.
 	Message string
+	// Private adds keys, states and the texts of handlers' errors. Only those see it who may read the
+	// states of the group's kind, or of all kinds if the group belongs to none.
+	Private string
 	// NextStep says what the operator can do.
 	NextStep string
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -33,7 +34,7 @@ type health struct{ node *Node }
 func (h health) checkLive() error {
 	select {
 	case <-h.node.done:
-		return fmt.Errorf("the node has stopped: %w", h.node.Err())
+		return errors.New("the node has stopped: see its log") // the cause may quote a panic of the app
 	default:
 	}
 	if h.node.state.Load().draining {
@@ -98,7 +99,7 @@ func (h health) readyConditions() []client.Condition {
 	conditions = append(conditions,
 		client.Condition{Name: "leader", OK: leaderless == "", Detail: leaderless},
 		client.Condition{Name: "caught_up", OK: behind == "", Detail: behind},
-		client.Condition{Name: "healthy", OK: status.GetHalted() == "", Detail: status.GetHalted()})
+		client.Condition{Name: "healthy", OK: status.GetHalted() == "", Detail: survey.PublicReason(h.node.opts.group, status.GetHalted())})
 	if !h.node.opts.components.ring || leaderless != "" || behind != "" || f.draining {
 		return conditions
 	}

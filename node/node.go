@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
+	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
@@ -161,6 +162,11 @@ func (n *Node) install(system *actor.ActorSystem) {
 		add = append(add, actors.WithTracer(newTracer(n.opts.tracing, n.cfg.ID)))
 	}
 	n.system = live.Install(system, add...)
+	if n.opts.logLevel != nil {
+		recent := &bundlelog.Lines{}
+		actors.WithLogger(recent.Follow(n.system.Log()))(n.system)
+		n.opts.recentLog = recent.Bytes
+	}
 	publishBuildInfo(n.opts.metrics)
 	n.root = system.NewLocalPID(actors.NameNode)
 }

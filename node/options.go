@@ -49,7 +49,7 @@ type options struct {
 	machine    func() consensus.Machine
 	limits     Limits
 	logLevel   *zap.AtomicLevel // nil: the node can't change it
-	recentLog  func() []byte    // nil: unknown
+	recentLog  func() []byte    // set by install, if logLevel is
 }
 
 // check returns the faults that would otherwise stop the node only once it belongs to a cluster.

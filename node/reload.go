@@ -11,9 +11,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-// WithLogControl lets the admin API and [Node.Reload] change the level of the log, and adds its recent lines to debug bundles. recent may be nil.
-func WithLogControl(level zap.AtomicLevel, recent func() []byte) Option {
-	return func(o *options) { o.logLevel, o.recentLog = &level, recent }
+// WithLogControl lets the admin API and [Node.Reload] change the level of the log, and adds the node's recent lines to debug bundles.
+// The node keeps these lines itself and leaves users' data out of them. It ignores the second argument, so pass nil.
+func WithLogControl(level zap.AtomicLevel, _ func() []byte) Option {
+	return func(o *options) { o.logLevel = &level }
 }
 
 // Reload applies those settings of cfg that can change while the node runs: see [config.Config.Reload]. It returns the keys that have changed, and

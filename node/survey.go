@@ -12,6 +12,7 @@ import (
 // GetDiagnosis asks the root actor ([actors.NameNode]) what is wrong with the cluster, also on a
 // node without an admin API. The answer is the *client.Diagnosis that "rivven-node status" shows,
 // without the warning about the node's certificate. It may take some seconds if nodes are down.
+// Its findings may quote keys and the errors of handlers, like those for an admin.
 type GetDiagnosis struct{}
 
 const diagnosisTimeout = time.Minute
@@ -39,7 +40,7 @@ func (r *root) diagnose(ctx actor.Context) {
 	actors.Ask(ctx, r.pid(actors.NameHealth), &survey.GetView{}, diagnosisTimeout, func(res any, err error) {
 		diagnosis := survey.Unobserved(r.node.cfg.ID, err)
 		if view, ok := res.(*survey.View); ok {
-			diagnosis = view.Diagnosis("")
+			diagnosis = view.Revealing(func(string) bool { return true }).Diagnosis("")
 		}
 		ctx.Respond(&diagnosis)
 	})

@@ -11,10 +11,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 )
 
-// diagnose returns the problems that an overview shows.
-func (c *cluster) diagnose(o *overview) client.Diagnosis {
+// diagnose returns the problems that an overview shows. If mayRead is nil, anybody may read them.
+func (c *cluster) diagnose(o *overview, mayRead func(kind string) bool) client.Diagnosis {
 	if o.view != nil {
-		return o.view.Diagnosis(c.cfg.Health.Local().Certificate)
+		return o.view.Revealing(mayRead).Diagnosis(c.cfg.Health.Local().Certificate)
 	}
 	d := survey.Unobserved(c.cfg.Self.ID, o.err)
 	if c.cfg.Health.Local().Stopping {
@@ -71,7 +71,7 @@ func (c *cluster) diagnosis(ctx context.Context) *client.Diagnosis {
 	last.mu.Lock()
 	defer last.mu.Unlock()
 	if last.result == nil || time.Since(last.at) > diagnosisAge {
-		result := c.diagnose(c.overview(context.WithoutCancel(ctx))) // others get it, too
+		result := c.diagnose(c.overview(context.WithoutCancel(ctx)), nil) // others get it, too
 		last.result, last.at = &result, time.Now()
 	}
 	return last.result

@@ -53,6 +53,9 @@ func (s eventHandlers) getEvents(w http.ResponseWriter, r *http.Request) error {
 				continue
 			}
 			for _, e := range page.Values {
+				if e.Key != "" && isForThePublic(r) {
+					e.Key, e.Message = "", "a key of the configuration has changed"
+				}
 				if err := out.Send(e.ID, e); err != nil {
 					return err
 				}

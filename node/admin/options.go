@@ -68,7 +68,7 @@ type Config struct {
 // Program is what the node's program offers for its support.
 type Program struct {
 	LogLevel  *zap.AtomicLevel
-	RecentLog func() []byte // the last lines of the log
+	RecentLog func() []byte // the last lines of the log, for debug bundles; they must not contain users' data
 	Settings  func() string // the configuration as YAML
 	DataDir   string        // for measuring the disk; empty if the node has none
 }

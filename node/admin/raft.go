@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -57,7 +58,13 @@ func (s raftHandlers) getRaftGroup(w http.ResponseWriter, r *http.Request) error
 	if len(statuses) == 0 {
 		return &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("no replica of group %s answers", group)}
 	}
-	return s.answer(w, http.StatusOK, groupOf(group, statuses))
+	out := groupOf(group, statuses)
+	if !s.mayReadStates(r)(survey.KindOf(group)) {
+		for i := range out.Replicas {
+			out.Replicas[i].Halted = survey.PublicReason(group, out.Replicas[i].Halted)
+		}
+	}
+	return s.answer(w, http.StatusOK, out)
 }
 
 // groupOf combines the statuses of the replicas. If two report themselves as leader, the one with the higher term is the leader.

@@ -15,7 +15,7 @@ func (s statusHandlers) getStatus(w http.ResponseWriter, r *http.Request) error 
 	if o.view == nil {
 		return o.err
 	}
-	diagnosis := s.cluster.diagnose(o)
+	diagnosis := s.cluster.diagnose(o, s.mayReadStates(r))
 	own := o.view.Meta(s.cfg.Self.ID)
 	if o.err != nil && (own == nil || diagnosis.Verdict != client.VerdictUnavailable) {
 		return o.err

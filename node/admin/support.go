@@ -25,7 +25,7 @@ var bundleAPI = []struct{ file, path string }{
 }
 
 // getBundle answers with a tar.gz of this node's state. What can't be read is described in its place, so that the bundle of a node in trouble is as
-// complete as possible. Keys and tokens are not part of anything that is collected.
+// complete as possible. Bundles are passed on, so they have no secrets and no users' data, whoever asks.
 func (s supportHandlers) getBundle(w http.ResponseWriter, r *http.Request) error {
 	var b bytes.Buffer
 	packed := gzip.NewWriter(&b)
@@ -76,7 +76,7 @@ func (s supportHandlers) bundleFiles(ctx context.Context) []bundleFile {
 	api := s.mux(s.routeTable())
 	for _, f := range bundleAPI {
 		answer := &capture{header: http.Header{}}
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, f.path, http.NoBody)
+		request, err := http.NewRequestWithContext(forThePublic(ctx), http.MethodGet, f.path, http.NoBody)
 		if err != nil {
 			answer.body.WriteString("error: " + err.Error())
 		} else {

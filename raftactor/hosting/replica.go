@@ -320,7 +320,7 @@ func (h *host) probed(ctx actor.Context, m *ProbeReplica, leader *actor.PID) {
 		case err != nil:
 			answer(&ReplicaProbed{Reason: err.Error()})
 		case st.GetHalted() != "":
-			answer(&ReplicaProbed{Reason: st.GetHalted()})
+			answer(&ReplicaProbed{Reason: "the replica has halted"}) // the status shows this to anybody, and the cause may quote the app
 		case !r.keeps() || h.nodeStops:
 			answer(&ReplicaProbed{Reason: "the replica stops"})
 		default:

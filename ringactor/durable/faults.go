@@ -57,7 +57,7 @@ func (s *server) notePanic(r *request, failed *partition.Failed) {
 
 func (s *server) noteFailedReminder(r *request, failed *partition.Failed) {
 	s.metrics.remindersFailed.Add(1)
-	s.faults.lastReminder = fmt.Sprintf(", last on %s for key %.100q: %.200q", r.message.MessageName(), r.key, failed.GetMessage())
+	s.faults.lastReminder = fmt.Sprintf("last on %s for key %.100q: %.200q", r.message.MessageName(), r.key, failed.GetMessage())
 	if errors.Is(failed.AsError(), partition.ErrOverBudget) {
 		return // the node logs that once for all
 	}
@@ -73,7 +73,8 @@ func (s *server) reportReminders(ctx actor.Context) {
 	problem := actors.Problem{Cause: causeRemindersFailing, Group: s.name}
 	failing := s.head.failing > 0
 	if failing {
-		problem.Message = fmt.Sprintf("the handler has failed on %d reminders%s", s.head.failing, s.faults.lastReminder)
+		problem.Message = fmt.Sprintf("the handler has failed on %d reminders", s.head.failing)
+		problem.Private = s.faults.lastReminder
 		problem.NextStep = fmt.Sprintf(`deploy a handler that accepts them, which is tried within five minutes, or give them up with "rivven-node kinds drop %s --place reminders"`, s.cfg.Group.Kind)
 	}
 	if failing || s.faults.reported {

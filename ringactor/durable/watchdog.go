@@ -111,7 +111,8 @@ func (w *watchdog) report(ctx actor.Context, key string) {
 	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{
 		Cause:    causeHandlerBlocked,
 		Group:    w.group,
-		Message:  fmt.Sprintf("the handler doesn't return for key %.100q, so the partition serves no key: %s", key, handlerFrames(stack)),
+		Message:  "the handler doesn't return, so the partition serves no key: " + handlerFrames(stack),
+		Private:  fmt.Sprintf("key %.100q", key),
 		NextStep: "the node's log has the whole stack; restart the node, and deploy a handler that doesn't block",
 	})
 }

@@ -29,6 +29,9 @@ const LevelRelay = 4
 // LevelWatchPositions is the feature level at which the positions of a watch name their cluster.
 const LevelWatchPositions = 4
 
+// LevelPrivateProblems is the feature level from which a node keeps users' data out of the messages of its problems.
+const LevelPrivateProblems = 4
+
 // validator is a command with rules that don't depend on the state.
 type validator interface{ validate() error }
 

@@ -287,7 +287,7 @@ func (c *collection) askOldNodes(next func()) {
 				}
 			}
 		}
-		forEach(groups, func(group string, done func()) { c.askReplica(sighting{&Replica{Group: group}, n}, done) }, func() {
+		forEach(groups, func(group string, done func()) { c.askReplica(sightingOf(n, &Replica{Group: group}), done) }, func() {
 			n.reported = !c.late()
 			done()
 		})

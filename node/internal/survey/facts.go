@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -77,7 +78,7 @@ func (n *node) facts(voters []*consensus.Peer) diagnose.Node {
 	}
 	if st := n.meta; st != nil {
 		out.Replica = &diagnose.Replica{
-			Halted:      clip(st.GetHalted()),
+			Halted:      PublicReason(cmp.Or(st.GetGroup(), actors.GroupMeta), clip(st.GetHalted())),
 			ClockOffset: n.clockOffset,
 			ClockError:  n.clockError,
 			WriteAge:    time.Duration(st.GetWriteMs()) * time.Millisecond,

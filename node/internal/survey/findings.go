@@ -207,7 +207,7 @@ func (v *View) replicaFindings() []client.Finding {
 			}
 			before := len(nodes)
 			for _, s := range g.seen {
-				if text := check.text(s.Replica); text != "" {
+				if text := v.text(s, check.text); text != "" {
 					if nodes = append(nodes, s.node.id); example == "" {
 						example = fmt.Sprintf("%s on node %d: %s", g.title(), s.node.id, clip(text))
 					}
@@ -248,7 +248,7 @@ func (v *View) reportedFindings() []client.Finding {
 			}
 			delete(left, p.Cause)
 			out = append(out, client.Finding{
-				Cause: client.Cause(clip(p.Cause)), Nodes: []uint64{n.id}, Message: where + ": " + clip(p.Message), NextStep: clip(p.NextStep),
+				Cause: client.Cause(clip(p.Cause)), Nodes: []uint64{n.id}, Message: where + ": " + v.message(n, p), NextStep: clip(p.NextStep),
 			})
 		}
 	}

@@ -48,7 +48,7 @@ func (r *reporter) note(ctx actor.Context, p *actors.Problem) {
 	case count(list, func(old *Problem) bool { return old.Cause == p.Cause }) >= maxProblems:
 		r.refused.Add(1)
 	default:
-		list = append(list, &Problem{Cause: p.Cause, Group: p.Group, Message: clip(p.Message), NextStep: clip(p.NextStep)})
+		list = append(list, &Problem{Cause: p.Cause, Group: p.Group, Message: clip(p.Message), NextStep: clip(p.NextStep), Private: clip(p.Private)})
 	}
 	*r.problems = list
 }

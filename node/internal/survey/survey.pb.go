@@ -364,11 +364,13 @@ func (x *Replica) GetObstacle() string {
 
 // Problem is an actors.Problem.
 type Problem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cause         string                 `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
-	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
-	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	NextStep      string                 `protobuf:"bytes,4,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Cause    string                 `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
+	Group    string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Message  string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	NextStep string                 `protobuf:"bytes,4,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
+	// Users' data. Nodes below feature level 4 ignore it, and have such data in their own messages.
+	Private       string `protobuf:"bytes,5,opt,name=private,proto3" json:"private,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +433,13 @@ func (x *Problem) GetNextStep() string {
 	return ""
 }
 
+func (x *Problem) GetPrivate() string {
+	if x != nil {
+		return x.Private
+	}
+	return ""
+}
+
 var File_node_internal_survey_survey_proto protoreflect.FileDescriptor
 
 const file_node_internal_survey_survey_proto_rawDesc = "" +
@@ -468,12 +477,13 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x05waits\x18\x12 \x01(\tR\x05waits\x12\x1b\n" +
 	"\twaited_ms\x18\x13 \x01(\x03R\bwaitedMs\x12%\n" +
 	"\x0echange_pending\x18\x14 \x01(\bR\rchangePending\x12\x1a\n" +
-	"\bobstacle\x18\x15 \x01(\tR\bobstacle\"l\n" +
+	"\bobstacle\x18\x15 \x01(\tR\bobstacle\"\x86\x01\n" +
 	"\aProblem\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x1b\n" +
-	"\tnext_step\x18\x04 \x01(\tR\bnextStepB9Z7github.com/hupe1980/rivven-cluster/node/internal/surveyb\x06proto3"
+	"\tnext_step\x18\x04 \x01(\tR\bnextStep\x12\x18\n" +
+	"\aprivate\x18\x05 \x01(\tR\aprivateB9Z7github.com/hupe1980/rivven-cluster/node/internal/surveyb\x06proto3"
 
 var (
 	file_node_internal_survey_survey_proto_rawDescOnce sync.Once

@@ -33,6 +33,8 @@ type View struct {
 	// current is true if the view has all metadata that was committed when it was requested.
 	current bool
 	refusal string // why a peer refuses this node as blocked, or ""
+
+	mayRead func(kind string) bool // nil: the reader sees no users' data
 }
 
 // node is what is known of a node. Each of its pointers may be nil.
@@ -56,7 +58,8 @@ type node struct {
 // sighting is a replica, and the node that described it.
 type sighting struct {
 	*Replica
-	node *node
+	node    *node
+	private *Replica // has only the texts that may contain users' data; nil if there are none
 }
 
 func newView(self uint64, local Local) *View {
@@ -94,10 +97,10 @@ func (v *View) addReplica(n *node, r *Replica) {
 	seen := v.replicas[r.Group]
 	i, found := slices.BinarySearchFunc(seen, n.id, func(s sighting, id uint64) int { return cmp.Compare(s.node.id, id) })
 	if found {
-		seen[i].Replica = r
+		seen[i] = sightingOf(n, r)
 		return
 	}
-	v.replicas[r.Group] = slices.Insert(seen, i, sighting{r, n})
+	v.replicas[r.Group] = slices.Insert(seen, i, sightingOf(n, r))
 	v.replicaCount++
 }
 

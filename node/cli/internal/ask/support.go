@@ -101,9 +101,10 @@ func (a program) debug() *cobra.Command {
 		Use: "bundle [FILE]", Short: "Collect what is needed to analyse a problem", Args: cobra.MaximumNArgs(1),
 		Long: `Write a tar.gz with a directory for each node in --server: its configuration,
 status, members, connections, Raft groups, planned moves, metrics, goroutines,
-heap profile, recent events and log lines. It contains no keys, tokens and
-values of the replicated configuration, but names and addresses: look through
-it before you publish it. Nodes that don't answer are listed in errors.txt.`,
+heap profile, recent events and log lines. It contains no keys, states, errors
+of handlers, private keys or tokens, and none of the app's own log lines. It does
+name kinds, nodes and addresses: look through it before you publish it.
+Nodes that don't answer are listed in errors.txt.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := command.First(args)
 			if name == "" {

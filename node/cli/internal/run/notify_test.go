@@ -1,7 +1,6 @@
 package run
 
 import (
-	"fmt"
 	"net"
 	"path/filepath"
 	"strings"
@@ -36,17 +35,5 @@ func TestNotifierSendsToSystemd(t *testing.T) {
 	n.send("READY=1")
 	if logged.Len() != 1 {
 		t.Errorf("a failure is logged %d times", logged.Len())
-	}
-}
-
-func TestRecentLinesAreBounded(t *testing.T) {
-	var r recentLines
-	line := strings.Repeat("x", 999) + "\n"
-	for i := range 5000 {
-		_, _ = fmt.Fprintf(&r, "%04d%s", i, line[4:])
-	}
-	got := r.bytes()
-	if len(got) > maxRecent || len(got) < maxRecent/2-1000 || !strings.HasPrefix(string(got[len(got)-1000:]), "4999") {
-		t.Errorf("%d bytes are kept", len(got))
 	}
 }
