@@ -251,6 +251,7 @@ linters:
           files: ["**/raftactor/snapshots/**", "**/raftactor/internal/snapshots/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/lowered$
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore$

@@ -7,11 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
@@ -41,6 +37,10 @@ type Plan struct {
 	Jump time.Duration
 	// Hang stalls the disk of a node, or those of all others, for longer than any internal timeout.
 	Hang time.Duration
+	// WriteErr lets writes of one disk fail for a while: any, or only those of snapshots and checkpoints.
+	WriteErr time.Duration
+	// Damage damages records on one disk at a time. What is not rebuilt after some seconds is mended.
+	Damage time.Duration
 	// Aimed waits for a moment, such as that a read is being confirmed or that several entries are in
 	// flight. Then it crashes, pauses or isolates the leader, cuts off its answers, or stalls the
 	// disks of its followers.
@@ -135,6 +135,8 @@ func (p Plan) draw(w *World) []Fault {
 	add("hang", p.Hang, func(f *Fault) { length(f, 11*time.Second, 3*time.Second); f.Arg = r.IntN(2) })
 	add("split", p.Split, func(f *Fault) { f.Arg = r.IntN(1 << 16) })
 	add("link", p.Link, func(f *Fault) { other(f); length(f, 15*time.Second, 15*time.Second); f.Arg = r.IntN(1 << 16) })
+	add("writeerr", p.WriteErr, func(f *Fault) { length(f, 100*time.Millisecond, time.Second); f.Arg = r.IntN(2) })
+	add("damage", p.Damage, func(f *Fault) { length(f, 100*time.Millisecond, time.Second); f.Arg = r.IntN(1 << 16) })
 	return out
 }
 
@@ -150,6 +152,7 @@ type chaos struct {
 	healedAt   time.Duration
 	drainRand  *rand.Rand
 	clocks     []*wrongClock
+	damaged    *damagedDisk // nil for none
 }
 
 // inject starts one fault. It skips a fault that would leave fewer running nodes than a majority.
@@ -199,6 +202,10 @@ func (c *chaos) inject(f Fault) {
 			n.disk.FailSync()
 			c.reviveAfter(n, f.During+500*time.Millisecond)
 		}
+	case "writeerr":
+		c.failWrites(n, f)
+	case "damage":
+		c.damage(n, f)
 	case "wipe":
 		c.wipe(n, f.During)
 	default:
@@ -402,6 +409,7 @@ func (w *World) Heal(core ...int) {
 	w.Record(Event{Kind: "heal"})
 	w.chaos.faultsOver, w.chaos.healedAt = true, w.Now()
 	w.chaos.correctClocks()
+	w.chaos.mend(w.chaos.damaged)
 	w.raiseLimits()
 	w.net.ClearFaults()
 	w.net.SetModel(NetModel{Latency: w.net.Model().Latency})
@@ -415,51 +423,6 @@ func (w *World) Heal(core ...int) {
 			n.Restart()
 		}
 	}
-}
-
-// transferWeight is how much more often a fault hits a message of a snapshot's transfer than one of Raft, because there are so few of them.
-const transferWeight = 50
-
-// onEvents injects faults when nodes handle messages of Raft or of snapshot transfers, with the probability Plan.OnEvent.
-func (c *chaos) onEvents(p Plan, r *rand.Rand) {
-	w := c.world
-	if p.OnEvent <= 0 {
-		return
-	}
-	w.On(Match{Kind: "turn", Where: isProtocol}, func(e Event) {
-		chance := p.OnEvent
-		if e.Actor == actors.NameSnapshots {
-			chance *= transferWeight
-		}
-		if c.faultsOver || r.Float64() >= chance {
-			return
-		}
-		victim := e.From
-		if victim == 0 || r.IntN(2) == 0 {
-			victim = e.Node
-		}
-		f := Fault{At: w.Now(), Kind: "crash", Node: victim, During: Mixed.Down.Draw(r), Arg: r.IntN(3), Event: w.Steps()}
-		if e.Actor == actors.NameSnapshots && r.IntN(2) == 0 {
-			f.Kind, f.Node, f.Other, f.During = "cut", e.From, e.Node, time.Second+f.During
-		}
-		c.injected = append(c.injected, f)
-		c.inject(f)
-	})
-}
-
-// isProtocol selects the messages at which a crash is most likely to cause a failure: those of Raft, and those that send snapshots.
-func isProtocol(e Event) bool {
-	step, ok := e.Message.(*raftactor.Step)
-	if !ok {
-		return e.Actor == actors.NameSnapshots && e.From != 0
-	}
-	for _, m := range step.GetMessages() {
-		switch m.GetType() {
-		case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgSnap, raftpb.MsgTimeoutNow:
-			return true
-		}
-	}
-	return false
 }
 
 // schedule schedules one fault, by time or by step.

@@ -27,7 +27,11 @@ const (
 // work, like a process that is paused right after it has looked.
 type lockLoad struct {
 	*coordination
-	leases  []*coord.Lease           // that have not been closed
+	leases []*coord.Lease // that have not been closed
+	// revoked has the leases that an operator has tried to revoke. After a success it has the time by
+	// which their holders must have given up.
+	revoked map[uint64]time.Duration
+	leaseOf map[*coord.Lock]uint64
 	holders map[string][]*coord.Lock // whose contexts may last, by name
 	leasing int                      // tasks that ask for a lease or have one
 	busy    int                      // tasks that wait for a lock or hold one
@@ -44,9 +48,11 @@ type lockLoad struct {
 
 func (l *lockLoad) setup(c *coordination) {
 	*l = lockLoad{coordination: c, holders: map[string][]*coord.Lock{}, written: map[int]bool{}}
+	l.revoked, l.leaseOf = map[uint64]time.Duration{}, map[*coord.Lock]uint64{}
+	c.Invariant("coordination: a revoked lease ends", l.checkRevoked)
 	c.Invariant("coordination: no lease ends early", func(v testkit.View) error {
 		for _, lease := range l.leases {
-			if left := lease.Remaining(); left > 0 && !l.over && v.Table().Lease(lease.ID()) == nil {
+			if left := lease.Remaining(); left > 0 && !l.over && !l.isRevoked(lease.ID()) && v.Table().Lease(lease.ID()) == nil {
 				return fmt.Errorf("lease %d has ended, and its holder counts on %v more", lease.ID(), left)
 			}
 		}
@@ -55,6 +61,7 @@ func (l *lockLoad) setup(c *coordination) {
 }
 
 func (l *lockLoad) applied(state metadata.State) {
+	l.checkOwners(state)
 	l.clockWasAhead = state.Coordination().GetLast() > uint64(world.Epoch.Add(l.Now()).UnixMicro())
 }
 
@@ -74,7 +81,7 @@ func (l *lockLoad) useLease(ctx context.Context, n *node.Node) {
 		return
 	}
 	l.leases = append(slices.DeleteFunc(l.leases, func(old *coord.Lease) bool { return old.Remaining() < -time.Second }), lease)
-	_, err = lease.Put(ctx, fmt.Sprint(watchedPrefix, "holder/", lease.ID()), nil)
+	_, err = lease.Put(ctx, holderKey(lease.ID()), nil)
 	l.expect(err, coord.ErrLeaseEnded)
 	for lease.Context().Err() == nil && l.rand.IntN(20) > 0 && l.pause(ctx, 600*time.Millisecond) {
 		l.useLock(ctx, n, lease)
@@ -108,6 +115,7 @@ func (l *lockLoad) useLock(ctx context.Context, n *node.Node, lease *coord.Lease
 		l.Sometimes("a waiter gives up", ctx.Err() == nil && errors.Is(err, context.Canceled))
 		return
 	}
+	l.leaseOf[lock] = lease.ID()
 	l.checkGrant(lock, name, limit, floor)
 	for _, claim := range earlier {
 		now := l.View().Table().Claim(name, claim.GetTicket())
@@ -125,13 +133,14 @@ func (l *lockLoad) useLock(ctx context.Context, n *node.Node, lease *coord.Lease
 
 // checkGrant compares a grant with the others. floor is the highest token before it was asked for.
 func (l *lockLoad) checkGrant(lock *coord.Lock, name string, limit int, floor uint64) {
-	if name == guard {
+	revoked := func(lock *coord.Lock) bool { return l.isRevoked(l.leaseOf[lock]) }
+	if name == guard && !revoked(lock) { // the answer to a revoked claim may come after that to the next one
 		floor, l.guarded = max(floor, l.guarded), lock.Token()
 	}
 	l.Require("coordination: tokens rise", lock.Token() > floor && lock.Token() < 1<<53, "%s has token %d after %d", name, lock.Token(), floor)
 	l.highest = max(l.highest, lock.Token())
 	l.grants++
-	l.holders[name] = slices.DeleteFunc(append(l.holders[name], lock), func(other *coord.Lock) bool { return other.Context().Err() != nil })
+	l.holders[name] = slices.DeleteFunc(append(l.holders[name], lock), func(other *coord.Lock) bool { return other.Context().Err() != nil || revoked(other) })
 	l.Require("coordination: a context ends before the next grant", len(l.holders[name]) <= limit, "%s has %d holders with token %d", name, len(l.holders[name]), lock.Token())
 	l.Sometimes("a semaphore is full", len(l.holders[name]) == poolSize)
 }

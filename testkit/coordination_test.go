@@ -54,7 +54,7 @@ func varyCoordination(r *rand.Rand, s *testkit.Scenario) {
 	if r.IntN(4) == 0 {
 		s.Workload = testkit.Workload{Backups: 3 * time.Second, Restore: true}
 	}
-	c := &coordination{pauses: r.IntN(2), pausesUntil: s.For - 4*time.Second}
+	c := &coordination{pauses: r.IntN(2), pausesUntil: s.For - 4*time.Second, revokes: r.IntN(2) == 0}
 	s.Setup, s.Serve = c.setup, c.serve
 	if r.IntN(2) == 0 { // its group makes a seed cost more
 		s.Kinds = []ringactor.Kind{c.singleton.kind(c)}
@@ -120,6 +120,7 @@ type coordination struct {
 
 	pauses      int // of holders that are left
 	pausesUntil time.Duration
+	revokes     bool // operators do
 
 	// At the end the tasks first finish their work, and then close their leases.
 	finishing, closing bool
@@ -182,6 +183,9 @@ func (c *coordination) serve(ctx context.Context, running *node.Node) error {
 	n.Go("watcher", c.keys.watch)
 	n.Go("holder", c.locks.hold)
 	n.Go("holder", c.locks.hold)
+	if c.revokes {
+		n.Go("operator", c.locks.revoke)
+	}
 	return nil
 }
 

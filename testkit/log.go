@@ -44,6 +44,8 @@ func (l *productLog) add(n *Node, e zapcore.Entry, fields []zapcore.Field) {
 		if load := l.world.scenario.Workload; unencodable && load.Callers+load.Accounts+load.Groups > 0 {
 			l.world.Fail("everything can be encoded", "%s", text.String())
 		}
+	case replicaRebuilt:
+		l.world.Count("replica rebuilt")
 	case stateDiffers:
 		l.world.Fail("raft: one state at an index", "%s", text.String())
 	}
@@ -51,6 +53,9 @@ func (l *productLog) add(n *Node, e zapcore.Entry, fields []zapcore.Field) {
 
 // replicaHalted is the log message of a Raft replica that stops for good.
 const replicaHalted = "replica halted, it takes no further part in the group"
+
+// replicaRebuilt is the log message of a replica that runs again after damage.
+const replicaRebuilt = "damaged replica rebuilt from the leader's snapshot: check the disk"
 
 // stateDiffers is the log message of a Raft replica whose state has another digest than that of another replica at the same index.
 const stateDiffers = "the state differs from another replica's"

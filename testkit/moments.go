@@ -155,3 +155,48 @@ func (c *chaos) hang(f Fault) {
 		}
 	}
 }
+
+// transferWeight is how much more often a fault hits a message of a snapshot's transfer than one of Raft, because there are so few of them.
+const transferWeight = 50
+
+// onEvents injects faults when nodes handle messages of Raft or of snapshot transfers, with the probability Plan.OnEvent.
+func (c *chaos) onEvents(p Plan, r *rand.Rand) {
+	w := c.world
+	if p.OnEvent <= 0 {
+		return
+	}
+	w.On(Match{Kind: "turn", Where: isProtocol}, func(e Event) {
+		chance := p.OnEvent
+		if e.Actor == actors.NameSnapshots {
+			chance *= transferWeight
+		}
+		if c.faultsOver || r.Float64() >= chance {
+			return
+		}
+		victim := e.From
+		if victim == 0 || r.IntN(2) == 0 {
+			victim = e.Node
+		}
+		f := Fault{At: w.Now(), Kind: "crash", Node: victim, During: Mixed.Down.Draw(r), Arg: r.IntN(3), Event: w.Steps()}
+		if e.Actor == actors.NameSnapshots && r.IntN(2) == 0 {
+			f.Kind, f.Node, f.Other, f.During = "cut", e.From, e.Node, time.Second+f.During
+		}
+		c.injected = append(c.injected, f)
+		c.inject(f)
+	})
+}
+
+// isProtocol selects the messages at which a crash is most likely to cause a failure: those of Raft, and those that send snapshots.
+func isProtocol(e Event) bool {
+	step, ok := e.Message.(*raftactor.Step)
+	if !ok {
+		return e.Actor == actors.NameSnapshots && e.From != 0
+	}
+	for _, m := range step.GetMessages() {
+		switch m.GetType() {
+		case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgSnap, raftpb.MsgTimeoutNow:
+			return true
+		}
+	}
+	return false
+}

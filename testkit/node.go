@@ -110,6 +110,9 @@ func (n *Node) start() {
 	options := []node.Option{
 		node.WithStorage(func(node.Config, actors.Env) (node.Storage, error) {
 			store, files, err := n.disk.Open(uint64(n.generation))
+			if err != nil {
+				w.chaos.refusedDisk(n)
+			}
 			return node.Storage{Store: store, Files: files, Generations: n.disk.SmallFile()}, err
 		}),
 		node.WithTransport(n.endpoint.Transport()),
@@ -177,7 +180,9 @@ func (n *Node) stopped() bool {
 
 // halted is called when a replica of the node halts. It fails the seed unless the disk is damaged or the node is leaving.
 func (n *Node) halted(reason string) {
-	if !n.disk.Failing() && !n.disk.Damaged() && !n.leaving {
+	if d := n.world.chaos.damageOf(n); d != nil {
+		d.halted = true
+	} else if !n.disk.Failing() && !n.disk.Damaged() && !n.leaving {
 		n.world.Fail("raft: no replica halts", "a replica of node %d halted: %s", n.ID(), reason)
 	}
 }

@@ -36,7 +36,7 @@ func (c *chaos) lose(f Fault) {
 	leader.Request(meta, &consensus.GetStatus{}, time.Second, func(answer any, _ error) {
 		status, _ := answer.(*consensus.Status)
 		for lost := []*Node{w.Node(f.Node), w.Node(f.Other)}; len(lost) > 0; lost = lost[1:] {
-			if c.faultsOver || c.repairing || !c.metadataCanSpare(status, lost...) || !c.haveSurvivors(lost) {
+			if c.faultsOver || c.repairing || c.damaged != nil || !c.metadataCanSpare(status, lost...) || !c.haveSurvivors(lost) {
 				continue
 			}
 			for _, n := range lost {

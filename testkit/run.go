@@ -272,6 +272,9 @@ func (w *World) run() {
 		w.checks.checkHealth()
 		w.checks.checkBrokenLink()
 	}
+	if w.calls != nil && w.Failure() == nil {
+		w.calls.CheckPunctual()
+	}
 	if w.Failure() == nil && len(w.checks.models) > 0 {
 		w.RunFor(load.ClientTimeout + time.Second)
 		for _, model := range w.checks.models {

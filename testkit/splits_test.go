@@ -17,6 +17,7 @@ func varySplits(r *rand.Rand, s *testkit.Scenario) {
 		varyCalls(r, s)
 		shorten(r, s)
 		s.Workload.Callers, s.Workload.Rate = 4*s.Workload.Callers, 15+30*r.Float64()
+		s.Workload.Backups /= 4
 	} else {
 		varyBank(r, s)
 	}

@@ -78,6 +78,13 @@ func (l Workload) start(w *World) {
 		w.startBank(l.Rate)
 	}
 	if l.Sums+l.Callers+l.Accounts > 0 {
+		// A split that has found a disk full copies again only after five minutes.
+		w.Eventually("kinds: splits go on when there is room", 7*time.Minute, func(v View) error {
+			if w.Counts()["checkpoint failed"] == 0 {
+				return nil
+			}
+			return Placed(v)
+		})
 		w.Eventually("kinds: the replicas are the wanted ones", 2*time.Minute, Placed)
 	}
 	if l.Backups > 0 {
@@ -128,6 +135,9 @@ func VaryCluster(r *rand.Rand, s *Scenario) {
 	}
 	s.Disk.Cache = oneOf[uint64](r, 0, 2<<10, 8<<10, 32<<10)
 	s.lowLimits = true
+	// Saved plans depend on the sequence of r, so these come from a generator of their own.
+	own := rand.New(rand.NewPCG(uint64(s.Chaos.Crash), uint64(s.Chaos.Cut+s.For))) //nolint:gosec // repeatable
+	s.Chaos.WriteErr, s.Chaos.Damage = often(own, 10*time.Second), often(own, 12*time.Second)
 }
 
 func varyConfig(r *rand.Rand, before func(int, *node.Config)) func(int, *node.Config) {
@@ -173,14 +183,16 @@ func varyLimits(r *rand.Rand) node.Limits {
 	return l
 }
 
-// varyPlan leaves out each kind of fault in a third of the seeds.
-func varyPlan(r *rand.Rand) Plan {
-	often := func(mean time.Duration) time.Duration {
-		if r.IntN(3) == 0 {
-			return 0
-		}
-		return mean/2 + time.Duration(r.Int64N(int64(2*mean)))
+// often draws the mean time between two faults of a kind, and leaves them out in a third of the seeds.
+func often(r *rand.Rand, mean time.Duration) time.Duration {
+	if r.IntN(3) == 0 {
+		return 0
 	}
+	return mean/2 + time.Duration(r.Int64N(int64(2*mean)))
+}
+
+func varyPlan(r *rand.Rand) Plan {
+	often := func(mean time.Duration) time.Duration { return often(r, mean) }
 	return Plan{
 		Crash: often(6 * time.Second), Pause: often(8 * time.Second), Partition: often(9 * time.Second), Cut: often(7 * time.Second),
 		Flap: often(15 * time.Second), Skew: often(20 * time.Second), Stall: often(12 * time.Second), SyncFail: often(25 * time.Second),

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 )
 
@@ -33,6 +34,7 @@ type tending struct {
 	lookAt    time.Duration
 	copying   *group
 	scrubbing *group
+	low       *lowered.Limits
 }
 
 // upkeep is what is done for an open file in the background.
@@ -45,6 +47,9 @@ type upkeep struct {
 	copy     File   // nil unless a copy is being made
 	copiedTo string // it has the records below this key
 }
+
+// LowerLimits must be called by the goroutine that calls [Store.Tend].
+func (s *Store) LowerLimits(low *lowered.Limits) { s.tending.low = low }
 
 // Tend does the next bounded step of copying or scrubbing a file, and returns the time until it is
 // to be called again. now is that of a monotonic clock. Only one goroutine may call it at a time.
@@ -81,7 +86,7 @@ func (s *Store) look(now time.Duration) {
 				u.written, u.busyUntil = false, now+busyFor
 			}
 			if u.scrubAt == 0 {
-				u.scrubAt = now + firstScrub
+				u.scrubAt = now + t.low.Duration(lowered.ScrubInterval, firstScrub)
 			}
 			if t.copying == nil && now >= u.copyAt && isWasteful(size, now < u.busyUntil) {
 				t.copying = g
@@ -116,14 +121,15 @@ func (g *group) step(now time.Duration, f func(*group, time.Duration) bool) (don
 }
 
 func (g *group) scrubPart(now time.Duration) (done bool) {
-	done, err := g.file.Scrub(scrubBytes)
+	low := g.store.tending.low
+	done, err := g.file.Scrub(low.Int(lowered.ScrubPartBytes, scrubBytes))
 	if err != nil {
 		_ = g.damaged(err) // the owner is told
 		return true
 	}
 	g.store.meter.scrubbed.Add(min(scrubBytes, g.file.Size().Records))
 	if done {
-		g.upkeep.scrubAt = now + scrubInterval
+		g.upkeep.scrubAt = now + low.Duration(lowered.ScrubInterval, scrubInterval)
 	}
 	return done
 }
@@ -147,7 +153,7 @@ func (g *group) copyPart(now time.Duration) (done bool) {
 	from, complete := u.copiedTo, true
 	if stored.Catch(func() {
 		g.last.Records.Scan(from, func(k, v []byte) bool {
-			complete = next.add(stored.Change{Key: string(k), Value: v})
+			complete = next.add(stored.Change{Key: string(k), Value: v}) && next.bytes < g.store.tending.low.Int(lowered.CopyPartBytes, partBytes)
 			u.copiedTo = string(k) + "\x00"
 			return complete
 		})

@@ -51,6 +51,11 @@ const (
 	// Of a replica.
 	CheckpointChanges
 
+	// Of the upkeep of state files.
+	CopyPartBytes
+	ScrubInterval
+	ScrubPartBytes
+
 	// Count is the number of names.
 	Count
 )

@@ -36,6 +36,9 @@ func (d *Disk) DamageSnapshot(group string, index uint64) {
 	d.damage.snapshots = set(d.damage.snapshots, group, index)
 }
 
+// Mend makes all damaged records readable again.
+func (d *Disk) Mend() { d.damage = damage{} }
+
 // Damaged reports whether any record on the disk is damaged.
 func (d *Disk) Damaged() bool { return !d.damage.none() }
 

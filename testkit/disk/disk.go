@@ -31,6 +31,8 @@ type Model struct {
 	Cache uint64
 	// SyncErr and WriteErr are the chances that a sync or a write fails. Either is final for the life of the node.
 	SyncErr, WriteErr float64
+	// SnapshotErr is the chance that the write of a snapshot or a checkpoint fails. The node goes on.
+	SnapshotErr float64
 	// Torn is the chance that a crash which loses unsynced writes leaves the first of them, as [TornTail] does.
 	Torn float64
 	// Damage is the chance that a record (an entry, a hard state, a snapshot, a checkpoint) is damaged when it is written. It stays damaged until it is
@@ -201,8 +203,16 @@ func (d *Disk) FailSync() {
 	d.syncErr = errSync
 }
 
-// Failing reports whether syncs fail, or one has failed, in this life of the host.
-func (d *Disk) Failing() bool { return d.syncErr != nil || len(d.failed) > 0 }
+// Failing reports whether syncs fail, or a sync or a write has failed, in this life of the host.
+func (d *Disk) Failing() bool {
+	return d.syncErr != nil || len(d.failed) > 0 || slices.ContainsFunc(d.unsynced, func(b batch) bool { return b.err != nil })
+}
+
+// drawSnapshotErr reports whether the write of a snapshot or a checkpoint fails.
+func (d *Disk) drawSnapshotErr() bool {
+	chance := max(d.model.WriteErr, d.model.SnapshotErr)
+	return chance > 0 && d.rand.snapshot.Float64() < chance
+}
 
 // ClearSyncError makes later syncs of the same process succeed again, like a disk that reports an error only once.
 func (d *Disk) ClearSyncError() { d.syncErr = nil }
@@ -235,7 +245,7 @@ func (d *Disk) ClusterID() string {
 
 // Crash ends the present process. kind decides which unsynced writes the next process finds.
 func (d *Disk) Crash(kind CrashKind) {
-	left := append(d.failed, d.unsynced...)
+	left, powerFails := append(d.failed, d.unsynced...), kind != KeepPageCache
 	for i, b := range left {
 		if b.err != nil {
 			left = left[:i]
@@ -255,7 +265,7 @@ func (d *Disk) Crash(kind CrashKind) {
 		d.apply(b)
 	}
 	if d.file != nil {
-		if err := d.file.crash(); err != nil {
+		if err := d.file.crash(powerFails); err != nil {
 			d.fail(err)
 		}
 	}

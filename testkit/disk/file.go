@@ -21,6 +21,7 @@ type fileStore struct {
 	done   chan logstore.Completion
 	notify func(logstore.Completion)
 	states []checkpoint.File // that the present life has opened
+	synced syncedFiles       // of the state files
 }
 
 // openFile makes a store with small segments and a small cache, so that rolling, cleaning and reading from the file happen all the time.
@@ -30,11 +31,12 @@ func openFile(nodeID uint64, directory actors.ID) (*fileStore, error) {
 		NodeID: nodeID, DirectoryID: directory, NowMs: 1, SegmentBytes: 16 << 10, CacheBytes: 24 << 10, PreallocateBytes: 16 << 10,
 		JournalBytes: 32 << 10, Synchronous: true, WriteBackLag: int(directory[0] % 8),
 	}}
-	return f, f.open("")
+	return f, f.open("", false)
 }
 
-// open opens a copy of the files in a directory, and new files if from is empty.
-func (f *fileStore) open(from string) error {
+// open opens a copy of the files in a directory, and new files if from is empty. After a power
+// failure the state files have only what was synced.
+func (f *fileStore) open(from string, powerFailed bool) error {
 	dir, err := os.MkdirTemp("/dev/shm", "testkit") // in memory: the store syncs each transaction
 	if err != nil {
 		dir, err = os.MkdirTemp("", "testkit")
@@ -44,7 +46,13 @@ func (f *fileStore) open(from string) error {
 	}
 	f.dir = dir
 	if from != "" {
-		if err := copyStateFiles(from, dir); err != nil {
+		states := filepath.Join(dir, stateDirectory)
+		if powerFailed {
+			err = f.synced.writeTo(states)
+		} else {
+			err = copyStateFiles(from, dir)
+		}
+		if err := errors.Join(err, f.synced.noteAll(states)); err != nil {
 			return err
 		}
 		for _, name := range []string{logstore.DatabaseFile, logstore.JournalFile} {
@@ -76,9 +84,9 @@ func (f *fileStore) Submit(writes []logstore.GroupWrite, seq uint64) {
 }
 
 // crash continues with what the files contain.
-func (f *fileStore) crash() error {
+func (f *fileStore) crash(powerFails bool) error {
 	before, dir := f.Store, f.dir
-	err := f.open(dir)
+	err := f.open(dir, powerFails)
 	f.closeStates()
 	return errors.Join(err, before.Close(), os.RemoveAll(dir))
 }

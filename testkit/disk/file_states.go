@@ -18,10 +18,17 @@ const stateDirectory = "states"
 
 // stateDisk opens the state files for the host's present life. Their cache has room for four pages.
 func (f *fileStore) stateDisk(d *Disk) checkpoint.Disk {
-	states, err := statefile.OpenDisk(filepath.Join(f.dir, stateDirectory), f.Groups(), 4*4096+1024, actors.NoMetrics)
+	dir := filepath.Join(f.dir, stateDirectory)
+	states, err := statefile.OpenDisk(dir, f.Groups(), 4*4096+1024, actors.NoMetrics)
 	if err != nil {
 		d.fail(err)
+		return stateDisk{d, d.host.Life()}
 	}
+	states.ObserveSyncs(func(path string) {
+		if err := f.synced.note(filepath.Join(f.dir, stateDirectory), path); err != nil {
+			d.fail(err)
+		}
+	})
 	return &realStates{states, f, f.dir, d}
 }
 
@@ -62,6 +69,9 @@ type realState struct {
 }
 
 func (f *realState) Write(changes stored.Changes, head []byte) error {
+	if err := f.disk.drawPostponed(); err != nil {
+		return err
+	}
 	f.commits++
 	f.disk.host.World().Count("checkpoint")
 	return f.File.Write(changes, head)

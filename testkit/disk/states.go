@@ -113,10 +113,8 @@ func (f *stateFile) Write(changes stored.Changes, head []byte) error {
 	if err := f.check(); err != nil {
 		return err
 	}
-	d := f.disk
-	if d.model.WriteErr > 0 && d.rand.snapshot.Float64() < d.model.WriteErr {
-		d.host.World().Count("checkpoint failed")
-		return fmt.Errorf("%w: no space left", checkpoint.ErrPostponed)
+	if err := f.disk.drawPostponed(); err != nil {
+		return err
 	}
 	next := &stateCommit{records: merge(f.last.records, changes), head: head}
 	for _, r := range next.records {
@@ -127,6 +125,15 @@ func (f *stateFile) Write(changes stored.Changes, head []byte) error {
 		return f.store()
 	}
 	return nil
+}
+
+// drawPostponed returns the error of a checkpoint that finds no room.
+func (d *Disk) drawPostponed() error {
+	if !d.drawSnapshotErr() {
+		return nil
+	}
+	d.host.World().Count("checkpoint failed")
+	return fmt.Errorf("%w: no space left", checkpoint.ErrPostponed)
 }
 
 func merge(old []stored.Change, changes stored.Changes) []stored.Change {

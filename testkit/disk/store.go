@@ -215,7 +215,7 @@ type snapshotWriter struct {
 }
 
 func (w *snapshotWriter) Write(p []byte) (int, error) {
-	if d := w.disk; d.model.WriteErr > 0 && d.rand.snapshot.Float64() < d.model.WriteErr {
+	if d := w.disk; d.drawSnapshotErr() {
 		d.host.World().Count("snapshot write failed")
 		return 0, errWrite
 	}

@@ -31,8 +31,9 @@ const (
 
 // Disk is the [checkpoint.Disk] of a directory, which only one process may use.
 type Disk struct {
-	dir   string
-	cache *cache
+	dir    string
+	cache  *cache
+	synced func(path string)
 
 	mu      sync.Mutex
 	numbers map[string]uint64 // of the groups' files
@@ -44,7 +45,7 @@ var _ checkpoint.Disk = (*Disk)(nil)
 // crash has left, and the files of all groups but the given ones. cacheBytes bounds the pages that
 // are kept in memory.
 func OpenDisk(dir string, groups []string, cacheBytes uint64, m actors.Metrics) (*Disk, error) {
-	d := &Disk{dir: dir, cache: newCache(cacheBytes, m), numbers: map[string]uint64{}}
+	d := &Disk{dir: dir, cache: newCache(cacheBytes, m), numbers: map[string]uint64{}, synced: func(string) {}}
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("open the state files: %w", err)
@@ -131,7 +132,31 @@ func (d *Disk) Remove(group string) error {
 		return err
 	}
 	d.setNumber(group, 0)
-	return filesystem.SyncDir(d.dir)
+	return d.syncDir(d.dir)
+}
+
+// ObserveSyncs lets f see each file and directory that was just synced, so that a simulation knows
+// what a power failure leaves. It must be called before the disk is used.
+func (d *Disk) ObserveSyncs(f func(path string)) { d.synced = f }
+
+func (d *Disk) syncDir(dir string) error {
+	err := filesystem.SyncDir(dir)
+	if err == nil {
+		d.synced(dir)
+	}
+	return err
+}
+
+// syncFile opens the file for writing, because Windows syncs no other.
+func (d *Disk) syncFile(path string) error {
+	f, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // the disk's own
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(f.Sync(), f.Close()); err == nil {
+		d.synced(path)
+	}
+	return err
 }
 
 func (d *Disk) createTemp() (*os.File, error) {

@@ -90,19 +90,15 @@ func (f *file) Size() checkpoint.Size {
 
 // Publish keeps the file that it replaces, which may still be read. Close removes that one.
 func (f *file) Publish() error {
-	// Windows renames no open file, and syncs only one that is open for writing.
+	// Windows renames no open file.
 	err := f.data.Close()
 	if f.data = nil; err != nil {
 		return err
 	}
-	writable, err := os.OpenFile(f.path, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(writable.Sync(), writable.Close()); err != nil {
-		return err
-	}
 	d := f.disk
+	if err := d.syncFile(f.path); err != nil {
+		return err
+	}
 	number := d.number(f.group) + 1
 	path := d.path(f.group, number)
 	if err := os.Rename(f.path, path); err != nil {
@@ -114,7 +110,7 @@ func (f *file) Publish() error {
 		return err
 	}
 	for dir, i := d.dir, 0; i < 3 && err == nil; dir, i = filepath.Dir(dir), i+1 { // two may be new
-		err = filesystem.SyncDir(dir)
+		err = d.syncDir(dir)
 	}
 	return err
 }

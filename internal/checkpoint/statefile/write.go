@@ -101,6 +101,9 @@ func (f *file) update(change func(*bbolt.Tx) error) error {
 			return tx.Commit()
 		})
 	}
+	if err == nil && !f.db.NoSync {
+		f.disk.synced(f.path)
+	}
 	if f.pins == 0 {
 		err = errors.Join(err, f.closeDB())
 	}

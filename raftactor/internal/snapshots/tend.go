@@ -5,6 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 )
 
 // tend is the timer of the child that copies and scrubs state files.
@@ -22,6 +23,7 @@ func (s *manager) startTending(ctx actor.Context) {
 		switch ctx.Message().(type) {
 		case *actor.Started, *tend:
 			env := actors.EnvOf(ctx)
+			store.LowerLimits(lowered.Of(ctx.ActorSystem()))
 			env.After(store.Tend(env.Boot()), ctx.Self(), &tend{})
 		}
 	}))

@@ -209,6 +209,10 @@ func (s *SavedBank) Has(kind string) bool {
 // still has its keys.
 func (s *SavedBank) Add(saved SavedPartition) {
 	p := saved.Partition
+	// The copies are mostly too close in time for the audit to show that a hold has lapsed.
+	if effects := saved.Effects(); effects.HasMessages() && effects.HoldCount() == 0 {
+		s.bank.world.Fail(bankCut, "the copy of %s/%d has messages, and was taken under no hold", p.GetKind(), p.GetPartition())
+	}
 	parent := partitionID{p.GetKind(), p.GetPartition() - p.GetModulus()/2}
 	if p.GetFilling() && s.states[parent].Share().GetModulus() < p.GetModulus() {
 		return

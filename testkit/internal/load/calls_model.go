@@ -16,6 +16,7 @@ const (
 	inOrder    = "durable: in order"
 	sequential = "durable: linearizable"
 	rightTime  = "durable: time"
+	punctual   = "durable: reminders are punctual"
 	wholeItems = "durable: items agree"
 	settles    = "durable: keys answer and reminders come"
 )
