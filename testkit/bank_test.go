@@ -49,6 +49,9 @@ func varyBank(r *rand.Rand, s *testkit.Scenario) {
 	if r.IntN(4) == 0 { // among all other faults, few transfers get far
 		s.Chaos = testkit.Plan{Aimed: time.Second, Transfer: time.Second, Lose: 2 * time.Second, Jump: s.Chaos.Jump}
 	}
+	if r.IntN(6) == 0 { // they take long
+		addErrands(s)
+	}
 }
 
 // The repairs of TestBank lose nothing. Here the only survivor has missed a transfer.

@@ -18,7 +18,7 @@ const (
 	stepChance = 0.06
 )
 
-// split begins to split a partition of a durable kind. Arg selects it.
+// split begins to split a partition of a durable kind. Arg selects it, and whether it is stopped.
 func (c *chaos) split(f Fault) {
 	table, added := c.world.observed.table().State(), 0
 	ready := slices.DeleteFunc(slices.Collect(table.KindPartitions()), func(p *metadata.KindPartition) bool {
@@ -33,7 +33,35 @@ func (c *chaos) split(f Fault) {
 	p := ready[f.Arg%len(ready)]
 	kind := table.Kind(p.GetKind())
 	command := &metadata.BeginSplit{Kind: kind.GetName(), Id: kind.GetId(), Partition: p.GetPartition(), Child: kind.Child(p), Reason: "a fault of the test"}
+	if steps := len(stoppableSteps); f.Arg>>8%(3*steps) < steps {
+		c.stopSplitAt(stoppableSteps[f.Arg>>8%steps], kind)
+	}
 	c.request(c.world.Node(f.Node), f, consensus.NewPropose(command))
+}
+
+// The steps of a split that an operator may overtake.
+const (
+	splitBegins    moment = "a split begins"
+	parentCopies   moment = "a parent begins to copy"
+	childIsFilled  moment = "a child is being filled"
+	parentSeals    moment = "a parent seals itself"
+	splitFinishing moment = "a split is being finished"
+)
+
+var stoppableSteps = []moment{splitBegins, parentCopies, childIsFilled, parentSeals, splitFinishing}
+
+// stopSplitAt stops the splits of a kind when any split next reaches a step. A third of the faults
+// that begin a split do that.
+func (c *chaos) stopSplitAt(step moment, kind *metadata.Kind) {
+	w, done := c.world, false
+	w.On(Match{Kind: "turn", Where: func(e Event) bool { return !done && !c.faultsOver && splitStep(e) == step }}, func(Event) {
+		done = true
+		w.After(0, func() {
+			if leader, _ := w.Leader(); leader != nil {
+				c.request(leader, Fault{Kind: "stop splits"}, consensus.NewPropose(&metadata.StopSplits{Name: kind.GetName(), Id: kind.GetId()}))
+			}
+		})
+	})
 }
 
 // splitStep returns the step of a split that a replica is about to propose, "" for any other turn.
@@ -44,18 +72,20 @@ func splitStep(e Event) moment {
 	}
 	switch c := commandOf(m).(type) {
 	case *metadata.BeginSplit:
-		return "a split begins"
+		return splitBegins
 	case *metadata.FinishSplit:
-		return "a split is being finished"
+		return splitFinishing
+	case *metadata.CancelSplit:
+		return "a split is being cancelled"
 	case *durable.Entry:
 		switch share := c.GetShare(); {
 		case share == nil && len(c.GetParts()) == 0:
 		case share.GetFilledBy() != 0:
-			return "a child is being filled"
+			return childIsFilled
 		case share.GetSealedFor() != 0:
-			return "a parent seals itself"
+			return parentSeals
 		case share.GetAttempt() != 0:
-			return "a parent begins to copy"
+			return parentCopies
 		case len(c.GetParts()) > 0:
 			return "a parent sweeps"
 		default:

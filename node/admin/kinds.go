@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -29,6 +30,14 @@ func (s kindHandlers) listKinds(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	// Only a kind that is splitting makes the list ask other nodes.
+	observe := sync.OnceValue(func() *survey.View { return s.cluster.overview(r.Context()).view })
+	splitProblem := func(k *metadata.KindView) string {
+		if view := observe(); view != nil {
+			return view.SplitProblem(k)
+		}
+		return ""
+	}
 	out := client.Kinds{Kinds: []client.KindStatus{}, More: true}
 	for out.More && len(out.Kinds) == 0 { // the query knows no prefix
 		list, err := backend.Query[*metadata.KindList](r.Context(), s.backend, &metadata.ListKinds{After: p.after, Limit: p.limit}, p.stale)
@@ -39,7 +48,11 @@ func (s kindHandlers) listKinds(w http.ResponseWriter, r *http.Request) error {
 		for _, k := range list.GetKinds() {
 			p.after = k.GetKind().GetName()
 			if strings.HasPrefix(p.after, p.prefix) {
-				out.Kinds = append(out.Kinds, kindStatusOf(k))
+				kind := kindStatusOf(k)
+				if kind.Splitting > 0 && !p.stale {
+					kind.SplitProblem = splitProblem(k)
+				}
+				out.Kinds = append(out.Kinds, kind)
 			} else if p.after > p.prefix {
 				out.More = false
 			}
@@ -84,7 +97,7 @@ func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
 	}
 	groups := o.view.Partitions(name)
 	out := client.Kind{KindStatus: kindStatusOf(k), PartitionList: make([]client.KindPartition, len(groups))}
-	out.Groups = survey.Count(groups)
+	out.Groups, out.SplitProblem = survey.Count(groups), o.view.SplitProblem(k)
 	for i, g := range groups {
 		out.PartitionList[i] = g.Describe()
 	}

@@ -2,16 +2,26 @@ package admin
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// A request that stops splits waits for cancelPatience until they are cancelled.
+const (
+	cancelPatience = 2 * time.Second
+	cancelPoll     = 20 * time.Millisecond
 )
 
 // kindToChange returns the kind of a request, if all nodes know the commands that change it.
@@ -24,18 +34,22 @@ func (s kindHandlers) kindToChange(r *http.Request) (*metadata.KindView, error) 
 	if err != nil {
 		return nil, err
 	}
+	return k, s.requireLevel(r, max(metadata.LevelRepair, metadata.LevelSplits))
+}
+
+// requireLevel refuses a change unless all nodes have a feature level.
+func (s kindHandlers) requireLevel(r *http.Request, level uint32) error {
 	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	const level = max(metadata.LevelRepair, metadata.LevelSplits)
 	for _, n := range nodes.GetNodes() {
 		if n.GetFeatureLevel() < level {
-			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf(
+			return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf(
 				"node %d has feature level %d, and the change needs %d: upgrade or remove the node first", n.GetNodeId(), n.GetFeatureLevel(), level)}
 		}
 	}
-	return k, nil
+	return nil
 }
 
 // updateKind changes the replication factor of a kind, or whether it splits by itself.
@@ -68,7 +82,8 @@ func (s kindHandlers) updateKind(w http.ResponseWriter, r *http.Request) error {
 	return s.answer(w, http.StatusOK, out)
 }
 
-// splitKind begins the split of one partition, or tells the controller how many a kind should have.
+// splitKind begins the split of one partition, tells the controller how many a kind should have, or
+// cancels the splits.
 func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
 	var split client.KindSplit
 	if err := decode(w, r, &split); err != nil {
@@ -81,9 +96,12 @@ func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if split.Partition != nil {
+	switch {
+	case split.Stop:
+		k, err = s.stopSplits(r, k.GetKind())
+	case split.Partition != nil:
 		k, err = s.splitOne(r, k, *split.Partition)
-	} else {
+	default:
 		k, err = s.splitTo(r, k, split)
 	}
 	if err != nil {
@@ -95,20 +113,48 @@ func (s kindHandlers) splitKind(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s kindHandlers) splitTo(r *http.Request, k *metadata.KindView, split client.KindSplit) (*metadata.KindView, error) {
-	kind, status := k.GetKind(), kindStatusOf(k)
+	status := kindStatusOf(k)
 	to := cmp.Or(split.To, 2*status.Partitions)
 	switch {
-	case split.Stop:
-		to = 0
 	case to < status.Partitions:
-		return nil, invalid(`kind %s has %d partitions, and they can't be joined; "kinds split --stop" begins no further ones`, status.Name, status.Partitions)
+		return nil, invalid(`kind %s has %d partitions, and they can't be joined; "kinds split --stop" cancels the splits that have not finished`, status.Name, status.Partitions)
 	case split.To == 0 && status.Splitting > 0:
 		message := fmt.Sprintf("kind %s is still splitting: wait for that, or say how many partitions it should have", status.Name)
 		return nil, &client.Error{Code: client.CodeRefused, Message: message}
 	}
-	command := &metadata.SetKindSplits{Name: kind.GetName(), Id: kind.GetId(), MinPartitions: &to}
+	return s.changeKind(r, &metadata.SetKindSplits{Name: status.Name, Id: k.GetKind().GetId(), MinPartitions: &to})
+}
+
+func (s kindHandlers) changeKind(r *http.Request, command proto.Message) (*metadata.KindView, error) {
 	changed, err := backend.Propose[*metadata.KindChanged](r.Context(), s.backend, command)
 	return changed.GetKind(), err
+}
+
+// stopSplits cancels the splits of a kind. While a node is too old for that, it only takes back those
+// that have not begun.
+func (s kindHandlers) stopSplits(r *http.Request, kind *metadata.Kind) (*metadata.KindView, error) {
+	switch err := s.requireLevel(r, metadata.LevelCancelSplits); {
+	case errors.Is(err, client.CodeRefused):
+		return s.changeKind(r, &metadata.SetKindSplits{Name: kind.GetName(), Id: kind.GetId(), MinPartitions: new(uint32(0))})
+	case err != nil:
+		return nil, err
+	}
+	k, err := s.changeKind(r, &metadata.StopSplits{Name: kind.GetName(), Id: kind.GetId()})
+	if err != nil {
+		return nil, err
+	}
+	// The parents remove their children. That mostly takes moments, so the answer can show the result.
+	ctx, cancel := context.WithTimeout(r.Context(), cancelPatience)
+	defer cancel()
+	poll := time.NewTicker(cancelPoll)
+	defer poll.Stop()
+	for ctx.Err() == nil && slices.ContainsFunc(k.GetPartitions(), (*metadata.KindPartition).GetStopped) {
+		<-poll.C
+		if later, err := backend.Query[*metadata.KindView](ctx, s.backend, &metadata.GetKind{Name: kind.GetName()}, false); err == nil {
+			k = later
+		}
+	}
+	return k, nil
 }
 
 func (s kindHandlers) splitOne(r *http.Request, k *metadata.KindView, index uint32) (*metadata.KindView, error) {

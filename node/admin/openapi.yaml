@@ -429,7 +429,7 @@ paths:
               properties:
                 to: {type: integer, minimum: 1, description: The number of partitions that the kind should have.}
                 partition: {type: integer, minimum: 0, description: The only one that splits.}
-                stop: {type: boolean, description: Take back the splits that have not begun.}
+                stop: {type: boolean, description: Cancel the splits that have not finished.}
       responses:
         "200":
           description: The kind. The splits have finished when it no longer has splitting.
@@ -1553,6 +1553,7 @@ components:
                   - outbox_stuck
                   - activities_failing
                   - dead_letters
+                  - split_stuck
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}
@@ -1871,6 +1872,7 @@ components:
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0, description: Partitions whose replicas are being created or moved.}
         splitting: {type: integer, minimum: 0, description: "Splits that are under way, or were asked for."}
+        split_problem: {type: string, description: Why one of them is stuck.}
         auto_split: {type: boolean, description: Partitions split when they are large or busy.}
         groups: {$ref: "#/components/schemas/GroupCounts"}
     Kinds:
@@ -1891,6 +1893,7 @@ components:
         partitions: {type: integer, minimum: 1}
         moving: {type: integer, minimum: 0}
         splitting: {type: integer, minimum: 0, description: "Splits that are under way, or were asked for."}
+        split_problem: {type: string, description: Why one of them is stuck.}
         auto_split: {type: boolean, description: Partitions split when they are large or busy.}
         groups: {$ref: "#/components/schemas/GroupCounts"}
         partition_list: {type: array, items: {$ref: "#/components/schemas/KindPartition"}}
@@ -2126,6 +2129,7 @@ components:
             - move_finished
             - split_started
             - split_finished
+            - split_cancelled
             - config_changed
             - config_deleted
             - certificate_expiring

@@ -41,7 +41,7 @@ func (s statusHandlers) getStatus(w http.ResponseWriter, r *http.Request) error 
 	}
 	for _, k := range o.kinds {
 		kind := kindStatusOf(k)
-		kind.Groups = survey.Count(o.view.Partitions(kind.Name))
+		kind.Groups, kind.SplitProblem = survey.Count(o.view.Partitions(kind.Name)), o.view.SplitProblem(k)
 		status.Kinds = append(status.Kinds, kind)
 	}
 	return s.answer(w, http.StatusOK, status)

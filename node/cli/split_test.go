@@ -84,6 +84,9 @@ func TestCommandsSplitAKind(t *testing.T) {
 	expect("kinds split order", 4, "still splitting")
 	expect("kinds split order --stop", 0)
 	expect("wait", 0)
+	if !slices.Equal(export(&strings.Builder{}), want) {
+		t.Error("an export after the stop has other lines than the one before")
+	}
 	if kind, err := shop.Admin.Kind(t.Context(), "order"); err != nil || kind.Partitions >= 700 {
 		t.Errorf("after the stop the kind is %+v: %v", kind, err)
 	}

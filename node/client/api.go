@@ -81,12 +81,12 @@ type KindSplit struct {
 	To uint32 `json:"to,omitempty"`
 	// Partition is the only one that splits.
 	Partition *uint32 `json:"partition,omitempty"`
-	// Stop takes back the splits that were asked for and have not begun.
+	// Stop cancels the splits that have not finished. Their keys stay where they are.
 	Stop bool `json:"stop,omitempty"`
 }
 
 // SplitKind splits partitions of a durable kind while it runs. It returns at once, and the splits
-// have finished when KindStatus.Splitting is 0. They can't be undone.
+// have finished when KindStatus.Splitting is 0. Then they can't be undone.
 func (c *Client) SplitKind(ctx context.Context, name string, split KindSplit) (*KindStatus, error) {
 	return send[KindStatus](ctx, c, call{method: http.MethodPost, path: "/v1/splits/" + segment(name), body: split})
 }

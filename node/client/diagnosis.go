@@ -56,6 +56,7 @@ const (
 	CauseOutboxStuck        Cause = "outbox_stuck"        // 34: messages of a durable kind are not confirmed
 	CauseActivitiesFailing  Cause = "activities_failing"  // 35: activities of a durable kind keep failing
 	CauseDeadLetters        Cause = "dead_letters"        // 36: a durable kind has dead letters
+	CauseSplitStuck         Cause = "split_stuck"         // 37: a split has no room, or makes no progress
 )
 
 const firstCauseExitCode = 10
@@ -68,6 +69,7 @@ var Causes = []Cause{
 	CauseStateBudget, CauseLogBudget,
 	CauseHandlerBlocked, CauseRemindersFailing,
 	CauseMessagesFailing, CauseOutboxStuck, CauseActivitiesFailing, CauseDeadLetters,
+	CauseSplitStuck,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

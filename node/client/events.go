@@ -64,8 +64,9 @@ const (
 	EventMoveStarted  EventType = "move_started"  // a partition gets other replicas, with the reason
 	EventMoveFinished EventType = "move_finished" // the partition of a kind has the wanted replicas
 
-	EventSplitStarted  EventType = "split_started"  // a partition begins to fill a new one, with the reason
-	EventSplitFinished EventType = "split_finished" // the new one has its keys
+	EventSplitStarted   EventType = "split_started"   // a partition begins to fill a new one, with the reason
+	EventSplitFinished  EventType = "split_finished"  // the new one has its keys
+	EventSplitCancelled EventType = "split_cancelled" // the new one is removed, and the keys stay where they were
 
 	EventConfigChanged EventType = "config_changed" // Client.WatchConfig also returns the values
 	EventConfigDeleted EventType = "config_deleted"

@@ -117,6 +117,8 @@ type KindStatus struct {
 	Moving            uint32 `json:"moving"`     // partitions whose replicas are being created or moved
 	// Splitting counts the splits that are under way, or were asked for and have not begun.
 	Splitting uint32 `json:"splitting,omitempty"`
+	// SplitProblem says why one of them is stuck, "" if none is.
+	SplitProblem string `json:"split_problem,omitempty"`
 	// AutoSplit says that partitions split when they are large or busy.
 	AutoSplit bool `json:"auto_split,omitempty"`
 	// Groups counts the partitions by state. It is zero in a list of kinds.

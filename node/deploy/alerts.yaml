@@ -216,6 +216,15 @@ groups:
           description: Messages were refused, had no receiver, or were lost in a repair.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvendeadletters
 
+      - alert: RivvenSplitStuck
+        expr: max by (job) (rivven_health_findings{cause="split_stuck"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A split is stuck
+          description: It has no room or makes no progress, and may keep other splits from beginning.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvensplitstuck
+
       - alert: RivvenPartitionsStuck
         expr: max by (job) (rivven_ring_partitions_stuck) > 0
         for: 10m

@@ -377,6 +377,20 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenDeadLetters",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenSplitStuck
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="split_stuck"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenSplitStuck",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenPartitionsStuck
     interval: 1m
     input_series:

@@ -165,6 +165,11 @@ func partitionEvent(command, result proto.Message) (client.Event, bool) {
 		e := client.Event{Type: client.EventSplitFinished, Kind: child.GetKind(), Partition: new(child.GetPartition()), Reason: child.GetSplitReason()}
 		e.Message = fmt.Sprintf("%s/%d has got its keys from %[1]s/%[3]d", e.Kind, child.GetPartition(), child.GetPartition()-child.GetModulus()/2)
 		return e, true
+	case *metadata.CancelSplit:
+		child := result.(*metadata.KindPartitionChanged).GetPartition()
+		e := client.Event{Type: client.EventSplitCancelled, Kind: child.GetKind(), Partition: new(child.GetPartition() - child.GetModulus()/2)}
+		e.Message = fmt.Sprintf("%s/%d keeps its keys, and %[1]s/%[3]d is removed", e.Kind, *e.Partition, child.GetPartition())
+		return e, true
 	case *metadata.ReassignPartition:
 		e := client.Event{Type: client.EventMoveStarted, Topic: c.GetTopic(), Partition: &c.Partition, Replicas: c.GetReplicas()}
 		e.Message = fmt.Sprintf("%s/%d moves to nodes %v", e.Topic, c.Partition, e.Replicas)

@@ -73,8 +73,8 @@ func (b *batch) addFill(m *effects.Fill) *partition.Failed {
 			return failure("", err)
 		}
 	}
-	if a := b.allowance; a.budget != nil {
-		if err := a.budget.Admit(uint64(max(a.pending, 0))); err != nil {
+	if budget := b.allowance.budget; budget != nil {
+		if err := budget.Admit(0); err != nil { // the records count with the parent
 			return newFailed(partition.CodeBusy, consensus.ReasonOverBudget, err.Error())
 		}
 	}

@@ -50,16 +50,34 @@ func (b *batch) deliver(r *request, m *effects.Deliver) *effects.Delivered {
 			break
 		}
 		it := sent.Moved(effects.Inbox)
-		it.Key, it.OtherKind, it.OtherKey = sent.GetOtherKey(), m.GetKind(), sent.GetKey()
+		it.Key, it.OtherKind, it.OtherKey, it.CallNumber = sent.GetOtherKey(), m.GetKind(), sent.GetKey(), 0
+		if sent.GetCall() && m.GetKindId() != 0 { // the sender has seen levelStreams
+			it.CallNumber = sent.GetNumber()
+		}
 		if !b.receive(r, it) {
 			break
 		}
+		b.closeCall(sent.GetCallNumber(), it)
 		position = sent.GetNumber()
 	}
 	if before == nil || position != before.GetNumber() {
-		b.change(effects.Advance(&effects.Stream{Kind: m.GetKind(), Partition: m.GetPartition(), Epoch: epoch, Number: position}))
+		b.change(effects.Advance(b.effects.Taken(m, epoch, position)))
 	}
 	return &effects.Delivered{Number: position}
+}
+
+// closeCall removes a call from the outbox when its answer has arrived. Its confirmation may be lost,
+// or may have gone to the other half of a split, and the call would then fail if the receiving kind
+// is deleted.
+func (b *batch) closeCall(number uint64, answer *effects.Item) {
+	if number == 0 {
+		return
+	}
+	call := b.effects.Item(number)
+	between := func(it *effects.Item) [3]string { return [...]string{it.GetKey(), it.GetOtherKind(), it.GetOtherKey()} }
+	if call.GetPlace() == effects.Outbox && call.GetCall() && between(call) == between(answer) {
+		b.change(effects.Remove(number))
+	}
 }
 
 // leavesRest reports whether a request that has had a turn is to have no further one.
@@ -75,9 +93,9 @@ func (b *batch) reportGaps(m *effects.Deliver) {
 	}
 	if c := m.GetConfirmed(); c.GetEpoch() != 0 && c.GetNumber() > b.effects.Received(c.GetEpoch()).GetNumber() {
 		report("messages from partition %d of kind %q are lost: a repair or recovery has undone their turns here")
-		b.change(effects.Advance(&effects.Stream{Kind: m.GetKind(), Partition: m.GetPartition(), Epoch: c.GetEpoch(), Number: c.GetNumber()}))
+		b.change(effects.Advance(b.effects.Taken(m, c.GetEpoch(), c.GetNumber())))
 	}
-	if e := m.GetEpoch(); b.effects.Received(e.GetId()) == nil && b.effects.Received(e.GetPrevious()).GetNumber() > e.GetPreviousLast() {
+	if b.effects.HasUndone(m) {
 		report("messages from partition %d of kind %q have taken effect here, but a repair or recovery has undone the turns that sent them")
 	}
 }
@@ -226,26 +244,59 @@ func (b *batch) giveUp(kind string, directory effects.Directory) bool {
 	text := fmt.Sprintf("there is no durable kind %q", kind)
 	before := b.effects
 	for it := range before.Outgoing(0) {
-		if it.GetOtherKind() != kind {
-			continue
-		}
-		ended := it.Moved(effects.DeadLetters)
-		ended.Outgoing, ended.Error = true, reasonNoSuchKind+": "+text
-		if it.GetCall() {
-			ended = it.Moved(effects.Inbox)
-			ended.Message, ended.Call = failureOf(it.GetMessage(), reasonNoSuchKind, text), false
-		}
-		if b.full() || !b.hasRoom(ended.GetPlace()) || !directory.Absent(kind, it.GetKindId()) {
+		if it.GetOtherKind() == kind && (!directory.Absent(kind, it.GetKindId()) || !b.failOutgoing(it, text)) {
 			return false
-		}
-		b.change(effects.Remove(it.GetNumber()))
-		switch {
-		case !b.base.share.Owns(it.GetKey()): // the other half reports it
-		case it.GetCall():
-			b.enqueue(ended)
-		default:
-			b.add(ended)
 		}
 	}
 	return true
+}
+
+// giveUpDeleted ends the outgoing messages to a kind that was deleted before the one with this id was
+// created. It reports whether none is left.
+func (b *batch) giveUpDeleted(kind string, id uint64) bool {
+	text := fmt.Sprintf("kind %q was deleted and created again", kind)
+	before := b.effects
+	for it := range before.Outgoing(0) {
+		if it.GetOtherKind() == kind && isForDeleted(it, id) && !b.failOutgoing(it, text) {
+			return false
+		}
+	}
+	return true
+}
+
+// isForDeleted reports whether a message is bound to a kind that had the name before the one with
+// this id.
+func isForDeleted(it *effects.Item, id uint64) bool { return it.GetKindId() != 0 && it.GetKindId() < id }
+
+// failOutgoing ends a message whose receiver doesn't exist, with a Failure or as a dead letter. It
+// returns false, and changes nothing, if there is no room for that.
+func (b *batch) failOutgoing(it *effects.Item, text string) bool {
+	ended := it.Moved(effects.DeadLetters)
+	ended.Outgoing, ended.Error = true, reasonNoSuchKind+": "+text
+	if it.GetCall() {
+		ended = it.Moved(effects.Inbox)
+		ended.Message, ended.Call = failureOf(it.GetMessage(), reasonNoSuchKind, text), false
+	}
+	own := b.base.share.Owns(it.GetKey())
+	if b.full() || own && !b.hasRoom(ended.GetPlace()) {
+		return false
+	}
+	b.change(effects.Remove(it.GetNumber()))
+	switch {
+	case !own: // the other half of a split reports it
+	case it.GetCall():
+		b.enqueue(ended)
+	default:
+		b.add(ended)
+	}
+	return true
+}
+
+// dropReports removes the reports of gaps from a child that a repair has made of its parent's state.
+// They have no key, and belong to the parent.
+func (b *batch) dropReports() {
+	before := b.effects
+	for it := range before.ItemsOf("") {
+		b.change(effects.Remove(it.GetNumber()))
+	}
 }

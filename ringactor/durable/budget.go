@@ -35,7 +35,28 @@ func memoryOfKey(key string, state []byte) int64 {
 }
 
 // StateBytes counts keys, items, reminders, request ids, sessions, messages, activities and events.
-func (m *machine) StateBytes() uint64 { return uint64(m.state.bytes()) }
+//
+// A split stores half of the partition twice for a while. The budget counts it once, so that a split
+// needs room only on the disk, and takes none from requests.
+func (m *machine) StateBytes() uint64 {
+	if m.state.share.GetFilledBy() != 0 {
+		return 0
+	}
+	return uint64(max(m.state.bytes()-m.givenAway, 0))
+}
+
+// givenAwayIn estimates the bytes of the next state that belong to the other half of a split: half of
+// all when the sweep begins, less what has been freed since.
+func (m *machine) givenAwayIn(next *State) int64 {
+	before := m.state.share
+	switch sweeps := next.share.GetSweeps() && next.share.GetFilledBy() == 0; {
+	case sweeps && (!before.GetSweeps() || before.GetModulus() != next.share.GetModulus()):
+		return next.bytes() / 2
+	case m.givenAway > 0 && (sweeps || next.collections.Sweeps()):
+		return max(m.givenAway-max(m.state.bytes()-next.bytes(), 0), 0)
+	}
+	return 0
+}
 
 // UseBudget passes the budget on to the server.
 func (m *machine) UseBudget(b consensus.Budget) { m.replica.budget.Store(&b) }

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -40,6 +41,11 @@ type courier struct {
 	// unknown has the kinds to which messages can't be sent yet, with the time since when they have
 	// been absent from the metadata, or 0.
 	unknown map[string]time.Duration
+	// deleted has the kinds that exist again while messages to their predecessor are in the outbox,
+	// with the earliest time at which those are given up.
+	deleted map[string]time.Duration
+	// strict is set from levelStreams on.
+	strict bool
 
 	confirmed   []*route // those with messages to remove
 	confirmedAt time.Duration
@@ -70,15 +76,15 @@ type route struct {
 // outgoing names a message in the outbox. The messages themselves may not fit in memory.
 type outgoing struct{ epoch, number uint64 }
 
-func newCourier() *courier {
-	return &courier{kinds: map[string]*destination{}, unknown: map[string]time.Duration{}}
+func newCourier(strict bool) *courier {
+	return &courier{kinds: map[string]*destination{}, unknown: map[string]time.Duration{}, deleted: map[string]time.Duration{}, strict: strict}
 }
 
 // sendMessages begins to send the messages that were committed since its last call.
 func (s *server) sendMessages(ctx actor.Context, applied *effects.State) {
-	directory := s.around.cluster.Directory()
-	if s.courier == nil || s.courier.isOutdated(directory) {
-		s.courier = newCourier()
+	directory, strict := s.around.cluster.Directory(), s.cfg.Replica.level.Load() >= levelStreams
+	if s.courier == nil || s.courier.strict != strict || s.courier.isOutdated(directory) {
+		s.courier = newCourier(strict)
 	}
 	c := s.courier
 	var changed []*route
@@ -118,28 +124,40 @@ func (c *courier) routeOf(it *effects.Item, directory effects.Directory, applied
 		c.unknown[name] += 0
 		return nil
 	}
+	// Another leader, or the other half of a split, may have reported the message as failed while
+	// the kind was absent. So nobody may deliver it to a new kind of that name.
+	if c.strict && isForDeleted(it, to.kind.ID) {
+		c.deleted[name] += 0
+		return nil
+	}
 	index := to.kind.Of(it.GetOtherKey())
 	r := to.routes[index]
 	if r == nil {
-		r = &route{owner: c, to: to, partition: index, window: deliveryMessages, position: applied.Confirmed(name, to.kind.ID, index)}
+		r = &route{owner: c, to: to, partition: index, window: deliveryMessages, position: applied.Confirmed(name, to.kind, index)}
 		to.routes[index] = r
 	}
 	return r
 }
 
 func (s *server) sendDelivery(ctx actor.Context, r *route) {
-	if r.busy || len(r.queue) == 0 {
+	if r.busy {
 		return
 	}
-	epoch, n, applied := r.queue[0].epoch, 0, s.cfg.Replica.effects()
-	delivery := &effects.Deliver{Kind: s.cfg.Group.Kind, Partition: s.cfg.Group.Partition, Epoch: applied.EpochByID(epoch), Confirmed: r.position}
+	// An answer removes its call, and another leader what it has delivered.
+	applied := s.cfg.Replica.effects()
+	for len(r.queue) > 0 && applied.Item(r.queue[0].number) == nil {
+		r.queue = r.queue[1:]
+	}
+	if len(r.queue) == 0 {
+		return
+	}
+	epoch, n := r.queue[0].epoch, 0
+	delivery := s.newDelivery(r, epoch, applied)
 	for size := 0; n < min(len(r.queue), s.around.low.Int(lowered.DeliveryMessages, r.window)) && size < deliveryBytes && r.queue[n].epoch == epoch; n++ {
-		it := applied.Item(r.queue[n].number)
-		if it == nil {
-			return // another leader has removed it
+		if it := applied.Item(r.queue[n].number); it != nil {
+			delivery.Messages = append(delivery.Messages, it)
+			size += it.SizeVT()
 		}
-		delivery.Messages = append(delivery.Messages, it)
-		size += it.SizeVT()
 	}
 	r.busy = true
 	request := &effects.ToPartition{Kind: r.to.kind, Partition: r.partition, Request: delivery, Timeout: deliveryTimeout}
@@ -149,6 +167,19 @@ func (s *server) sendDelivery(ctx actor.Context, r *route) {
 			s.onDelivered(ctx, r, epoch, n, answer.GetNumber())
 		}
 	})
+}
+
+// newDelivery returns a delivery without messages. It has what the receiver needs to find gaps.
+func (s *server) newDelivery(r *route, epoch uint64, applied *effects.State) *effects.Deliver {
+	g := s.cfg.Group
+	m := &effects.Deliver{Kind: g.Kind, Partition: g.Partition, Epoch: applied.EpochByID(epoch), Confirmed: r.position}
+	if own := s.around.cluster.Directory().Kind(g.Kind); r.owner.strict && own.ID != 0 && own.ID <= g.KindID {
+		m.KindId, m.Modulus = own.ID, cmp.Or(s.head.share.GetModulus(), own.Partitions)
+		if r.position.GetEpoch() != epoch {
+			m.History = applied.Epochs()
+		}
+	}
+	return m
 }
 
 // onDelivered handles the end of a delivery of so many messages. position is 0 after a failure.
@@ -192,7 +223,11 @@ func (s *server) onPauseEnded(ctx actor.Context, r *route) {
 }
 
 func (r *route) streamAt(it outgoing) *effects.Stream {
-	return &effects.Stream{Kind: r.to.name, KindId: r.to.kind.ID, Partition: r.partition, Epoch: it.epoch, Number: it.number}
+	x := &effects.Stream{Kind: r.to.name, KindId: r.to.kind.ID, Partition: r.partition, Epoch: it.epoch, Number: it.number}
+	if r.owner.strict {
+		x.Modulus = r.to.kind.Divisor(r.partition)
+	}
+	return x
 }
 
 // confirmDelay is 0 while the outbox needs room.
@@ -247,9 +282,26 @@ func (s *server) dueKinds() (due []string) {
 	return due
 }
 
-// settleKinds binds or gives up the messages to kinds that were unknown.
+// waitsForKinds reports whether there are messages that can't be sent.
+func (c *courier) waitsForKinds() bool { return len(c.unknown)+len(c.deleted) > 0 }
+
+// dueDeleted returns the deleted kinds whose messages are to be given up now.
+func (s *server) dueDeleted() []string {
+	deleted, now := s.courier.deleted, s.env.Boot()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(deleted)), func(name string) bool { return now < deleted[name] })
+}
+
+// settleKinds binds or gives up the messages to kinds that were unknown, or were deleted.
 func (s *server) settleKinds(b *batch) {
 	c, directory := s.courier, s.around.cluster.Directory()
+	for _, name := range s.dueDeleted() {
+		switch {
+		case b.giveUpDeleted(name, c.kinds[name].kind.ID):
+			delete(c.deleted, name)
+		case !b.full():
+			c.deleted[name] = s.env.Boot() + absentGrace // there is no room
+		}
+	}
 	for _, name := range s.dueKinds() {
 		switch id := directory.Kind(name).ID; {
 		case id != 0:
@@ -258,6 +310,7 @@ func (s *server) settleKinds(b *batch) {
 			}
 		case b.giveUp(name, directory):
 			delete(c.unknown, name)
+			delete(c.deleted, name)
 			delete(c.kinds, name)
 		case !b.full():
 			c.unknown[name] = s.env.Boot() // there is no room, or the metadata are behind

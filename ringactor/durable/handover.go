@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -35,6 +36,8 @@ const (
 	// The pause after an attempt that has failed doubles from attemptPauseMin to attemptPauseMax.
 	attemptPauseMin = time.Second
 	attemptPauseMax = 5 * time.Minute
+	// roomCheck is the pause after an attempt for whose first records there was no room.
+	roomCheck = 15 * time.Second
 )
 
 // handover is one attempt to fill a child. The parts that it sends are in the order of the head:
@@ -71,6 +74,7 @@ func (s *server) beginHandover(began *batch, group uint64) {
 		walk: walk{low: s.around.low},
 	}
 	s.metrics.splitAttempts.Add(1)
+	s.followSplit()
 }
 
 // isComplete reports whether the child has all that the head has for it.
@@ -100,7 +104,7 @@ func (h *handover) hasBegunToCopy() bool { return h.walk.size > 0 }
 func (s *server) abandonHandover(why string) {
 	sp := &s.split
 	sp.pause = min(max(2*sp.pause, attemptPauseMin), attemptPauseMax)
-	sp.handover, sp.beginAt = nil, s.env.Boot()+sp.pause
+	sp.handover, sp.beginAt, s.stall.failure = nil, s.env.Boot()+sp.pause, why
 	s.log.Warn("a split has to begin again", zap.String("reason", why), zap.Duration("in", sp.pause))
 }
 
@@ -125,6 +129,7 @@ func (s *server) holdsBack(ctx actor.Context) bool {
 	}
 	if h.closesUntil != 0 {
 		h.closesUntil, h.mayClose, h.patience = 0, false, min(2*h.patience, closePatienceMax)
+		s.stall.failure = "the new partition doesn't take the last changes in time"
 		s.endPause()
 	}
 	return false
@@ -166,6 +171,7 @@ func (s *server) makeFill(ctx actor.Context, h *handover) bool {
 	}
 	if h.walk.stage < walkEnded && s.keepsUp(h) {
 		h.push(h.walk.copyStep(&s.head, &h.child))
+		s.stall.progressAt = s.env.Boot()
 	}
 	if h.walk.stage == walkEnded && h.closesUntil == 0 && s.keepsUp(h) {
 		s.close(ctx, h)
@@ -206,7 +212,7 @@ func (s *server) close(ctx actor.Context, h *handover) {
 			if finished, ok := res.(*effects.Finished); ok && finished.Err == nil {
 				h.reachedUntil = s.env.Boot() + max(reachedFor, h.patience)
 			} else {
-				h.sendAt = s.env.Boot() + finishPause
+				h.sendAt, s.stall.failure = s.env.Boot()+finishPause, "the metadata don't answer"
 			}
 			s.advance(ctx)
 		})
@@ -219,19 +225,36 @@ func (s *server) onFilled(h *handover, res any, sentAt time.Duration) {
 	now := s.env.Boot()
 	switch {
 	case failed.GetReason() == consensus.ReasonOverBudget:
-		// The next attempt makes the child free its room at once.
-		s.abandonHandover(failed.GetMessage())
-		s.split.beginAt, s.split.copyAt = now, now+attemptPauseMax
+		s.awaitRoom(h, failed.GetMessage())
 	case !ok || filled.GetPosition() == h.position && filled.GetGroupId() == h.group:
+		s.stall.failure = cmp.Or(failed.GetMessage(), "the new partition doesn't answer, or is still being emptied")
 		h.pause = min(max(2*h.pause, deliveryPauseMin), deliveryPauseMax)
 		h.sendAt = now + h.pause
 	case filled.GetPosition() != h.position+1 || filled.GetGroupId() != h.group:
 		s.abandonHandover("the new partition has lost what it had")
 	default:
+		if h.position > 0 { // the first Fill has no records
+			s.stall.noRoom = ""
+		}
 		h.position, h.fill, h.pause = filled.GetPosition(), nil, 0
 		h.confirmedAt, h.mayClose = now, true
 		if h.walk.stage < walkEnded && h.bytes < s.around.low.Int(lowered.FillBytes, fillBytes) {
 			h.sendAt = s.afterRest(sentAt)
 		}
 	}
+}
+
+// awaitRoom ends an attempt that the child has refused for lack of room. The next one begins at once,
+// because that empties the child, but it copies only after a pause. The pause is long if the copy
+// itself may have filled the disk.
+func (s *server) awaitRoom(h *handover, refusal string) {
+	now, pause := s.env.Boot(), roomCheck
+	if h.position > 1 {
+		pause = attemptPauseMax
+	}
+	if s.stall.noRoom == "" {
+		s.log.Warn("a split waits for room", zap.String("reason", refusal))
+	}
+	s.split.handover, s.split.beginAt, s.split.copyAt = nil, now, now+pause
+	s.stall.noRoom, s.stall.firstAttempt = refusal, s.head.share.GetAttempt()
 }

@@ -60,7 +60,9 @@ func (d localDirectory) Kind(name string) effects.Kind {
 
 func (d localDirectory) Absent(name string, _ uint64) bool { return d.l.kinds[name] == nil }
 
-func (localDirectory) Filling(string, uint32) uint64 { return 0 }
+func (localDirectory) Partition(string, uint32) effects.Partition { return effects.Partition{} }
+
+func (localDirectory) Index() uint64 { return 0 }
 
 func (l *Local) randomNumber() uint64 { return l.random.Uint64() }
 func (l *Local) beginTurn(*request)   {}

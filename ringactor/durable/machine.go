@@ -31,6 +31,10 @@ type Replica struct {
 // levelClock is the feature level of entries with a Clock.
 const levelClock = 3
 
+// levelStreams is the feature level at which streams name the keys of the other partition, an answer
+// names its call, and a message only goes to the kind with the id that it is bound to.
+const levelStreams = 4
+
 // SetFeatureLevel tells the server the feature level that all nodes have. Until it is 3, the server
 // proposes only entries that every version applies.
 func (r *Replica) SetFeatureLevel(level uint32) { r.level.Store(level) }
@@ -81,6 +85,8 @@ func (r *Replica) NewMachine() consensus.Machine { return &machine{replica: r} }
 type machine struct {
 	replica *Replica
 	state   State
+	// givenAway is an estimate for the budget, and no part of the state. See StateBytes.
+	givenAway int64
 }
 
 var (
@@ -120,6 +126,7 @@ func (m *machine) publish(s State) {
 }
 
 func (m *machine) store(s State) {
+	m.givenAway = m.givenAwayIn(&s)
 	m.state = s
 	m.replica.state.Store(&s)
 }

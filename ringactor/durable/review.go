@@ -77,10 +77,7 @@ func (s *server) resetReview(ctx actor.Context) {
 // reviewState keeps findings in the status while the head has what needs an operator. They have no
 // keys and no errors of the application, because reading the status needs no permission for those.
 func (s *server) reviewState(ctx actor.Context) {
-	v, state, kind := &s.review, s.head.effectState(), s.cfg.Group.Kind
-	if s.head.share.GetFilledBy() != 0 { // its parent reports them
-		state = noEffects
-	}
+	v, state, kind := &s.review, s.ownEffects(), s.cfg.Group.Kind
 	v.load.roll(s.env.Boot())
 	if s.head.failing == 0 {
 		v.reminderErrors = nil

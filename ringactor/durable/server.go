@@ -108,6 +108,7 @@ type server struct {
 	counted   [len(allPlaces)]int // this partition's share of the gauges of items
 
 	split splitting
+	stall stall
 
 	faults      faults
 	review      review
@@ -151,6 +152,7 @@ func (s *server) dispatch(ctx actor.Context) {
 			s.recheckClock(ctx)
 			s.reportReminders(ctx)
 			s.reviewState(ctx)
+			s.reviewSplit(ctx)
 			s.checkAttempts(ctx)
 			s.countItems()
 			s.publishLoad()
@@ -178,6 +180,7 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.tendAlarm.Stop()
 		s.advance(ctx)
 	case *effects.KindChanged:
+		s.reviewSplit(ctx)
 		s.advance(ctx)
 	case *route:
 		s.onPauseEnded(ctx, m)
@@ -250,6 +253,7 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.countItems()
 	s.reportReminders(ctx)
 	s.resetReview(ctx)
+	s.reviewSplit(ctx)
 	for _, r := range s.sortedRouters() {
 		if len(r.open) > 0 {
 			s.redirect(ctx, r.pid, r.stream)

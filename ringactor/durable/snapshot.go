@@ -22,6 +22,8 @@ const (
 	snapshotVersionItems = 4
 	// Format 5 has a share.
 	snapshotVersionShare = 5
+	// Format 6 has streams with a modulus.
+	snapshotVersionModuli = 6
 	// maxRecord allows for a message within a Failure, with its text.
 	maxRecord = max(MaxState, MaxMessage) + 64<<10
 )
@@ -30,6 +32,8 @@ const (
 func (s State) WriteTo(w io.Writer) (int64, error) {
 	version := uint32(snapshotVersion)
 	switch {
+	case s.effectState().HasModuli():
+		version = snapshotVersionModuli
 	case s.share != nil:
 		version = snapshotVersionShare
 	case s.collections.Totals() != nil:
@@ -77,7 +81,7 @@ func ReadState(r io.Reader) (State, error) {
 
 // readState calls added after each record but the last.
 func readState(r io.Reader, added func(*State) error) (State, error) {
-	in, err := records.NewReader(r, snapshotMagic, snapshotVersionShare, maxRecord)
+	in, err := records.NewReader(r, snapshotMagic, snapshotVersionModuli, maxRecord)
 	if err != nil {
 		return State{}, err
 	}

@@ -19,6 +19,9 @@ import (
 //  3. It pauses until the child has all, and seals itself with an entry.
 //  4. It lets the metadata finish the split. That is the moment at which the keys move.
 //  5. Both halves see that, write their new share, and serve. The parent sweeps out the rest.
+//
+// Before step 4 an operator can stop it. The metadata then refuse to finish it, and the parent serves
+// all its keys again and lets them remove the child.
 
 const (
 	finishTimeout = 2 * time.Second
@@ -37,22 +40,25 @@ type course struct {
 	next    *effects.Share // is to be written before anything else
 	filling bool           // it serves only its parent
 	child   uint64         // the group id of the child that the metadata call filling, or 0
-	reports bool           // that child has all its records, which the metadata are to learn
+	ending  effects.Ending // of that child's split, which the metadata are to learn; 0 until it is known
 }
 
 // courseOf compares a share with the metadata, which may be older than the share. They can't be if
 // the share has another origin: a restore or a repair has come in between, and a node runs the group
 // only once it knows of that.
 func courseOf(share *effects.Share, g partition.Group, origin uint64, directory effects.Directory) course {
-	kind, own := directory.Kind(g.Kind), share.GetOrigin() == origin
+	kind, self, own := directory.Kind(g.Kind), directory.Partition(g.Kind, g.Partition), share.GetOrigin() == origin
 	switch {
 	case kind.ID == 0 || kind.ID > g.KindID:
 		return course{}
 	case !kind.Has(g.Partition):
-		return course{filling: directory.Filling(g.Kind, g.Partition) != 0 && (!own || share.GetFilledBy() != 0)}
+		return course{filling: self.Filling && (!own || share.GetFilledBy() != 0)}
+	case self.GroupID > g.KindID && share.GetFilledBy() != 0: // another group has got the keys
+		return course{filling: true}
 	}
 	modulus := kind.Modulus(g.Partition)
-	child := directory.Filling(g.Kind, kind.NextChild(g.Partition))
+	next := directory.Partition(g.Kind, kind.NextChild(g.Partition))
+	child := next.FillingID()
 	adopt := course{next: &effects.Share{Modulus: modulus, Partition: g.Partition, Origin: origin, Sweeps: true}}
 	switch {
 	case share.GetFilledBy() != 0:
@@ -62,18 +68,34 @@ func courseOf(share *effects.Share, g partition.Group, origin uint64, directory 
 		return adopt
 	case share.GetModulus() > modulus && own:
 		return course{}
+	case share.GetModulus() > modulus && next.Stopped:
+		return course{child: child, ending: effects.FinishAnyway}
 	case share.GetModulus() > modulus && child != 0: // a backup has the metadata from before step 4
-		return course{child: child, reports: true}
+		return course{child: child, ending: effects.Finish}
 	case share.GetModulus() > modulus: // a recovery has lost the child
 		return adopt
+	case share.GetSealedFor() == 0 && next.Stopped:
+		return course{child: child, ending: effects.Cancel}
 	case share.GetSealedFor() == 0:
 		return course{child: child}
-	case !own || child > share.GetSealedFor(): // the child may have lost what it had
+	case !own || cannotFinish(share.GetSealedFor(), next, directory.Index()):
 		unsealed := proto.CloneOf(share)
 		unsealed.Origin, unsealed.SealedFor = origin, 0
 		return course{next: unsealed}
 	}
-	return course{child: share.GetSealedFor(), reports: true}
+	return course{child: share.GetSealedFor(), ending: effects.Finish}
+}
+
+// cannotFinish reports whether metadata at a log index show that the child with a group id will never
+// get its keys. Older metadata, which may have no child or that of an earlier split, show nothing.
+func cannotFinish(groupID uint64, child effects.Partition, index uint64) bool {
+	switch {
+	case !child.Filling: // the split was cancelled
+		return index >= groupID
+	case child.GroupID == groupID:
+		return child.Stopped
+	}
+	return child.GroupID > groupID // it was repaired, or another split has begun
 }
 
 // splitting is the state of a leader for splits.
@@ -111,6 +133,9 @@ func (s *server) course() course {
 	if directory := s.around.cluster.Directory(); directory != sp.directory || s.head.share != sp.share {
 		sp.directory, sp.share = directory, s.head.share
 		sp.course = courseOf(sp.share, s.cfg.Group, s.around.origin, directory)
+		if sp.ending == effects.Cancel { // the next split doesn't inherit the waits of this one
+			sp.beginAt, sp.copyAt, sp.pause = 0, 0, 0
+		}
 	}
 	return sp.course
 }
@@ -139,8 +164,9 @@ func (s *server) mayEvaluate(ctx actor.Context) bool {
 // nextShare returns the share that is to be written now, or nil.
 func (s *server) nextShare() *effects.Share {
 	c, share, h := s.course(), s.head.share, s.split.handover
-	if h != nil && h.group != c.child {
+	if h != nil && (h.group != c.child || c.ending == effects.Cancel) {
 		s.split.handover, h = nil, nil
+		s.endPause()
 	}
 	switch {
 	case c.next != nil:
@@ -149,7 +175,7 @@ func (s *server) nextShare() *effects.Share {
 		sealed := proto.CloneOf(share)
 		sealed.SealedFor = h.group
 		return sealed
-	case h != nil || c.child == 0 || c.reports || share.GetSweeps() || s.head.effectState().HoldCount() > 0 || s.env.Boot() < s.split.beginAt:
+	case h != nil || c.child == 0 || c.ending != 0 || share.GetSweeps() || s.head.effectState().HoldCount() > 0 || s.env.Boot() < s.split.beginAt:
 		return nil
 	}
 	return &effects.Share{Modulus: share.GetModulus(), Partition: s.cfg.Group.Partition, Origin: s.around.origin, Attempt: share.GetAttempt() + 1}
@@ -164,6 +190,9 @@ func (s *server) proposeShare(ctx actor.Context, next *effects.Share) {
 	if moved && b.effects.Epoch() != nil {
 		b.beginEpoch() // or both halves would give out the same numbers in one epoch
 	}
+	if s.hasStateOfParent() {
+		b.dropReports()
+	}
 	s.split.handover = nil
 	s.propose(ctx, b)
 	switch {
@@ -176,10 +205,19 @@ func (s *server) proposeShare(ctx actor.Context, next *effects.Share) {
 	case next.GetAttempt() > old.GetAttempt() && s.serving:
 		s.endPause()
 		s.beginHandover(b, child)
+	case next.GetSealedFor() == 0:
+		s.endPause()
 	}
 	if moved || next.GetSealedFor() != old.GetSealedFor() {
 		s.courier = nil
 	}
+}
+
+// hasStateOfParent reports whether a repair has given this child the state of an ancestor.
+func (s *server) hasStateOfParent() bool {
+	g := s.cfg.Group
+	_, isChild := s.around.cluster.Directory().Kind(g.Kind).Parent(g.Partition)
+	return isChild && s.head.share.GetPartition() != g.Partition
 }
 
 // endPause returns for how long requests have waited for a split, 0 if they haven't.
@@ -198,10 +236,12 @@ func (s *server) tendSplit(ctx actor.Context) {
 	}
 	c, sp, now := s.course(), &s.split, s.env.Boot
 	switch {
-	case c.reports && len(s.inFlight) == 0 && !sp.reporting && now() >= sp.reportAt:
-		s.reportSealed(ctx, c.child)
-	case c.reports && !sp.reporting && now() < sp.reportAt:
+	case c.ending != 0 && !sp.reporting && now() < sp.reportAt:
 		s.tendIn(ctx, sp.reportAt-now())
+	case c.ending != 0:
+		if !sp.reporting && (c.ending == effects.Cancel || len(s.inFlight) == 0) { // a seal must be committed
+			s.reportEnding(ctx, c)
+		}
 	case sp.handover != nil:
 		s.handOver(ctx, sp.handover)
 	case c.child != 0 && now() < sp.beginAt:
@@ -221,10 +261,10 @@ func (s *server) afterRest(began time.Duration) time.Duration {
 	return now + min(restFactor*(now-began), maxRest)
 }
 
-// reportSealed lets the metadata finish the split. The server learns the outcome from the directory.
-func (s *server) reportSealed(ctx actor.Context, child uint64) {
+// reportEnding lets the metadata end the split. The server learns the outcome from the directory.
+func (s *server) reportEnding(ctx actor.Context, c course) {
 	s.split.reporting = true
-	s.ask(ctx, ctx.Parent(), &effects.Sealed{Group: s.name, ChildGroupID: child}, finishTimeout, func(res any, _ error) {
+	s.ask(ctx, ctx.Parent(), &effects.Sealed{Group: s.name, ChildGroupID: c.child, Ending: c.ending}, finishTimeout, func(res any, _ error) {
 		pause := finishPause
 		if finished, ok := res.(*effects.Finished); ok && finished.Err == nil {
 			pause = finishTimeout
@@ -243,8 +283,11 @@ func (s *server) queueSweep(ctx actor.Context) {
 	var next sweep
 	s.split.sweeping = true
 	s.queueJob("", &job{
-		run:  func(b *batch, _ *request) { next = b.sweep(s.split.swept) },
-		done: func() { s.split.sweeping, s.split.swept, s.split.sweepAt = false, next, s.afterRest(began) },
+		run: func(b *batch, _ *request) { next = b.sweep(s.split.swept) },
+		done: func() {
+			s.split.sweeping, s.split.swept, s.split.sweepAt = false, next, s.afterRest(began)
+			s.stall.progressAt = s.env.Boot()
+		},
 	})
 }
 

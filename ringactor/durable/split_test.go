@@ -122,7 +122,8 @@ func TestEachPartFitsARequest(t *testing.T) {
 // splitDirectory has a kind with one initial partition, which has this modulus.
 type splitDirectory struct {
 	modulus uint32
-	filling uint64 // the group id of partition 1, or 0
+	child   effects.Partition // partition 1
+	index   uint64
 }
 
 func (d splitDirectory) Kind(string) effects.Kind {
@@ -131,16 +132,22 @@ func (d splitDirectory) Kind(string) effects.Kind {
 
 func (splitDirectory) Absent(string, uint64) bool { return false }
 
-func (d splitDirectory) Filling(_ string, index uint32) uint64 {
+func (d splitDirectory) Index() uint64 { return d.index }
+
+func (d splitDirectory) Partition(_ string, index uint32) effects.Partition {
 	if index == 1 {
-		return d.filling
+		return d.child
 	}
-	return 0
+	return effects.Partition{}
 }
 
 func TestCourseFollowsTheMetadataWhereTheyCantBeBehind(t *testing.T) {
 	const own, other = 1, 2
-	before, during, repaired, after := splitDirectory{}, splitDirectory{filling: 9}, splitDirectory{filling: 12}, splitDirectory{modulus: 2}
+	filling := func(group uint64, stopped bool) splitDirectory {
+		return splitDirectory{child: effects.Partition{GroupID: group, Filling: true, Stopped: stopped}, index: group + 1}
+	}
+	before, during, repaired, after := splitDirectory{index: 8}, filling(9, false), filling(12, false), splitDirectory{modulus: 2}
+	stopped, cancelled := filling(9, true), splitDirectory{index: 11}
 	sealed := func(origin uint64) *effects.Share { return &effects.Share{Origin: origin, Attempt: 3, SealedFor: 9} }
 	half := func(index uint32, origin uint64) *effects.Share {
 		return &effects.Share{Modulus: 2, Partition: index, Origin: origin}
@@ -158,15 +165,24 @@ func TestCourseFollowsTheMetadataWhereTheyCantBeBehind(t *testing.T) {
 	}{
 		{"no split", 0, nil, before, course{}},
 		{"a child waits", 0, nil, during, course{child: 9}},
-		{"sealed", 0, sealed(own), during, course{child: 9, reports: true}},
-		{"sealed, and this node is behind", 0, sealed(own), before, course{child: 9, reports: true}},
+		{"sealed", 0, sealed(own), during, course{child: 9, ending: effects.Finish}},
+		{"sealed, and this node is behind", 0, sealed(own), before, course{child: 9, ending: effects.Finish}},
 		{"sealed for a child that was repaired", 0, sealed(own), repaired, course{next: unsealed}},
 		{"sealed in a backup", 0, sealed(other), during, course{next: unsealed}},
 		{"finished", 0, sealed(own), after, course{next: sweeping(2, 0)}},
 		{"repaired from before the split", 0, nil, after, course{next: sweeping(2, 0)}},
 		{"split, and this node is behind", 0, half(0, own), during, course{}},
-		{"split in a backup whose metadata are older", 0, half(0, other), during, course{child: 9, reports: true}},
+		{"split in a backup whose metadata are older", 0, half(0, other), during, course{child: 9, ending: effects.Finish}},
 		{"a recovery has lost the child", 0, half(0, other), before, course{next: sweeping(0, 0)}},
+		{"stopped", 0, unsealed, stopped, course{child: 9, ending: effects.Cancel}},
+		{"sealed and stopped", 0, sealed(own), stopped, course{next: unsealed}},
+		{"sealed, and another leader has cancelled", 0, sealed(own), cancelled, course{next: unsealed}},
+		{"sealed, and this node still sees an earlier split stopped", 0, sealed(own), filling(6, true), course{child: 9, ending: effects.Finish}},
+		{"split in a backup whose metadata are older, and stopped", 0, half(0, other), stopped, course{child: 9, ending: effects.FinishAnyway}},
+		{
+			"a cancelled child, whose successor has got the keys", 1, &effects.Share{Partition: 1, Origin: own, FilledBy: 5},
+			splitDirectory{modulus: 2, child: effects.Partition{GroupID: 12}}, course{filling: true},
+		},
 		{"a new child", 1, nil, during, course{filling: true}},
 		{"a child gets its keys", 1, &effects.Share{Partition: 1, Origin: own, FilledBy: 5}, after, course{next: half(1, own)}},
 		{"a child with keys, and this node is behind", 1, half(1, own), during, course{}},

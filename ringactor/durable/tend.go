@@ -47,9 +47,9 @@ func (s *server) tend(ctx actor.Context) {
 	} else if ok {
 		s.entryNeeded = true
 	}
-	if len(s.courier.unknown) > 0 {
+	if s.courier.waitsForKinds() {
 		s.tendIn(ctx, unknownKindCheck)
-		s.entryNeeded = s.entryNeeded || len(s.dueKinds()) > 0
+		s.entryNeeded = s.entryNeeded || len(s.dueKinds())+len(s.dueDeleted()) > 0
 	}
 	if len(s.inFlight) == 0 && hasOldEvents(s.head.effects, &s.around.settings, nowMs) {
 		s.entryNeeded = true
@@ -68,7 +68,7 @@ func (s *server) tidy(b *batch) {
 	if wait, ok := s.untilRemoval(); ok && wait <= 0 {
 		s.courier.removeConfirmed(b)
 	}
-	if s.courier != nil && len(s.courier.unknown) > 0 {
+	if s.courier != nil && s.courier.waitsForKinds() {
 		s.settleKinds(b)
 	}
 	for _, id := range s.expiredHolds() {
@@ -141,10 +141,19 @@ func (s *server) noteMessage(ctx actor.Context, h handled) {
 	}
 }
 
+// ownEffects returns the effects that operators see. A child that is being filled has none, because
+// its parent still reports them.
+func (s *server) ownEffects() *effects.State {
+	if s.head.share.GetFilledBy() != 0 {
+		return noEffects
+	}
+	return s.head.effectState()
+}
+
 // countItems keeps this partition's share of the gauges up to date. It has one while it leads.
 func (s *server) countItems() {
 	for i, place := range allPlaces {
-		if count := s.head.effectState().Usage(place).Count; count != s.counted[i] {
+		if count := s.ownEffects().Usage(place).Count; count != s.counted[i] {
 			s.around.cluster.Count(s.cfg.Group.Kind, place, count-s.counted[i], s.metrics.items[i].Set)
 			s.counted[i] = count
 		}

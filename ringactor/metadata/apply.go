@@ -32,6 +32,9 @@ const LevelWatchPositions = 4
 // LevelPrivateProblems is the feature level from which a node keeps users' data out of the messages of its problems.
 const LevelPrivateProblems = 4
 
+// LevelCancelSplits is the feature level at which a split that has begun can be cancelled.
+const LevelCancelSplits = 4
+
 // validator is a command with rules that don't depend on the state.
 type validator interface{ validate() error }
 
@@ -42,8 +45,15 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 		return LevelRepair, true
 	case *Txn, *BeginEpoch, *RaiseTokens, *GrantLease, *RevokeLease, *StartKeeper, *KeepLeases, *AcquireLock, *ReleaseLock, *IssueToken:
 		return LevelCoordination, true
-	case *SetKindSplits, *BeginSplit, *FinishSplit, *PreferLeader:
+	case *SetKindSplits, *BeginSplit, *PreferLeader:
 		return LevelSplits, true
+	case *FinishSplit:
+		if c.GetIrrevocable() {
+			return LevelCancelSplits, true
+		}
+		return LevelSplits, true
+	case *StopSplits, *CancelSplit:
+		return LevelCancelSplits, true
 	case *CreateKind:
 		if c.GetAutoSplit() {
 			return LevelSplits, true
@@ -146,6 +156,10 @@ func (s *transition) apply(command proto.Message, inBatch bool) (proto.Message, 
 		return s.beginSplit(c)
 	case *FinishSplit:
 		return s.finishSplit(c)
+	case *StopSplits:
+		return s.stopSplits(c)
+	case *CancelSplit:
+		return s.cancelSplit(c)
 	case *PreferLeader:
 		return s.preferLeader(c)
 	case *SetConfig:

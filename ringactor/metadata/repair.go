@@ -29,7 +29,7 @@ func (s *transition) repairKindPartition(c *RepairKindPartition) (proto.Message,
 	p := &KindPartition{
 		Kind: c.Kind, Partition: c.Partition, GroupId: c.GroupId,
 		Version: old.Version + 1, SettledVersion: old.Version, Reason: "repaired",
-		Modulus: old.Modulus, Filling: old.Filling, SplitReason: old.SplitReason,
+		Modulus: old.Modulus, Filling: old.Filling, SplitReason: old.SplitReason, Stopped: old.Stopped, LowestGroupId: old.LowestGroupId,
 	}
 	if err := s.replaceReplicas(k, p, []*KindReplica{c.Replica}); err != nil {
 		return nil, err

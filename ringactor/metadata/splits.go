@@ -92,7 +92,7 @@ func (s *transition) beginSplit(c *BeginSplit) (proto.Message, error) {
 	// By the group id, a node can tell a child that its metadata don't have yet from a deleted one.
 	child := &KindPartition{
 		Kind: c.Kind, Partition: c.Child, Version: 1, Reason: "created", GroupId: s.index,
-		Modulus: 2 * k.Modulus(parent), Filling: true, SplitReason: c.Reason,
+		Modulus: 2 * k.Modulus(parent), Filling: true, SplitReason: c.Reason, LowestGroupId: k.LastCancel,
 	}
 	if err := s.replaceReplicas(k, child, parent.Replicas); err != nil {
 		return nil, err
@@ -100,17 +100,68 @@ func (s *transition) beginSplit(c *BeginSplit) (proto.Message, error) {
 	return &KindPartitionChanged{Partition: child}, nil
 }
 
+// splitOf returns the partitions of a split, if they still have these groups.
+func (s State) splitOf(group string, childGroupID uint64) (parent, child *KindPartition, err error) {
+	id, _ := partition.ParseGroup(group)
+	k := s.Kind(id.Kind)
+	parent = s.KindPartition(id.Kind, id.Partition)
+	child = s.KindPartition(id.Kind, k.Child(parent))
+	if parent == nil || k.Group(parent) != id || !child.GetFilling() || child.GroupId != childGroupID {
+		return nil, nil, refuse(ReasonNotFound, "group %.140q fills no child with the group id %d", group, childGroupID)
+	}
+	return parent, child, nil
+}
+
 func (s *transition) finishSplit(c *FinishSplit) (proto.Message, error) {
-	id, _ := partition.ParseGroup(c.Group)
-	k, parent := s.Kind(id.Kind), s.KindPartition(id.Kind, id.Partition)
-	child := s.KindPartition(id.Kind, k.Child(parent))
-	if parent == nil || k.Group(parent) != id || !child.GetFilling() || child.GroupId != c.ChildGroupId {
-		return nil, refuse(ReasonNotFound, "group %.140q fills no child with the group id %d", c.Group, c.ChildGroupId)
+	parent, child, err := s.splitOf(c.Group, c.ChildGroupId)
+	if err != nil {
+		return nil, err
+	}
+	if child.Stopped && !c.Irrevocable {
+		return nil, refuse(ReasonStaleVersion, "the split of partition %s/%d was stopped", parent.Kind, parent.Partition)
 	}
 	parent, child = proto.CloneOf(parent), proto.CloneOf(child)
-	parent.Modulus, child.Filling = child.Modulus, false
+	parent.Modulus, child.Filling, child.Stopped = child.Modulus, false, false
 	s.putKindPartition(parent)
 	s.putKindPartition(child)
+	return &KindPartitionChanged{Partition: child}, nil
+}
+
+// stopSplits removes no child. After a restore these metadata may be older than a parent, which may
+// have deleted the keys that it gave away. So each parent answers with CancelSplit or FinishSplit.
+func (s *transition) stopSplits(c *StopSplits) (proto.Message, error) {
+	old, err := s.currentKind(c.Name, c.Id)
+	if err != nil {
+		return nil, err
+	}
+	k := proto.CloneOf(old)
+	k.MinPartitions = 0
+	s.putKind(k)
+	for _, p := range s.kindView(k).Partitions {
+		if p.Filling {
+			p = proto.CloneOf(p)
+			p.Stopped = true
+			s.putKindPartition(p)
+		}
+	}
+	return &KindChanged{Kind: s.kindView(k)}, nil
+}
+
+func (s *transition) cancelSplit(c *CancelSplit) (proto.Message, error) {
+	parent, child, err := s.splitOf(c.Group, c.ChildGroupId)
+	if err != nil {
+		return nil, err
+	}
+	if !child.Stopped {
+		return nil, refuse(ReasonInvalid, "the split of partition %s/%d is not stopped", parent.Kind, parent.Partition)
+	}
+	if child.GroupId == s.index {
+		return nil, refuse(ReasonInvalid, "a batch can't begin and cancel a split, because its group id could be used twice")
+	}
+	k := proto.CloneOf(s.Kind(child.Kind))
+	k.LastCancel = s.index
+	s.putKind(k)
+	remove(&s.State, &s.kindPartitions, recordKindPartition, partitionKey{child.Kind, child.Partition})
 	return &KindPartitionChanged{Partition: child}, nil
 }
 

@@ -75,3 +75,44 @@ func TestSnapshotWhoseKeysHaveNoPartitionOrTwoIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// sampleWithCancelledSplits has cancelled the split of cart/2, begun it again and stopped it again.
+func sampleWithCancelledSplits(t testing.TB) State {
+	w := &world{t: t, state: sampleWithSplits(t), index: 300}
+	w.must(&StopSplits{Name: "cart", Id: 101})
+	w.must(&CancelSplit{Group: "cart.202.2", ChildGroupId: 205})
+	w.must(&BeginSplit{Kind: "cart", Id: 101, Partition: 2, Child: 6, Reason: "again"})
+	w.must(&StopSplits{Name: "cart", Id: 101})
+	return w.state
+}
+
+func TestSnapshotWithCancelledSplitsNeverChanges(t *testing.T) {
+	testGoldenSnapshot(t, "testdata/snapshot-v1-cancelled-splits", sampleWithCancelledSplits)
+}
+
+func TestStoppedSplitEndsAsItsParentSays(t *testing.T) {
+	w := &world{t: t, state: sampleWithSplits(t), index: 300}
+	w.refused(ReasonInvalid, &CancelSplit{Group: "cart.202.2", ChildGroupId: 205})
+	w.refused(ReasonNotFound, &StopSplits{Name: "cart", Id: 100})
+	w.must(&StopSplits{Name: "cart", Id: 101})
+	if k := w.state.Kind("cart"); k.MinPartitions != 0 || w.state.KindPartition("cart", 2).Stopped {
+		t.Errorf("the kind is %v", w.state.kindView(k))
+	}
+	w.must(&RepairKindPartition{Kind: "cart", Id: 101, Partition: 6, OldGroupId: 205, GroupId: 250, Replica: on(2)[0]})
+	w.refused(ReasonStaleVersion, &FinishSplit{Group: "cart.202.2", ChildGroupId: 250})
+	w.refused(ReasonNotFound, &CancelSplit{Group: "cart.202.2", ChildGroupId: 205})
+
+	restored := *w
+	restored.must(&FinishSplit{Group: "cart.202.2", ChildGroupId: 250, Irrevocable: true})
+	restored.refused(ReasonNotFound, &CancelSplit{Group: "cart.202.2", ChildGroupId: 250})
+	if p := restored.state.KindPartition("cart", 6); p.GetFilling() || p.GetStopped() {
+		t.Errorf("the child is %v", p)
+	}
+
+	w.must(&CancelSplit{Group: "cart.202.2", ChildGroupId: 250})
+	w.refused(ReasonNotFound, &FinishSplit{Group: "cart.202.2", ChildGroupId: 250, Irrevocable: true})
+	w.must(&BeginSplit{Kind: "cart", Id: 101, Partition: 2, Child: 6})
+	if p := w.state.KindPartition("cart", 6); p.Stopped || p.LowestGroupId <= 250 || p.LowestGroupId > p.GroupId {
+		t.Errorf("the next child is %v", p)
+	}
+}

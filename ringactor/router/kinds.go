@@ -228,11 +228,11 @@ func (k *kindRoute) update(ctx actor.Context, kind *metadata.Kind) {
 	}
 }
 
-// dropRepaired discards the routes to groups that a repair has replaced.
+// dropRepaired discards the routes to groups that a repair has replaced, or whose split was cancelled.
 func (k *kindRoute) dropRepaired(ctx actor.Context) {
 	for _, index := range slices.Sorted(maps.Keys(k.partitions)) {
 		to := k.partitions[index]
-		if k.r.table.KindPartition(k.name, index).GetGroupId() == 0 || to.groupName() == k.groupName(index) {
+		if p := k.r.table.KindPartition(k.name, index); p != nil && (p.GetGroupId() == 0 || to.groupName() == k.groupName(index)) {
 			continue
 		}
 		delete(k.partitions, index)

@@ -41,7 +41,7 @@ func (x *Change) Valid() bool {
 func (x *Item) Moved(to Place) *Item {
 	return &Item{
 		Place: to, Key: x.GetKey(), OtherKind: x.GetOtherKind(), OtherKey: x.GetOtherKey(), Message: x.GetMessage(),
-		Call: x.GetCall(), SinceMs: x.GetSinceMs(), Trace: x.GetTrace(),
+		Call: x.GetCall(), CallNumber: x.GetCallNumber(), SinceMs: x.GetSinceMs(), Trace: x.GetTrace(),
 	}
 }
 

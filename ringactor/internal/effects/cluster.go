@@ -22,8 +22,26 @@ type Directory interface {
 	// Absent reports whether there is no durable kind of that name and none is about to be
 	// created, although the metadata have reached a log index.
 	Absent(name string, index uint64) bool
-	// Filling returns the group id of a partition that is being split off, and 0 for any other.
-	Filling(kind string, partition uint32) uint64
+	// Partition returns a partition of a kind, the zero value if there is none.
+	Partition(kind string, index uint32) Partition
+	// Index returns the log index that the metadata have reached.
+	Index() uint64
+}
+
+// Partition is what the metadata say of a partition that is split off another one.
+type Partition struct {
+	// GroupID is the log index of the split, or a later one after a repair.
+	GroupID uint64
+	// Filling says that its keys still belong to its parent, and Stopped that they are to stay there.
+	Filling, Stopped bool
+}
+
+// FillingID returns the group id while the partition is filling, and otherwise 0.
+func (p Partition) FillingID() uint64 {
+	if p.Filling {
+		return p.GroupID
+	}
+	return 0
 }
 
 // Cluster is what the servers of one node share. Safe for concurrent use.
@@ -69,9 +87,10 @@ func (c *Cluster) Count(kind string, place Place, change int, report func(sum fl
 
 type noDirectory struct{}
 
-func (noDirectory) Kind(string) Kind              { return Kind{} }
-func (noDirectory) Absent(string, uint64) bool    { return false }
-func (noDirectory) Filling(string, uint32) uint64 { return 0 }
+func (noDirectory) Kind(string) Kind                   { return Kind{} }
+func (noDirectory) Absent(string, uint64) bool         { return false }
+func (noDirectory) Partition(string, uint32) Partition { return Partition{} }
+func (noDirectory) Index() uint64                      { return 0 }
 
 // ToPartition is a request of the runtime to a partition of a durable kind. Send it to the PID of
 // any key of the kind. The answer is that of the server, or a partition.Failed. Local message.

@@ -412,7 +412,10 @@ type Item struct {
 	// A traceparent.
 	Trace string `protobuf:"bytes,16,opt,name=trace,proto3" json:"trace,omitempty"`
 	// A dead letter that never left the outbox.
-	Outgoing      bool `protobuf:"varint,17,opt,name=outgoing,proto3" json:"outgoing,omitempty"`
+	Outgoing bool `protobuf:"varint,17,opt,name=outgoing,proto3" json:"outgoing,omitempty"`
+	// From feature level 4, in a call that has arrived and in its answer: the number of the call in the
+	// caller's outbox.
+	CallNumber    uint64 `protobuf:"varint,18,opt,name=call_number,json=callNumber,proto3" json:"call_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -566,6 +569,13 @@ func (x *Item) GetOutgoing() bool {
 	return false
 }
 
+func (x *Item) GetCallNumber() uint64 {
+	if x != nil {
+		return x.CallNumber
+	}
+	return 0
+}
+
 // Stream is the position of the messages between this partition and another one.
 type Stream struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -577,7 +587,12 @@ type Stream struct {
 	// The highest number that the receiver has committed.
 	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
 	// Set if this partition is the sender: the id of the receiving kind.
-	KindId        uint64 `protobuf:"varint,5,opt,name=kind_id,json=kindId,proto3" json:"kind_id,omitempty"`
+	KindId uint64 `protobuf:"varint,5,opt,name=kind_id,json=kindId,proto3" json:"kind_id,omitempty"`
+	// From feature level 4: the other partition had the keys whose hash leaves the remainder
+	// partition by this modulus. 0 if that is unknown.
+	Modulus uint32 `protobuf:"varint,6,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	// Set with the modulus if this partition is the receiver: the id of the sending kind.
+	SenderId      uint64 `protobuf:"varint,7,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -643,6 +658,20 @@ func (x *Stream) GetNumber() uint64 {
 func (x *Stream) GetKindId() uint64 {
 	if x != nil {
 		return x.KindId
+	}
+	return 0
+}
+
+func (x *Stream) GetModulus() uint32 {
+	if x != nil {
+		return x.Modulus
+	}
+	return 0
+}
+
+func (x *Stream) GetSenderId() uint64 {
+	if x != nil {
+		return x.SenderId
 	}
 	return 0
 }
@@ -962,8 +991,14 @@ type Deliver struct {
 	Partition uint32                 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	Epoch     *Epoch                 `protobuf:"bytes,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// What the receiver has confirmed last.
-	Confirmed     *Stream `protobuf:"bytes,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
-	Messages      []*Item `protobuf:"bytes,5,rep,name=messages,proto3" json:"messages,omitempty"`
+	Confirmed *Stream `protobuf:"bytes,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	Messages  []*Item `protobuf:"bytes,5,rep,name=messages,proto3" json:"messages,omitempty"`
+	// From feature level 4: the id of the sender's kind, and the sender's modulus.
+	KindId  uint64 `protobuf:"varint,6,opt,name=kind_id,json=kindId,proto3" json:"kind_id,omitempty"`
+	Modulus uint32 `protobuf:"varint,7,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	// From feature level 4, until the receiver has confirmed a message of this epoch: all epochs that
+	// the sender remembers, the oldest first.
+	History       []*Epoch `protobuf:"bytes,8,rep,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,6 +1064,27 @@ func (x *Deliver) GetConfirmed() *Stream {
 func (x *Deliver) GetMessages() []*Item {
 	if x != nil {
 		return x.Messages
+	}
+	return nil
+}
+
+func (x *Deliver) GetKindId() uint64 {
+	if x != nil {
+		return x.KindId
+	}
+	return 0
+}
+
+func (x *Deliver) GetModulus() uint32 {
+	if x != nil {
+		return x.Modulus
+	}
+	return 0
+}
+
+func (x *Deliver) GetHistory() []*Epoch {
+	if x != nil {
+		return x.History
 	}
 	return nil
 }
@@ -1508,7 +1564,7 @@ const file_ringactor_internal_effects_effects_proto_rawDesc = "" +
 	"\x06origin\x18\x02 \x01(\x06R\x06origin\x12\x14\n" +
 	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x1a\n" +
 	"\bprevious\x18\x04 \x01(\x06R\bprevious\x12#\n" +
-	"\rprevious_last\x18\x05 \x01(\x04R\fpreviousLast\"\xcb\x03\n" +
+	"\rprevious_last\x18\x05 \x01(\x04R\fpreviousLast\"\xec\x03\n" +
 	"\x04Item\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05place\x18\x02 \x01(\x0e2\x18.rivven.effects.v1.PlaceR\x05place\x12\x10\n" +
@@ -1528,13 +1584,17 @@ const file_ringactor_internal_effects_effects_proto_rawDesc = "" +
 	"\x05error\x18\x0e \x01(\tR\x05error\x12\x19\n" +
 	"\bsince_ms\x18\x0f \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05trace\x18\x10 \x01(\tR\x05trace\x12\x1a\n" +
-	"\boutgoing\x18\x11 \x01(\bR\boutgoing\"\x81\x01\n" +
+	"\boutgoing\x18\x11 \x01(\bR\boutgoing\x12\x1f\n" +
+	"\vcall_number\x18\x12 \x01(\x04R\n" +
+	"callNumber\"\xb8\x01\n" +
 	"\x06Stream\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x06R\x05epoch\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x17\n" +
-	"\akind_id\x18\x05 \x01(\x04R\x06kindId\"\x99\x01\n" +
+	"\akind_id\x18\x05 \x01(\x04R\x06kindId\x12\x18\n" +
+	"\amodulus\x18\x06 \x01(\rR\amodulus\x12\x1b\n" +
+	"\tsender_id\x18\a \x01(\x04R\bsenderId\"\x99\x01\n" +
 	"\x05Event\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
@@ -1556,13 +1616,16 @@ const file_ringactor_internal_effects_effects_proto_rawDesc = "" +
 	"\amessage\x18\x01 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\"\x05\n" +
-	"\x03Gap\"\xd9\x01\n" +
+	"\x03Gap\"\xc0\x02\n" +
 	"\aDeliver\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
 	"\x05epoch\x18\x03 \x01(\v2\x18.rivven.effects.v1.EpochR\x05epoch\x127\n" +
 	"\tconfirmed\x18\x04 \x01(\v2\x19.rivven.effects.v1.StreamR\tconfirmed\x123\n" +
-	"\bmessages\x18\x05 \x03(\v2\x17.rivven.effects.v1.ItemR\bmessages\"#\n" +
+	"\bmessages\x18\x05 \x03(\v2\x17.rivven.effects.v1.ItemR\bmessages\x12\x17\n" +
+	"\akind_id\x18\x06 \x01(\x04R\x06kindId\x12\x18\n" +
+	"\amodulus\x18\a \x01(\rR\amodulus\x122\n" +
+	"\ahistory\x18\b \x03(\v2\x18.rivven.effects.v1.EpochR\ahistory\"#\n" +
 	"\tDelivered\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\"8\n" +
 	"\bPosition\x12\x14\n" +
@@ -1647,15 +1710,16 @@ var file_ringactor_internal_effects_effects_proto_depIdxs = []int32{
 	2,  // 9: rivven.effects.v1.Deliver.epoch:type_name -> rivven.effects.v1.Epoch
 	4,  // 10: rivven.effects.v1.Deliver.confirmed:type_name -> rivven.effects.v1.Stream
 	3,  // 11: rivven.effects.v1.Deliver.messages:type_name -> rivven.effects.v1.Item
-	12, // 12: rivven.effects.v1.ReadEvents.after:type_name -> rivven.effects.v1.Position
-	5,  // 13: rivven.effects.v1.EventPage.events:type_name -> rivven.effects.v1.Event
-	12, // 14: rivven.effects.v1.EventPage.end:type_name -> rivven.effects.v1.Position
-	17, // 15: rivven.effects.v1.KeyPage.keys:type_name -> rivven.effects.v1.KeyState
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	2,  // 12: rivven.effects.v1.Deliver.history:type_name -> rivven.effects.v1.Epoch
+	12, // 13: rivven.effects.v1.ReadEvents.after:type_name -> rivven.effects.v1.Position
+	5,  // 14: rivven.effects.v1.EventPage.events:type_name -> rivven.effects.v1.Event
+	12, // 15: rivven.effects.v1.EventPage.end:type_name -> rivven.effects.v1.Position
+	17, // 16: rivven.effects.v1.KeyPage.keys:type_name -> rivven.effects.v1.KeyState
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_effects_effects_proto_init() }

@@ -47,23 +47,25 @@ func dueOf(it *Item) (string, bool) {
 
 func keyOfEvent(key string, number uint64) string { return prefixOf(key).Uint(number).String() }
 
-// streamKey has the epoch of a stream that is received, or the receiver of one that is sent.
+// streamKey has the epoch of a stream that is received, or the receiver of one that is sent. The
+// position of a receiver from before its split stays, because it still holds for the other half.
 type streamKey struct {
 	epoch     uint64
 	kind      string
 	partition uint32
+	modulus   uint32
 }
 
 func keyOfStream(x *Stream) streamKey {
 	if x.GetKindId() == 0 {
 		return streamKey{epoch: x.GetEpoch()}
 	}
-	return streamKey{kind: x.GetKind(), partition: x.GetPartition()}
+	return streamKey{kind: x.GetKind(), partition: x.GetPartition(), modulus: x.GetModulus()}
 }
 
 // Compare orders by all fields.
 func (k streamKey) Compare(o streamKey) int {
-	return cmp.Or(cmp.Compare(k.epoch, o.epoch), strings.Compare(k.kind, o.kind), cmp.Compare(k.partition, o.partition))
+	return cmp.Or(cmp.Compare(k.epoch, o.epoch), strings.Compare(k.kind, o.kind), cmp.Compare(k.partition, o.partition), cmp.Compare(k.modulus, o.modulus))
 }
 
 // mapped iterates over what f makes of each pair.

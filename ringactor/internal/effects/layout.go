@@ -104,8 +104,11 @@ func (k Kind) Modulus(index uint32) uint32 {
 	return modulus
 }
 
+// Divisor is like Modulus, but the number of initial partitions before the first split.
+func (k Kind) Divisor(index uint32) uint32 { return cmp.Or(k.Modulus(index), k.Partitions) }
+
 // NextChild returns the number that the next child of a partition gets.
-func (k Kind) NextChild(index uint32) uint32 { return index + cmp.Or(k.Modulus(index), k.Partitions) }
+func (k Kind) NextChild(index uint32) uint32 { return index + k.Divisor(index) }
 
 // Owns reports whether a key belongs to the partition. The empty one stands for the partition
 // itself. x may be nil.
@@ -123,13 +126,27 @@ func (x *Share) HasUnknownFields() bool { return x != nil && len(x.unknownFields
 // Local message.
 type KindChanged struct{}
 
-// Sealed is the message of a server to its partition manager: the metadata may now give the child
-// its keys. The answer is Finished. Local message.
+// Sealed is the message of a server to its partition manager: the metadata may now end its split. The
+// answer is Finished. Local message.
 type Sealed struct {
 	Group string
 	// ChildGroupID is 0 to ask only whether the metadata could be changed now.
 	ChildGroupID uint64
+	Ending       Ending
 }
+
+// Ending is how a split ends.
+type Ending uint8
+
+// The endings. The zero value is none.
+const (
+	// Finish gives the child its keys.
+	Finish Ending = iota + 1
+	// FinishAnyway does that although the split is stopped, because the parent no longer has them.
+	FinishAnyway
+	// Cancel removes the child.
+	Cancel
+)
 
 // Finished answers Sealed. Local message.
 type Finished struct{ Err error }

@@ -311,20 +311,6 @@ func (s *State) ActivityLanes() iter.Seq[string] {
 	}
 }
 
-// Received returns the position of the messages from an epoch of another partition, or nil.
-func (s *State) Received(epoch uint64) *Stream {
-	x, _ := s.streams.Get(streamKey{epoch: epoch})
-	return x
-}
-
-// Confirmed returns the position of the messages to a partition of a kind, or nil.
-func (s *State) Confirmed(kind string, kindID uint64, partition uint32) *Stream {
-	if x, _ := s.streams.Get(streamKey{kind: kind, partition: partition}); x.GetKindId() == kindID {
-		return x
-	}
-	return nil
-}
-
 // HasMessages reports whether the partition has ever sent or received a message that could have
 // taken effect. It never becomes false again, unless all those in the outbox are given up.
 func (s *State) HasMessages() bool { return s.streams.Len()+s.outbox.Len() > 0 }

@@ -27,12 +27,12 @@ func durableKinds(state metadata.State) map[string]effects.Kind {
 
 func (d *directory) Kind(name string) effects.Kind { return d.kinds[name] }
 
-func (d *directory) Filling(kind string, partition uint32) uint64 {
-	if p := d.state.KindPartition(kind, partition); p.GetFilling() {
-		return p.GroupId
-	}
-	return 0
+func (d *directory) Partition(kind string, index uint32) effects.Partition {
+	p := d.state.KindPartition(kind, index)
+	return effects.Partition{GroupID: p.GetGroupId(), Filling: p.GetFilling(), Stopped: p.GetStopped()}
 }
+
+func (d *directory) Index() uint64 { return d.index }
 
 func (d *directory) Absent(name string, index uint64) bool {
 	if k := d.state.Kind(name); k != nil {

@@ -111,14 +111,14 @@ func (w wantedGroups) locate(group string) (consensus.HostedGroup, bool) {
 	id, ok := partition.ParseGroup(group)
 	if k := w.state.Kind(id.Kind); ok && k != nil && k.Id <= id.KindID {
 		switch p := w.state.KindPartition(id.Kind, id.Partition); {
-		case p == nil:
+		case p == nil, id.KindID < p.LowestGroupId: // also the child of a split that was cancelled
 		case k.Group(p) == id:
 			return w.hostedGroup(k, p), true
 		default: // a repair has replaced it, or has written it and is not complete
 			return consensus.HostedGroup{Group: group, Fenced: id.KindID < p.GroupId}, true
 		}
 	}
-	// The id of a kind is the log index of its creation: if the state contains that, the kind was deleted.
+	// The id of a kind is the log index of its creation: if the state contains that, the group was deleted.
 	return consensus.HostedGroup{Group: group}, !ok || id.KindID > w.index
 }
 

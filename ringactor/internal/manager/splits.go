@@ -7,6 +7,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -37,13 +38,13 @@ func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 		id, _ := partition.ParseGroup(group)
 		kind := g.directory.Kind(id.Kind)
 		child := kind.NextChild(id.Partition)
-		if kind.ID != 0 && (kind.ID == old.Kind(id.Kind).ID && kind != old.Kind(id.Kind) || g.directory.Filling(id.Kind, child) != old.Filling(id.Kind, child)) {
+		if kind.ID != 0 && (kind.ID == old.Kind(id.Kind).ID && kind != old.Kind(id.Kind) || g.directory.Partition(id.Kind, child) != old.Partition(id.Kind, child)) {
 			ctx.Send(g.servers[group].pid, &effects.KindChanged{})
 		}
 	}
 }
 
-// onSealed finishes a split for the server of its parent, or finds out whether that would work.
+// onSealed ends a split for the server of its parent, or finds out whether that would work.
 func (m *manager) onSealed(ctx actor.Context, sealed *effects.Sealed) {
 	server := ctx.Sender()
 	if sealed.ChildGroupID == 0 {
@@ -53,7 +54,10 @@ func (m *manager) onSealed(ctx actor.Context, sealed *effects.Sealed) {
 		})
 		return
 	}
-	command := &metadata.FinishSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID}
+	var command proto.Message = &metadata.FinishSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID, Irrevocable: sealed.Ending == effects.FinishAnyway}
+	if sealed.Ending == effects.Cancel {
+		command = &metadata.CancelSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID}
+	}
 	actors.Ask(ctx, m.cfg.Meta, consensus.NewPropose(command), m.cfg.RequestTimeout, func(res any, err error) {
 		_, err = consensus.Reply[*consensus.Proposed](res, err)
 		ctx.Send(server, &effects.Finished{Err: err})
@@ -117,7 +121,7 @@ func (k *kindPlanner) split(t *commandBatch, p *metadata.KindPartition, reason s
 func previewSplits(state metadata.State) (splits []*partition.Split) {
 	for k := range state.Kinds() {
 		for p := range state.KindPartitionsOf(k.Name) {
-			if p.Filling {
+			if p.Filling && !p.Stopped {
 				splits = append(splits, &partition.Split{Kind: k.Name, Partition: p.Partition - p.Modulus/2, Child: p.Partition, Reason: p.SplitReason, Begun: true})
 			}
 		}

@@ -65,6 +65,11 @@ func kindTable(b *bytes.Buffer, kinds []client.KindStatus, color bool) {
 		t.Row(row...)
 	}
 	t.Write(b, color)
+	for _, k := range kinds {
+		if k.SplitProblem != "" {
+			fmt.Fprintf(b, "\nKind %s can't finish splitting: %s\n", k.Name, command.Escape(k.SplitProblem))
+		}
+	}
 }
 
 func groupColor(state client.GroupState) command.Color {

@@ -19,7 +19,8 @@ func (a kindCommands) split(o *command.Connection) *cobra.Command {
 		Use: "split NAME", Short: "Split partitions of a durable kind while it runs", Args: cobra.ExactArgs(1),
 		Long: `Split partitions of a durable kind while it runs. Without a flag their number
 doubles, unless the kind is still splitting. The command returns at once; "wait"
-returns when the splits have finished. A split can't be undone.`,
+returns when the splits have finished. --stop cancels those that have not, and
+their keys stay where they are. A split that has finished can't be undone.`,
 	}
 	c.RunE = o.Asking(func(ctx context.Context, cluster *client.Client, args []string) error {
 		if c.Flags().Changed("partition") {
@@ -34,11 +35,17 @@ returns when the splits have finished. A split can't be undone.`,
 		}
 		return a.Print(kind, func(b *bytes.Buffer) {
 			fmt.Fprintf(b, "kind %s has %s to go\n", kind.Name, plural.Of(kind.Splitting, "split"))
+			if split.Stop && kind.Splitting > 0 {
+				b.WriteString("They are cancelled as soon as their partitions answer. While a node is below feature level 4, they finish instead.\n")
+			}
+			if split.Stop && kind.AutoSplit {
+				fmt.Fprintf(b, "It splits again %s, unless you run \"kinds update %s --auto-split=false\".\n", whenItSplits(true), kind.Name)
+			}
 		})
 	})
 	c.Flags().Uint32Var(&split.To, "to", 0, "split until the kind has so many partitions")
 	c.Flags().Uint32Var(&partition, "partition", 0, "split only this partition")
-	c.Flags().BoolVar(&split.Stop, "stop", false, "take back the splits that have not begun")
+	c.Flags().BoolVar(&split.Stop, "stop", false, "cancel the splits that have not finished")
 	c.MarkFlagsMutuallyExclusive("to", "partition", "stop")
 	return c
 }

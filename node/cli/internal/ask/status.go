@@ -72,6 +72,7 @@ var causeTexts = map[client.Cause]string{
 	client.CauseOutboxStuck:        "messages of a durable kind are not confirmed",
 	client.CauseActivitiesFailing:  "activities of a durable kind keep failing",
 	client.CauseDeadLetters:        "a durable kind has dead letters",
+	client.CauseSplitStuck:         "a split has no room, or makes no progress",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }

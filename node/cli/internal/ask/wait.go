@@ -151,7 +151,11 @@ func (w *waiter) checkRedundancy(ctx context.Context, status *client.Status) err
 		return errors.New(missing)
 	}
 	for _, k := range status.Kinds {
-		if k.Splitting > 0 && status.Redundancy.Missing == "" { // no split begins while a replica is missing
+		switch {
+		case k.Splitting == 0 || status.Redundancy.Missing != "": // no split begins while a replica is missing
+		case k.SplitProblem != "":
+			return fmt.Errorf("kind %s has %s to go, but %s", k.Name, plural.Of(k.Splitting, "split"), k.SplitProblem)
+		default:
 			return fmt.Errorf("kind %s has %s to go", k.Name, plural.Of(k.Splitting, "split"))
 		}
 	}
