@@ -11,7 +11,7 @@ import (
 )
 
 // TraceContext identifies the span of a request whose trace is recorded, in the format of the W3C header traceparent. It is empty for all other requests, so passing it on
-// costs them nothing.
+// costs them nothing. If the trace has a W3C tracestate, a space and that state follow.
 type TraceContext string
 
 // TraceHeader is the header of messages that carries a TraceContext to other actors and other nodes.
@@ -22,6 +22,18 @@ const TracesMax = 64
 
 // tracesHeader carries the traces of the parts of a message as number=traceparent, separated by commas.
 const tracesHeader = "rivven-traces"
+
+// The states of traces travel in headers of their own, which older nodes ignore.
+const (
+	stateHeader = "tracestate"
+	// statesHeader has a line for each part in tracesHeader. It is left out if all lines are empty.
+	statesHeader = "rivven-tracestates"
+	// stateMax is the size in bytes that W3C asks to pass on. A longer state is dropped.
+	stateMax = 512
+	// withStatesMax limits both headers of the parts together. They then take no more of the room that the
+	// remote has for an envelope than TracesMax traces without states do.
+	withStatesMax = 3 << 10
+)
 
 // traceContextBytes is the length of a traceparent of version 00.
 const traceContextBytes = 55
@@ -44,10 +56,37 @@ func (noTracer) Record(TraceContext, string, time.Time, time.Time, ...string) {}
 
 // ParseTraceContext returns s if it has the form of a TraceContext, and "" otherwise.
 func ParseTraceContext(s string) TraceContext {
-	if len(s) != traceContextBytes || s[:3] != "00-" || s[35] != '-' || s[52] != '-' {
+	parent, state := TraceContext(s).Split()
+	return NewTraceContext(parent, state)
+}
+
+// NewTraceContext returns the context with these W3C headers, or "" if traceparent is malformed. It
+// drops a tracestate of more than 512 bytes.
+func NewTraceContext(traceparent, tracestate string) TraceContext {
+	switch p := traceparent; {
+	case len(p) != traceContextBytes || p[:3] != "00-" || p[35] != '-' || p[52] != '-':
 		return ""
+	case tracestate == "" || len(tracestate) > stateMax || strings.Contains(tracestate, "\n"):
+		return TraceContext(p)
 	}
-	return TraceContext(s)
+	return TraceContext(traceparent + " " + tracestate)
+}
+
+// Split returns the values of the W3C headers. The tracestate is usually empty.
+func (t TraceContext) Split() (traceparent, tracestate string) {
+	traceparent, tracestate, _ = strings.Cut(string(t), " ")
+	return traceparent, tracestate
+}
+
+// AddTo puts the trace into the headers of an envelope, unless it is empty.
+func (t TraceContext) AddTo(e *actor.MessageEnvelope) {
+	parent, state := t.Split()
+	if parent != "" {
+		e.SetHeader(TraceHeader, parent)
+	}
+	if state != "" {
+		e.SetHeader(stateHeader, state)
+	}
 }
 
 // TraceOf returns the trace of the message that an actor handles.
@@ -58,7 +97,7 @@ func TraceOf(ctx interface {
 	if header == nil || header.Length() == 0 {
 		return ""
 	}
-	return ParseTraceContext(header.Get(TraceHeader))
+	return NewTraceContext(header.Get(TraceHeader), header.Get(stateHeader))
 }
 
 // WithTrace returns the message for [Ask], with the trace in its headers. Without a trace it returns msg itself.
@@ -66,32 +105,49 @@ func WithTrace(trace TraceContext, msg any) any {
 	if trace == "" {
 		return msg
 	}
-	return &actor.MessageEnvelope{Header: map[string]string{TraceHeader: string(trace)}, Message: msg}
+	e := &actor.MessageEnvelope{Message: msg}
+	trace.AddTo(e)
+	return e
 }
 
 // Traces collects the traces of the parts of a message, such as the entries of an append, which belong to different requests.
 type Traces struct {
 	header []byte
+	states []byte
 	n      int
 }
 
-// Add adds the trace of a part, which the number identifies to the receiver. Parts without a trace add nothing, nor do those beyond [TracesMax].
+// Add adds the trace of a part, which the number identifies to the receiver. Parts without a trace add nothing, nor do those beyond [TracesMax],
+// or beyond 3 KiB if traces have states.
 func (t *Traces) Add(number uint64, trace TraceContext) {
 	if trace == "" || t.n == TracesMax {
 		return
+	}
+	parent, state := trace.Split()
+	if len(t.header)+len(t.states)+len(trace) > withStatesMax {
+		if t.hasStates() {
+			return
+		}
+		state = ""
 	}
 	t.n++
 	if len(t.header) > 0 {
 		t.header = append(t.header, ',')
 	}
-	t.header = append(append(strconv.AppendUint(t.header, number, 10), '='), trace...)
+	t.header = append(append(strconv.AppendUint(t.header, number, 10), '='), parent...)
+	t.states = append(append(t.states, state...), '\n')
 }
+
+func (t *Traces) hasStates() bool { return len(t.states) > t.n }
 
 // Envelope returns an envelope of a message with the traces that were added in its headers.
 func (t *Traces) Envelope(msg any) *actor.MessageEnvelope {
 	e := &actor.MessageEnvelope{Message: msg}
 	if len(t.header) > 0 {
 		e.SetHeader(tracesHeader, string(t.header))
+	}
+	if t.hasStates() {
+		e.SetHeader(statesHeader, string(t.states))
 	}
 	return e
 }
@@ -102,13 +158,14 @@ func TracesOf(header actor.ReadonlyMessageHeader) iter.Seq2[uint64, TraceContext
 		if header == nil || header.Length() == 0 {
 			return
 		}
-		rest := header.Get(tracesHeader)
+		rest, states := header.Get(tracesHeader), header.Get(statesHeader)
 		for range TracesMax {
-			var part string
+			var part, state string
 			part, rest, _ = strings.Cut(rest, ",")
+			state, states, _ = strings.Cut(states, "\n")
 			number, trace, _ := strings.Cut(part, "=")
 			n, err := strconv.ParseUint(number, 10, 64)
-			parsed := ParseTraceContext(trace)
+			parsed := NewTraceContext(trace, state)
 			if err != nil || parsed == "" || !yield(n, parsed) {
 				return
 			}

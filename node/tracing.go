@@ -36,12 +36,13 @@ func (tracer) FromContext(ctx context.Context) actors.TraceContext {
 	if !span.IsValid() || !span.IsSampled() {
 		return ""
 	}
-	return actors.TraceContext("00-" + span.TraceID().String() + "-" + span.SpanID().String() + "-01")
+	return actors.NewTraceContext("00-"+span.TraceID().String()+"-"+span.SpanID().String()+"-01", span.TraceState().String())
 }
 
 // WithTrace returns a context whose spans are children of parent. Activities get it.
 func (tracer) WithTrace(ctx context.Context, parent actors.TraceContext) context.Context {
-	return propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{actors.TraceHeader: string(parent)})
+	traceparent, tracestate := parent.Split()
+	return propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{actors.TraceHeader: traceparent, "tracestate": tracestate})
 }
 
 func (t tracer) Record(parent actors.TraceContext, name string, start, end time.Time, attributes ...string) {

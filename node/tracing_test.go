@@ -85,7 +85,9 @@ func TestTraceFromClientToAllReplicas(t *testing.T) {
 	if _, err := c.PutConfig(ctx, "a", []byte("0")); err != nil { // opens a session, which is an entry of its own
 		t.Fatal(err)
 	}
-	inTrace, write := app.Start(ctx, "write")
+	const state = "vendor=a b,other=c"
+	upstream := propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": "00-" + strings.Repeat("1", 32) + "-" + strings.Repeat("2", 16) + "-01", "tracestate": state})
+	inTrace, write := app.Start(upstream, "write")
 	if _, err := c.PutConfig(inTrace, "a", []byte("1")); err != nil {
 		t.Fatal(err)
 	}
@@ -94,12 +96,18 @@ func TestTraceFromClientToAllReplicas(t *testing.T) {
 	if _, err := ringactor.Request[*wrapperspb.Int64Value](ctx, f.nodes[0], counters, "x", wrapperspb.String("add")); err != nil {
 		t.Fatal(err)
 	}
-	inTrace, add := app.Start(ctx, "add")
+	upstream = propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": "00-" + strings.Repeat("3", 32) + "-" + strings.Repeat("4", 16) + "-01", "tracestate": state})
+	inTrace, add := app.Start(upstream, "add")
 	if _, err := ringactor.Request[*wrapperspb.Int64Value](inTrace, f.nodes[0], counters, "x", wrapperspb.String("add")); err != nil {
 		t.Fatal(err)
 	}
 	expect(add.SpanContext().TraceID().String(), replicated("ring request on node 1"))
 	if n := len(recorder.Ended()); n != 20 {
 		t.Errorf("%d spans, want the 20 of the two traces: other requests were not sampled", n)
+	}
+	for _, s := range recorder.Ended() {
+		if got := s.SpanContext().TraceState().String(); got != state {
+			t.Errorf("span %s has the tracestate %q, want %q", s.Name(), got, state)
+		}
 	}
 }

@@ -43,9 +43,7 @@ func Ask(ctx context.Context, as *actor.ActorSystem, pid *actor.PID, msg any) (a
 func send(ctx context.Context, as *actor.ActorSystem, pid *actor.PID, msg any, sender *actor.PID) {
 	envelope := &actor.MessageEnvelope{Message: msg, Sender: sender}
 	if system, ok := actors.From(as); ok {
-		if trace := system.Tracer().FromContext(ctx); trace != "" {
-			envelope.SetHeader(actors.TraceHeader, string(trace))
-		}
+		system.Tracer().FromContext(ctx).AddTo(envelope)
 	}
 	actors.SendEnvelope(actors.Default, as.Root, pid, envelope)
 }

@@ -22,7 +22,7 @@ var (
 
 	// plainFields have names, addresses and texts that the node has made itself.
 	plainFields = []string{
-		"address", "admin", "changes", "client", "cluster_id", "code", "details", "finding", "group", "kind", "method",
+		"address", "admin", "changes", "client", "cluster_id", "code", "details", "finding", "gossip_address", "group", "kind", "method",
 		"missing", "next_step", "old_group", "peer", "problems", "remote_address", "stack", "topic", "type",
 	}
 	plainTypes = []zapcore.FieldType{

@@ -127,9 +127,7 @@ func (a *activation) take() any {
 		return nil
 	}
 	envelope := &actor.MessageEnvelope{Message: content, Sender: m.sender}
-	if m.trace != "" {
-		envelope.SetHeader(actors.TraceHeader, string(m.trace))
-	}
+	m.trace.AddTo(envelope)
 	return envelope
 }
 
