@@ -10,6 +10,7 @@ import (
 	"go/parser"
 	"go/token"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -30,7 +31,7 @@ var writeReference = flag.Bool("e2e.docs", false, "write docs/reference again")
 func checkReference(t *testing.T) {
 	const command = "go test ./node/e2e -run TestDocs/reference -e2e.docs"
 	for _, name := range []string{"RIVVEN_SERVER", "RIVVEN_TOKEN_FILE", "RIVVEN_CA_FILE"} {
-		t.Setenv(name, "") // they change the defaults of flags
+		_ = os.Unsetenv(name) // they change the defaults of flags; a parallel test can't use t.Setenv
 	}
 	for name, text := range map[string]string{
 		"settings.md": settingsPage(t),
