@@ -1,42 +1,11 @@
 package durable
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/robfig/cron/v3"
 )
 
-const (
-	maxReminderName = 256
-	maxCronBytes    = 256
-)
-
-// nextCron returns the first time of a cron expression after a time.
-func nextCron(expression string, after time.Time) (time.Time, error) {
-	if len(expression) > maxCronBytes {
-		return time.Time{}, fmt.Errorf("the cron expression has %d bytes, allowed are %d", len(expression), maxCronBytes)
-	}
-	// The library would use the node's own zone, and panics on a zone without fields.
-	full := strings.Join(strings.Fields(expression), " ") + " "
-	if !strings.HasPrefix(full, "TZ=") && !strings.HasPrefix(full, "CRON_TZ=") {
-		full = "CRON_TZ=UTC " + full
-	}
-	schedule, err := cron.ParseStandard(full)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("%q is no cron expression: %w", expression, err)
-	}
-	if spec, ok := schedule.(*cron.SpecSchedule); !ok || spec.Location.String() == "Local" {
-		return time.Time{}, fmt.Errorf("the cron expression %q has an interval or the local zone: use Every, or name the zone", expression)
-	}
-	next := schedule.Next(after)
-	if !next.After(after) {
-		return time.Time{}, fmt.Errorf("the cron expression %q has no time within five years", expression)
-	}
-	return next, nil
-}
+const maxReminderName = 256
 
 // repetition returns the reminder that follows one that is delivered, nil if it doesn't repeat.
 // Times that have passed are left out.

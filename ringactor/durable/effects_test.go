@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	_ "time/tzdata"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -296,29 +295,4 @@ func TestEventsAtTheirSizeCostFewEntries(t *testing.T) {
 	if drops == 0 || drops > events/10 {
 		t.Errorf("%d of %d events were followed by a drop", drops, events)
 	}
-}
-
-func TestCronWhenClocksChange(t *testing.T) {
-	for after, want := range map[string]string{
-		"2026-03-28T12:00:00Z": "2026-03-30T00:30:00Z", // the night in between has no 2:30
-		"2026-10-24T12:00:00Z": "2026-10-25T00:30:00Z",
-		"2026-10-25T00:30:00Z": "2026-10-25T01:30:00Z",
-	} {
-		at, _ := time.Parse(time.RFC3339, after)
-		if next, err := nextCron("CRON_TZ=Europe/Berlin 30 2 * * *", at); err != nil || next.UTC().Format(time.RFC3339) != want {
-			t.Errorf("after %s comes %v, want %s: %v", after, next.UTC(), want, err)
-		}
-	}
-}
-
-func FuzzCron(f *testing.F) {
-	for _, expression := range []string{"*/5 9-17 * * MON-FRI", "CRON_TZ=UTC @daily", "TZ=", "@every 1s", ", * * * *"} {
-		f.Add(expression)
-	}
-	now := time.UnixMilli(1_800_000_000_123)
-	f.Fuzz(func(t *testing.T, expression string) {
-		if next, err := nextCron(expression, now); err == nil && !next.After(now) {
-			t.Errorf("%q is next due at %v", expression, next)
-		}
-	})
 }

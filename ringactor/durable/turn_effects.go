@@ -81,7 +81,8 @@ func (t *Turn) Every(name string, interval time.Duration, message proto.Message)
 
 // Cron is like [Turn.Every], at the times of a cron expression with five fields, such as
 // "30 9 * * MON-FRI" or "@daily". They are in UTC, unless the expression begins with a zone, as in
-// "CRON_TZ=Europe/Berlin 30 9 * * *".
+// "CRON_TZ=Europe/Berlin 30 9 * * *". Unless the minute or the hour has a wildcard, a time that the
+// clocks skip comes right after the gap, and a time that they repeat comes only the first time.
 func (t *Turn) Cron(name, expression string, message proto.Message) {
 	at, err := nextCron(expression, t.now)
 	if err != nil {
