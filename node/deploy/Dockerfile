@@ -4,7 +4,8 @@
 #
 # For an app that calls cli.MainWith, build in the root of its module and name its main package. If
 # its go.mod replaces a module by a directory outside, run "go mod vendor" first. In the image the
-# app is called rivven-node too, so the manifests and the runbooks apply as they are.
+# app is called rivven-node too, so the manifests and the runbooks apply as they are. The build sees
+# all files that the .dockerignore of the app doesn't exclude.
 #
 #     docker build -f path/to/this/Dockerfile --build-arg PACKAGE=. -t my-app .
 #
@@ -14,7 +15,7 @@ FROM golang:1.26 AS build
 WORKDIR /src
 ARG PACKAGE=./node/rivven-node
 COPY . .
-RUN --mount=type=cache,target=/go/pkg/mod CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /out/rivven-node "$PACKAGE" && mkdir /out/data
+RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /out/rivven-node "$PACKAGE" && mkdir /out/data
 
 FROM scratch
 COPY --from=build /out/rivven-node /usr/bin/rivven-node
