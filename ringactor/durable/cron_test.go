@@ -110,14 +110,14 @@ func TestCronInAllZones(t *testing.T) {
 	changes := 0
 	for name, zone := range allZones(t) {
 		compareCron(t, name, zone, newYear.Add(-2*day), newYear.Add(2*day))
-		for at := first; at.Before(newYear) && !t.Failed(); at = at.Add(day) {
+		for at := first; at.Before(newYear); at = at.Add(day) {
 			if readingOf(at.Add(day), zone).Sub(readingOf(at, zone)) != day {
 				compareCron(t, name, zone, at.Add(-3*day), at.Add(8*day))
 				changes++
 			}
 		}
 	}
-	if changes < 400 && !t.Failed() {
+	if changes < 400 {
 		t.Errorf("the zones have only %d changes", changes)
 	}
 }
@@ -144,7 +144,7 @@ func compareCron(t *testing.T, name string, zone *time.Location, from, to time.T
 			for _, after := range []int64{times[previous].Unix(), times[(previous+i)/2].Unix(), want - 1} {
 				if got, _ := calendar.next(after); got != want {
 					in := func(at int64) time.Time { return time.Unix(at, 0).In(zone) }
-					t.Errorf("%s in %s after %v: got %v, want %v", c.expression, name, in(after), in(got), in(want))
+					t.Fatalf("%s in %s after %v: got %v, want %v", c.expression, name, in(after), in(got), in(want))
 				}
 			}
 			previous = i
