@@ -10,6 +10,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -29,10 +31,10 @@ type Config struct {
 	Gather prometheus.Gatherer   // source of /metrics; required
 	Store  raftactor.NodeStorage // of the node's Raft groups; Writer, Reader and Files are required
 
-	// History has the events that the API serves; required.
+	// History has the events that the API serves. Default: an empty one.
 	History *events.History
 
-	// KeyOwner returns the member that the hash ring assigns a key to; required.
+	// KeyOwner returns the member that the hash ring assigns a key to. Without it, that route is unavailable.
 	KeyOwner func(key string) (*membership.Member, error)
 
 	// Coordination serves transactions, leases and locks. Without it they are unavailable.
@@ -101,7 +103,7 @@ type Health struct {
 	// LostQuorum describes why the metadata group can't commit, or returns "". The server adds the description to errors of requests
 	// that the group did not answer. Optional.
 	LostQuorum func() string
-	// Local returns what only the node itself knows; required.
+	// Local returns what only the node itself knows. Optional.
 	Local func() LocalState
 }
 
@@ -131,7 +133,7 @@ func (c *Config) validate() error {
 		{c.System == nil, "System"}, {c.PIDs.Meta == nil, "PIDs.Meta"}, {c.PIDs.Swim == nil, "PIDs.Swim"}, {c.PIDs.Ring == nil, "PIDs.Ring"},
 		{c.PIDs.Remote == nil, "PIDs.Remote"},
 		{c.Self.ID == 0, "Self.ID"}, {c.Self.ClusterID == nil, "Self.ClusterID"},
-		{c.Health.Live == nil, "Health.Live"}, {c.Health.Ready == nil, "Health.Ready"}, {c.Health.Local == nil, "Health.Local"}, {c.KeyOwner == nil, "KeyOwner"}, {c.History == nil, "History"}, {c.Gather == nil, "Gather"},
+		{c.Health.Live == nil, "Health.Live"}, {c.Health.Ready == nil, "Health.Ready"}, {c.Gather == nil, "Gather"},
 		{c.Store.Writer == nil, "Store.Writer"}, {c.Store.Reader == nil, "Store.Reader"}, {c.Store.Files == nil, "Store.Files"},
 	} {
 		if f.missing {
@@ -146,5 +148,14 @@ func (c *Config) ensureDefaults() {
 	c.MaxRequests = cmp.Or(c.MaxRequests, defaultMaxRequests)
 	if c.Log == nil {
 		c.Log = zap.NewNop()
+	}
+	if c.Health.Local == nil {
+		c.Health.Local = func() LocalState { return LocalState{} }
+	}
+	if c.KeyOwner == nil {
+		c.KeyOwner = func(string) (*membership.Member, error) { return nil, errors.New("the server has no hash ring") }
+	}
+	if c.History == nil {
+		c.History = events.NewHistory(live.New(c.System), actors.NoMetrics)
 	}
 }
