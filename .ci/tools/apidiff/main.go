@@ -1,0 +1,108 @@
+// Command apidiff prints what keeps programs that were written for earlier releases of a module from
+// compiling with its present version.
+//
+//	apidiff NEW OLD...
+//
+// The arguments are directories with the module. Each line of the output begins with the last element
+// of an OLD. The rest is an incompatible change of the API, or an error in one of OLD's examples.
+//
+// The rules are those of golang.org/x/exp/apidiff. Its own command compares one package at a time, so
+// it reports a type that has moved behind an alias, and doesn't look at that type's members.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"go/types"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/tools/go/packages"
+)
+
+func main() {
+	if len(os.Args) < 3 {
+		fmt.Fprintln(os.Stderr, "usage: apidiff NEW OLD...")
+		os.Exit(2)
+	}
+	out := os.Stdout
+	os.Stdout = os.Stderr // The library prints warnings there.
+	if err := run(out, os.Args[1], os.Args[2:]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(out io.Writer, newDir string, oldDirs []string) error {
+	olds, samples := make([]*module, len(oldDirs)), make([][]example, len(oldDirs))
+	var imports []string
+	for i, dir := range oldDirs {
+		var err error
+		if olds[i], err = load(dir, nil); err != nil {
+			return err
+		}
+		if samples[i], err = examplesOf(olds[i]); err != nil {
+			return err
+		}
+		for _, e := range samples[i] {
+			imports = append(imports, e.imports()...)
+		}
+	}
+	present, err := load(newDir, imports)
+	if err != nil {
+		return err
+	}
+	findings := make([][]string, len(olds))
+	for i := range olds {
+		for _, e := range samples[i] {
+			findings[i] = append(findings[i], e.check(present)...)
+		}
+	}
+	api := flatten(present) // It renames the types, so the examples come first.
+	for i, old := range olds {
+		for _, finding := range append(findings[i], breaks(flatten(old), api)...) {
+			if _, err := fmt.Fprintln(out, filepath.Base(oldDirs[i]), finding); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// module is one version of the module.
+type module struct {
+	path, dir string
+	own       []*packages.Package
+	byPath    map[string]*types.Package // also has the other packages that were asked for
+}
+
+// load reads the compiler's export data, which is quick once the build cache has it. Other packages
+// that can't be loaded are left out.
+func load(dir string, others []string) (*module, error) {
+	slices.Sort(others)
+	config := &packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedFiles | packages.NeedTypes | packages.NeedModule}
+	loaded, err := packages.Load(config, append(slices.Compact(others), "./...")...)
+	if err != nil {
+		return nil, fmt.Errorf("load %s: %w", dir, err)
+	}
+	m := &module{byPath: map[string]*types.Package{}}
+	var faults []error
+	for _, p := range loaded {
+		if len(p.Errors) == 0 {
+			m.byPath[p.PkgPath] = p.Types
+		}
+		if p.Module == nil || !p.Module.Main {
+			continue
+		}
+		m.path, m.dir, m.own = p.Module.Path, p.Module.Dir, append(m.own, p)
+		for _, fault := range p.Errors {
+			faults = append(faults, fault)
+		}
+	}
+	if len(m.own) == 0 {
+		return nil, fmt.Errorf("%s has no packages", dir)
+	}
+	return m, errors.Join(faults...)
+}
