@@ -325,7 +325,7 @@ func (r *root) spawnHosting(ctx actor.Context) error {
 // spawnRepair starts the actor that gives partitions without a quorum new groups.
 func (r *root) spawnRepair(ctx actor.Context) error {
 	self := raftactor.Peer{NodeID: r.node.cfg.ID, Replica: actors.ReplicaID(r.identity.DirectoryID), Address: r.node.Address()}
-	return r.spawn(ctx, repair.Props(repair.Config{Self: self, Store: r.node.Store(), Meta: r.node.metadata()}), nil, repair.Name)
+	return r.spawn(ctx, repair.Props(repair.Config{Self: self, Store: r.node.Store(), Meta: r.node.metadata(), ClusterID: r.node.ClusterID}), nil, repair.Name)
 }
 
 // spawnAutopilot starts the autopilot, which keeps the number of voters at its target.

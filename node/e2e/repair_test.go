@@ -79,13 +79,7 @@ func TestRepairWithoutASurvivor(t *testing.T) {
 	}
 	c.command(first, "backup", "restore", "partial", "--config", first.config)
 	c.start(c.members...)
-	c.until("the restored cluster is repaired", patience, func(context.Context) error {
-		out, err := c.try(first, "repair", "apply", "--confirm-stopped", "--backup", "repaired", "--other-cluster")
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return nil
-	})
+	c.untilRepaired(first, "--backup", "repaired", "--other-cluster")
 	refuses("--other-cluster", "repair", "plan", "--backup", "repaired")
 	c.wait(first, 3)
 	c.has(saved, later)

@@ -3,8 +3,10 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -70,7 +72,7 @@ func (p *Plan) stage(s *dataDirectory, t Target) (*staging, *NewCluster, error) 
 	for i, f := range exports {
 		paths[i] = f.Path
 	}
-	now, err := s.planWith(t.Now, paths)
+	now, l, err := s.planWith(t.Now, paths)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,14 +95,50 @@ func (p *Plan) stage(s *dataDirectory, t Target) (*staging, *NewCluster, error) 
 	cluster.WithoutGroups = slices.Compact(slices.Sorted(slices.Values(t.WithoutGroups)))
 	cluster.Gaps = now.Selection.Gaps
 	return st, cluster, s.withSurvivors(now, paths, func(all *survivors) error {
-		for _, g := range kept {
-			if err := all.readReplica(g, func(r replica) error { return st.copyReplica(g.GroupPlan, r) }); err != nil {
-				return err
-			}
+		if err := st.copyGroups(all, kept, now.Selection.Derived); err != nil {
+			return err
+		}
+		for _, g := range st.groups {
 			cluster.Groups = append(cluster.Groups, g.Group)
 		}
-		return nil
+		if len(l.added) == 0 {
+			return nil
+		}
+		return st.write(logstore.GroupWrite{Group: actors.GroupMeta, Entries: l.added})
 	})
+}
+
+// copyGroups reads each replica once, and writes all groups that come from it.
+func (st *staging) copyGroups(all *survivors, kept []SelectedGroup, derived []DerivedGroup) error {
+	type replicaID struct {
+		node  uint64
+		group string
+	}
+	targets := map[replicaID][]DerivedGroup{}
+	for _, g := range kept {
+		targets[replicaID{g.NodeID, g.Group}] = []DerivedGroup{{Group: g.Group, LastIndex: g.LastIndex}}
+	}
+	for _, d := range derived {
+		if d.From != "" {
+			targets[replicaID{d.NodeID, d.From}] = append(targets[replicaID{d.NodeID, d.From}], d)
+			continue
+		}
+		st.groups = append(st.groups, members.InitialWrite(d.Group, []members.Peer{st.self}))
+		if err := st.write(st.groups[len(st.groups)-1]); err != nil {
+			return err
+		}
+	}
+	for _, p := range all.plans {
+		for _, g := range p.exported() {
+			if to := targets[replicaID{p.NodeID, g.Group}]; len(to) > 0 {
+				if err := all.readReplica(SelectedGroup{p.NodeID, g}, func(r replica) error { return st.copyReplica(g, r, to) }); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	slices.SortFunc(st.groups, func(a, b logstore.GroupWrite) int { return strings.Compare(a.Group, b.Group) })
+	return nil
 }
 
 // groupsToRecover returns the groups of the new cluster: all but those that are left out, which must be those with a problem.
@@ -108,7 +146,7 @@ func (p *Plan) groupsToRecover(withoutGroups []string) ([]SelectedGroup, error) 
 	var kept []SelectedGroup
 	var faults []error
 	for _, name := range withoutGroups {
-		if g, ok := p.group(name); (!ok || g.Problem == "") && !slices.Contains(p.Selection.Missing, name) && !slices.Contains(p.Selection.Unused, name) {
+		if g, ok := p.group(name); (!ok || g.Problem == "") && !slices.Contains(p.Selection.Missing, name) && !slices.Contains(p.Selection.Unused, name) && !p.Selection.derives(name) {
 			faults = append(faults, fmt.Errorf("group %q is to be left out, but the plan names no problem with it", name))
 		}
 	}
@@ -131,26 +169,55 @@ func (p *Plan) groupsToRecover(withoutGroups []string) ([]SelectedGroup, error) 
 	return kept, errors.Join(faults...)
 }
 
-// copyReplica copies a group's snapshot and the log after it. Membership changes become empty
-// entries, because the new group has its own members.
-func (st *staging) copyReplica(g GroupPlan, r replica) error {
-	if err := st.addSnapshot(r.snapshot, r.data); err != nil {
-		return err
-	}
-	if err := st.write(st.groups[len(st.groups)-1]); err != nil {
+// copyReplica copies a group's snapshot and the log after it to groups of the new cluster, for each
+// up to its last index. Membership changes become empty entries, because these have their own members.
+func (st *staging) copyReplica(g GroupPlan, r replica, to []DerivedGroup) error {
+	if err := st.copySnapshot(r, to); err != nil {
 		return err
 	}
 	for entries, err := range r.log {
 		if err != nil {
 			return err
 		}
-		kept, _ := members.WithoutChanges(entries)
-		if err := st.write(logstore.GroupWrite{Group: g.Group, Entries: kept}); err != nil {
+		entries, _ = members.WithoutChanges(entries)
+		for _, d := range to {
+			kept := slices.DeleteFunc(slices.Clone(entries), func(e *raftpb.Entry) bool { return e.GetIndex() > d.LastIndex })
+			if len(kept) == 0 {
+				continue
+			}
+			if err := st.write(logstore.GroupWrite{Group: d.Group, Entries: kept}); err != nil {
+				return err
+			}
+		}
+	}
+	for _, d := range to {
+		// The vote was cast by another replica.
+		hard := &raftpb.HardState{Term: proto.Uint64(g.Term), Vote: proto.Uint64(0), Commit: proto.Uint64(min(g.Commit, d.LastIndex))}
+		if err := st.write(logstore.GroupWrite{Group: d.Group, HardState: hard}); err != nil {
 			return err
 		}
 	}
-	// The vote was cast by another replica.
-	return st.write(logstore.GroupWrite{Group: g.Group, HardState: &raftpb.HardState{
-		Term: proto.Uint64(g.Term), Vote: proto.Uint64(0), Commit: proto.Uint64(g.Commit),
-	}})
+	return nil
+}
+
+// copySnapshot writes the data for the first group, and copies that file for the others.
+func (st *staging) copySnapshot(r replica, to []DerivedGroup) error {
+	first := *r.snapshot
+	first.Group = to[0].Group
+	for i, d := range to {
+		ref, data := *r.snapshot, io.NopCloser(r.data)
+		if ref.Group = d.Group; i > 0 && ref.Size > 0 {
+			var err error
+			if data, err = st.files.Open(first); err != nil {
+				return err
+			}
+		}
+		if err := errors.Join(st.addSnapshot(&ref, data), data.Close()); err != nil {
+			return err
+		}
+		if err := st.write(st.groups[len(st.groups)-1]); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -26,24 +26,24 @@ type Gaps struct {
 	Unchecked string `json:"unchecked,omitempty"`
 }
 
-// partitionGroups returns the groups of all partitions of kinds in a replica of the metadata.
-func partitionGroups(ref *logstore.SnapshotRef, data io.Reader, log iter.Seq2[[]*raftpb.Entry, error]) ([]string, error) {
+// readMetadata returns the state of a replica of the metadata.
+func readMetadata(ref *logstore.SnapshotRef, data io.Reader, log iter.Seq2[[]*raftpb.Entry, error]) (metadata.State, error) {
 	machine := &metadata.Machine{}
 	if err := applier.Replay(machine, ref, data, log); err != nil {
-		return nil, fmt.Errorf("read the metadata: %w", err)
+		return metadata.State{}, fmt.Errorf("read the metadata: %w", err)
 	}
-	var groups []string
-	state := machine.State()
-	for p := range state.KindPartitions() {
-		groups = append(groups, state.Kind(p.GetKind()).Group(p).Name())
-	}
-	return groups, nil
+	return machine.State(), nil
 }
 
 // notePartitions reads the snapshot of the metadata, for gaps.
 func (r *Reader) notePartitions(head *GroupHeader, data io.Reader) {
-	if head.Group == actors.GroupMeta {
-		r.partitions, r.metadataErr = partitionGroups(head.ref(), data, nil)
+	if head.Group != actors.GroupMeta {
+		return
+	}
+	state, err := readMetadata(head.ref(), data, nil)
+	r.partitions, r.metadataErr = nil, err
+	for p := range state.KindPartitions() {
+		r.partitions = append(r.partitions, state.Kind(p.GetKind()).Group(p).Name())
 	}
 }
 

@@ -88,21 +88,34 @@ func MakePlanWith(dir string, nodeID uint64, now time.Time, exports []string) (p
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	return s.planWith(now, exports)
+	plan, _, err = s.planWith(now, exports)
+	return plan, err
 }
 
-func (s *dataDirectory) planWith(now time.Time, exports []string) (*Plan, error) {
+func (s *dataDirectory) planWith(now time.Time, exports []string) (*Plan, *layout, error) {
 	p, err := s.plan(now)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if err := s.withSurvivors(p, exports, func(all *survivors) error {
-		p.Selection = all.selectGroups()
+	var l *layout
+	var plans []*Plan
+	err = s.withSurvivors(p, exports, func(all *survivors) error {
+		p.Selection, l = all.selectGroups()
+		plans = all.plans
 		return nil
-	}); err != nil {
-		return nil, err
+	})
+	// An export can only be read in order, and the metadata may come after the partitions.
+	if err == nil && len(l.candidates(plans)) > 0 {
+		err = s.withSurvivors(p, exports, l.examine)
 	}
-	return p, nil
+	if err == nil {
+		err = l.choose()
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	p.Selection.fill(l)
+	return p, l, nil
 }
 
 // dataDirectory is the open data directory of a stopped node.
@@ -238,6 +251,7 @@ func (p *Plan) CheckMostComplete(other *Plan) error {
 		mine, ok := p.group(o.Group)
 		switch {
 		case p.Selection.ignores(o.Group):
+		case !ok && p.Selection.hasExportOf(other.NodeID):
 		case !ok || mine.Problem != "":
 			faults = append(faults, fmt.Errorf("%w: node %d has group %q, node %d has not", ErrBehind, other.NodeID, o.Group, p.NodeID))
 		case o.hasMoreThan(mine.GroupPlan):

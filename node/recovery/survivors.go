@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -29,6 +30,11 @@ type Selection struct {
 	// Unused are partitions that a node stores and that the metadata don't name: their kind was
 	// deleted, a repair replaced them, or they are newer than all surviving metadata.
 	Unused []string `json:"unused,omitempty"`
+	// Derived are the partitions that come from other replicas than those in Groups.
+	Derived []DerivedGroup `json:"derived,omitempty"`
+	// Incomplete are those of the missing partitions whose surviving replicas lack keys, because they
+	// have missed the end of their split.
+	Incomplete []string `json:"incomplete,omitempty"`
 	// Gaps has the partitions of which no surviving node has a usable replica.
 	Gaps
 }
@@ -36,7 +42,13 @@ type Selection struct {
 // ignores reports whether a group is a partition that the metadata don't name.
 func (s *Selection) ignores(group string) bool {
 	return s != nil && s.Unchecked == "" && isPartition(group) && !slices.Contains(s.Missing, group) &&
+		!s.derives(group) && !s.derivesFrom(group) &&
 		!slices.ContainsFunc(s.Groups, func(g SelectedGroup) bool { return g.Group == group })
+}
+
+// hasExportOf reports whether the selection was made with the export of a node.
+func (s *Selection) hasExportOf(node uint64) bool {
+	return s != nil && slices.ContainsFunc(s.Exports, func(f ExportFile) bool { return f.NodeID == node })
 }
 
 // ExportFile identifies a file that [Export] wrote.
@@ -59,14 +71,10 @@ type replica struct {
 	log      iter.Seq2[[]*raftpb.Entry, error]
 }
 
-func (s *dataDirectory) readReplica(g GroupPlan, use func(replica) error) error {
-	base, problem := s.baseSnapshot(g.Group, s.store.State(g.Group))
-	if problem != "" {
-		return fmt.Errorf("%w: group %q: %s", ErrUnusable, g.Group, problem)
-	}
-	r := replica{snapshot: base, data: strings.NewReader("")}
-	r.log = func(yield func([]*raftpb.Entry, error) bool) {
-		for next := base.Index + 1; next <= g.LastIndex; {
+// logAfter iterates over the log of a replica after an index.
+func (s *dataDirectory) logAfter(g GroupPlan, index uint64) iter.Seq2[[]*raftpb.Entry, error] {
+	return func(yield func([]*raftpb.Entry, error) bool) {
+		for next := index + 1; next <= g.LastIndex; {
 			entries, err := s.store.Entries(g.Group, next, g.LastIndex+1, copyBatchBytes)
 			if !yield(entries, err) || err != nil {
 				return
@@ -74,6 +82,14 @@ func (s *dataDirectory) readReplica(g GroupPlan, use func(replica) error) error 
 			next += uint64(len(entries))
 		}
 	}
+}
+
+func (s *dataDirectory) readReplica(g GroupPlan, use func(replica) error) error {
+	base, problem := s.baseSnapshot(g.Group, s.store.State(g.Group))
+	if problem != "" {
+		return fmt.Errorf("%w: group %q: %s", ErrUnusable, g.Group, problem)
+	}
+	r := replica{snapshot: base, data: strings.NewReader(""), log: s.logAfter(g, base.Index)}
 	if base.Size == 0 {
 		return use(r)
 	}
@@ -144,55 +160,78 @@ func (s *survivors) readReplica(g SelectedGroup, use func(replica) error) error 
 	return s.own.readReplica(g.GroupPlan, use)
 }
 
-// selectGroups chooses the best replicas, and compares them with the best replica of the metadata.
-func (s *survivors) selectGroups() *Selection {
-	best := map[string]SelectedGroup{}
+// readHead is readReplica for a reader that needs none of the records of a checkpoint.
+func (s *survivors) readHead(g SelectedGroup, use func(replica) error) error {
+	if s.exports[g.NodeID] != nil {
+		return s.readReplica(g, use)
+	}
+	stored := s.own.store.State(g.Group).Snapshot
+	if !stored.IsCheckpoint() {
+		return s.readReplica(g, use)
+	}
+	ref, data, err := checkpoint.OpenHead(s.own.files, stored)
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(replica{snapshot: ref, data: data, log: s.own.logAfter(g.GroupPlan, ref.Index)}), data.Close())
+}
+
+// selectGroups chooses the best replicas, and reads the best replica of the metadata.
+func (s *survivors) selectGroups() (*Selection, *layout) {
+	l := &layout{best: map[string]SelectedGroup{}, sources: map[string][]*source{}, chosen: map[keyspace.Wanted]*source{}}
 	for _, p := range s.plans {
 		for _, g := range p.Groups {
-			if have, ok := best[g.Group]; !ok || g.hasMoreThan(have.GroupPlan) {
-				best[g.Group] = SelectedGroup{p.NodeID, g}
+			if have, ok := l.best[g.Group]; !ok || g.hasMoreThan(have.GroupPlan) {
+				l.best[g.Group] = SelectedGroup{p.NodeID, g}
 			}
 		}
 	}
 	out := &Selection{Exports: s.files, Groups: []SelectedGroup{}}
-	partitions, err := s.partitions(best)
-	if err != nil {
+	if err := s.readMetadata(l); err != nil {
 		out.Unchecked = err.Error()
 	}
-	named := make(map[string]bool, len(partitions))
-	for _, name := range partitions {
-		named[name] = true
-		if g, ok := best[name]; !ok || g.Problem != "" {
-			out.Missing = append(out.Missing, name)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(best)) {
-		if isPartition(name) && err == nil && !named[name] {
-			out.Unused = append(out.Unused, name)
-		} else {
-			out.Groups = append(out.Groups, best[name])
-		}
-	}
-	return out
+	return out, l
 }
 
 var errNoMetadata = errors.New("no node of the plan has a usable replica of the metadata")
 
-// partitions returns the groups that the metadata name after their whole log, because the new
-// cluster commits all of it.
-func (s *survivors) partitions(best map[string]SelectedGroup) (groups []string, err error) {
-	meta, ok := best[actors.GroupMeta]
+func (s *survivors) readMetadata(l *layout) error {
+	meta, ok := l.best[actors.GroupMeta]
 	switch {
-	case !ok && !slices.ContainsFunc(slices.Collect(maps.Keys(best)), isPartition):
-		return nil, nil // a node that runs only the group of an app
+	case !ok && !slices.ContainsFunc(slices.Collect(maps.Keys(l.best)), isPartition):
+		return nil // a node that runs only the group of an app
 	case !ok || meta.Problem != "":
-		return nil, errNoMetadata
+		return errNoMetadata
 	}
-	err = s.readReplica(meta, func(r replica) (err error) {
-		groups, err = partitionGroups(r.snapshot, r.data, r.log)
+	l.meta = meta.GroupPlan
+	return s.readReplica(meta, func(r replica) (err error) {
+		l.state, err = readMetadata(r.snapshot, r.data, r.log)
 		return err
 	})
-	return groups, err
+}
+
+// fill compares the replicas with the partitions of the new cluster.
+func (s *Selection) fill(l *layout) {
+	own := map[string]bool{}
+	for p := range l.state.KindPartitions() {
+		own[l.state.Kind(p.GetKind()).Group(p).Name()] = l.place(p, s)
+	}
+	for _, name := range slices.Sorted(maps.Keys(l.best)) {
+		switch kept, named := own[name]; {
+		case kept || !isPartition(name) || s.Unchecked != "":
+			s.Groups = append(s.Groups, l.best[name])
+		case !named && !s.derivesFrom(name):
+			s.Unused = append(s.Unused, name)
+		}
+	}
+}
+
+func (s *Selection) derivesFrom(group string) bool {
+	return slices.ContainsFunc(s.Derived, func(d DerivedGroup) bool { return d.From == group })
+}
+
+func (s *Selection) derives(group string) bool {
+	return s != nil && slices.ContainsFunc(s.Derived, func(d DerivedGroup) bool { return d.Group == group })
 }
 
 func isPartition(group string) bool {

@@ -2,6 +2,7 @@ package durable
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -82,6 +83,16 @@ func (b *batch) addFill(m *effects.Fill) *partition.Failed {
 	b.entry.Clock, b.entry.TimeMs = clock.GetClock(), max(b.entry.TimeMs, clock.GetTimeMs())
 	share := proto.CloneOf(b.share())
 	share.Position++
+	if slices.ContainsFunc(parts, endsCopy) {
+		share.Modulus = b.around.cluster.Directory().Kind(b.around.group.Kind).FirstModulus(share.Partition)
+	}
 	b.setShare(share)
 	return nil
+}
+
+// endsCopy reports whether a part has the end of the parent's history, which a parent sends only
+// after all of the child's records. The child notes that in its share, so that a repair can tell it
+// from one that lacks keys.
+func endsCopy(part *Entry) bool {
+	return slices.ContainsFunc(part.GetEffects(), func(c *effects.Change) bool { return c.GetInherit() != nil })
 }

@@ -62,7 +62,7 @@ func courseOf(share *effects.Share, g partition.Group, origin uint64, directory 
 	adopt := course{next: &effects.Share{Modulus: modulus, Partition: g.Partition, Origin: origin, Sweeps: true}}
 	switch {
 	case share.GetFilledBy() != 0:
-		adopt.next.Sweeps = share.GetSweeps()
+		adopt.next.Sweeps = share.GetSweeps() || !own // a repair may have used it for a later child
 		return adopt
 	case share.GetModulus() < modulus, share != nil && share.GetPartition() != g.Partition:
 		return adopt

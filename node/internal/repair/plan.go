@@ -26,15 +26,18 @@ type Plan struct {
 	// SetAside are the copies of groups that earlier repairs have replaced.
 	SetAside []Holder
 
-	survey  *survey
-	groupID uint64 // of the new groups; 0 without MakePlan.Reserve
+	survey *survey
+	// copies are those of each partition, also the ones that are set aside.
+	copies map[*metadata.KindPartition][]Holder
+	// examined has the copies whose nodes were asked for their keys, with nil if no answer came.
+	examined map[*Copy]*Examined
+	groupID  uint64 // of the new groups; 0 without MakePlan.Reserve
 }
 
 // Lost is a partition without a quorum.
 type Lost struct {
 	Partition *metadata.KindPartition
-	// Best has the most complete copy that can be read. If there is none, it is a node that can
-	// have an empty replica.
+	// Best has the most complete copy of its group that can be read, if there is any.
 	Best Holder
 }
 
@@ -43,11 +46,6 @@ type Holder struct {
 	Node    uint64
 	Replica uint64
 	Copy    *Copy
-}
-
-// NewGroup returns the name of the group that the plan gives a partition.
-func (p *Plan) NewGroup(of *metadata.KindPartition) string {
-	return partition.Group{Kind: of.GetKind(), KindID: p.groupID, Partition: of.GetPartition()}.Name()
 }
 
 // PartitionOf returns the partition that has or had a group, or nil.
@@ -76,7 +74,7 @@ func (p *Plan) Unused(group string, node uint64) (Holder, error) {
 
 // newPlan is a pure function. lost are the nodes that may be silent.
 func newPlan(state metadata.State, s *survey, lost []uint64) *Plan {
-	p := &Plan{State: state, survey: s}
+	p := &Plan{State: state, survey: s, copies: map[*metadata.KindPartition][]Holder{}, examined: map[*Copy]*Examined{}}
 	if missing := slices.DeleteFunc(slices.Sorted(slices.Values(s.silent)), func(id uint64) bool { return slices.Contains(lost, id) }); len(missing) > 0 {
 		ids := strings.ReplaceAll(strings.Trim(fmt.Sprint(missing), "[]"), " ", ",")
 		p.Err = fmt.Errorf("%w: no answer from node %s, which may have newer data: start or upgrade it, or if its data is gone, name it with --lost", ErrRefused, ids)
@@ -84,7 +82,11 @@ func newPlan(state metadata.State, s *survey, lost []uint64) *Plan {
 	}
 	for _, group := range slices.Sorted(maps.Keys(s.holders)) {
 		slices.SortFunc(s.holders[group], mostCompleteFirst)
-		if of := p.PartitionOf(group); of != nil && state.Kind(of.Kind).Group(of).Name() != group {
+		of := p.PartitionOf(group)
+		if of == nil {
+			continue
+		}
+		if p.copies[of] = append(p.copies[of], s.holders[group]...); state.Kind(of.Kind).Group(of).Name() != group {
 			p.SetAside = append(p.SetAside, s.holders[group]...)
 		}
 	}
@@ -117,7 +119,7 @@ func (p *Plan) judge(of *metadata.KindPartition, holders []Holder) {
 	case best >= 0:
 		p.Lost = append(p.Lost, Lost{Partition: of, Best: holders[best]})
 	default:
-		p.Lost = append(p.Lost, Lost{Partition: of, Best: p.hostOf(of)})
+		p.Lost = append(p.Lost, Lost{Partition: of})
 	}
 }
 

@@ -7,6 +7,7 @@
 package repair
 
 import (
+	keyspace "github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -71,9 +72,11 @@ func (x *ListCopies) GetAfter() string {
 type CopyList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The replica id of the node's data directory.
-	Replica       uint64  `protobuf:"varint,1,opt,name=replica,proto3" json:"replica,omitempty"`
-	Copies        []*Copy `protobuf:"bytes,2,rep,name=copies,proto3" json:"copies,omitempty"`
-	More          bool    `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	Replica uint64  `protobuf:"varint,1,opt,name=replica,proto3" json:"replica,omitempty"`
+	Copies  []*Copy `protobuf:"bytes,2,rep,name=copies,proto3" json:"copies,omitempty"`
+	More    bool    `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// The node knows Examine and Seed.prefix. They are sent to no other node.
+	Examines      bool `protobuf:"varint,4,opt,name=examines,proto3" json:"examines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -129,6 +132,103 @@ func (x *CopyList) GetMore() bool {
 	return false
 }
 
+func (x *CopyList) GetExamines() bool {
+	if x != nil {
+		return x.Examines
+	}
+	return false
+}
+
+// Examine asks a node which keys its copy of a durable partition has. The answer is an Examined.
+type Examine struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Examine) Reset() {
+	*x = Examine{}
+	mi := &file_node_internal_repair_repair_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Examine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Examine) ProtoMessage() {}
+
+func (x *Examine) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_repair_repair_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Examine.ProtoReflect.Descriptor instead.
+func (*Examine) Descriptor() ([]byte, []int) {
+	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Examine) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type Examined struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if the copy can't be read.
+	Spans         []*keyspace.Span `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Examined) Reset() {
+	*x = Examined{}
+	mi := &file_node_internal_repair_repair_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Examined) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Examined) ProtoMessage() {}
+
+func (x *Examined) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_repair_repair_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Examined.ProtoReflect.Descriptor instead.
+func (*Examined) Descriptor() ([]byte, []int) {
+	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Examined) GetSpans() []*keyspace.Span {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
 // Copy is what one node has of a group.
 type Copy struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -152,7 +252,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_node_internal_repair_repair_proto_msgTypes[2]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -164,7 +264,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_repair_repair_proto_msgTypes[2]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -177,7 +277,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{2}
+	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Copy) GetGroup() string {
@@ -257,14 +357,16 @@ type Seed struct {
 	// The replica id that the node must have.
 	Replica uint64 `protobuf:"varint,2,opt,name=replica,proto3" json:"replica,omitempty"`
 	// The node's copy that the group begins with, which must be unchanged. Not set: an empty state.
-	From          *Copy `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	From *Copy `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	// The log of the copy may go on after the last index of from. The rest is left out.
+	Prefix        bool `protobuf:"varint,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Seed) Reset() {
 	*x = Seed{}
-	mi := &file_node_internal_repair_repair_proto_msgTypes[3]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -276,7 +378,7 @@ func (x *Seed) String() string {
 func (*Seed) ProtoMessage() {}
 
 func (x *Seed) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_repair_repair_proto_msgTypes[3]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -289,7 +391,7 @@ func (x *Seed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seed.ProtoReflect.Descriptor instead.
 func (*Seed) Descriptor() ([]byte, []int) {
-	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{3}
+	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Seed) GetGroup() string {
@@ -313,6 +415,13 @@ func (x *Seed) GetFrom() *Copy {
 	return nil
 }
 
+func (x *Seed) GetPrefix() bool {
+	if x != nil {
+		return x.Prefix
+	}
+	return false
+}
+
 // DeleteSetAside deletes a node's copies of groups that were replaced. The answer is a Done.
 type DeleteSetAside struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -322,7 +431,7 @@ type DeleteSetAside struct {
 
 func (x *DeleteSetAside) Reset() {
 	*x = DeleteSetAside{}
-	mi := &file_node_internal_repair_repair_proto_msgTypes[4]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -334,7 +443,7 @@ func (x *DeleteSetAside) String() string {
 func (*DeleteSetAside) ProtoMessage() {}
 
 func (x *DeleteSetAside) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_repair_repair_proto_msgTypes[4]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -347,7 +456,7 @@ func (x *DeleteSetAside) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSetAside.ProtoReflect.Descriptor instead.
 func (*DeleteSetAside) Descriptor() ([]byte, []int) {
-	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{4}
+	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{6}
 }
 
 type Done struct {
@@ -360,7 +469,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_node_internal_repair_repair_proto_msgTypes[5]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +481,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_repair_repair_proto_msgTypes[5]
+	mi := &file_node_internal_repair_repair_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,7 +494,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{5}
+	return file_node_internal_repair_repair_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Done) GetError() string {
@@ -399,14 +508,19 @@ var File_node_internal_repair_repair_proto protoreflect.FileDescriptor
 
 const file_node_internal_repair_repair_proto_rawDesc = "" +
 	"\n" +
-	"!node/internal/repair/repair.proto\x12\x10rivven.repair.v1\"\"\n" +
+	"!node/internal/repair/repair.proto\x12\x10rivven.repair.v1\x1a%node/internal/keyspace/keyspace.proto\"\"\n" +
 	"\n" +
 	"ListCopies\x12\x14\n" +
-	"\x05after\x18\x01 \x01(\tR\x05after\"h\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\"\x84\x01\n" +
 	"\bCopyList\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\x04R\areplica\x12.\n" +
 	"\x06copies\x18\x02 \x03(\v2\x16.rivven.repair.v1.CopyR\x06copies\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\x95\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1a\n" +
+	"\bexamines\x18\x04 \x01(\bR\bexamines\"\x1f\n" +
+	"\aExamine\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\":\n" +
+	"\bExamined\x12.\n" +
+	"\x05spans\x18\x01 \x03(\v2\x18.rivven.keyspace.v1.SpanR\x05spans\"\x95\x02\n" +
 	"\x04Copy\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1b\n" +
 	"\tlast_term\x18\x02 \x01(\x04R\blastTerm\x12\x1d\n" +
@@ -421,11 +535,12 @@ const file_node_internal_repair_repair_proto_rawDesc = "" +
 	"unreadable\x12\x16\n" +
 	"\x06voters\x18\t \x03(\x04R\x06voters\x12'\n" +
 	"\x0foutgoing_voters\x18\n" +
-	" \x03(\x04R\x0eoutgoingVoters\"b\n" +
+	" \x03(\x04R\x0eoutgoingVoters\"z\n" +
 	"\x04Seed\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12*\n" +
-	"\x04from\x18\x03 \x01(\v2\x16.rivven.repair.v1.CopyR\x04from\"\x10\n" +
+	"\x04from\x18\x03 \x01(\v2\x16.rivven.repair.v1.CopyR\x04from\x12\x16\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\x10\n" +
 	"\x0eDeleteSetAside\"\x1c\n" +
 	"\x04Done\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05errorB9Z7github.com/hupe1980/rivven-cluster/node/internal/repairb\x06proto3"
@@ -442,23 +557,27 @@ func file_node_internal_repair_repair_proto_rawDescGZIP() []byte {
 	return file_node_internal_repair_repair_proto_rawDescData
 }
 
-var file_node_internal_repair_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_node_internal_repair_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_node_internal_repair_repair_proto_goTypes = []any{
 	(*ListCopies)(nil),     // 0: rivven.repair.v1.ListCopies
 	(*CopyList)(nil),       // 1: rivven.repair.v1.CopyList
-	(*Copy)(nil),           // 2: rivven.repair.v1.Copy
-	(*Seed)(nil),           // 3: rivven.repair.v1.Seed
-	(*DeleteSetAside)(nil), // 4: rivven.repair.v1.DeleteSetAside
-	(*Done)(nil),           // 5: rivven.repair.v1.Done
+	(*Examine)(nil),        // 2: rivven.repair.v1.Examine
+	(*Examined)(nil),       // 3: rivven.repair.v1.Examined
+	(*Copy)(nil),           // 4: rivven.repair.v1.Copy
+	(*Seed)(nil),           // 5: rivven.repair.v1.Seed
+	(*DeleteSetAside)(nil), // 6: rivven.repair.v1.DeleteSetAside
+	(*Done)(nil),           // 7: rivven.repair.v1.Done
+	(*keyspace.Span)(nil),  // 8: rivven.keyspace.v1.Span
 }
 var file_node_internal_repair_repair_proto_depIdxs = []int32{
-	2, // 0: rivven.repair.v1.CopyList.copies:type_name -> rivven.repair.v1.Copy
-	2, // 1: rivven.repair.v1.Seed.from:type_name -> rivven.repair.v1.Copy
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 0: rivven.repair.v1.CopyList.copies:type_name -> rivven.repair.v1.Copy
+	8, // 1: rivven.repair.v1.Examined.spans:type_name -> rivven.keyspace.v1.Span
+	4, // 2: rivven.repair.v1.Seed.from:type_name -> rivven.repair.v1.Copy
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_repair_repair_proto_init() }
@@ -472,7 +591,7 @@ func file_node_internal_repair_repair_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_repair_repair_proto_rawDesc), len(file_node_internal_repair_repair_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

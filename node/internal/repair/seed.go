@@ -70,7 +70,7 @@ type opened struct {
 func (r *repairer) copyGroup(ctx actor.Context, m *Seed, done func(error)) {
 	child := ctx.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
 		if o, ok := ctx.Message().(*opened); ok {
-			o.base, o.data, o.err = r.openBase(m.GetFrom().GetGroup())
+			o.base, o.data, o.err = r.openBase(m.GetFrom().GetGroup(), checkpoint.OpenSnapshot)
 			ctx.Respond(o)
 			ctx.Stop(ctx.Self())
 		}
@@ -96,32 +96,57 @@ func (r *repairer) copyFrom(ctx actor.Context, m *Seed, base *logstore.SnapshotR
 	first := logstore.GroupWrite{
 		Group: sole.Group, Snapshot: sole, HardState: &raftpb.HardState{Term: &term, Vote: new(uint64(0)), Commit: new(sole.Index)},
 	}
-	if base.Size == 0 {
-		r.copyLog(ctx, m.GetFrom(), first, base.Index+1, done)
-		return
-	}
-	save := &snapshots.Save{Ref: *sole, Data: bufio.NewReader(data)}
-	actors.Ask(ctx, r.cfg.Store.Snapshots, save, seedTimeout, func(res any, err error) {
-		_ = data.Close() // it was only read
-		if saved, ok := res.(*snapshots.Saved); ok {
-			if err = saved.Err; err == nil && saved.Ref.Checksum != base.Checksum {
-				err = snapshots.ErrChecksum
-			}
+	copyLog := func(err error) {
+		if data != nil {
+			_ = data.Close() // it was only read
 		}
 		if err != nil {
 			done(err)
 			return
 		}
-		r.copyLog(ctx, m.GetFrom(), first, base.Index+1, done)
+		r.copyLog(ctx, m, first, base.Index+1, done)
+	}
+	switch {
+	case base.Index > m.GetFrom().GetLastIndex():
+		copyLog(errChanged)
+	case base.Size == 0:
+		copyLog(nil)
+	default:
+		r.save(ctx, sole, bufio.NewReader(data), copyLog)
+	}
+}
+
+// save writes the file of a snapshot, which must get the checksum of ref.
+func (r *repairer) save(ctx actor.Context, ref *logstore.SnapshotRef, data io.WriterTo, done func(error)) {
+	actors.Ask(ctx, r.cfg.Store.Snapshots, &snapshots.Save{Ref: *ref, Data: data}, seedTimeout, func(res any, err error) {
+		if saved, ok := res.(*snapshots.Saved); ok {
+			if err = saved.Err; err == nil && saved.Ref.Checksum != ref.Checksum {
+				err = snapshots.ErrChecksum
+			}
+		}
+		done(err)
 	})
+}
+
+var errChanged = errors.New("its replica has changed since the plan was made")
+
+// isUnchanged reports whether the log that a seed copies is still the one of the plan.
+func (r *repairer) isUnchanged(m *Seed) bool {
+	from := m.GetFrom()
+	if !m.GetPrefix() {
+		return sameEnd(from, r.stored(from.GetGroup()))
+	}
+	term, err := r.cfg.Store.Reader.Term(from.GetGroup(), from.GetLastIndex())
+	return err == nil && term == from.GetLastTerm()
 }
 
 // copyLog makes a write, and continues with the entries from next on. It also copies those that
 // are not known to be committed, because acknowledged ones may be among them.
-func (r *repairer) copyLog(ctx actor.Context, from *Copy, w logstore.GroupWrite, next uint64, done func(error)) {
+func (r *repairer) copyLog(ctx actor.Context, m *Seed, w logstore.GroupWrite, next uint64, done func(error)) {
+	from := m.GetFrom()
 	r.write(ctx, w, func(err error) {
-		if err == nil && !sameEnd(from, r.stored(from.GetGroup())) {
-			err = errors.New("its replica has changed since the plan was made")
+		if err == nil && !r.isUnchanged(m) {
+			err = errChanged
 		}
 		if err != nil || next > from.GetLastIndex() {
 			done(err)
@@ -133,7 +158,7 @@ func (r *repairer) copyLog(ctx actor.Context, from *Copy, w logstore.GroupWrite,
 			return
 		}
 		entries, _ = members.WithoutChanges(entries)
-		r.copyLog(ctx, from, logstore.GroupWrite{Group: w.Group, Entries: entries}, next+uint64(len(entries)), done)
+		r.copyLog(ctx, m, logstore.GroupWrite{Group: w.Group, Entries: entries}, next+uint64(len(entries)), done)
 	})
 }
 
@@ -146,8 +171,11 @@ func (r *repairer) write(ctx actor.Context, w logstore.GroupWrite, done func(err
 	})
 }
 
+// opener is checkpoint.OpenSnapshot or checkpoint.OpenHead.
+type opener func(checkpoint.Snapshots, *logstore.SnapshotRef) (*logstore.SnapshotRef, io.ReadCloser, error)
+
 // openBase opens the newest intact snapshot that the log of a group continues from.
-func (r *repairer) openBase(group string) (*logstore.SnapshotRef, io.ReadCloser, error) {
+func (r *repairer) openBase(group string, open opener) (*logstore.SnapshotRef, io.ReadCloser, error) {
 	store := r.cfg.Store
 	ref := store.Reader.State(group).Snapshot
 	switch {
@@ -156,28 +184,26 @@ func (r *repairer) openBase(group string) (*logstore.SnapshotRef, io.ReadCloser,
 	case ref.Size == 0:
 		return ref, nil, nil
 	}
-	base, data, err := checkpoint.OpenSnapshot(store.Files, ref)
+	base, data, err := open(store.Files, ref)
 	if err == nil || ref.IsCheckpoint() {
 		return base, data, err
 	}
 	if ref, err = snapshots.Earlier(store.Files, store.Reader, ref); err != nil {
 		return nil, nil, err
 	}
-	return checkpoint.OpenSnapshot(store.Files, ref)
+	return open(store.Files, ref)
 }
 
 // isReadable reads all that copyGroup would.
 func (r *repairer) isReadable(group string) bool {
-	base, data, err := r.openBase(group)
+	base, data, err := r.openBase(group, checkpoint.OpenSnapshot)
 	if err != nil || data != nil && data.Close() != nil {
 		return false
 	}
-	for next, last := base.Index+1, r.cfg.Store.Reader.State(group).LastIndex; next <= last; {
-		entries, err := r.cfg.Store.Reader.Entries(group, next, last+1, copyBytes)
+	for _, err := range r.entries(group, base.Index+1) {
 		if err != nil {
 			return false
 		}
-		next += uint64(len(entries))
 	}
 	return true
 }

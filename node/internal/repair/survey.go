@@ -25,6 +25,7 @@ const (
 type survey struct {
 	replicas map[uint64]uint64   // of the nodes that answered, by node id
 	holders  map[string][]Holder // by group
+	examines map[uint64]bool     // see CopyList
 	silent   []uint64            // the other nodes
 }
 
@@ -43,18 +44,12 @@ func (r *repairer) makePlan(ctx actor.Context, m *MakePlan, answer func(*Plan)) 
 			answer(p)
 			return
 		}
-		actors.Ask(ctx, r.cfg.Meta, consensus.NewPropose(&metadata.Noop{}), askTimeout, func(res any, err error) {
-			proposed, err := consensus.Reply[*consensus.Proposed](res, err)
-			p.groupID, p.Err = proposed.GetIndex(), err
+		r.reserve(ctx, func(id uint64, err error) {
+			p.groupID, p.Err = id, err
 			answer(p)
 		})
 	}
-	actors.Ask(ctx, r.cfg.Meta, consensus.NewQuery(&metadata.GetExport{}), askTimeout, func(res any, err error) {
-		var state metadata.State
-		export, err := consensus.Reply[*metadata.Export](res, err)
-		if err == nil {
-			state, err = metadata.StateFrom(export)
-		}
+	r.readMetadata(ctx, func(state metadata.State, err error) {
 		if i := slices.IndexFunc(m.Lost, func(id uint64) bool { return state.Node(id) == nil }); err == nil && i >= 0 {
 			err = fmt.Errorf("%w: node %d does not belong to this cluster", ErrRefused, m.Lost[i])
 		}
@@ -62,7 +57,32 @@ func (r *repairer) makePlan(ctx actor.Context, m *MakePlan, answer func(*Plan)) 
 			done(&Plan{Err: err})
 			return
 		}
-		r.surveyTwice(ctx, state, m.Lost, done)
+		r.surveyTwice(ctx, state, m.Lost, func(p *Plan) {
+			if p.Err != nil {
+				done(p)
+				return
+			}
+			r.examineCopies(ctx, p, m.Group, func() { done(p) })
+		})
+	})
+}
+
+func (r *repairer) readMetadata(ctx actor.Context, done func(metadata.State, error)) {
+	actors.Ask(ctx, r.cfg.Meta, consensus.NewQuery(&metadata.GetExport{}), askTimeout, func(res any, err error) {
+		export, err := consensus.Reply[*metadata.Export](res, err)
+		if err != nil {
+			done(metadata.State{}, err)
+			return
+		}
+		done(metadata.StateFrom(export))
+	})
+}
+
+// reserve returns an id for new groups: a log index of the metadata that nobody else gets.
+func (r *repairer) reserve(ctx actor.Context, done func(uint64, error)) {
+	actors.Ask(ctx, r.cfg.Meta, consensus.NewPropose(&metadata.Noop{}), askTimeout, func(res any, err error) {
+		proposed, err := consensus.Reply[*consensus.Proposed](res, err)
+		done(proposed.GetIndex(), err)
 	})
 }
 
@@ -83,7 +103,7 @@ func (r *repairer) surveyTwice(ctx actor.Context, state metadata.State, lost []u
 
 // survey asks nodes for all their pages.
 func (r *repairer) survey(ctx actor.Context, nodes []*metadata.Node, lost []uint64, done func(*survey)) {
-	s := &survey{replicas: map[uint64]uint64{}, holders: map[string][]Holder{}}
+	s := &survey{replicas: map[uint64]uint64{}, holders: map[string][]Holder{}, examines: map[uint64]bool{}}
 	finished := after(len(nodes), func() { done(s) })
 	var ask func(n *metadata.Node, copies []*Copy)
 	ask = func(n *metadata.Node, copies []*Copy) {
@@ -103,7 +123,7 @@ func (r *repairer) survey(ctx actor.Context, nodes []*metadata.Node, lost []uint
 				ask(n, copies)
 				return
 			default:
-				s.replicas[n.GetNodeId()] = list.GetReplica()
+				s.replicas[n.GetNodeId()], s.examines[n.GetNodeId()] = list.GetReplica(), list.GetExamines()
 				for _, c := range copies {
 					s.holders[c.GetGroup()] = append(s.holders[c.GetGroup()], Holder{Node: n.GetNodeId(), Replica: list.GetReplica(), Copy: c})
 				}
@@ -130,7 +150,7 @@ func after(n int, done func()) func() {
 
 // listCopies describes a page of this node's groups. It doesn't unquiesce them.
 func (r *repairer) listCopies(ctx actor.Context, last string, done func(*CopyList)) {
-	list := &CopyList{Replica: r.cfg.Self.Replica}
+	list := &CopyList{Replica: r.cfg.Self.Replica, Examines: true}
 	for _, group := range logstore.GroupsWithState(r.cfg.Store.Reader) {
 		if _, ok := partition.ParseGroup(group); !ok || group <= last {
 			continue

@@ -78,15 +78,15 @@ func (k Kind) Of(key string) uint32 {
 	return index
 }
 
-// firstModulus returns the modulus with which a partition begins.
-func (k Kind) firstModulus(index uint32) uint32 {
+// FirstModulus returns the modulus with which a partition begins.
+func (k Kind) FirstModulus(index uint32) uint32 {
 	initial := max(k.Partitions, 1)
 	return initial << bits.Len32(index/initial)
 }
 
 // Parent returns the partition that another one is split off from, and false for an initial one.
 func (k Kind) Parent(index uint32) (uint32, bool) {
-	return index - k.firstModulus(index)/2, index >= k.Partitions
+	return index - k.FirstModulus(index)/2, index >= k.Partitions
 }
 
 // Modulus returns that of a partition, and like Share.Modulus 0 before the first split.
@@ -94,7 +94,7 @@ func (k Kind) Modulus(index uint32) uint32 {
 	if k.added == "" {
 		return 0
 	}
-	modulus := k.firstModulus(index)
+	modulus := k.FirstModulus(index)
 	for k.Has(index + modulus) {
 		modulus *= 2
 	}

@@ -22,6 +22,9 @@ const (
 	kindSums     = 23 // the last of the effects in such a head
 )
 
+// IsHold reports whether a kind of record is that of holds.
+func IsHold(kind byte) bool { return kind == kindHold }
+
 // Counters returns what a snapshot needs beside the records, nil if the state is the zero value.
 func (s *State) Counters() *Counters {
 	if s.last == 0 && s.memory == 0 {

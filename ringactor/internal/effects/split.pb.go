@@ -26,6 +26,7 @@ const (
 type Share struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The keys are those whose hash leaves the remainder partition. 0: all that it has begun with.
+	// A child that is being filled gets its modulus as soon as it has a record of each of its keys.
 	Modulus   uint32 `protobuf:"varint,1,opt,name=modulus,proto3" json:"modulus,omitempty"`
 	Partition uint32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// As in Epoch: who has written this record.

@@ -45,7 +45,7 @@ func (b *Bank) partitionOf(states partitionStates, kind, key string) partitionID
 	p := partitionID{kind, router.PartitionOf(key, modulus)}
 	for modulus *= 2; modulus <= metadata.MaxKindPartitions; modulus *= 2 {
 		next := partitionID{kind, router.PartitionOf(key, modulus)}
-		if next != p && states[p].Share().GetModulus() < modulus && states[next].Share().GetModulus() == 0 {
+		if next != p && states[p].Share().GetModulus() < modulus && (states[next].Share().GetModulus() == 0 || states[next].Share().GetFilledBy() != 0) {
 			break
 		}
 		p = next

@@ -115,6 +115,17 @@ func unacceptedLoss(plan *recovery.Plan, withoutGroups []string) []string {
 func (a recoverCommands) planTable(b *bytes.Buffer, p *recovery.Plan, out string) {
 	a.replicaTable(b, p, p.Selection.Groups)
 	writeGaps(b, "the new cluster", p.Selection.Gaps)
+	if incomplete := p.Selection.Incomplete; len(incomplete) > 0 {
+		fmt.Fprintf(b, "missing because their replicas have only a part of their keys, which a split was copying: %s\n", groupList(incomplete))
+	}
+	for _, d := range p.Selection.Derived {
+		if d.From == "" {
+			fmt.Fprintf(b, "%s was being split off: its split begins again, and nothing is lost\n", groupList([]string{d.Group}))
+		} else {
+			fmt.Fprintf(b, "because of a split, %s comes from %s on node %d, up to index %d; later writes may be lost\n",
+				groupList([]string{d.Group}), groupList([]string{d.From}), d.NodeID, d.LastIndex)
+		}
+	}
 	if unused := p.Selection.Unused; len(unused) > 0 {
 		fmt.Fprintf(b, "left out, because the metadata don't name them: %s\n", groupList(unused))
 	}
