@@ -96,7 +96,7 @@ func splitStep(e Event) moment {
 }
 
 // aimAtSplits injects faults at the steps of splits: before the entry is appended, or a few turns
-// of its replica later.
+// of its replica later. In worlds that lose disks, some of these faults do.
 func (c *chaos) aimAtSplits(r *rand.Rand) {
 	a := &aim{chaos: c, rand: r}
 	var at Event
@@ -110,5 +110,13 @@ func (c *chaos) aimAtSplits(r *rand.Rand) {
 		}
 		turns--
 		return turns < 0
-	}}, a.strike)
+	}}, func(e Event) {
+		if c.world.scenario.Chaos.Lose == 0 || r.IntN(4) > 0 {
+			a.strike(e)
+			return
+		}
+		f := Fault{At: c.world.Now(), Kind: "lose", Node: e.Node, Other: c.world.anyNode(r).ID(), During: Mixed.Down.Draw(r), Event: c.world.Steps()}
+		a.wanted, c.injected = "", append(c.injected, f)
+		c.inject(f)
+	})
 }

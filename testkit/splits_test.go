@@ -9,7 +9,7 @@ import (
 )
 
 // TestSplits is TestDurable or TestBank while partitions split all the time. Faults are aimed at
-// each step of a split.
+// each step of a split. Some worlds are those of TestDisasters.
 func TestSplits(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) }
 
 func varySplits(r *rand.Rand, s *testkit.Scenario) {
@@ -23,4 +23,12 @@ func varySplits(r *rand.Rand, s *testkit.Scenario) {
 	}
 	s.Chaos.Split = s.For / time.Duration(4+r.IntN(20))
 	s.Chaos.Link = time.Duration(r.IntN(3)) * s.For / 2
+	if r.IntN(4) == 0 {
+		testkit.VaryDisaster(r, s)
+	}
+}
+
+// TestDisasters loses most disks at some step of a split, and repairs, recovers or restores the cluster.
+func TestDisasters(t *testing.T) {
+	testkit.Run(t, testkit.Scenario{Vary: testkit.VaryDisaster, Parallel: true})
 }
