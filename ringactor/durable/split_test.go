@@ -185,6 +185,7 @@ func TestCourseFollowsTheMetadataWhereTheyCantBeBehind(t *testing.T) {
 		},
 		{"a new child", 1, nil, during, course{filling: true}},
 		{"a child gets its keys", 1, &effects.Share{Partition: 1, Origin: own, FilledBy: 5}, after, course{next: half(1, own)}},
+		{"a child that a repair has copied", 1, &effects.Share{Modulus: 2, Partition: 1, Origin: other, FilledBy: 5}, after, course{next: sweeping(2, 1)}},
 		{"a child with keys, and this node is behind", 1, half(1, own), during, course{}},
 		{"a child with keys in a backup whose metadata are older", 1, half(1, other), during, course{filling: true}},
 		{"a child repaired from its parent's backup", 1, unsealed, after, course{next: sweeping(2, 1)}},

@@ -54,7 +54,8 @@ func splitStep(state metadata.State, p *metadata.KindPartition, id uint64, on *m
 	k := state.Kind(p.GetKind())
 	if child := state.KindPartition(k.GetName(), k.Child(p)); child != nil {
 		parent := partition.Group{Kind: k.GetName(), KindID: id, Partition: p.GetPartition()}
-		return []proto.Message{Replace(k, p, id, on), Replace(k, child, id, on), &metadata.FinishSplit{Group: parent.Name(), ChildGroupId: id}}
+		finish := &metadata.FinishSplit{Group: parent.Name(), ChildGroupId: id, Irrevocable: child.GetStopped()}
+		return []proto.Message{Replace(k, p, id, on), Replace(k, child, id, on), finish}
 	}
 	return []proto.Message{
 		Replace(k, p, id, on),
