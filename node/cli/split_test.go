@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 )
 
@@ -26,17 +27,48 @@ func (w *splittingWriter) Write(p []byte) (int, error) {
 	return w.Builder.Write(p)
 }
 
-func TestCommandsSplitAKind(t *testing.T) {
-	shop := shoptest.Start(t)
+// commandsFor returns a function that runs a command line against a shop, and checks its output.
+func commandsFor(t *testing.T, shop *shoptest.Shop) func(line string, wantExit int, parts ...string) {
 	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
 	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
-	expect := func(line string, wantExit int, parts ...string) {
+	return func(line string, wantExit int, parts ...string) {
 		t.Helper()
 		stdout, stderr, exit := run(t, strings.Fields(line)...)
 		if out := stdout + stderr; exit != wantExit || slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(out, part) }) {
 			t.Fatalf("%s: exit code %d, want %d and %q:\n%s", line, exit, wantExit, parts, out)
 		}
 	}
+}
+
+func TestCommandsExplainAndCancelASplitWithoutRoom(t *testing.T) {
+	shop := shoptest.StartWithBudget(t, config.Budget{StateMiB: 1})
+	expect := commandsFor(t, shop)
+	shop.Do("a", "note "+strings.Repeat("x", 600<<10))
+	shop.Do("b", "note "+strings.Repeat("x", 600<<10))
+	expect("wait", 0)
+	expect("kinds split order --partition 0", 0, "1 split to go")
+	shop.Until("the split is stuck", func() bool {
+		kind, err := shop.Admin.Kind(t.Context(), "order")
+		return err == nil && kind.SplitProblem != ""
+	})
+	const why = "the split of partition 0 waits for room: node 1 is at its budget"
+	expect("kinds list", 0, why)
+	expect("status", client.CauseStateBudget.ExitCode(), why, "kinds split order --stop")
+	expect("wait --timeout 3s", 5, why)
+
+	expect("kinds split order --stop", 0)
+	expect("wait", 0)
+	if kind, err := shop.Admin.Kind(t.Context(), "order"); err != nil || kind.Partitions != 3 || kind.Splitting != 0 {
+		t.Errorf("after the stop the kind is %+v: %v", kind, err)
+	}
+	if keys, err := shop.Admin.Durable("order").Keys(t.Context(), client.ListOptions{}); err != nil || len(keys.Keys) != 2 {
+		t.Errorf("after the stop the keys are %v: %v", keys, err)
+	}
+}
+
+func TestCommandsSplitAKind(t *testing.T) {
+	shop := shoptest.Start(t)
+	expect := commandsFor(t, shop)
 	for i := range 60 {
 		shop.Do(fmt.Sprint("o", i), "note "+strings.Repeat("x", 80<<10), "later y", "line z")
 	}

@@ -106,6 +106,12 @@ func (s *Shop) Kinds(replicas uint32) []ringactor.Kind {
 // Start returns a shop whose kinds answer. It stops with the test.
 func Start(t *testing.T) *Shop {
 	t.Helper()
+	return StartWithBudget(t, config.Budget{})
+}
+
+// StartWithBudget is [Start] for a node with these budgets.
+func StartWithBudget(t *testing.T, budget config.Budget) *Shop {
+	t.Helper()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -132,6 +138,8 @@ func Start(t *testing.T) *Shop {
 		ID: 1, NodeName: "node1", Bind: "127.0.0.1:0", DataDir: filepath.Join(dir, "data"), Gossip: config.Gossip{BindPort: config.AnyPort},
 		TLS:   config.TLSFiles(write("ca.pem", ca.CertificatePEM()), write("node.pem", cert), write("node.key", key)),
 		Admin: config.Admin{Bind: "127.0.0.1:0", TokenFile: write("tokens", []byte(tokens)), AuditFile: s.AuditFile},
+
+		Budget: budget,
 	}, node.WithKinds(kinds...))
 	must(err)
 	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
