@@ -47,7 +47,7 @@ func (o *outline) Apply(e consensus.Entry) (proto.Message, error) {
 }
 
 func (o *outline) Restore(r io.Reader) error {
-	buffered, magic, version := bufio.NewReader(r), snapshotMagic, uint32(snapshotVersionShare)
+	buffered, magic, version := bufio.NewReader(r), snapshotMagic, uint32(snapshotVersionNewest)
 	if start, _ := buffered.Peek(len(headMagic)); string(start) == headMagic { // the next read repeats an error
 		magic, version = headMagic, headVersion
 	}

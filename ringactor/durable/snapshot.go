@@ -24,6 +24,7 @@ const (
 	snapshotVersionShare = 5
 	// Format 6 has streams with a modulus.
 	snapshotVersionModuli = 6
+	snapshotVersionNewest = snapshotVersionModuli
 	// maxRecord allows for a message within a Failure, with its text.
 	maxRecord = max(MaxState, MaxMessage) + 64<<10
 )
@@ -81,7 +82,7 @@ func ReadState(r io.Reader) (State, error) {
 
 // readState calls added after each record but the last.
 func readState(r io.Reader, added func(*State) error) (State, error) {
-	in, err := records.NewReader(r, snapshotMagic, snapshotVersionModuli, maxRecord)
+	in, err := records.NewReader(r, snapshotMagic, snapshotVersionNewest, maxRecord)
 	if err != nil {
 		return State{}, err
 	}
