@@ -270,6 +270,9 @@ func (b *Bank) unsettled() error {
 		return b.unsettled()
 	}
 	for _, p := range b.states.sorted() {
+		if b.states[p].Share().GetFilledBy() != 0 {
+			continue // it only has copies, and stays so if its split was cancelled
+		}
 		for range b.states[p].Effects().Outgoing(0) {
 			return fmt.Errorf("partition %v keeps messages that have arrived", p)
 		}
