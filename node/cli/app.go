@@ -73,8 +73,9 @@ type Node struct {
 	// starts, so early clients wait until App.Serve accepts them.
 	Listener net.Listener
 
-	// Log writes to the node's log, with its format and current level, and so to debug bundles.
-	// Under "dev" it also writes to the standard error.
+	// Log writes to the node's log, with its format and current level. Under "dev" it also writes to
+	// the standard error. Debug bundles get each message up to its first colon, without the values
+	// of its attributes, so put users' data into attributes.
 	Log *slog.Logger
 
 	// Metrics takes the app's own metrics, which the node serves at /metrics.

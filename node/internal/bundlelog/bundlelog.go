@@ -31,6 +31,9 @@ var (
 	}
 )
 
+// App is the name of the logger that package cli gives an app.
+const App = "app"
+
 const (
 	omitted = "(omitted)"
 	// maxBytes is the size of the lines that are kept. At least half of it is used.
@@ -101,6 +104,11 @@ func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 			if !slices.Contains(plainTypes, f.Type) && !slices.Contains(plainFields, f.Key) {
 				fields[i] = zap.String(f.Key, omitted)
 			}
+		}
+	case name == App:
+		e.Message, _, _ = strings.Cut(e.Message, ":") // what follows is usually an error, such as a panic that net/http reports
+		for i, f := range fields {
+			fields[i] = zap.String(f.Key, omitted)
 		}
 	default:
 		return nil

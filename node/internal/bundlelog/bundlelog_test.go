@@ -20,15 +20,16 @@ func TestOnlyWhatIsListedIsKept(t *testing.T) {
 	log.Named("store").Error("write refused", zap.Error(errors.New("disk full")))
 	log.Warn("actor failed", zap.String("reason", "s3cret"))
 	log.Info("the app has s3cret")
+	log.Named(App).Info("order placed: s3cret", zap.String("address", "s3cret"))
 	log.Named("orders").Info("s3cret")
 	log.Named("store").Debug("s3cret")
 	got := string(lines.Bytes())
-	for _, want := range []string{`"group":"g1","key":"(omitted)","new":"(omitted)","count":7`, `"group":"g2"`, "upgrade this node", "disk full", "actor failed"} {
+	for _, want := range []string{`"group":"g1","key":"(omitted)","new":"(omitted)","count":7`, `"group":"g2"`, "upgrade this node", "disk full", "actor failed", "order placed"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s is missing", want)
 		}
 	}
-	if strings.Contains(got, "s3cret") || logged.Len() != 7 || logged.All()[0].ContextMap()["key"] != "s3cret" {
+	if strings.Contains(got, "s3cret") || logged.Len() != 8 || logged.All()[0].ContextMap()["key"] != "s3cret" {
 		t.Errorf("the log has %v, and the bundle:\n%s", logged.All(), got)
 	}
 }

@@ -102,8 +102,8 @@ func (a program) debug() *cobra.Command {
 		Long: `Write a tar.gz with a directory for each node in --server: its configuration,
 status, members, connections, Raft groups, planned moves, metrics, goroutines,
 heap profile, recent events and log lines. It contains no keys, states, errors
-of handlers, private keys or tokens, and none of the app's own log lines. It does
-name kinds, nodes and addresses: look through it before you publish it.
+of handlers, private keys or tokens. It does name kinds, nodes and addresses, and
+has the messages that the app has logged: look through it before you publish it.
 Nodes that don't answer are listed in errors.txt.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := command.First(args)

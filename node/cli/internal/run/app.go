@@ -20,8 +20,10 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -68,7 +70,7 @@ func (a App) addFlags(c *cobra.Command) *cobra.Command {
 func (a App) startNode(ctx context.Context, cfg node.Config, log *nodeLog, traces *sdktrace.TracerProvider) (*Node, error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	n := &Node{Log: newSlog(log.Core(), "app"), Metrics: registry, Traces: noop.NewTracerProvider()}
+	n := &Node{Metrics: registry, Traces: noop.NewTracerProvider()}
 	options := append(slices.Clone(a.Options),
 		node.WithKinds(a.Kinds...), node.WithLogger(log.Logger), log.control(), node.WithMetrics(registry, registry))
 	if traces != nil {
@@ -79,6 +81,8 @@ func (a App) startNode(ctx context.Context, cfg node.Config, log *nodeLog, trace
 	if n.Node, err = node.Start(ctx, newActorSystem(log.Logger), cfg, options...); err != nil {
 		return nil, err
 	}
+	system, _ := actors.From(n.System()) // Start has installed it, with the logger that debug bundles follow
+	n.Log = newSlog(system.Log().Core(), bundlelog.App)
 	return n, nil
 }
 
