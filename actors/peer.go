@@ -19,7 +19,7 @@ type PeerInfo struct {
 	Name        string
 	ClusterID   string // empty while the node belongs to no cluster
 	DirectoryID ID
-	Generation  uint64 // rises with each start of the node: max(stored + 1, Unix ms)
+	Generation  uint64 // rises with each start of the node: max(stored + 1, Unix ms), and above those of its earlier directories
 	// PreviousGeneration is the generation of the node's previous start, as found in its data directory. 0: none, or unknown.
 	PreviousGeneration uint64
 	// Address is the address in PIDs. GossipAddress is only used to connect.
@@ -89,6 +89,10 @@ type PeerLiveness struct {
 // SetClusterID tells the actor [NameRemote] the id of this node's cluster, which its Hellos contain from then on. The actor [NameBootstrap] sends it once; another id later
 // makes the remote panic. The answer is a *ClusterIDSet. Local message.
 type SetClusterID struct{ ClusterID string }
+
+// SetGeneration tells the actors [NameRemote] and [NameRouter] that this process continues with a higher generation, before it takes part in a cluster. Peers take it
+// for a new process. Local message.
+type SetGeneration struct{ Generation uint64 }
 
 // ClusterIDSet answers SetClusterID.
 type ClusterIDSet struct{}

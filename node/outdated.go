@@ -21,7 +21,7 @@ func (r *root) onPeerRefused(event any) {
 	if !ok || !refused.ByPeer || refused.Code != transport.CodeOutdated || !r.mayStopNode(refused) {
 		return
 	}
-	if err := r.generations.Refuse(processInfo(r.identity)); err != nil {
+	if err := r.generations.Refuse(processInfo(r.storage.Store.Identity())); err != nil {
 		r.log.Warn("recording the refusal of this data directory failed", zap.Error(err))
 	}
 	r.node.fail(fmt.Errorf("node %d at %s refuses this node: %s: %s", refused.NodeID, refused.RemoteAddress, refused.Reason, adviceForOldCopy(r.node.cfg.DataDir)))

@@ -144,7 +144,11 @@ func (r *root) open(ctx actor.Context) error {
 
 // onReady starts the actors that need a cluster.
 func (r *root) onReady(ctx actor.Context, m *bootstrap.Ready) {
+	r.identity = r.storage.Store.Identity() // the join may have raised the generation
 	r.identity.ClusterID, r.observedReplicas = m.ClusterID, m.ObservedReplicas
+	if r.node.opts.components.ring {
+		ctx.Send(r.pid(actors.NameRouter), &actors.SetGeneration{Generation: r.identity.Generation})
+	}
 	r.knownMembers = m.KnownMembers
 	run := r.node.opts.components
 	for _, step := range []struct {

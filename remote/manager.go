@@ -141,6 +141,8 @@ func (m *manager) onRequest(ctx actor.Context, message any) {
 			}
 			m.toSession(ctx, p.Canonical(), &session.Liveness{Node: msg.NodeID, Alive: msg.Alive, DeadGeneration: msg.DeadGeneration})
 		}
+	case *actors.SetGeneration:
+		m.onSetGeneration(ctx, msg.Generation)
 	case *actors.SetClusterID:
 		m.onSetClusterID(ctx, msg.ClusterID)
 	case *actors.SetBlocked:
@@ -338,16 +340,28 @@ func (m *manager) onSetClusterID(ctx actor.Context, cluster string) {
 		panic(fmt.Errorf("remote: this node belongs to cluster %s and was told %s", shorten.Quote(self.ClusterID), shorten.Quote(cluster)))
 	default:
 		self.ClusterID = cluster
-		m.core.Self.Store(&self)
+		m.changeSelf(ctx, &self)
 		m.core.Log.Info("joined a cluster", zap.String("cluster_id", cluster))
-		for _, p := range m.core.Peers.All() {
-			if pid := m.sessions[p]; pid != nil {
-				ctx.Send(pid, &session.ClusterJoined{})
-			}
-		}
 	}
 	if ctx.Sender() != nil {
 		ctx.Respond(&actors.ClusterIDSet{})
+	}
+}
+
+func (m *manager) onSetGeneration(ctx actor.Context, generation uint64) {
+	if self := *m.core.Self.Load(); self.ClusterID == "" && generation > self.Generation {
+		self.Generation, self.PreviousGeneration = generation, self.Generation
+		m.changeSelf(ctx, &self)
+	}
+}
+
+// changeSelf lets all sessions say Hello again.
+func (m *manager) changeSelf(ctx actor.Context, self *actors.PeerInfo) {
+	m.core.Self.Store(self)
+	for _, p := range m.core.Peers.All() {
+		if pid := m.sessions[p]; pid != nil {
+			ctx.Send(pid, &session.SelfChanged{})
+		}
 	}
 }
 

@@ -28,7 +28,6 @@ type Node struct {
 	nodeID      int // that its certificates name; another node's for a clone
 	certificate int // counts its certificates
 	running     *node.Node
-	generation  int64
 	snapshots   int // files that were written
 	leaving     bool
 	downSince   time.Duration
@@ -93,7 +92,6 @@ func (w *World) nodeAt(address string) *Node {
 
 func (n *Node) start() {
 	w := n.world
-	n.generation = max(n.generation+1, world.Epoch.Add(w.Now()).UnixMilli())
 	system := n.host.Boot(actors.WithLogger(w.log.logger(n)))
 	system.Extensions.Register(w.load.Limits)
 	life := n.host.Life()
@@ -108,8 +106,8 @@ func (n *Node) start() {
 	n.threshold = cfg.Raft.SnapshotThreshold
 	n.budgeted = cfg.Budget != config.Budget{}
 	options := []node.Option{
-		node.WithStorage(func(node.Config, actors.Env) (node.Storage, error) {
-			store, files, err := n.disk.Open(uint64(n.generation))
+		node.WithStorage(func(_ node.Config, env actors.Env) (node.Storage, error) {
+			store, files, err := n.disk.Open(max(n.disk.Generation()+1, uint64(env.Now().UnixMilli())))
 			if err != nil {
 				w.chaos.refusedDisk(n)
 			}

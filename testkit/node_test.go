@@ -15,10 +15,10 @@ func TestRestartIsAnotherLife(t *testing.T) {
 		w.start()
 		n := w.Node(1)
 		w.RunFor(time.Second)
-		system, generation, directory := n.System(), n.generation, n.disk.Identity().DirectoryID
+		system, generation, directory := n.System(), n.disk.Generation(), n.disk.Identity().DirectoryID
 		n.Restart()
-		if w.RunFor(time.Second); !n.Up() || n.System() == system || n.generation <= generation || n.disk.Identity().DirectoryID != directory {
-			t.Fatalf("up %v, generation %d after %d", n.Up(), n.generation, generation)
+		if w.RunFor(time.Second); !n.Up() || n.System() == system || n.disk.Generation() <= generation || n.disk.Identity().DirectoryID != directory {
+			t.Fatalf("up %v, generation %d after %d", n.Up(), n.disk.Generation(), generation)
 		}
 		if n.Running() == nil || n.Running().ClusterID() == "" {
 			t.Fatal("the node does not run again")

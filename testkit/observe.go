@@ -309,7 +309,7 @@ func (o *observer) onDeclaredDead(by *Node, m *membership.Member) {
 	w := o.world
 	w.Notify(Event{Kind: "declared dead", Node: int(m.GetNodeId()), From: by.ID()}) //nolint:gosec // node ids are small
 	subject := o.onlyNode(m.GetNodeId())
-	if subject == nil || !subject.Up() || uint64(subject.generation) != m.GetGeneration() || w.net.Model().Loss > maxLoss { //nolint:gosec // a time
+	if subject == nil || !subject.Up() || subject.disk.Generation() != m.GetGeneration() || w.net.Model().Loss > maxLoss {
 		return
 	}
 	o.detector.DeclaredDead(by.ID(), subject.ID(), w.Now())

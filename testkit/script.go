@@ -120,7 +120,7 @@ func (n *Node) Deliver(from *Node, name string, message proto.Message) {
 	identity := from.disk.Identity()
 	in := &actors.Inbound{Class: actors.Control, Message: message, Peer: &actors.PeerInfo{
 		NodeID: from.NodeID(), Name: fmt.Sprintf("n%d", from.ID()), ClusterID: identity.ClusterID, DirectoryID: identity.DirectoryID,
-		Generation: uint64(from.generation), Address: from.Address(), GossipAddress: from.gossipAddress(),
+		Generation: from.disk.Generation(), Address: from.Address(), GossipAddress: from.gossipAddress(),
 	}}
 	if process, there := n.System().ProcessRegistry.GetLocal(name); there {
 		process.SendUserMessage(n.System().NewLocalPID(name), in)

@@ -400,7 +400,10 @@ type JoinRefused struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Message string                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	// Set if a later attempt may succeed.
-	Temporary     bool `protobuf:"varint,2,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	Temporary bool `protobuf:"varint,2,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	// Set if an earlier data directory of the node has had a generation that is not below the candidate's.
+	// The candidate raises its own to this one, and asks again.
+	MinGeneration uint64 `protobuf:"varint,3,opt,name=min_generation,json=minGeneration,proto3" json:"min_generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +450,13 @@ func (x *JoinRefused) GetTemporary() bool {
 		return x.Temporary
 	}
 	return false
+}
+
+func (x *JoinRefused) GetMinGeneration() uint64 {
+	if x != nil {
+		return x.MinGeneration
+	}
+	return 0
 }
 
 // ConfirmMember asks whether a node is a member of the cluster. A node that was down sends it for senders that it doesn't know.
@@ -580,10 +590,11 @@ const file_node_bootstrap_bootstrap_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12H\n" +
 	"\rconfiguration\x18\x02 \x01(\v2\".rivven.bootstrap.v1.ConfigurationR\rconfiguration\x12\x18\n" +
 	"\amembers\x18\x03 \x03(\x04R\amembers\x12+\n" +
-	"\x11observed_replicas\x18\x04 \x03(\tR\x10observedReplicas\"E\n" +
+	"\x11observed_replicas\x18\x04 \x03(\tR\x10observedReplicas\"l\n" +
 	"\vJoinRefused\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1c\n" +
-	"\ttemporary\x18\x02 \x01(\bR\ttemporary\"(\n" +
+	"\ttemporary\x18\x02 \x01(\bR\ttemporary\x12%\n" +
+	"\x0emin_generation\x18\x03 \x01(\x04R\rminGeneration\"(\n" +
 	"\rConfirmMember\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\"?\n" +
 	"\x0fMemberConfirmed\x12\x16\n" +

@@ -401,6 +401,11 @@ func (m *JoinRefused) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MinGeneration != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MinGeneration))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.Temporary {
 		i--
 		if m.Temporary {
@@ -655,6 +660,9 @@ func (m *JoinRefused) SizeVT() (n int) {
 	}
 	if m.Temporary {
 		n += 2
+	}
+	if m.MinGeneration != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MinGeneration))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1652,6 +1660,25 @@ func (m *JoinRefused) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Temporary = bool(v != 0)
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MinGeneration", wireType)
+			}
+			m.MinGeneration = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MinGeneration |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -30,6 +30,7 @@ func (b *bootstrap) join(ctx actor.Context, peer *actors.PeerInfo) {
 		case *Joined:
 			b.onJoined(ctx, peer, m)
 		case *JoinRefused:
+			b.raiseGeneration(ctx, m.GetMinGeneration())
 			b.reportWaiting(ctx, []string{peer.Address + " refuses: " + m.GetMessage()})
 		default:
 			b.reportWaiting(ctx, []string{peer.Address + ": no answer to the join request"})

@@ -18,7 +18,7 @@ func (b *bootstrap) serve(ctx actor.Context, in *actors.Inbound) {
 		b.serveReport(ctx, in.Peer, m)
 	case *Join:
 		if b.requireMember(ctx) && b.requireSender(ctx, in.Peer, m.GetCandidate()) {
-			b.serveJoin(ctx, in.Peer, m)
+			b.requireNewest(ctx, in.Peer, func() { b.serveJoin(ctx, in.Peer, m) })
 		}
 	case *ConfirmMember:
 		b.memberList.serveConfirmMember(ctx, m)

@@ -204,8 +204,10 @@ func (s *bolt) beginGeneration() error {
 	if err := t.run(s.db, s.w.commit); err != nil {
 		return err
 	}
+	s.mu.Lock()
 	s.finishTransaction(t)
 	s.pending = pendingRecords{}
+	s.mu.Unlock()
 	if err := s.w.space.Reserve(s.db, s.journalPages(), false, s.keptFree(false)); err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ type boltJob struct {
 	seq        uint64
 	notify     func(Completion)
 	identity   *Identity
+	generation uint64 // to begin, if not 0
 	reply      chan error
 	direct     bool // write to the database
 	noCleaning bool // copy nothing from old segments
@@ -115,7 +116,12 @@ func (s *bolt) Submit(batch []GroupWrite, seq uint64) {
 }
 
 func (s *bolt) SetIdentity(id Identity, groups []GroupWrite) error {
-	job := boltJob{batch: groups, identity: &id, reply: make(chan error, 1)}
+	return s.await(boltJob{batch: groups, identity: &id})
+}
+
+// await hands a job to the writer, and returns its result.
+func (s *bolt) await(job boltJob) error {
+	job.reply = make(chan error, 1)
 	s.queue.mu.Lock()
 	added := s.queue.add(job)
 	s.queue.mu.Unlock()
@@ -224,6 +230,9 @@ var errIdentity = errors.New("identity refused")
 func (s *bolt) write(job *boltJob) ([]Refused, error) {
 	if s.w.failed != nil {
 		return nil, s.w.failed
+	}
+	if job.generation != 0 {
+		return nil, s.raiseGeneration(job.generation)
 	}
 	if job.identity != nil {
 		if err := s.identity.admits(*job.identity); err != nil {

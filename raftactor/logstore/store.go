@@ -16,7 +16,8 @@ import (
 type Identity struct {
 	DirectoryID actors.ID
 	NodeID      uint64
-	// Generation is a number that grows with each start of the node: max(stored + 1, start time in Unix milliseconds).
+	// Generation is a number that grows with each start of the node: max(stored + 1, start time in Unix milliseconds). A new directory raises it above that of the
+	// directory it replaces.
 	Generation uint64
 	// PreviousGeneration is the generation of the start before this one, 0 in a new directory. It is not stored. If peers have seen a higher one
 	// of the same directory, this directory is an old copy.

@@ -53,6 +53,7 @@ type memory struct {
 	// used is the last number that this process has given to a request or a stream. All partitions share it. They remember the answers by number, so none is used twice.
 	used       uint64
 	table      Metadata // nil until the first Table
+	generation uint64   // replaces Config.Incarnation if it is higher
 	graceEnded bool     // requests for unknown kinds fail at once
 	draining   bool     // see [Drain]
 }
@@ -63,6 +64,7 @@ type flush struct{ _ byte }
 type graceEnded struct{}
 
 func newRouter(cfg Config, kept *memory) *router {
+	cfg.Incarnation = max(cfg.Incarnation, kept.generation)
 	return &router{cfg: cfg, memory: kept, kinds: map[string]*kindRoute{}, groups: map[string]*partitionRoute{}, flush: &flush{}}
 }
 
@@ -91,6 +93,11 @@ func (r *router) Receive(ctx actor.Context) {
 		r.draining = true
 		r.drainer = ctx.Sender()
 		r.reportDrained(ctx)
+	case *actors.SetGeneration: // before the first table, so no server knows the old one
+		r.generation, r.cfg.Incarnation = m.Generation, m.Generation
+		if r.broker != nil {
+			ctx.Send(r.broker, m)
+		}
 	case *Table:
 		r.onTable(ctx, m.State)
 

@@ -115,6 +115,7 @@ func (d *Disk) Install(write func(dir string) error) error {
 		return err
 	}
 	c := written.Copy()
+	c.opened = c.identity.Generation
 	c.identity.Generation, c.identity.PreviousGeneration = 0, 0 // Open sets them
 	d.replace(c)
 	return written.durable.Close()

@@ -92,6 +92,18 @@ func (s *store) SetIdentity(id logstore.Identity, groups []logstore.GroupWrite) 
 	return nil
 }
 
+// RaiseGeneration is that of the real store.
+func (s *store) RaiseGeneration(generation uint64) error {
+	if s.closed || s.disk.host.Life() != s.life {
+		return logstore.ErrStopped
+	}
+	s.generation, s.found, s.disk.opened = generation, s.generation, generation
+	return nil
+}
+
+// Generation returns the generation of the last process on the disk, 0 if there was none.
+func (d *Disk) Generation() uint64 { return d.opened }
+
 func (s *store) Identity() logstore.Identity {
 	id := s.disk.durable.Identity()
 	id.Generation, id.PreviousGeneration = s.generation, s.found

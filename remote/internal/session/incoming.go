@@ -74,10 +74,21 @@ func (s *session) rejectReason(info *actors.PeerInfo) *transport.CloseError {
 		return &transport.CloseError{Code: transport.CodeShutdown, Reason: "the node is stopping"}
 	case s.connected != nil && !s.idle && s.connected.NodeID != info.NodeID && s.expectedNode() != info.NodeID:
 		return &transport.CloseError{Code: transport.CodeAddress, Reason: info.String() + " claims the address " + info.Address + ", where " + s.connected.String() + " is connected"}
-	case (s.connected != nil || s.incoming[transport.KindMain].conn != nil) && info.NodeID == s.info.NodeID && info.Generation < s.info.Generation:
+	case s.hasNewerProcess(info):
 		return &transport.CloseError{Code: transport.CodeStale, Reason: "a newer generation of " + info.String() + " is connected"}
 	}
 	return nil
+}
+
+// hasNewerProcess reports whether a later process of the peer's node is connected. The generation of
+// another data directory is higher also if its clock was ahead, so that process counts only while it
+// has a connection: an idle peer may have exited long ago.
+func (s *session) hasNewerProcess(info *actors.PeerInfo) bool {
+	open := s.connected != nil && !s.idle || s.incoming[transport.KindMain].conn != nil
+	if !open && s.connected == nil || info.NodeID != s.info.NodeID || info.Generation >= s.info.Generation {
+		return false
+	}
+	return open || info.DirectoryID == s.info.DirectoryID
 }
 
 // begin answers the Hello and starts to read.

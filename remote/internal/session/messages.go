@@ -58,8 +58,8 @@ type (
 	}
 	// RetryNow ends a backoff.
 	RetryNow struct{}
-	// ClusterJoined says that this node joined a cluster, so all connections need a new Hello.
-	ClusterJoined struct{}
+	// SelfChanged says that this node has joined a cluster or has raised its generation, so all connections need a new Hello.
+	SelfChanged struct{}
 	// BlockListGrown says that the peer may have been added to the block list.
 	BlockListGrown struct{}
 	// Drain asks for a graceful end. The session answers with DrainDone.

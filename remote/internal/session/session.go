@@ -117,8 +117,8 @@ func (s *session) Receive(ctx actor.Context) {
 		s.onLiveness(msg)
 	case *RetryNow:
 		s.main.onRetryNow()
-	case *ClusterJoined:
-		s.onClusterJoined()
+	case *SelfChanged:
+		s.onSelfChanged()
 	case *BlockListGrown:
 		s.onBlockListGrown(ctx)
 	case *Drain:
@@ -339,9 +339,9 @@ func (s *session) onLiveness(msg *Liveness) {
 	s.peer.FailRequests()
 }
 
-// onClusterJoined renews all connections after this node joined a cluster, because their Hello named none. Peers of other clusters are
+// onSelfChanged renews all connections, because their Hello is outdated. Peers of other clusters are
 // refused.
-func (s *session) onClusterJoined() {
+func (s *session) onSelfChanged() {
 	for i := range s.outgoing {
 		switch out := &s.outgoing[i]; out.phase {
 		case PhaseUp:
@@ -354,7 +354,7 @@ func (s *session) onClusterJoined() {
 	self := s.core.Self.Load()
 	for kind := range s.incoming {
 		in := &s.incoming[kind]
-		if in.conn != nil && in.info.ClusterID != "" && in.info.ClusterID != self.ClusterID {
+		if in.conn != nil && self.ClusterID != "" && in.info.ClusterID != "" && in.info.ClusterID != self.ClusterID {
 			refusal := &transport.CloseError{Code: transport.CodeCluster, Reason: fmt.Sprintf("node %d belongs to cluster %s, and node %d to %s",
 				in.info.NodeID, shorten.Quote(in.info.ClusterID), self.NodeID, shorten.Quote(self.ClusterID))}
 			s.core.ReportRefusal(in.info.NodeID, in.conn.RemoteAddr(), refusal)

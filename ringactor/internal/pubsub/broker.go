@@ -115,6 +115,8 @@ func (b *broker) Receive(ctx actor.Context) {
 		ctx.Watch(m.subscriber.pid)
 	case *Command:
 		b.onCommand(ctx, m)
+	case *actors.SetGeneration:
+		b.generation = m.Generation
 	case *renew:
 		if m == b.renewal {
 			b.followMembership(ctx)
