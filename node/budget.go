@@ -88,6 +88,9 @@ func (m *budgetMonitor) start(ctx actor.Context, n *Node, storage Storage) *raft
 		return metrics.Gauge("rivven_budget_used_bytes", "What all replicas on the node use of a budget.", "budget", name)
 	}
 	m.node, m.limits, m.store = n, limits, checkpoint.Of(storage.Files)
+	if m.store != nil {
+		m.store.SetReserve(limits.diskReserve())
+	}
 	m.budget = raftactor.NewBudget(n.cfg.ID, limits.log, limits.state, metrics)
 	m.budget.LimitMemory(limits.memory, limits.changes())
 	m.usedLog, m.usedState, m.usedMemory = gauge("log", limits.log), gauge("state", limits.state), gauge("memory", limits.memory)
@@ -118,7 +121,7 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 	}
 	m.report(&m.logs, ofLogs, "repair the node's halted replicas and failing snapshots; if it has none, raise budget.log_mib")
 
-	cramped := m.store != nil && m.store.Cramped(m.limits.diskReserve())
+	cramped := m.store != nil && m.store.Cramped()
 	m.budget.SetDiskFull(cramped)
 	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
 	switch {

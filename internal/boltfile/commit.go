@@ -60,6 +60,15 @@ func LastCommit(file io.ReaderAt, size int64) (*Commit, error) {
 // Bytes returns the size of all pages, free ones included.
 func (c *Commit) Bytes() int64 { return int64(c.hwm) * PageSize }
 
+// UsedBytes returns Bytes without the free pages.
+func (c *Commit) UsedBytes() int64 { return c.Bytes() - int64(len(c.free))*PageSize }
+
+// Uses reports whether a page has data of the commit.
+func (c *Commit) Uses(id uint64) bool {
+	_, free := slices.BinarySearch(c.free, id)
+	return id >= 2 && id < c.hwm && !free
+}
+
 // Changed calls f for each page that is free in only one of two commits.
 func (c *Commit) Changed(other *Commit, f func(id uint64)) {
 	a, b := c.free, other.free

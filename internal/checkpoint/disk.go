@@ -25,6 +25,7 @@ type Disk interface {
 // A Temp is a temporary file.
 type Temp interface {
 	io.Writer
+	io.ReaderAt
 	io.ReadSeekCloser
 }
 
@@ -38,8 +39,10 @@ type File interface {
 	// Write commits changes and a head, all or nothing. After Publish the commit is durable. After
 	// an error that wraps [ErrPostponed] nothing has changed; after any other the file must be closed.
 	Write(changes stored.Changes, head []byte) error
-	// Pin keeps the present Tree readable until release is called.
-	Pin() (release func(), err error)
+	// Pin returns the present Tree, which stays readable until release is called, also after Close. It
+	// keeps what later commits replace in a file from create. If that fails, its reads fail with
+	// [ErrUnpinned]. release counts as a method of the File.
+	Pin(create func() (Temp, error)) (tree stored.Tree, release func())
 	// Publish makes the file durable, and then the group's file in place of any other.
 	Publish() error
 	// Scrub verifies about so many further bytes of records, and reports whether it has reached the
@@ -54,10 +57,13 @@ type File interface {
 // Size has the sizes of a file in bytes.
 type Size struct {
 	File    uint64 // on the disk
+	Used    uint64 // without the free pages
 	Records uint64 // that the records need in full pages
 	Written uint64 // by the last commit
 }
 
-// ErrPostponed is wrapped by the error of a write that may succeed later: the disk is full, or the
-// file can't grow while it is pinned.
+// ErrPostponed is wrapped by the error of a write that may succeed later, because the disk is full.
 var ErrPostponed = errors.New("nothing was written")
+
+// ErrUnpinned is wrapped by the error of a read from a pinned Tree that could not be kept.
+var ErrUnpinned = errors.New("the checkpoint could not be kept while later ones were written")

@@ -3,13 +3,10 @@ package checkpoint
 import (
 	"errors"
 	"fmt"
-	"hash/crc64"
 	"io"
-	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/stored"
 )
 
 // Snapshots is the snapshot files of a node.
@@ -31,24 +28,87 @@ func OpenSnapshot(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotR
 	if s == nil {
 		return nil, nil, Missing(ref)
 	}
-	temp, err := s.disk.Temp()
+	p, err := s.pin(ref, false)
 	if err != nil {
-		return nil, nil, fmt.Errorf("write a snapshot of group %q: %w", ref.Group, err)
+		return nil, nil, err
 	}
-	exported, err := s.writeSnapshot(ref, temp)
-	if err == nil {
-		_, err = temp.Seek(0, io.SeekStart)
+	defer p.end()
+	return p.writeTemp()
+}
+
+// KeepSnapshot is OpenSnapshot for a caller that opens the snapshots of many groups, and later reads
+// one after the other. It reads a checkpoint once for the reference, and keeps it pinned. The temporary
+// file is written only when the data is first read.
+func KeepSnapshot(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotRef, io.ReadCloser, error) {
+	s := Of(files)
+	if s == nil || !ref.IsCheckpoint() {
+		return OpenSnapshot(files, ref)
 	}
+	p, err := s.pin(ref, true)
 	if err != nil {
-		return nil, nil, errors.Join(err, temp.Close())
+		return nil, nil, err
 	}
-	return exported, temp, nil
+	exported, err := p.writeSnapshot(io.Discard)
+	if err != nil {
+		p.end()
+		return nil, nil, err
+	}
+	return exported, &keptSnapshot{pin: p, ref: exported}, nil
+}
+
+// keptSnapshot has a pin until it is read, and then a file.
+type keptSnapshot struct {
+	ref  *logbase.SnapshotRef
+	pin  *pin
+	file Temp
+}
+
+func (k *keptSnapshot) open() error {
+	if k.file != nil {
+		return nil
+	}
+	written, file, err := k.pin.writeTemp()
+	if err != nil {
+		return err
+	}
+	if written.Size != k.ref.Size || written.Checksum != k.ref.Checksum {
+		return errors.Join(fmt.Errorf("the checkpoint of group %q has changed while it was kept", k.ref.Group), file.Close())
+	}
+	k.file = file
+	k.pin.end()
+	return nil
+}
+
+func (k *keptSnapshot) Read(p []byte) (int, error) {
+	if err := k.open(); err != nil {
+		return 0, err
+	}
+	return k.file.Read(p)
+}
+
+func (k *keptSnapshot) Seek(offset int64, whence int) (int64, error) {
+	if err := k.open(); err != nil {
+		return 0, err
+	}
+	return k.file.Seek(offset, whence)
+}
+
+func (k *keptSnapshot) Close() error {
+	if k.pin.end(); k.file == nil {
+		return nil
+	}
+	return k.file.Close()
 }
 
 // Verify reads all that OpenSnapshot would, and returns the reference of what it has read.
 func Verify(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotRef, error) {
 	if s := Of(files); s != nil && ref.IsCheckpoint() {
-		exported, err := s.writeSnapshot(ref, io.Discard)
+		p, err := s.pin(ref, false)
+		if err != nil {
+			return nil, err
+		}
+		defer p.end()
+		exported, err := p.writeSnapshot(io.Discard)
 		if err != nil {
 			return nil, err
 		}
@@ -64,68 +124,6 @@ func Verify(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotRef, er
 // Missing returns the error for a checkpoint that the log refers to, and that the disk lacks.
 func Missing(ref *logbase.SnapshotRef) error {
 	return &logbase.DamageError{Group: ref.Group, Index: ref.Index, Detail: "the state file is missing, or doesn't fit the log"}
-}
-
-func (s *Store) writeSnapshot(ref *logbase.SnapshotRef, to io.Writer) (*logbase.SnapshotRef, error) {
-	p, err := s.pin(ref)
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		p.group.mu.Lock()
-		defer p.group.mu.Unlock()
-		p.group.unpin(p)
-	}()
-	sum, size := crc64.New(crc64.MakeTable(crc64.ECMA)), new(byteCount)
-	to = io.MultiWriter(to, sum, size, counting{s.meter.exported})
-	if _, err = to.Write(p.Prefix); err == nil {
-		if fault := stored.Catch(func() { err = s.export.Export(p.Records, p.Head, to) }); fault != nil {
-			err = fault
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("write a snapshot of group %q: %w", ref.Group, err)
-	}
-	exported := *p.Ref
-	exported.Size, exported.Checksum = uint64(*size), sum.Sum64()
-	return &exported, nil
-}
-
-// pin is a checkpoint that can be read while later ones are written.
-type pin struct {
-	Checkpoint
-	group   *group
-	release func()
-}
-
-func (s *Store) pin(ref *logbase.SnapshotRef) (*pin, error) {
-	g, err := s.lock(ref.Group)
-	if err != nil {
-		return nil, err
-	}
-	defer g.mu.Unlock()
-	last, err := g.open()
-	if err != nil {
-		return nil, err
-	}
-	if last == nil || last.Ref.Index < ref.Index {
-		return nil, Missing(ref)
-	}
-	p := &pin{Checkpoint: *last, group: g}
-	if p.release, err = g.file.Pin(); err != nil {
-		return nil, g.damaged(err)
-	}
-	p.Records = stored.NewVersion(g.file.Tree(), g.damaged)
-	g.pins = append(g.pins, p)
-	return p, nil
-}
-
-func (g *group) unpin(p *pin) {
-	if i := slices.Index(g.pins, p); i >= 0 {
-		g.pins = slices.Delete(g.pins, i, i+1)
-		p.Records.Retire()
-		p.release()
-	}
 }
 
 type byteCount uint64

@@ -211,7 +211,7 @@ func (g *group) write(c *Commit) error {
 	}
 	switch {
 	case err == nil:
-		g.upkeep.written = true
+		g.upkeep.written, g.upkeep.changed = true, true
 		g.extendCopy(c.changes)
 	case !errors.Is(err, ErrPostponed):
 		err = g.damaged(err)

@@ -33,6 +33,7 @@ type Store struct {
 	byName map[string]*group
 	closed bool
 
+	scratch scratch
 	tending tending
 }
 
@@ -52,7 +53,7 @@ func New(disk Disk, export stored.Exporter, m actors.Metrics) *Store {
 	streamed := func(purpose string) actors.Counter {
 		return m.Counter("rivven_state_streamed_bytes_total", "Bytes of whole states that were read or written.", "purpose", purpose)
 	}
-	return &Store{disk: disk, export: export, byName: map[string]*group{}, meter: meters{
+	s := &Store{disk: disk, export: export, byName: map[string]*group{}, meter: meters{
 		checkpoints: m.Counter("rivven_state_checkpoints_total", "Checkpoints that were written to state files."),
 		compactions: m.Counter("rivven_state_compactions_total", "State files that were replaced with a smaller copy."),
 		damaged:     m.Counter("rivven_state_damaged_total", "State files in which damage was found."),
@@ -62,6 +63,10 @@ func New(disk Disk, export stored.Exporter, m actors.Metrics) *Store {
 		compacted:   streamed("compaction"),
 		scrubbed:    streamed("scrub"),
 	}}
+	s.scratch.disk = disk
+	s.scratch.size = m.Gauge("rivven_state_temporary_bytes", "Size of temporary files: snapshots, smaller copies of state files, and pages that a backup still needs.")
+	s.scratch.refused = m.Counter("rivven_state_temporary_refused_total", "Temporary files that were given up because they would have taken the disk's reserve.")
+	return s
 }
 
 // A Holder is the snapshot files of a node that has a store beside them.
@@ -144,16 +149,6 @@ func (s *Store) Close() (err error) {
 	}
 	return err
 }
-
-// Cramped reports whether the disk has too little room for states to grow. It must keep room for a
-// copy of the largest state, which both a smaller file and a snapshot need, and for reserve bytes.
-func (s *Store) Cramped(reserve uint64) bool {
-	largest := s.largest.Load()
-	free, known := s.disk.Free()
-	return known && free < roomForCopy(largest)+reserve
-}
-
-func roomForCopy(records uint64) uint64 { return records + records/2 }
 
 // group is the file of one group, and who uses it.
 type group struct {
@@ -253,4 +248,11 @@ func (g *group) close() (err error) {
 	return err
 }
 
-func (g *group) discard() error { return errors.Join(g.close(), g.store.disk.Remove(g.name)) }
+// discard deletes the file. What a backup keeps of it stays readable, unless it is damaged.
+func (g *group) discard() error {
+	g.pins = slices.DeleteFunc(g.pins, func(p *pin) bool {
+		p.detached.Store(p.kept && g.err() == nil)
+		return p.detached.Load()
+	})
+	return errors.Join(g.close(), g.store.disk.Remove(g.name))
+}

@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,6 +17,9 @@ const (
 	// bbolt fills its pages by a half to three quarters.
 	wasteFactor = 2.25
 	wasteBytes  = 256 << 10
+	// Long keys and some sizes of values fill pages far less. A file whose last copy needed more than
+	// wasteFactor is copied again only when it has regainFactor times that.
+	regainFactor = 1.25
 	// busyFor is for how long after a checkpoint the free pages for the next one are no waste.
 	busyFor = 30 * time.Second
 	// copyPause is the time between two parts of a copy, and copyRetry that after a failure.
@@ -33,8 +37,10 @@ const (
 type tending struct {
 	lookAt    time.Duration
 	copying   *group
+	copyAt    time.Duration // of its next part
 	scrubbing *group
 	low       *lowered.Limits
+	scrubAt   time.Duration // of its next part
 }
 
 // upkeep is what is done for an open file in the background.
@@ -44,8 +50,12 @@ type upkeep struct {
 	copyAt    time.Duration // the earliest time of the next copy
 	scrubAt   time.Duration // 0 before the first look
 
+	changed bool    // by a checkpoint since the last copy began
+	needs   float64 // the bytes that the last copy used for each byte of its records; 0 before the first
+
 	copy     File   // nil unless a copy is being made
 	copiedTo string // it has the records below this key
+	copied   uint64 // the size with which it is counted as a temporary file
 }
 
 // LowerLimits must be called by the goroutine that calls [Store.Tend].
@@ -59,24 +69,42 @@ func (s *Store) Tend(now time.Duration) time.Duration {
 		t.lookAt = now + tendInterval
 		s.look(now)
 	}
-	switch {
-	case t.copying != nil:
-		if t.copying.step(now, (*group).copyPart) {
-			t.copying, t.lookAt = nil, now
+	if t.copying != nil && now >= t.copyAt {
+		if t.copyAt = now + copyPause; t.copying.step(now, (*group).copyPart) {
+			t.copying, t.lookAt = nil, now+copyPause
 		}
-		return copyPause
-	case t.scrubbing != nil:
-		if t.scrubbing.step(now, (*group).scrubPart) {
-			t.scrubbing, t.lookAt = nil, now
-		}
-		return scrubPause
 	}
-	return t.lookAt - now
+	if t.scrubbing != nil && now >= t.scrubAt {
+		if t.scrubAt = now + scrubPause; t.scrubbing.step(now, (*group).scrubPart) {
+			t.scrubbing, t.lookAt = nil, min(t.lookAt, t.scrubAt)
+		}
+	}
+	next := t.lookAt
+	if t.copying != nil {
+		next = min(next, t.copyAt)
+	}
+	if t.scrubbing != nil {
+		next = min(next, t.scrubAt)
+	}
+	return next - now
+}
+
+// earliest finds the group whose work has been due for the longest time, so that each gets its turn.
+type earliest struct {
+	group *group
+	due   time.Duration
+}
+
+func (e *earliest) offer(g *group, due time.Duration) {
+	if e.group == nil || due < e.due {
+		e.group, e.due = g, due
+	}
 }
 
 // look measures all files, and chooses the next one to copy and the next one to scrub.
 func (s *Store) look(now time.Duration) {
 	var total, largest uint64
+	var toCopy, toScrub earliest
 	t := &s.tending
 	for _, g := range s.all() {
 		g.step(now, func(g *group, _ time.Duration) bool {
@@ -88,22 +116,27 @@ func (s *Store) look(now time.Duration) {
 			if u.scrubAt == 0 {
 				u.scrubAt = now + t.low.Duration(lowered.ScrubInterval, firstScrub)
 			}
-			if t.copying == nil && now >= u.copyAt && isWasteful(size, now < u.busyUntil) {
-				t.copying = g
+			if now >= u.copyAt && len(g.pins) == 0 && (u.copy != nil || u.isWasteful(size, now)) {
+				toCopy.offer(g, u.copyAt)
 			}
-			if t.scrubbing == nil && now >= u.scrubAt {
-				t.scrubbing = g
+			if now >= u.scrubAt {
+				toScrub.offer(g, u.scrubAt)
 			}
 			return true
 		})
 	}
+	t.copying, t.scrubbing = cmp.Or(t.copying, toCopy.group), cmp.Or(t.scrubbing, toScrub.group)
 	s.largest.Store(largest)
 	s.meter.fileBytes.Set(float64(total))
 }
 
-func isWasteful(size Size, busy bool) bool {
-	allowed := uint64(wasteFactor*float64(size.Records)) + wasteBytes
-	if busy {
+// isWasteful reports whether a copy of the file would be much smaller.
+func (u *upkeep) isWasteful(size Size, now time.Duration) bool {
+	if u.needs != 0 && !u.changed {
+		return false
+	}
+	allowed := uint64(max(wasteFactor, regainFactor*u.needs)*float64(size.Records)) + wasteBytes
+	if now < u.busyUntil {
 		allowed += 2 * min(size.Written, size.Records)
 	}
 	return size.File > allowed
@@ -147,7 +180,7 @@ func (g *group) copyPart(now time.Duration) (done bool) {
 		if err != nil {
 			return true
 		}
-		u.copy, u.copiedTo = file, ""
+		u.copy, u.copiedTo, u.changed = file, "", false
 	}
 	var next part
 	from, complete := u.copiedTo, true
@@ -162,15 +195,26 @@ func (g *group) copyPart(now time.Duration) (done bool) {
 		return true
 	}
 	g.store.meter.compacted.Add(uint64(next.bytes))
-	switch {
-	case next.bytes > 0 && next.writeTo(u.copy) != nil:
+	if next.bytes > 0 && next.writeTo(u.copy) != nil {
 		g.abandonCopy()
-	case !complete || len(g.pins) > 0 || g.unsettled:
+		return true
+	}
+	g.countCopy(u.copy.Size().File)
+	switch {
+	case !complete:
 		return false
+	case len(g.pins) > 0 || g.unsettled: // other files have their turn meanwhile
+		u.copyAt = now + copyPause
 	default:
 		g.switchToCopy(now)
 	}
 	return true
+}
+
+// countCopy counts the copy as a temporary file of a size.
+func (g *group) countCopy(bytes uint64) {
+	g.store.scratch.add(int64(bytes) - int64(g.upkeep.copied))
+	g.upkeep.copied = bytes
 }
 
 // extendCopy makes the changes of a checkpoint in the part that is copied already.
@@ -208,12 +252,16 @@ func (g *group) switchToCopy(now time.Duration) {
 	g.last.Records.Replace(u.copy.Tree())
 	_ = g.file.Close() // the next start removes it otherwise
 	g.file, u.copy, u.copyAt = u.copy, nil, now
+	g.countCopy(0)
+	size := g.file.Size()
+	u.needs = max(float64(size.Used-min(size.Used, wasteBytes))/float64(max(size.Records, 1)), 1)
 	g.store.meter.compactions.Add(1)
 }
 
 func (g *group) abandonCopy() {
 	if u := &g.upkeep; u.copy != nil {
 		_ = u.copy.Close() // the next start removes it otherwise
-		u.copy = nil
+		u.copy, u.changed = nil, true
+		g.countCopy(0)
 	}
 }

@@ -93,8 +93,11 @@ type stateFile struct {
 func (f *stateFile) Tree() stored.Tree     { return stateTree{f, f.last.records} }
 func (f *stateFile) Head() []byte          { return f.last.head }
 func (f *stateFile) Size() checkpoint.Size { return f.last.size }
-func (f *stateFile) Pin() (func(), error)  { return func() {}, nil }
 func (f *stateFile) Close() error          { return nil }
+
+func (f *stateFile) Pin(func() (checkpoint.Temp, error)) (stored.Tree, func()) {
+	return f.Tree(), func() {}
+}
 
 func (f *stateFile) Scrub(int) (bool, error) { return true, f.check() }
 

@@ -28,9 +28,8 @@ type file struct {
 	written uint64 // bytes, by the last commit
 	synced  int64  // the size of an unpublished file at its last sync
 
-	db   *bbolt.DB // nil unless it is written or pinned
-	pins int
-	room int64 // the size up to which the pinned file can grow
+	db   *bbolt.DB // nil unless it is written
+	pins []*pin
 
 	scrubbedTo string // the first key that the scrub has not reached
 	scrubbed   totals // of the records before it
@@ -85,7 +84,12 @@ func (f *file) Tree() stored.Tree { return f.tree }
 func (f *file) Head() []byte { return f.head }
 
 func (f *file) Size() checkpoint.Size {
-	return checkpoint.Size{File: uint64(f.tree.commit.Bytes()), Records: f.totals.bytes + uint64(len(f.head)), Written: f.written}
+	c := f.tree.commit
+	return checkpoint.Size{File: uint64(c.Bytes()), Used: uint64(c.UsedBytes()), Records: f.totals.bytes + uint64(len(f.head)), Written: f.written}
+}
+
+func (f *file) prefetch(first, pages uint64) {
+	filesystem.Prefetch(f.data, int64(first)*boltfile.PageSize, int64(pages)*boltfile.PageSize)
 }
 
 // Publish keeps the file that it replaces, which may still be read. Close removes that one.
@@ -150,6 +154,10 @@ func (f *file) checkTop() error {
 }
 
 func (f *file) Close() error {
+	for _, p := range f.pins {
+		p.saveAll()
+	}
+	f.pins = nil
 	err := f.closeDB()
 	if f.data != nil {
 		err = errors.Join(err, f.data.Close())

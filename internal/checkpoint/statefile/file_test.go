@@ -137,9 +137,8 @@ func TestFileEqualsAMap(t *testing.T) {
 				var err error
 				f, err = openDisk(t, dir).Open(group)
 				check(t, err)
-				release, err = f.Pin()
-				check(t, err)
-				pinned, pinnedModel = f.Tree(), m
+				pinned, release = f.Pin(f.(*file).disk.Temp)
+				pinnedModel = m
 			} else if round%10 == 6 {
 				check(t, pinnedModel.compare(t, pinned, r, keys))
 				release()

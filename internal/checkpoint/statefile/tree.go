@@ -29,6 +29,7 @@ type tree struct {
 	rootID uint64
 	root   boltfile.Page // nil if it is large, and left to the cache
 	height int           // 0 if the root is a leaf
+	pin    *pin          // if it isn't nil, all pages are read through it
 }
 
 // access says how pages are read that the cache doesn't have.
@@ -90,6 +91,9 @@ func (t *tree) page(id uint64, how access) (boltfile.Page, error) {
 		if page := cache.get(t.file, id); page != nil {
 			return page, t.commit.CheckInUse(id, 1) // a reader of the commit before may have added it
 		}
+	}
+	if t.pin != nil {
+		how.from = t.pin
 	}
 	page, err := t.commit.Load(how.from, id)
 	if err == nil && page.Leaf() {
@@ -157,7 +161,11 @@ func (t *tree) prefetch(branch boltfile.Page, i int) {
 		for i++; i < branch.Len() && branch.Child(i) == first+pages; i++ {
 			pages++
 		}
-		filesystem.Prefetch(t.file.data, int64(first)*boltfile.PageSize, int64(pages)*boltfile.PageSize)
+		if t.pin != nil {
+			t.pin.prefetch(first, pages)
+		} else {
+			t.file.prefetch(first, pages)
+		}
 	}
 }
 

@@ -3,13 +3,10 @@ package statefile
 import (
 	"errors"
 	"fmt"
-	"math"
-	"runtime"
 	"runtime/debug"
 	"time"
 
 	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hupe1980/rivven-cluster/internal/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
@@ -21,8 +18,6 @@ const (
 	// fill is how full bbolt leaves a page that it splits. Many keys ascend, and with bbolt's
 	// default their pages would stay half empty.
 	fill = 0.8
-	// pinnedGrowth is by how much a pinned file can grow beyond three times its size.
-	pinnedGrowth = 256 << 20
 	// unsyncedBytes is by how much an unpublished file grows between two syncs.
 	unsyncedBytes = 16 << 20
 )
@@ -42,19 +37,16 @@ func guarded(f func() error) (err error) {
 	return f()
 }
 
-// openDB opens the file for writing, with a memory map of at least so many bytes.
-func (f *file) openDB(mapped int64) error {
+// openDB opens the file for writing.
+func (f *file) openDB() error {
 	if f.tree != nil {
 		if err := f.checkTop(); err != nil {
 			return err
 		}
 	}
-	if f.db != nil {
-		return nil
-	}
 	return guarded(func() (err error) {
 		f.db, err = bbolt.Open(f.path, 0o600, &bbolt.Options{
-			PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType, InitialMmapSize: int(mapped),
+			PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType,
 			NoSync: !f.mustSync(), NoGrowSync: true, NoStatistics: true, Timeout: time.Minute,
 		})
 		if err == nil {
@@ -84,12 +76,9 @@ func (f *file) closeDB() error {
 
 // update runs a transaction.
 func (f *file) update(change func(*bbolt.Tx) error) error {
-	err := f.openDB(0)
+	err := f.openDB()
 	if err == nil {
 		err = guarded(func() error {
-			if f.db.MaxSize = 0; f.pins > 0 { // bbolt would wait for the pins before it maps more
-				f.db.MaxSize = int(f.room)
-			}
 			tx, err := f.db.Begin(true)
 			if err != nil {
 				return err
@@ -104,10 +93,8 @@ func (f *file) update(change func(*bbolt.Tx) error) error {
 	if err == nil && !f.db.NoSync {
 		f.disk.synced(f.path)
 	}
-	if f.pins == 0 {
-		err = errors.Join(err, f.closeDB())
-	}
-	if filesystem.IsNoSpace(err) || errors.Is(err, bolterrors.ErrMaxSizeReached) {
+	err = errors.Join(err, f.closeDB())
+	if filesystem.IsNoSpace(err) {
 		if f.tree == nil || f.checkTop() == nil { // a sync may fail after the meta page was written
 			return fmt.Errorf("%w: %w", checkpoint.ErrPostponed, err)
 		}
@@ -139,6 +126,9 @@ func (f *file) create() error {
 }
 
 func (f *file) Write(changes stored.Changes, head []byte) error {
+	for _, p := range f.pins {
+		p.saveFreed()
+	}
 	all, scrubbed := f.totals, f.scrubbed
 	err := f.update(func(tx *bbolt.Tx) error {
 		records := tx.Bucket([]byte(recordsBucket))
@@ -235,27 +225,4 @@ func (p *verifiedPath) change(records *bbolt.Bucket, c stored.Change) (differenc
 	}
 	value := seal(key, c.Value)
 	return difference.plus(ofRecord(key, value)), records.Put(key, value)
-}
-
-func (f *file) Pin() (release func(), err error) {
-	if f.db == nil {
-		// The map is only address space, but on Windows the file grows to its size.
-		if f.room = f.tree.commit.Bytes(); runtime.GOOS != "windows" && math.MaxInt > math.MaxInt32 {
-			f.room = 3*f.room + pinnedGrowth
-		}
-		if err := f.openDB(f.room + boltfile.PageSize); err != nil {
-			return nil, err
-		}
-	}
-	tx, err := f.db.Begin(false)
-	if err != nil {
-		return nil, err
-	}
-	f.pins++
-	return func() {
-		_ = tx.Rollback() // it was only open
-		if f.pins--; f.pins == 0 {
-			_ = f.closeDB() // all that was written is synced
-		}
-	}, nil
 }

@@ -1,0 +1,112 @@
+package checkpoint
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+)
+
+// scratchStep is how many bytes a temporary file takes from the disk at a time.
+const scratchStep = 256 << 10
+
+// errNoRoom is the error of a temporary file that would take the disk's reserve.
+var errNoRoom = errors.New("the disk has only the room that checkpoints need: delete data, or give the node more disk")
+
+// scratch counts the bytes of temporary files: snapshots, pages that pins have saved, and copies.
+// They may use all of the disk but the reserve. So that they also work on a disk that is nearly full,
+// together they may always have a quarter of the reserve, and one snapshot may have any size.
+type scratch struct {
+	disk    Disk
+	size    actors.Gauge
+	refused actors.Counter
+
+	mu       sync.Mutex
+	reserve  uint64
+	bytes    uint64
+	snapshot *temp // the one that may take the reserve, or nil
+}
+
+// SetReserve sets the bytes that the disk keeps free for checkpoints.
+func (s *Store) SetReserve(bytes uint64) {
+	s.scratch.mu.Lock()
+	defer s.scratch.mu.Unlock()
+	s.scratch.reserve = bytes
+}
+
+// Cramped reports whether the disk has too little room for states to grow. It must keep the reserve,
+// and room for a copy of the largest state, which both a smaller file and a snapshot need. Temporary
+// files are what that room is for, so they don't make the disk cramped.
+func (s *Store) Cramped() bool {
+	room, c := roomForCopy(s.largest.Load()), &s.scratch
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	free, known := c.disk.Free()
+	return known && free+min(c.bytes, room+c.reserve/4) < room+c.reserve
+}
+
+func roomForCopy(records uint64) uint64 { return records + records/2 }
+
+// take counts further bytes of a temporary file, unless they don't fit.
+func (c *scratch) take(bytes uint64, t *temp) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if free, known := c.disk.Free(); known && free < c.reserve+bytes && c.bytes+bytes > c.reserve/4 {
+		if !t.isSnapshot || c.snapshot != nil && c.snapshot != t {
+			c.refused.Add(1)
+			return fmt.Errorf("%d MiB are free: %w", free>>20, errNoRoom)
+		}
+		c.snapshot = t
+	}
+	c.bytes += bytes
+	c.size.Set(float64(c.bytes))
+	return nil
+}
+
+// add counts bytes that are written already. A negative number gives them back.
+func (c *scratch) add(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.bytes += uint64(bytes)
+	c.size.Set(float64(c.bytes))
+}
+
+// temp is a temporary file that is counted.
+type temp struct {
+	Temp
+	of             *scratch
+	isSnapshot     bool
+	written, taken uint64
+}
+
+func (c *scratch) create(isSnapshot bool) (Temp, error) {
+	file, err := c.disk.Temp()
+	if err != nil {
+		return nil, err
+	}
+	return &temp{Temp: file, of: c, isSnapshot: isSnapshot}, nil
+}
+
+func (t *temp) Write(p []byte) (int, error) {
+	if t.written += uint64(len(p)); t.written > t.taken {
+		more := max(t.written-t.taken, min(t.written, scratchStep))
+		if err := t.of.take(more, t); err != nil {
+			return 0, err
+		}
+		t.taken += more
+	}
+	return t.Temp.Write(p)
+}
+
+func (t *temp) Close() error {
+	err := t.Temp.Close()
+	t.of.add(-int64(t.taken))
+	t.taken = 0
+	t.of.mu.Lock()
+	defer t.of.mu.Unlock()
+	if t.of.snapshot == t {
+		t.of.snapshot = nil
+	}
+	return err
+}
