@@ -24,6 +24,9 @@ const (
 	// shrinkChecks-th time on.
 	shrinkInterval = 2 * time.Second
 	shrinkChecks   = 10
+	// maxNeeds is more than the bytes that a new file takes for each live one: half of its records
+	// may be dead, and its pages a third full.
+	maxNeeds = 6
 )
 
 // fitBudget lowers the sizes that are not set, so that the files take at most filePerBudget times
@@ -65,8 +68,9 @@ func (s *bolt) shrinkIfDue() error {
 
 // shrinking decides from time to time whether a running store makes its file smaller.
 type shrinking struct {
-	peak   uint64 // the most live bytes at the last checks
-	checks int    // in a row at which the file was too large
+	peak   uint64  // the most live bytes at the last checks
+	checks int     // in a row at which the file was too large
+	needs  float64 // the bytes that the last copy took for each live one; some sizes of entries need more than 2
 }
 
 // shrinkIfWasteful returns the space of logs that were long, or whose groups were removed. The file
@@ -75,9 +79,9 @@ type shrinking struct {
 func (s *bolt) shrinkIfWasteful() error {
 	size, w := s.Size(), &s.w.shrinking
 	w.peak = max(w.peak, size.Live)
-	reserved := uint64(s.journalPages()*boltfile.PageSize + s.opts.PreallocateBytes)
-	if size.File <= reserved+2*(w.peak+s.opts.SegmentBytes) || w.peak > maxShrinkCopy/2 {
-		*w = shrinking{}
+	reserved := uint64(s.journalPages()*boltfile.PageSize+s.opts.PreallocateBytes) + 2*s.opts.SegmentBytes
+	if size.File <= reserved+uint64(max(2, 1.25*w.needs)*float64(w.peak)) || w.peak > maxShrinkCopy/2 {
+		w.peak, w.checks = 0, 0
 		return nil
 	}
 	if w.checks++; w.checks < shrinkChecks {
@@ -90,8 +94,13 @@ func (s *bolt) shrinkIfWasteful() error {
 	if stored > 2*live+s.opts.SegmentBytes*3/2 || !s.hasRoomForCopy(stored) {
 		return nil // the next check frees further segments
 	}
-	*w = shrinking{}
-	return s.shrink()
+	if err := s.shrink(); err != nil {
+		return err
+	}
+	copied := s.Size()
+	// The limit is for a copy that failed, and left the file as it was.
+	*w = shrinking{needs: min(float64(copied.File-min(copied.File, reserved))/float64(max(copied.Live, 1)), maxNeeds)}
+	return nil
 }
 
 // shrink replaces the database with a copy, if there is space for one.

@@ -109,3 +109,25 @@ func TestBoltReturnsTheSpaceOfRemovedGroupsWhileItRuns(t *testing.T) {
 		}
 	}
 }
+
+// Entries of a third of a page leave more than half of even a new file empty.
+func TestBoltDoesNotCopyAFileAgainThatCannotShrink(t *testing.T) {
+	const size = 1400
+	opts, copies := testOptions(), -1
+	opts.SegmentBytes, opts.PreallocateBytes = 64<<10, 64<<10
+	opts.opened = func(*bolt) { copies++ }
+	r := openRig(t, opts)
+	for i := range uint64(60) {
+		r.write(GroupWrite{Group: "kept", Entries: sizedEntries(40*i+1, 1, 40, size), HardState: testHard(1, 1, 1)},
+			GroupWrite{Group: "removed", Entries: sizedEntries(30*i+1, 1, 30, size), HardState: testHard(1, 1, 1)})
+	}
+	r.write(GroupWrite{Group: "removed", Remove: true})
+	for range 10 * shrinkChecks {
+		if err := r.shrinkIfWasteful(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if copies != 1 {
+		t.Errorf("the file was copied %d times, want once: %+v", copies, r.Size())
+	}
+}
