@@ -55,3 +55,17 @@ func TestScenarioNewDiskAfterAClockThatWasAhead(t *testing.T) {
 		})
 	}
 }
+
+// The backup has the generation of the node, and the session of its router.
+func TestScenarioRestoreAfterAClockThatWasAhead(t *testing.T) {
+	s := testkit.Scenario{For: 10 * time.Second, Workload: testkit.Workload{Sums: 3, Rate: 10, Backups: 3 * time.Second, Restore: true}}
+	s.Setup = func(w *testkit.World) {
+		formed(w)
+		for _, n := range w.Nodes() {
+			startAhead(w, n, func() {})
+		}
+	}
+	if err := testkit.Find(s, 1); err != nil {
+		t.Fatal(err)
+	}
+}

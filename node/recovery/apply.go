@@ -87,6 +87,9 @@ func (p *Plan) stage(s *dataDirectory, t Target) (*staging, *NewCluster, error) 
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := st.continueAfter(s.store.Identity().Generation); err != nil {
+		return st, nil, err
+	}
 	cluster, err := st.writeIdentity(s.formerVoters(now))
 	if err != nil {
 		return st, nil, err

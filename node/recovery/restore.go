@@ -82,6 +82,9 @@ func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
 	if len(st.groups) == 0 {
 		return nil, errors.New("the backup contains no group")
 	}
+	if err := st.continueAfter(st.registeredGeneration()); err != nil {
+		return nil, err
+	}
 	cluster, err := st.writeIdentity(formerVoters)
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ type Source struct {
 }
 
 // FromFiles reads the CA, the certificate and the key from PEM files, and reads them again when a file has changed. If the new files can't be
-// read, have expired or name another node, the previous certificates stay in use.
+// read, are not valid now or name another node, the previous certificates stay in use.
 func FromFiles(ca, certificate, key string) Source {
 	roots := &reloaded[*x509.CertPool]{files: []string{ca}, load: func() (*x509.CertPool, error) {
 		b, err := os.ReadFile(ca)
@@ -73,6 +73,8 @@ func checkReplacement(before, next *tls.Certificate, now time.Time) error {
 		return fmt.Errorf("it names node %d of %q, and this is node %d of %q", nextNode, nextDomain, node, domain)
 	case next.Leaf != nil && now.After(next.Leaf.NotAfter):
 		return fmt.Errorf("it expired at %s", next.Leaf.NotAfter.UTC().Format(time.RFC3339))
+	case next.Leaf != nil && now.Before(next.Leaf.NotBefore):
+		return fmt.Errorf("it is not valid before %s: check the clock of the machine that issued it", next.Leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -111,6 +111,8 @@ func TestFilesReload(t *testing.T) {
 	serves(two, "it names node 2")
 	put(issue(t, testCA, 1, time.Now().Add(-2*DefaultNodeValidity)), 40*time.Second)
 	serves(two, "it expired at")
+	put(issue(t, testCA, 1, time.Now().Add(48*time.Hour)), 30*time.Second)
+	serves(two, "it is not valid before")
 	put(three, 0)
 	serves(three, "")
 	write("ca.pem", []byte("nothing"), 0)
