@@ -196,10 +196,17 @@ func (n *Node) setErr(err error) {
 	}
 }
 
+// addErr adds an error that must not be hidden by an earlier one.
+func (n *Node) addErr(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.err = errors.Join(n.err, err)
+}
+
 // Done returns a channel that is closed when the node has stopped and its files are closed.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns why the node stopped. It is nil while the node runs and after Shutdown.
+// Err returns why the node stopped, and the errors of closing its files. It is nil while the node runs, and after a Shutdown that has met no error.
 func (n *Node) Err() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -243,7 +250,6 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	if isClosed(n.done) {
 		return n.Err()
 	}
-	n.setErr(ErrStopped)
 	n.system.Root.Send(n.system.NewLocalPID(actors.NameNode), &Drain{})
 	select {
 	case <-n.done:
@@ -255,7 +261,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	defer cancel()
 	select {
 	case <-n.done:
-		return fmt.Errorf("node %d stopped before it was drained: %w", n.cfg.ID, ctx.Err())
+		return errors.Join(fmt.Errorf("node %d stopped before it was drained: %w", n.cfg.ID, ctx.Err()), n.Err())
 	case <-stopping.Done():
 		return fmt.Errorf("node %d has not stopped and its files are open, because an actor blocks: %w", n.cfg.ID, ctx.Err())
 	}

@@ -239,12 +239,12 @@ func (r *root) close() {
 	r.node.system.EventStream.Unsubscribe(r.refusals)
 	if store := checkpoint.Of(r.storage.Files); store != nil { // first, because the log has the lock
 		if err := store.Close(); err != nil {
-			r.node.setErr(fmt.Errorf("node %d: close the state files: %w", r.node.cfg.ID, err))
+			r.node.addErr(fmt.Errorf("node %d: close the state files: %w", r.node.cfg.ID, err))
 		}
 	}
 	if r.storage.Store != nil {
 		if err := r.storage.Store.Close(); err != nil {
-			r.node.setErr(fmt.Errorf("node %d: close the log: %w", r.node.cfg.ID, err))
+			r.node.addErr(fmt.Errorf("node %d: close the log: %w", r.node.cfg.ID, err))
 		}
 	}
 	r.node.setErr(ErrStopped)

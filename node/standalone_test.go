@@ -96,6 +96,19 @@ func TestStartRaftNeedsAGroupAndAMachine(t *testing.T) {
 	}
 }
 
+func TestShutdownReportsAnErrorOfClosing(t *testing.T) {
+	t.Parallel()
+	f, broken := newFleet(t, 1), errors.New("the last sync failed")
+	n, err := f.tryStart(f.config(0), node.WithStorage(brokenAtClose(broken)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.ready(n)
+	if err := n.Shutdown(t.Context()); !errors.Is(err, broken) || !errors.Is(n.Err(), broken) {
+		t.Errorf("Shutdown returns %v, and Err %v", err, n.Err())
+	}
+}
+
 // A permanent storage failure stops the node. Done is closed and Err returns the reason.
 func TestFatalStorageErrorStopsTheNode(t *testing.T) {
 	t.Parallel()

@@ -212,7 +212,7 @@ func (c *cluster) stop() error {
 	defer cancel()
 	var all sync.WaitGroup
 	for _, n := range c.nodes {
-		all.Go(func() { _ = n.Shutdown(ctx) })
+		all.Go(func() { _ = n.Shutdown(ctx) }) // a drain that is cut short is no fault, and Err has the rest
 	}
 	all.Wait()
 	closeListeners(c.listeners)
@@ -221,6 +221,9 @@ func (c *cluster) stop() error {
 		c.client.Close()
 	}
 	var faults []error
+	for _, n := range c.nodes {
+		faults = append(faults, n.Err())
+	}
 	for _, f := range c.logs {
 		faults = append(faults, f.Close())
 	}
