@@ -291,11 +291,6 @@ func (d *disaster) repair() {
 		request.Lost = append(request.Lost, n.NodeID())
 	}
 	d.RunFor(3 * time.Second)
-	for _, n := range d.running() {
-		for _, c := range d.copiesOf(n) {
-			d.expect(c, true)
-		}
-	}
 	var from *backup
 	if len(d.backups) > 0 && d.rand.IntN(4) > 0 {
 		from = oneOf(d.rand, d.backups...)
@@ -304,6 +299,15 @@ func (d *disaster) repair() {
 		}
 	}
 	d.repairUntilDone(request, from)
+	// Only the copies that are set aside are still what the repair saw. A replica of a group with a
+	// quorum catches up, and deletes the keys that it has given away.
+	for _, n := range d.running() {
+		for _, c := range d.copiesOf(n) {
+			if id, ok := partition.ParseGroup(c.ref.Group); ok && d.table().Kind("sum").Group(d.table().KindPartition("sum", id.Partition)) != id {
+				d.expect(c, true)
+			}
+		}
+	}
 }
 
 // repairUntilDone lets partitions start empty only after a repair has refused to go on without that.
