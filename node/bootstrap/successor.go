@@ -27,7 +27,7 @@ func (b *bootstrap) requireNewest(ctx actor.Context, peer *actors.PeerInfo, then
 	}
 	decide := func(registered uint64) {
 		highest := max(registered, b.cfg.Generations.ofOtherDirectories(peer))
-		if highest < peer.Generation || highest >= generationMax {
+		if highest == 0 || highest < peer.Generation || highest >= generationMax {
 			then()
 			return
 		}
