@@ -6,7 +6,7 @@ const (
 	// writeErrChance is that of each write while a disk fails some.
 	writeErrChance = 0.3
 	// damageChance is that of each record while a disk damages some.
-	damageChance = 0.03
+	damageChance = 0.1
 	// rebuildTime is how long an operator leaves the replicas of a damaged disk to themselves.
 	rebuildTime = 3 * time.Second
 )
@@ -61,7 +61,7 @@ func (c *chaos) damage(n *Node, f Fault) {
 	c.damaged = d
 	w.Record(Event{Kind: "bad disk", Node: n.ID()})
 	for i, group := range n.disk.Groups() {
-		if f.Arg>>(i%16)&1 == 1 {
+		if f.Arg>>(i%8*2)&3 != 0 {
 			n.disk.DamageState(group)
 		}
 	}

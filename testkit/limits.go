@@ -1,10 +1,13 @@
 package testkit
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 // lowValues are what a seed may choose for each limit that has no setting.
@@ -48,6 +51,9 @@ func drawLimits(r *rand.Rand) *lowered.Limits {
 			l[name] = value
 		}
 	}
+	if r.IntN(2) == 0 { // a scan or an export of one page meets no fault halfway
+		l[lowered.PageKeys] = 1
+	}
 	return &l
 }
 
@@ -66,4 +72,30 @@ func (w *World) raiseLimits() {
 	if l := w.load.Limits; l != nil {
 		l[lowered.HoldLifetime], l[lowered.MaxBacklogBytes] = 0, 0
 	}
+}
+
+// aimAtHolds pauses the node that takes a backup while its holds begin, for longer than they last.
+// Otherwise its copies would follow so closely that even a short hold would rarely lapse before.
+func (c *chaos) aimAtHolds(r *rand.Rand) {
+	w := c.world
+	lifetime := w.load.Limits.Duration(lowered.HoldLifetime, time.Hour)
+	if lifetime == time.Hour || w.scenario.Chaos.Fixed != nil {
+		return
+	}
+	var last uint64 // the cut that was seen last
+	w.On(Match{Kind: "turn", Message: (*consensus.Propose)(nil)}, func(e Event) {
+		hold, ok := commandOf(e.Message.(*consensus.Propose)).(*durable.Hold)
+		if !ok || hold.GetId() == last {
+			return
+		}
+		if last = hold.GetId(); r.IntN(3) == 0 {
+			return
+		}
+		w.After(time.Duration(r.Int64N(int64(time.Millisecond))), func() {
+			if f := (Fault{At: w.Now(), Kind: "pause", Node: cmp.Or(e.From, e.Node), During: lifetime + 300*time.Millisecond}); !c.faultsOver {
+				c.injected = append(c.injected, f)
+				c.inject(f)
+			}
+		})
+	})
 }

@@ -250,6 +250,7 @@ func (w *World) run() {
 	}
 	w.chaos.onEvents(w.scenario.Chaos, w.SeededRand("events"))
 	w.chaos.aimAtMoments(w.scenario.Chaos.Aimed)
+	w.chaos.aimAtHolds(w.SeededRand("holds"))
 	if w.scenario.Chaos.Split > 0 {
 		w.chaos.aimAtSplits(w.SeededRand("splits"))
 	}

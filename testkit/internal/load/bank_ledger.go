@@ -184,6 +184,9 @@ func (b *Bank) Applied(group string) uint64 { return b.indexes[group] }
 
 // observe adds the refusals and the turns of an entry to the ledger.
 func (b *Bank) observe(p partitionID, e *durable.Entry) {
+	if e.GetShare() != nil {
+		b.raceSplit(p.kind)
+	}
 	for _, change := range e.GetEffects() {
 		// The copies of a backup are mostly too close in time for its audit to show this.
 		if stream := change.GetStream(); stream != nil && b.states[p].Effects().HoldCount() > 0 {
@@ -191,6 +194,9 @@ func (b *Bank) observe(p partitionID, e *durable.Entry) {
 		}
 		if b.world.lowers(lowered.Inbox) && change.GetPut().GetPlace().String() == inbox && inboxed(b.states[p]) >= b.world.Limits[lowered.Inbox] {
 			b.reached("inbox full")
+		}
+		if change.GetEndHold() != 0 {
+			b.reached("hold lapsed")
 		}
 		put := change.GetPut()
 		if put.GetWaits() {

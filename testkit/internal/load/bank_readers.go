@@ -82,12 +82,31 @@ func (b *Bank) scanLater() {
 		if b.over {
 			return
 		}
-		n, kind, prefix := b.world.anyNode(b.rand), oneOf(b.rand, checkingKind, savingsKind), oneOf(b.rand, "", "", "eu/")
-		read := oneOf(b.rand, b.scanUnderLoad, b.export)
-		if n.Up() {
-			n.Host().Go("reader", func(ctx context.Context) { read(ctx, n, kind, prefix) })
-		}
+		b.startReader(oneOf(b.rand, checkingKind, savingsKind))
 		b.scanLater()
+	})
+}
+
+func (b *Bank) startReader(kind string) {
+	n, prefix, read := b.world.anyNode(b.rand), oneOf(b.rand, "", "", "eu/"), oneOf(b.rand, b.scanUnderLoad, b.export)
+	if n.Up() {
+		n.Host().Go("reader", func(ctx context.Context) { read(ctx, n, kind, prefix) })
+	}
+}
+
+// raceSplit is called at each step of a split. These take milliseconds, so requests at random times
+// would rarely fall between two of them.
+func (b *Bank) raceSplit(kind string) {
+	b.world.After(0, func() {
+		if b.over || kind != checkingKind && kind != savingsKind {
+			return
+		}
+		if b.chance(0.4) {
+			b.startReader(kind)
+		}
+		if b.chance(0.4) {
+			b.orderBurst()
+		}
 	})
 }
 

@@ -222,6 +222,13 @@ func (q *call) mayFailWith(f *partition.Failed) bool {
 
 // Observe notes the turns of an entry that a replica has applied. That decides unknown outcomes.
 func (c *Calls) Observe(e *durable.Entry) {
+	if e.GetShare() != nil && c.rand.IntN(2) == 0 { // see Bank.raceSplit
+		c.world.After(0, func() {
+			if !c.over {
+				c.sendAll(c.drawBurst(), func() {})
+			}
+		})
+	}
 	for _, a := range e.GetAnswered() {
 		for _, reply := range a.GetReplies() {
 			text, answer := reply.GetFailed().GetMessage(), &wrapperspb.BytesValue{}
