@@ -80,7 +80,7 @@ func (a App) execute(ctx context.Context, args []string, stdout, stderr io.Write
 		return ExitOK, nil
 	}
 	i.report(err)
-	stop() // A signal that has ended the context is now in the channel.
+	stop()                                                             // A signal that has ended the context is now in the channel.
 	if len(interrupts) > 0 && c.Name() != "run" && c.Name() != "dev" { // Ctrl-C is the usual way to stop these two.
 		return exitCode(err), os.Interrupt
 	}
