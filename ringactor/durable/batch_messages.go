@@ -266,7 +266,9 @@ func (b *batch) giveUpDeleted(kind string, id uint64) bool {
 
 // isForDeleted reports whether a message is bound to a kind that had the name before the one with
 // this id.
-func isForDeleted(it *effects.Item, id uint64) bool { return it.GetKindId() != 0 && it.GetKindId() < id }
+func isForDeleted(it *effects.Item, id uint64) bool {
+	return it.GetKindId() != 0 && it.GetKindId() < id
+}
 
 // failOutgoing ends a message whose receiver doesn't exist, with a Failure or as a dead letter. It
 // returns false, and changes nothing, if there is no room for that.
