@@ -215,7 +215,7 @@ func TestKeptSnapshotsTakeRoomOneAtATime(t *testing.T) {
 		if temporary := n.size("*.tmp"); temporary > 3*size/2 || n.store.Cramped() {
 			t.Errorf("temporary files have %d bytes, and the disk is cramped: %v", temporary, n.store.Cramped())
 		}
-		if rest, err := readAll(data); err != nil || !bytes.Equal(append(first, rest...), want[i]) {
+		if rest, err := readAll(data); err != nil || !bytes.Equal(slices.Concat(first, rest), want[i]) {
 			t.Errorf("group %d has another snapshot: %v", i, err)
 		}
 	}
