@@ -172,7 +172,7 @@ func TestConfigurationChangesByRevision(t *testing.T) {
 	l.send(&consensus.Restored{Index: 1}, first, second)
 	l.expect()
 	page := l.history.Config.Read(0, 9)
-	if got := fmt.Sprint(page.Values); got != "[[{put a [49] 1 0}] [{put a [50] 2 0} {delete a [] 2 0}]]" {
+	if got := fmt.Sprint(page.Values); got != "[[{put a [49] 1 0 }] [{put a [50] 2 0 } {delete a [] 2 0 }]]" {
 		t.Error(got)
 	}
 	l.send(&consensus.Restored{Index: 9})
