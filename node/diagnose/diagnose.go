@@ -42,6 +42,9 @@ func Diagnose(f Facts) client.Diagnosis {
 		d.Findings = append(d.Findings, check(f)...)
 	}
 	for _, found := range d.Findings {
+		if found.Cause == client.CauseNoLeader && f.SilentLeader != 0 {
+			continue // requests reach the leader through another node
+		}
 		if slices.Contains(unavailable, found.Cause) || found.Cause == client.CauseReplicaHalted && slices.Contains(found.Nodes, f.Self) {
 			d.Verdict = client.VerdictUnavailable
 		}
@@ -76,6 +79,9 @@ func checkQuorum(f Facts) []client.Finding {
 		return nil
 	case f.LostQuorum != "":
 		return one(client.CauseLostQuorum, nil, `start the missing nodes; if their disks are lost for good, see "rivven-node recover plan --help"`, "%s", f.LostQuorum)
+	case f.SilentLeader != 0:
+		return one(client.CauseNoLeader, nil, `ask another node, which has newer metadata; if this lasts, find the broken link with "rivven-node peers"`,
+			"node %d can't reach node %d, which the others follow as the leader of the metadata", f.Self, f.SilentLeader)
 	}
 	return one(client.CauseNoLeader, nil, `wait some seconds for an election; if there is still no leader, look at the connections with "rivven-node peers"`,
 		"node %d knows no leader of the metadata", f.Self)
@@ -125,7 +131,8 @@ func checkNodes(f Facts) []client.Finding {
 	var out []client.Finding
 	for _, n := range f.Nodes {
 		if n.State == client.StateAlive && n.Replica == nil && (n.Registered || n.Voter) { // the membership notices a killed process after some seconds
-			out = append(out, one(client.CauseNodeDown, []uint64{n.ID}, "ask again in ten seconds: by then the membership knows whether the node runs",
+			out = append(out, one(client.CauseNodeDown, []uint64{n.ID},
+				`ask again in ten seconds; if it is still listed as alive, other nodes can reach it, so find the broken link with "rivven-node peers"`,
 				"node %d at %s does not answer at the moment", n.ID, n.Address)...)
 			continue
 		}
@@ -207,6 +214,8 @@ func checkVersions(f Facts) []client.Finding {
 	for _, n := range f.Nodes {
 		if n.up() && n.Version != "" {
 			versions[n.Version] = append(versions[n.Version], n.ID)
+		}
+		if n.up() && n.Version != "" || n.Registered && n.FeatureLevel > 0 { // a stopped node holds back the level too
 			levels[n.FeatureLevel] = append(levels[n.FeatureLevel], n.ID)
 			newest = max(newest, n.FeatureLevel)
 		}

@@ -62,6 +62,9 @@ func TestFindings(t *testing.T) {
 		"old feature level":   {func(f *Facts) { f.Nodes[1].FeatureLevel = 1 }, client.VerdictDegraded, []string{"version_skew [2] level 2 yet, so the cluster uses level 1|upgrade node 2"}},
 		"dead node":           {func(f *Facts) { f.Nodes[1].State = client.StateDead }, client.VerdictDegraded, []string{"node_down [2] does not answer any more|drain 2\" and then \"rivven-node members remove 2"}},
 		"killed a moment ago": {func(f *Facts) { f.Nodes[1].Replica = nil }, client.VerdictDegraded, []string{"node_down [2] at the moment|ask again"}},
+		"old feature level on a stopped node": {func(f *Facts) {
+			f.Nodes[1].State, f.Nodes[1].FeatureLevel = client.StateLeft, 1
+		}, client.VerdictDegraded, []string{"node_down [2] was stopped|", "version_skew [2] uses level 1|upgrade node 2"}},
 		"removed node": {func(f *Facts) {
 			f.Nodes = append(f.Nodes, Node{ID: 4, State: client.StateDead})
 		}, client.VerdictHealthy, nil},

@@ -16,6 +16,8 @@ type Facts struct {
 
 	Leader     uint64 // of the metadata group; 0: none is known
 	LostQuorum string // describes the missing voters if a majority of them is down
+	// SilentLeader is a node that doesn't answer this one, but that a quorum follows as the leader of the metadata; or 0.
+	SilentLeader uint64
 
 	Nodes      []Node
 	Partitions []Partition

@@ -177,5 +177,8 @@ func deadLetterProblem(kind string, count, gaps int) actors.Problem {
 		p.Message = fmt.Sprintf("there are dead letters (%d), among them reports (%d) that a repair has lost or repeated messages", count, gaps)
 	}
 	p.NextStep = fmt.Sprintf(`read them with "rivven-node kinds pending %s --place dead_letters"; then run "rivven-node kinds retry %[1]s --place dead_letters", or the same with drop`, kind)
+	if gaps > 0 {
+		p.NextStep += "; the reports can only be dropped"
+	}
 	return p
 }

@@ -48,6 +48,9 @@ func (v *View) Facts() diagnose.Facts {
 	if !v.current {
 		f.Blocked = v.refusal
 	}
+	if len(v.Groups) > 0 {
+		f.SilentLeader = v.Groups[0].silentLeader()
+	}
 	members := make(membership.View)
 	for _, n := range v.nodes {
 		members[n.id] = n.member

@@ -205,6 +205,30 @@ func isMajority(members []member, matches func(member) bool) bool {
 // works reports whether a quorum follows the leader.
 func (g *Group) works() bool { return g.hasQuorum(atLeast(leaving)) }
 
+// silentLeader returns the node of a leader that did not answer, but may run, and that is followed
+// by enough voters to make a quorum with it. Only the link to it may be broken. It returns 0 if
+// there is no such node.
+func (g *Group) silentLeader() uint64 {
+	if g.works() {
+		return 0
+	}
+	var term uint64
+	for _, s := range g.seen {
+		term = max(term, s.Term)
+	}
+	for _, leader := range g.voters {
+		follows := func(m member) bool {
+			return m == leader || slices.ContainsFunc(g.seen, func(s sighting) bool {
+				return s.Id == m.replica && s.Leader == leader.replica && s.Term == term && s.Halted == ""
+			})
+		}
+		if leader.standing == unobserved && !leader.node.reported && g.hasQuorum(follows) {
+			return leader.node.id
+		}
+	}
+	return 0
+}
+
 // obstacle says why a partition serves no requests although a quorum follows its leader. It returns
 // "" if it does, and for a partition that has no keys yet.
 func (g *Group) obstacle() string {
@@ -241,7 +265,7 @@ func (g *Group) stateOfReplicas() client.GroupState {
 		return client.GroupUnknown
 	case !g.hasQuorum(atLeast(unobserved)), g.isEmpty():
 		return client.GroupLost
-	case !g.hasQuorum(atLeast(detached)):
+	case !g.hasQuorum(atLeast(detached)), g.silentLeader() != 0:
 		return client.GroupUnknown
 	case !g.works():
 		return client.GroupLeaderless

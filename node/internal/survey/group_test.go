@@ -144,6 +144,48 @@ func TestJudgement(t *testing.T) {
 	}
 }
 
+// cutOff returns the view of node 3, which can't reach node 1. Node 2 reaches both.
+func cutOff() *View {
+	v := healthyView(1)
+	v.self = 3
+	v.node(1).meta, v.node(1).reported = nil, false
+	v.node(3).meta.Leader = nil
+	v.replicas[actors.GroupMeta], v.replicas[cart] = v.replicas[actors.GroupMeta][1:], v.replicas[cart][1:]
+	v.replicas[actors.GroupMeta][1].Leader, v.replicas[cart][1].Leader = 0, 0
+	return v
+}
+
+func TestNodeThatCantReachTheLeaderReportsNoOutage(t *testing.T) {
+	v := cutOff()
+	v.judge()
+	if d := v.Diagnosis(""); d.Verdict != client.VerdictDegraded || !strings.Contains(d.Findings[0].Message, "node 3 can't reach node 1") {
+		t.Errorf("%+v", d)
+	}
+	for name, change := range map[string]func(*View){
+		"the leader is dead":     func(v *View) { v.node(1).member.State = membership.StateDead },
+		"nobody else follows it": func(v *View) { v.replicas[actors.GroupMeta][0].Leader = 0 },
+		"a later term has begun": func(v *View) { v.replicas[actors.GroupMeta][1].Term++ },
+	} {
+		v := cutOff()
+		change(v)
+		v.judge()
+		if d := v.Diagnosis(""); d.Verdict != client.VerdictUnavailable {
+			t.Errorf("%s: %+v", name, d)
+		}
+	}
+}
+
+func TestPartitionWhoseLeaderIsOutOfReachIsNotDown(t *testing.T) {
+	v := healthyView(1)
+	v.replicas[cart] = v.replicas[cart][:2]
+	v.replicas[cart][0].Leader, v.replicas[cart][1].Leader = 30, 30
+	v.node(3).meta, v.node(3).reported = nil, false
+	v.judge()
+	if state, d := v.Partitions("cart")[0].State, v.Diagnosis(""); state != client.GroupUnknown || d.Verdict != client.VerdictDegraded {
+		t.Errorf("%s, %+v", state, d)
+	}
+}
+
 func TestQuorumOfUnseenVotersIsNotLost(t *testing.T) {
 	voters := []*consensus.Peer{{NodeId: 1}}
 	if q := QuorumOf(voters, membership.View{4: {State: membership.StateAlive}}); q.Lost() {
