@@ -120,8 +120,30 @@ func (n *Node) asReplica() check.Replica { return check.Replica{Node: n.ID(), ID
 
 // disk returns what observes a node's disk.
 func (o *observer) disk(n *Node) disk.Observer {
+	snapshotted := func(ref logstore.SnapshotRef) {
+		peers, _ := wire.DecodePeers(ref.Peers) // damage is a snapshot without addresses
+		known := make([]uint64, len(peers))
+		for i, p := range peers {
+			known[i] = p.GetReplica()
+		}
+		o.groupOf(n, ref.Group).Snapshotted(n.ID(), ref, known)
+	}
+	// A file of a group that has no log on the node counts once a log begins with it. A repair
+	// stores groups of a backup before it knows which of them it will use.
+	type place struct {
+		group       string
+		index, term uint64
+	}
+	unused := map[place]logstore.SnapshotRef{}
 	return disk.Observer{
 		Write: func(write *logstore.GroupWrite) {
+			if s := write.Snapshot; s != nil {
+				at := place{write.Group, s.Index, s.Term}
+				if ref, found := unused[at]; found && ref.Checksum == s.Checksum {
+					snapshotted(ref)
+				}
+				delete(unused, at)
+			}
 			g := o.groupOf(n, write.Group)
 			if n.disk.Model().Quota > 0 || n.budgeted {
 				g.SmallDisk()
@@ -137,12 +159,11 @@ func (o *observer) disk(n *Node) disk.Observer {
 		},
 		Snapshot: func(ref logstore.SnapshotRef) {
 			n.snapshots++
-			peers, _ := wire.DecodePeers(ref.Peers) // damage is a snapshot without addresses
-			known := make([]uint64, len(peers))
-			for i, p := range peers {
-				known[i] = p.GetReplica()
+			if n.disk.State(ref.Group).LastIndex == 0 {
+				unused[place{ref.Group, ref.Index, ref.Term}] = ref
+			} else {
+				snapshotted(ref)
 			}
-			o.groupOf(n, ref.Group).Snapshotted(n.ID(), ref, known)
 		},
 	}
 }
