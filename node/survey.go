@@ -22,12 +22,13 @@ const diagnosisTimeout = time.Minute
 func (r *root) spawnSurvey(ctx actor.Context) error {
 	n := r.node
 	props := survey.Props(survey.Config{
-		NodeID:  n.cfg.ID,
-		Meta:    n.Group(),
-		Swim:    n.Swim(),
-		Remote:  r.pid(actors.NameRemote),
-		Groups:  r.storage.Store.Groups,
-		Metrics: n.opts.components.ring,
+		NodeID:   n.cfg.ID,
+		Meta:     n.Group(),
+		Metadata: n.metadata(),
+		Swim:     n.Swim(),
+		Remote:   r.pid(actors.NameRemote),
+		Groups:   r.storage.Store.Groups,
+		Metrics:  n.opts.components.ring,
 		Local: func() survey.Local {
 			f := n.state.Load()
 			return survey.Local{Joined: f.clusterID != "", Stopping: f.draining, Waits: f.waitingFor, TargetVoters: f.targetVoters}

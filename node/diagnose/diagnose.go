@@ -80,7 +80,7 @@ func checkQuorum(f Facts) []client.Finding {
 	case f.LostQuorum != "":
 		return one(client.CauseLostQuorum, nil, `start the missing nodes; if their disks are lost for good, see "rivven-node recover plan --help"`, "%s", f.LostQuorum)
 	case f.SilentLeader != 0:
-		return one(client.CauseNoLeader, nil, `ask another node, which has newer metadata; if this lasts, find the broken link with "rivven-node peers"`,
+		return one(client.CauseNoLeader, nil, `ask another node, which can observe more; if this lasts, find the broken link with "rivven-node peers"`,
 			"node %d can't reach node %d, which the others follow as the leader of the metadata", f.Self, f.SilentLeader)
 	}
 	return one(client.CauseNoLeader, nil, `wait some seconds for an election; if there is still no leader, look at the connections with "rivven-node peers"`,

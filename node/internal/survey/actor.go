@@ -27,6 +27,8 @@ type Config struct {
 	Meta   *actor.PID // this node's replica of the metadata, or its observer
 	Swim   *actor.PID
 	Remote *actor.PID
+	// Metadata answers queries in the place of Meta, also while that is cut off from its leader. It may be nil.
+	Metadata *actor.PID
 	// Groups returns the groups in the node's log store.
 	Groups func() []string
 	// Local returns the present state of the node.

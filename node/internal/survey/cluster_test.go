@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -172,5 +173,19 @@ func TestABlockedNodeSaysSo(t *testing.T) {
 		c.finds(3, client.CauseNotJoined, "has blocked node 3", "members unblock 3")
 		c.Require("there is no other advice", len(c.diagnosis(3).Findings) == 1, "%v", c.diagnosis(3))
 		c.finds(1, client.CauseNodeDown, "is blocked")
+	})
+}
+
+func TestNodeThatIsCutOffFromTheLeaderShowsPresentMetadata(t *testing.T) {
+	simulate(t, 3, 1, func(c cluster) {
+		leader := c.AwaitLeader(10 * time.Second)
+		lone := c.NodesWithout(leader)[0].ID()
+		c.Net().Cut(leader.ID(), lone)
+		c.Net().Cut(lone, leader.ID())
+		c.RunFor(15 * time.Second)
+		ask[partition.TopicCreated](c, leader.ID(), actors.NameRing, &partition.CreateTopic{Name: "new", Partitions: 1, ReplicationFactor: 1})
+		c.RunFor(2 * time.Second)
+		v := c.view(lone)
+		c.Require("the view has the new topic", len(v.Topics) == 1, "%v, %v", v.Topics, v.Err)
 	})
 }

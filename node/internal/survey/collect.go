@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -164,7 +165,7 @@ func (c *collection) findRefusal(next func()) {
 
 // read queries this node's metadata. After an error, which ends the collection, the result is nil.
 func read[T proto.Message](c *collection, query proto.Message, then func(result T, index uint64)) {
-	ask(c.ctx, c.cfg.Meta, consensus.NewStaleQuery(query), pageTimeout, func(res any, err error) {
+	ask(c.ctx, cmp.Or(c.cfg.Metadata, c.cfg.Meta), consensus.NewStaleQuery(query), pageTimeout, func(res any, err error) {
 		answer, _ := res.(*consensus.Answer)
 		var result T
 		result, c.view.Err = consensus.Reply[T](res, err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -83,7 +84,7 @@ func (r *repairCommands) plan() *cobra.Command {
 			}
 			return r.Print(plan, func(b *bytes.Buffer) {
 				r.partitionTable(b, plan.Partitions)
-				if len(plan.Partitions) > 0 {
+				if slices.ContainsFunc(plan.Partitions, func(p client.PartitionRepair) bool { return p.Problem == "" }) {
 					b.WriteString("\nNothing has changed. Make sure that no process runs on the lost data; the nodes\nthat answer keep running. Then run \"repair apply --confirm-stopped\" with the\nsame flags.\n")
 				}
 				if len(plan.SetAside) > 0 {
