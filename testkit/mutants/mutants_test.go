@@ -38,8 +38,10 @@ const (
 	unlimited  = time.Duration(math.MaxInt64)
 	// Of all mutants so many percent must be found, and so many by random clusters alone.
 	wantFound, wantRandom = 90, 50
-	randomHunt            = "random"
 )
+
+// randomHunts draw their clusters, workloads and faults from the seed. The others aim at one part.
+var randomHunts = []string{"random", "calls", "bank", "splits", "checkpoints", "coordination"}
 
 // found is how a hunt ended.
 type found struct {
@@ -147,7 +149,7 @@ func (r *table) hunt(t *testing.T, root string, m *mutants.Mutant) {
 		t.Logf("caught by %q, which says nothing of it (want one of %q): %s", f.Invariant, m.CaughtBy, f.Message)
 	default:
 		r.found++
-		if m.Hunt == randomHunt {
+		if slices.Contains(randomHunts, m.Hunt) {
 			r.random++
 		}
 		r.far[m.Hunt] = max(r.far[m.Hunt], int(f.Seed)) //nolint:gosec // seeds are counted from 1
