@@ -84,12 +84,12 @@ func VaryGaps(r *rand.Rand, s *Scenario) {
 }
 
 // try calls f until it succeeds.
-func (g gaps) try(name string, f func() error) {
+func (w *World) try(name string, f func() error) {
 	err := f()
-	for end := g.Now() + time.Minute; err != nil && g.Now() < end && g.Failure() == nil && !g.Stopped(); err = f() {
-		g.RunFor(300 * time.Millisecond)
+	for end := w.Now() + time.Minute; err != nil && w.Now() < end && w.Failure() == nil && !w.Stopped(); err = f() {
+		w.RunFor(300 * time.Millisecond)
 	}
-	g.Require(name, err == nil, "%v", err)
+	w.Require(name, err == nil, "%v", err)
 }
 
 func (g gaps) sendFromAllKeys() {

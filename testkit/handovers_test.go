@@ -1,0 +1,306 @@
+package testkit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+const (
+	handoverOnce   = "handovers: each request takes effect once"
+	handoverEvents = "handovers: an old cursor gets each event once"
+	handoverExport = "handovers: an export has each key once"
+	handoverHold   = "handovers: a split waits for a hold"
+	handoverEnds   = "handovers: a split finishes"
+)
+
+const (
+	// handoverKeys is more than fit into the first page of an export.
+	handoverKeys = 80
+	// The first busyKeys get requests for busyFor after each step of a split.
+	busyKeys = 16
+	busyFor  = 5 * time.Millisecond
+)
+
+// TestHandovers splits one partition three times, each time with a fault at the worst moment. Keys
+// are busy during each split, while an export and a watcher pause from before the first one until
+// after the last.
+func TestHandovers(t *testing.T) {
+	t.Parallel()
+	Run(t, Scenario{Vary: VaryHandovers, Parallel: true})
+}
+
+// handovers is a world in which each key counts its requests, and publishes each count.
+type handovers struct {
+	*World
+	rand *rand.Rand
+	kind ringactor.Kind
+
+	counts    [handoverKeys]int64 // the last answers
+	open      [handoverKeys]bool
+	busyUntil time.Duration
+}
+
+// VaryHandovers draws the order of the faults, and the nodes that they hit.
+func VaryHandovers(r *rand.Rand, s *Scenario) {
+	kind := ringactor.Durable("counter", func(t *ringactor.Turn, count *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
+		count.Value++
+		t.Publish(wrapperspb.Int64(count.GetValue()))
+		return count, nil
+	}, ringactor.Partitions(1))
+	*s = Scenario{Nodes: 4, For: time.Millisecond, Kinds: []ringactor.Kind{kind}, Setup: func(w *World) {
+		h := &handovers{World: w, rand: r, kind: kind}
+		h.start()
+		h.countAll()
+		checkEvents, checkExport := h.beginWatch(), h.beginExport()
+		splits := []func(){h.splitWithLateAnswers, h.splitWithLostFill, h.splitUnderHold}
+		for _, i := range r.Perm(len(splits)) {
+			if h.Failure() == nil && !h.Stopped() {
+				splits[i]()
+			}
+		}
+		h.countAll()
+		checkEvents()
+		checkExport()
+	}}
+}
+
+func (h *handovers) start() {
+	h.load.Limits = &lowered.Limits{lowered.PageKeys: 1}
+	for _, n := range h.Nodes() { // a node reads the limits when it starts
+		n.Crash(KeepPageCache)
+		n.Restart()
+	}
+	h.awaitPartitions(1)
+	h.On(Match{Kind: "turn", Where: func(e Event) bool { return splitStep(e) != "" }}, func(Event) {
+		h.busyUntil = h.Now() + busyFor
+		h.After(0, func() {
+			for key := range busyKeys {
+				h.count(key)
+			}
+		})
+	})
+}
+
+// count sends a request to a key unless it has an open one. Each key has its own node for that.
+func (h *handovers) count(key int) {
+	if h.open[key] {
+		return
+	}
+	n, pid := h.Nodes()[key%len(h.Nodes())], h.kind.PID(strconv.Itoa(key))
+	process, ok := n.System().ProcessRegistry.Get(pid)
+	if h.Require(handoverOnce, ok, "node %d doesn't know the kind", n.ID()); !ok {
+		return
+	}
+	h.open[key] = true
+	n.askProcess(process, pid, &ringactor.Call{Message: wrapperspb.Bool(true), Timeout: time.Minute}, 2*time.Minute, func(res any, err error) {
+		got, err := partition.Reply[*wrapperspb.Int64Value](res, err)
+		h.open[key] = false
+		h.counts[key]++
+		h.Require(handoverOnce, err == nil && got.GetValue() == h.counts[key], "key %d answers its request %d with %d, error %v", key, h.counts[key], got.GetValue(), err)
+		if h.Now() < h.busyUntil {
+			h.After(0, func() { h.count(key) })
+		}
+	})
+}
+
+func (h *handovers) countAll() {
+	h.awaitAnswers()
+	for key := range handoverKeys {
+		h.count(key)
+	}
+	h.awaitAnswers()
+}
+
+func (h *handovers) awaitAnswers() {
+	h.Await(handoverOnce, 3*time.Minute, func(View) error {
+		if h.Now() < h.busyUntil || slices.Contains(h.open[:], true) {
+			return errors.New("requests are open")
+		}
+		return nil
+	})
+}
+
+func (h *handovers) partitions() []*metadata.KindPartition {
+	return slices.Collect(h.View().Table().KindPartitionsOf(h.kind.Name))
+}
+
+func (h *handovers) awaitPartitions(want int) {
+	h.Await(handoverEnds, 2*time.Minute, func(v View) error {
+		if all := h.partitions(); len(all) != want || slices.ContainsFunc(all, (*metadata.KindPartition).GetFilling) {
+			return fmt.Errorf("the kind has %d partitions, want %d with their keys", len(all), want)
+		}
+		return Placed(v)
+	})
+	h.RunFor(time.Second) // the parent sweeps
+}
+
+func (h *handovers) parentGroup() string {
+	return h.View().Table().Kind(h.kind.Name).Group(h.partitions()[0]).Name()
+}
+
+// leaderOf returns the leader of a group, or any node during an election.
+func (h *handovers) leaderOf(group string) *Node {
+	if replica, _ := h.observed.group(group).Leader(); replica != 0 {
+		return h.NodeOf(replica)
+	}
+	return h.Node(1)
+}
+
+// propose returns when a group has applied a command.
+func (h *handovers) propose(group string, command proto.Message) {
+	h.try(handoverEnds, func() error { // the balancer may be moving replicas
+		_, err := consensus.Reply[*consensus.Proposed](h.leaderOf(group).Ask(actors.RaftName(group), consensus.NewPropose(command), 10*time.Second))
+		return err
+	})
+}
+
+// split splits partition 0, and calls meanwhile once the split has begun.
+func (h *handovers) split(meanwhile func()) {
+	before, kind := h.partitions(), h.View().Table().Kind(h.kind.Name)
+	h.propose(actors.GroupMeta, &metadata.BeginSplit{Kind: kind.GetName(), Id: kind.GetId(), Child: kind.Child(before[0]), Reason: "test"})
+	meanwhile()
+	h.awaitPartitions(len(before) + 1)
+}
+
+// splitWithFault calls fault with the node that is about to propose the first entry that aim accepts.
+func (h *handovers) splitWithFault(aim func(*durable.Entry) bool, fault func(at *Node)) {
+	struck := false
+	h.On(Match{Message: (*consensus.Propose)(nil)}, func(e Event) {
+		if entry, ok := commandOf(e.Message.(*consensus.Propose)).(*durable.Entry); ok && !struck && aim(entry) {
+			struck = true
+			fault(h.Node(e.Node))
+		}
+	})
+	h.split(func() {})
+	h.Require(handoverEnds, struck, "the split has skipped the step for its fault")
+}
+
+// splitWithLateAnswers keeps the parent's answers from one node until the keys have moved. Its
+// router then sends the requests to the child, which must know that they have had their effect.
+// That node must still hear the metadata, and the split must not need it.
+func (h *handovers) splitWithLateAnswers() {
+	parent := h.leaderOf(h.parentGroup())
+	for _, n := range h.NodesWithout(parent) {
+		if h.leaderOf(actors.GroupMeta) == parent { // only a voter takes over
+			parent.Request(meta, &consensus.TransferLeadership{ToReplica: n.Replica()}, time.Second, func(any, error) {})
+			h.RunFor(500 * time.Millisecond)
+		}
+	}
+	beginsCopy := func(e *durable.Entry) bool { return e.GetShare().GetFilledBy() != 0 }
+	h.splitWithFault(beginsCopy, func(child *Node) {
+		late := oneOf(h.rand, h.NodesWithout(parent, child, h.leaderOf(actors.GroupMeta))...)
+		h.After(500*time.Millisecond, h.Net().Hold(parent.ID(), late.ID()))
+	})
+}
+
+// splitWithLostFill cuts off the child's leader just before it stores the last records.
+func (h *handovers) splitWithLostFill() {
+	endsCopy := func(e *durable.Entry) bool { return e.GetShare().GetFilledBy() != 0 && e.GetShare().GetModulus() != 0 }
+	h.splitWithFault(endsCopy, func(child *Node) {
+		for _, other := range h.NodesWithout(child) {
+			h.Net().CutFor(child.ID(), other.ID(), 3*time.Second)
+		}
+	})
+}
+
+// splitUnderHold holds the parent as a slow backup does. The backup may already have copied the empty
+// child, so the keys must stay in the parent until the hold ends.
+func (h *handovers) splitUnderHold() {
+	group := h.parentGroup()
+	hold := func(step durable.Hold_Step) {
+		h.propose(group, &durable.Hold{Id: 1, ClusterId: h.Node(1).disk.ClusterID(), Group: group, Step: step})
+	}
+	hold(durable.Hold_STEP_BEGIN)
+	h.split(func() {
+		h.RunFor(3 * time.Second)
+		h.Require(handoverHold, slices.ContainsFunc(h.partitions(), (*metadata.KindPartition).GetFilling), "the keys have moved while the parent was held")
+		hold(durable.Hold_STEP_END)
+	})
+}
+
+// task runs blocking code on some node, and fails the seed unless that succeeds.
+func (h *handovers) task(invariant string, f func(context.Context, *node.Node) error) {
+	result := errors.New("it still waits")
+	h.anyNode(h.rand).Go("reader", func(ctx context.Context, n *node.Node) error {
+		err := f(ctx, n)
+		h.Require(invariant, err == nil || ctx.Err() != nil, "%v", err)
+		result = err
+		return nil
+	})
+	h.Await(invariant, 20*time.Second, func(View) error { return result })
+}
+
+// beginWatch takes a cursor. check reads all events since then.
+func (h *handovers) beginWatch() (check func()) {
+	var cursor ringactor.Cursor
+	seen := h.counts
+	h.task(handoverEvents, func(ctx context.Context, n *node.Node) (err error) {
+		cursor, err = ringactor.CurrentCursor(ctx, n, h.kind)
+		return err
+	})
+	watch := func(ctx context.Context, n *node.Node) error {
+		for e, err := range ringactor.WatchKind(ctx, n, h.kind, ringactor.Since(cursor)) {
+			if err != nil {
+				return err
+			}
+			key, _ := strconv.Atoi(e.Key)
+			if got := e.Message.(*wrapperspb.Int64Value).GetValue(); got != seen[key]+1 {
+				return fmt.Errorf("key %d has event %d after %d", key, got, seen[key])
+			}
+			if seen[key]++; seen == h.counts {
+				break
+			}
+		}
+		return nil
+	}
+	return func() { h.task(handoverEvents, watch) }
+}
+
+// beginExport reads the first page of an export. check reads the others.
+func (h *handovers) beginExport() (check func()) {
+	cursor, seen := "", map[string]bool{}
+	nextPage := func(ctx context.Context, n *node.Node) error {
+		kind, err := ringactor.Inspect(ctx, n, h.kind.Name)
+		if err != nil {
+			return err
+		}
+		page, err := kind.Export(ctx, "", cursor)
+		if err != nil {
+			return err
+		}
+		for _, line := range page.Lines {
+			if seen[line.Key] {
+				return fmt.Errorf("it has key %s twice", line.Key)
+			}
+			seen[line.Key] = true
+		}
+		cursor = page.Next
+		return nil
+	}
+	h.task(handoverExport, nextPage)
+	h.Require(handoverExport, cursor != "", "the first page has all %d keys, so no split falls into the export", len(seen))
+	return func() {
+		for cursor != "" && h.Failure() == nil && !h.Stopped() {
+			h.task(handoverExport, nextPage)
+		}
+		h.Require(handoverExport, len(seen) == handoverKeys, "it has %d of %d keys", len(seen), handoverKeys)
+	}
+}
