@@ -192,6 +192,7 @@ func (b *Bank) handle(a *account, api *ringactor.Turn, state *wrapperspb.StringV
 	}
 	t := &bankTurn{number: len(b.turns), account: a, before: b.turnOf(a, state.GetValue()), cause: m, failure: failed, time: api.Time(), now: b.world.Now()}
 	b.turns = append(b.turns, t)
+	m.late.tried(t)
 	if t.before != nil {
 		t.balance, t.published = t.before.balance, t.before.published
 	}

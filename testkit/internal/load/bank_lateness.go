@@ -17,6 +17,7 @@ const (
 // lateness follows a reminder from the time at which it is due until the handler gets it.
 type lateness struct {
 	due       time.Duration // of the world; forever once the handler has failed on it
+	tries     int           // how often the handler has got it
 	overtaken int           // by so many requests
 	first     time.Duration // when the first of them was answered
 	last      time.Duration
@@ -25,6 +26,13 @@ type lateness struct {
 // dueAfter returns the lateness of a reminder that a turn sets or repeats.
 func dueAfter(t *bankTurn, delay time.Duration) lateness {
 	return lateness{due: max(t.now, t.time.Sub(world.Epoch)) + delay + drift(t.now+delay)}
+}
+
+// tried notes that the handler has got the reminder. The runtime may still refuse the turn, for
+// example for a full outbox, and then tries again after a pause that doubles from one second.
+func (l *lateness) tried(t *bankTurn) {
+	again := dueAfter(t, time.Second<<min(l.tries, 9))
+	l.due, l.tries = max(l.due, again.due), l.tries+1
 }
 
 // checkPunctual is called when an account has answered a request.
