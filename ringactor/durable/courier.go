@@ -30,6 +30,8 @@ const (
 	// absentGrace is for how long messages wait for a kind that no node has announced.
 	absentGrace      = 30 * time.Second
 	unknownKindCheck = 250 * time.Millisecond
+	// giveUpRetry is the pause before more of them are ended, if the inbox or the dead letters were full.
+	giveUpRetry = 2 * time.Second
 )
 
 // courier sends the committed messages of the outbox. It has nothing that the state doesn't imply,
@@ -299,7 +301,7 @@ func (s *server) settleKinds(b *batch) {
 		case b.giveUpDeleted(name, c.kinds[name].kind.ID):
 			delete(c.deleted, name)
 		case !b.full():
-			c.deleted[name] = s.env.Boot() + absentGrace // there is no room
+			c.deleted[name] = s.env.Boot() + giveUpRetry // there is no room
 		}
 	}
 	for _, name := range s.dueKinds() {
@@ -313,7 +315,7 @@ func (s *server) settleKinds(b *batch) {
 			delete(c.deleted, name)
 			delete(c.kinds, name)
 		case !b.full():
-			c.unknown[name] = s.env.Boot() // there is no room, or the metadata are behind
+			c.unknown[name] = s.env.Boot() - absentGrace + giveUpRetry // there is no room, or the metadata are behind
 		}
 	}
 }
