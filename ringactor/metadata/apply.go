@@ -62,8 +62,12 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 			return LevelCoordination, true
 		}
 		return LevelKinds, true
-	case *DeleteKind, *MoveKindPartition, *SettleKindPartition:
+	case *DeleteKind:
 		return LevelKinds, true
+	case *MoveKindPartition:
+		return levelForChild(c.GetChildGroupId()), true
+	case *SettleKindPartition:
+		return levelForChild(c.GetChildGroupId()), true
 	case *RegisterNode:
 		if len(c.GetNode().GetKinds()) > 0 {
 			return LevelKinds, true
@@ -81,6 +85,14 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 		return 1, true
 	}
 	return 0, false
+}
+
+// levelForChild returns the level of a command for a partition that may name the group of a child.
+func levelForChild(groupID uint64) uint32 {
+	if groupID != 0 {
+		return LevelCancelSplits
+	}
+	return LevelKinds
 }
 
 // Apply returns the state after a command that was committed at index, and the command's result. It is a pure function, so all replicas get the same. After an error the state

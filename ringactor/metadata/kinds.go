@@ -190,7 +190,7 @@ func (s *transition) deleteKind(c *DeleteKind) (proto.Message, error) {
 }
 
 // currentKindPartition returns a partition of a kind if it has the version that the command is for.
-func (s *transition) currentKindPartition(kind string, id uint64, partition uint32, version uint64) (*Kind, *KindPartition, error) {
+func (s *transition) currentKindPartition(kind string, id uint64, partition uint32, version, childGroupID uint64) (*Kind, *KindPartition, error) {
 	k, err := s.currentKind(kind, id)
 	if err != nil {
 		return nil, nil, err
@@ -202,11 +202,14 @@ func (s *transition) currentKindPartition(kind string, id uint64, partition uint
 	if p.Version != version {
 		return nil, nil, refuse(ReasonStaleVersion, "partition %s/%d has version %d, the command is for %d", kind, partition, p.Version, version)
 	}
+	if childGroupID != 0 && p.GroupId != childGroupID {
+		return nil, nil, refuse(ReasonStaleVersion, "partition %s/%d has group id %d, the command is for %d", kind, partition, p.GroupId, childGroupID)
+	}
 	return k, p, nil
 }
 
 func (s *transition) moveKindPartition(c *MoveKindPartition) (proto.Message, error) {
-	k, old, err := s.currentKindPartition(c.Kind, c.Id, c.Partition, c.Version)
+	k, old, err := s.currentKindPartition(c.Kind, c.Id, c.Partition, c.Version, c.ChildGroupId)
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +228,7 @@ func (s *transition) moveKindPartition(c *MoveKindPartition) (proto.Message, err
 }
 
 func (s *transition) settleKindPartition(c *SettleKindPartition) (proto.Message, error) {
-	_, old, err := s.currentKindPartition(c.Kind, c.Id, c.Partition, c.Version)
+	_, old, err := s.currentKindPartition(c.Kind, c.Id, c.Partition, c.Version, c.ChildGroupId)
 	if err != nil {
 		return nil, err
 	}

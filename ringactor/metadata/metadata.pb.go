@@ -2012,9 +2012,11 @@ type MoveKindPartition struct {
 	Id        uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	Partition uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The command is refused unless the partition has this version.
-	Version       uint64         `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
-	Replicas      []*KindReplica `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	Reason        string         `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	Version  uint64         `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	Replicas []*KindReplica `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Reason   string         `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// As in SettleKindPartition.
+	ChildGroupId  uint64 `protobuf:"varint,7,opt,name=child_group_id,json=childGroupId,proto3" json:"child_group_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2091,13 +2093,23 @@ func (x *MoveKindPartition) GetReason() string {
 	return ""
 }
 
+func (x *MoveKindPartition) GetChildGroupId() uint64 {
+	if x != nil {
+		return x.ChildGroupId
+	}
+	return 0
+}
+
 // SettleKindPartition records that the members of a partition's group are the replicas of a version. It is refused if that is not the latest one.
 type SettleKindPartition struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	Partition     uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
-	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Kind      string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Id        uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Partition uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	Version   uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// If set, the command is refused unless the partition has this group id. After a cancelled split
+	// the next child has the same number, and its versions begin at 1 again. Feature level 4.
+	ChildGroupId  uint64 `protobuf:"varint,5,opt,name=child_group_id,json=childGroupId,proto3" json:"child_group_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2156,6 +2168,13 @@ func (x *SettleKindPartition) GetPartition() uint32 {
 func (x *SettleKindPartition) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *SettleKindPartition) GetChildGroupId() uint64 {
+	if x != nil {
+		return x.ChildGroupId
 	}
 	return 0
 }
@@ -4365,19 +4384,21 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\n" +
 	"DeleteKind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\xc4\x01\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\xea\x01\n" +
 	"\x11MoveKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12;\n" +
 	"\breplicas\x18\x05 \x03(\v2\x1f.rivven.metadata.v1.KindReplicaR\breplicas\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"q\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12$\n" +
+	"\x0echild_group_id\x18\a \x01(\x04R\fchildGroupId\"\x97\x01\n" +
 	"\x13SettleKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x04R\aversion\"_\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\x12$\n" +
+	"\x0echild_group_id\x18\x05 \x01(\x04R\fchildGroupId\"_\n" +
 	"\n" +
 	"UpdateKind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +

@@ -1703,6 +1703,11 @@ func (m *MoveKindPartition) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ChildGroupId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ChildGroupId))
+		i--
+		dAtA[i] = 0x38
+	}
 	if len(m.Reason) > 0 {
 		i -= len(m.Reason)
 		copy(dAtA[i:], m.Reason)
@@ -1776,6 +1781,11 @@ func (m *SettleKindPartition) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ChildGroupId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ChildGroupId))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.Version != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Version))
@@ -4361,6 +4371,9 @@ func (m *MoveKindPartition) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.ChildGroupId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ChildGroupId))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4383,6 +4396,9 @@ func (m *SettleKindPartition) SizeVT() (n int) {
 	}
 	if m.Version != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Version))
+	}
+	if m.ChildGroupId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ChildGroupId))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9755,6 +9771,25 @@ func (m *MoveKindPartition) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Reason = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ChildGroupId", wireType)
+			}
+			m.ChildGroupId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ChildGroupId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -9891,6 +9926,25 @@ func (m *SettleKindPartition) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Version |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ChildGroupId", wireType)
+			}
+			m.ChildGroupId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ChildGroupId |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

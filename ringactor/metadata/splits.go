@@ -72,7 +72,7 @@ func (s *transition) setKindSplits(c *SetKindSplits) (proto.Message, error) {
 
 // anyKindPartition returns a partition of a kind, for a command to which moves don't matter.
 func (s *transition) anyKindPartition(kind string, id uint64, partition uint32) (*Kind, *KindPartition, error) {
-	return s.currentKindPartition(kind, id, partition, s.KindPartition(kind, partition).GetVersion())
+	return s.currentKindPartition(kind, id, partition, s.KindPartition(kind, partition).GetVersion(), 0)
 }
 
 func (s *transition) beginSplit(c *BeginSplit) (proto.Message, error) {

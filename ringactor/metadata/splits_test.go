@@ -115,4 +115,10 @@ func TestStoppedSplitEndsAsItsParentSays(t *testing.T) {
 	if p := w.state.KindPartition("cart", 6); p.Stopped || p.LowestGroupId <= 250 || p.LowestGroupId > p.GroupId {
 		t.Errorf("the next child is %v", p)
 	}
+
+	// What was planned for the cancelled child doesn't apply to the next one, which has its version.
+	next := w.state.KindPartition("cart", 6)
+	w.refused(ReasonStaleVersion, &SettleKindPartition{Kind: "cart", Id: 101, Partition: 6, Version: next.Version, ChildGroupId: 250})
+	w.must(&SettleKindPartition{Kind: "cart", Id: 101, Partition: 6, Version: next.Version, ChildGroupId: next.GroupId})
+	w.refused(ReasonStaleVersion, &MoveKindPartition{Kind: "cart", Id: 101, Partition: 6, Version: next.Version, Replicas: on(2), ChildGroupId: 250})
 }

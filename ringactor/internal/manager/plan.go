@@ -96,11 +96,29 @@ type commandBatch struct {
 
 func (t *commandBatch) isFull() bool { return len(t.commands) >= maxBatch }
 
+// nameChild ties a command for a child that is filling to that child's group. The plan may be older
+// than the log, in which the split may have been cancelled and begun again.
+func (t *commandBatch) nameChild(command proto.Message) {
+	groupOf := func(kind string, index uint32) uint64 {
+		if p := t.state.KindPartition(kind, index); p.GetFilling() && t.state.MinFeatureLevel() >= metadata.LevelCancelSplits {
+			return p.GetGroupId()
+		}
+		return 0
+	}
+	switch c := command.(type) {
+	case *metadata.SettleKindPartition:
+		c.ChildGroupId = groupOf(c.GetKind(), c.GetPartition())
+	case *metadata.MoveKindPartition:
+		c.ChildGroupId = groupOf(c.GetKind(), c.GetPartition())
+	}
+}
+
 // try adds a command to the batch unless the state refuses it, some node doesn't know it, or the batch is full.
 func (c *controller) try(t *commandBatch, command proto.Message) bool {
 	if t.isFull() {
 		return false
 	}
+	t.nameChild(command)
 	if level, _ := metadata.CommandLevel(command); level > max(1, t.state.MinFeatureLevel()) {
 		c.m.metrics.withheld.Add(1)
 		return false
