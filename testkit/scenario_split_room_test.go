@@ -115,6 +115,7 @@ func (w budgetWorld) splitWithoutRoom(first int) {
 	last := first
 	for ; w.blob(last, smallBlob).err == nil && w.Failure() == nil; last++ {
 		w.Require("the budget holds after a split", last < 105, "%d keys fit", last)
+		w.RunFor(100 * time.Millisecond) // a follower tells the leader of its budget only after it has applied
 	}
 	w.splitTo(3)
 	w.awaitStuck(15*time.Second, "waits for room: node")

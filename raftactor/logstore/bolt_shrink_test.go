@@ -122,6 +122,10 @@ func TestBoltDoesNotCopyAFileAgainThatCannotShrink(t *testing.T) {
 			GroupWrite{Group: "removed", Entries: sizedEntries(30*i+1, 1, 30, size), HardState: testHard(1, 1, 1)})
 	}
 	r.write(GroupWrite{Group: "removed", Remove: true})
+	// The checks belong to the writer, so the test ends its goroutine and takes its place.
+	r.queue.close()
+	<-r.bolt.done
+	defer func() { _ = errors.Join(r.closeFiles(), r.lock.Close()) }()
 	for range 10 * shrinkChecks {
 		if err := r.shrinkIfWasteful(); err != nil {
 			t.Fatal(err)
