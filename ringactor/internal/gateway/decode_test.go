@@ -38,7 +38,8 @@ func TestCallsThatDecodeToTooMuchAreRefusedCheaply(t *testing.T) {
 		w := kind.do(r)
 		runtime.ReadMemStats(&after)
 		expectFailure(t, w, 413, codeTooLarge, "64 MiB")
-		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 4*maxBodyBytes {
+		// Reading a body allocates twice its size, and twice that under the race detector.
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 6*maxBodyBytes {
 			t.Errorf("%.60s: %d MiB were allocated", body, allocated>>20)
 		}
 		kind.expectReleased(t)
