@@ -15,8 +15,7 @@ import (
 // the status is healthy, all that was stored is read back, and more is stored.
 //
 // A new sort of state needs a row in stateSorts.
-func TestLifecycle(t *testing.T) {
-	t.Parallel()
+func TestLifecycle(t *testing.T) { // not parallel: its five nodes and their load need the processors
 	l := &lifecycle{appCluster: newAppCluster(t, 5)}
 	l.replicas = 1
 	l.flags = []string{"-partitions", "3"} // after the splits and with the machines, twice as many groups as a node copies at once

@@ -57,12 +57,13 @@ func (c *appCluster) pendingOf(ctx context.Context, key string, place client.Pla
 }
 
 // healthy requires a healthy status. It gives the findings about what was just retried or
-// dropped time to go away.
+// dropped time to go away, and also an election, because the balancer moves leaders at any time.
 func (c *appCluster) healthy(m *member) {
 	c.t.Helper()
 	c.until("nothing is stuck", patience, func(context.Context) error {
 		out, err := c.try(m, "status")
-		if err != nil && !strings.Contains(string(out), "kinds pending") {
+		passes := strings.Contains(string(out), "kinds pending") || strings.Contains(string(out), "follows no leader")
+		if err != nil && !passes {
 			c.t.Fatalf("node %d: status: %v\n%s", m.id, err, out)
 		} else if err != nil {
 			return errors.New(string(out))
