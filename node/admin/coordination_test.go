@@ -149,6 +149,7 @@ func exchangeCoordination(t *testing.T, judge func(operation, base string, r req
 func testTokensAreLimitedToPrefixes(t *testing.T, shop *shoptest.Shop) {
 	ctx, base, root := t.Context(), "http://"+shop.AdminAddress(), shop.Admin.Coordination()
 	foreign := shop.Lease("secret")
+	from := must(shop.Admin.ListConfig(ctx, client.ListOptions{}))(t).Revision
 	must(foreign.Put(ctx, "secret", []byte("secret")))(t)
 	token := must(foreign.Lock(ctx, "secret"))(t).Token()
 	worker := must(client.New(client.Config{Addresses: []string{base}, Token: shoptest.WorkerToken}))(t)
@@ -158,7 +159,6 @@ func testTokensAreLimitedToPrefixes(t *testing.T, shop *shoptest.Shop) {
 	must(own.Put(ctx, "jobs/1", nil))(t)
 	must(own.Lock(ctx, "jobs/1"))(t)
 	must(root.Txn(ctx, coord.Txn{Then: []coord.Op{coord.PutWithLease("secret/2", nil, own.ID())}}))(t)
-	from := must(shop.Admin.ListConfig(ctx, client.ListOptions{}))(t).Revision
 
 	fill := strings.NewReplacer("FOREIGN", fmt.Sprint(foreign.ID()), "OWN", fmt.Sprint(own.ID()), "TOKEN", fmt.Sprint(token), "FROM", fmt.Sprint(from))
 	expect := func(bearerToken string, want int, lines ...string) (last string) {
@@ -175,7 +175,7 @@ func testTokensAreLimitedToPrefixes(t *testing.T, shop *shoptest.Shop) {
 	}
 	reads := []string{
 		"GET /v1/config/jobs/1", "GET /v1/config?prefix=jobs/", "GET /v1/config?prefix=jobs/&after=a&stale", "GET /v1/watch?prefix=jobs/&follow=false",
-		"GET /v1/changes?prefix=jobs/&after=1", "GET /v1/locks?prefix=jobs/", "GET /v1/locks/jobs/1", "GET /v1/leases",
+		"GET /v1/changes?prefix=jobs/&after=FROM", "GET /v1/locks?prefix=jobs/", "GET /v1/locks/jobs/1", "GET /v1/leases",
 	}
 	expect(shoptest.WorkerToken, 200, append(reads, "GET /v1/leases/OWN", "POST /v1/leases/OWN/keepalive", `PUT /v1/config/jobs/../secre {"value":""}`)...)
 	expect(shoptest.WatcherToken, 200, reads...)
