@@ -2,16 +2,27 @@
 package localnodes
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
+
+// replicas is how many a partition has by default.
+const replicas = 3
 
 // Configs returns the configurations of the nodes of a cluster, with the ids 1 to count. It writes their certificates
 // to dir, where they also keep their data. All settings that matter for speed are the defaults.
@@ -48,4 +59,25 @@ func Configs(dir string, count int) ([]node.Config, error) {
 			TLS: files, Admin: config.Admin{Bind: config.AdminOff}, Gossip: config.Gossip{BindPort: config.AnyPort}})
 	}
 	return configs, nil
+}
+
+// NewSystem returns an actor system that logs nothing.
+func NewSystem() *actor.ActorSystem {
+	return actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(slog.DiscardHandler) }))
+}
+
+// SettledKind fails until all partitions have their replicas: a kill could otherwise take the
+// majority.
+func SettledKind(ctx context.Context, n *node.Node, name string) (*metadata.KindView, error) {
+	view, err := consensus.Reply[*metadata.KindView](live.Ask(ctx, n.System(), n.Group(), consensus.NewStaleQuery(&metadata.GetKind{Name: name})))
+	if err != nil {
+		return nil, err
+	}
+	unsettled := func(p *metadata.KindPartition) bool {
+		return len(p.GetReplicas()) < replicas || p.GetSettledVersion() != p.GetVersion()
+	}
+	if len(view.GetPartitions()) == 0 || slices.ContainsFunc(view.GetPartitions(), unsettled) {
+		return nil, fmt.Errorf("kind %s waits for replicas", name)
+	}
+	return view, nil
 }

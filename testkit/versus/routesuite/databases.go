@@ -7,11 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"os/user"
-	"path/filepath"
-	"strconv"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -49,34 +44,14 @@ var databases = map[string]database{
 // find returns an error if a program is missing.
 func (d database) find() error {
 	for _, program := range d.programs {
-		if findProgram(program) == "" {
+		if runner.FindProgram(program) == "" {
 			return fmt.Errorf("%s is not installed; Debian has it in the package %s", program, d.pkg)
 		}
 	}
 	return nil
 }
 
-// findProgram returns the path of a program, or "". Debian keeps those of PostgreSQL out of PATH.
-func findProgram(name string) string {
-	if path, err := exec.LookPath(name); err == nil {
-		return path
-	}
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name) // the pattern is valid
-	if len(found) == 0 {
-		return ""
-	}
-	return found[len(found)-1]
-}
-
-func (d database) version() string { return versionOf(d.programs[0]) }
-
-func versionOf(program string) string {
-	out, err := exec.Command(findProgram(program), "--version").Output()
-	if err != nil {
-		return program + " (version unknown)"
-	}
-	return strings.TrimSpace(string(out))
-}
+func (d database) version() string { return runner.VersionOf(d.programs[0]) }
 
 // start runs the server in a new directory until stop is called.
 func (d database) start(ctx context.Context) (address string, stop func(), err error) {
@@ -107,7 +82,7 @@ func (d database) start(ctx context.Context) (address string, stop func(), err e
 		return "", nil, err
 	}
 	if d.initialize != nil {
-		initialize, err := command(ctx, dir, d.initialize(dir))
+		initialize, err := runner.Command(ctx, dir, d.initialize(dir))
 		if err != nil {
 			return "", nil, err
 		}
@@ -115,7 +90,7 @@ func (d database) start(ctx context.Context) (address string, stop func(), err e
 			return "", nil, fmt.Errorf("%w: %s", err, out)
 		}
 	}
-	c, err := command(ctx, dir, d.arguments(dir, port))
+	c, err := runner.Command(ctx, dir, d.arguments(dir, port))
 	if err != nil {
 		return "", nil, err
 	}
@@ -141,28 +116,6 @@ func (d database) await(ctx context.Context, address string) error {
 		}
 		time.Sleep(probeInterval)
 	}
-}
-
-// command runs a program in dir. PostgreSQL refuses to run as root, so root runs it as nobody.
-func command(ctx context.Context, dir string, line []string) (*exec.Cmd, error) {
-	c := exec.CommandContext(ctx, findProgram(line[0]), line[1:]...)
-	c.Dir = dir
-	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) }
-	c.WaitDelay = 10 * time.Second
-	if os.Geteuid() != 0 {
-		return c, nil
-	}
-	nobody, err := user.Lookup("nobody")
-	if err != nil {
-		return nil, err
-	}
-	uid, uidErr := strconv.ParseUint(nobody.Uid, 10, 32)
-	gid, gidErr := strconv.ParseUint(nobody.Gid, 10, 32)
-	if err := errors.Join(uidErr, gidErr); err != nil {
-		return nil, err
-	}
-	c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
-	return c, os.Chown(dir, int(uid), int(gid))
 }
 
 type redisStore struct{ client *redis.Client }

@@ -14,6 +14,8 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 )
 
 const (
@@ -100,7 +102,7 @@ func startGrains(ctx context.Context, j job) (ask, error) {
 		}
 	}
 	kind := cluster.NewKind(grainKind, actor.PropsFromProducer(func() actor.Actor { return &grain{store: saved} }))
-	c := cluster.New(newSystem(), cluster.Configure("versus", automanaged.NewWithConfig(refreshInterval, port, j.Members...), disthash.New(),
+	c := cluster.New(localnodes.NewSystem(), cluster.Configure("versus", automanaged.NewWithConfig(refreshInterval, port, j.Members...), disthash.New(),
 		remote.Configure("127.0.0.1", 0), cluster.WithKinds(kind)))
 	if j.isClient() {
 		c.StartClient()

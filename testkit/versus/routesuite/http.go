@@ -86,10 +86,10 @@ type answer struct {
 
 // randomLoad lets callers send one request after the other, each to a random key. With shared, one
 // number counts the requests of all keys.
-func randomLoad(ctx context.Context, request ask, callers int, shared bool, w window) (runner.Sample, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience+2*w.length)
+func randomLoad(ctx context.Context, request ask, callers int, shared bool, w runner.Window) (runner.Sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience+2*w.Length)
 	defer cancel()
-	err := together(callers, func(i int) error {
+	err := runner.Together(callers, func(i int) error {
 		for k := i; k < max(probeKeys, callers); k += callers {
 			if _, err := firstAnswer(ctx, request, key(httpKeys+k), add); err != nil {
 				return err
@@ -101,7 +101,7 @@ func randomLoad(ctx context.Context, request ask, callers int, shared bool, w wi
 		return runner.Sample{}, err
 	}
 	answers := make([][]answer, callers)
-	sample, err := w.run(callers, func(i int) error {
+	sample, err := w.Run(callers, func(i int) error {
 		k := rand.IntN(httpKeys)
 		number, err := request(ctx, key(k), add)
 		answers[i] = append(answers[i], answer{k, number})

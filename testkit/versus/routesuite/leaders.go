@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 // leadersStay is for how long no leader must have moved before a round begins.
@@ -15,7 +17,7 @@ const leadersStay = time.Second
 func awaitLeaders(ctx context.Context, current func() ([]string, error)) error {
 	var last []string
 	var since time.Time
-	return until(ctx, func() error {
+	return runner.Until(ctx, func() error {
 		leaders, err := current()
 		if !slices.Equal(leaders, last) {
 			last, since = leaders, time.Now()

@@ -1,19 +1,14 @@
 package routesuite
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -40,10 +35,6 @@ func handle(number *wrapperspb.Int64Value, request proto.Message) *wrapperspb.In
 		return wrapperspb.Int64(int64(os.Getpid()))
 	}
 	return wrapperspb.Int64(number.Value)
-}
-
-func newSystem() *actor.ActorSystem {
-	return actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(slog.DiscardHandler) }))
 }
 
 // ask sends a request to a key and returns the answer.
@@ -124,16 +115,16 @@ func process(ctx context.Context, args []string) error {
 }
 
 // load lets callers send one request after the other, each to its own key. The value is the number of answers per second.
-func load(ctx context.Context, request ask, callers int, w window) (runner.Sample, error) {
+func load(ctx context.Context, request ask, callers int, w runner.Window) (runner.Sample, error) {
 	numbers := make([]int64, callers)
-	err := together(callers, func(i int) (err error) {
+	err := runner.Together(callers, func(i int) (err error) {
 		numbers[i], err = firstAnswer(ctx, request, key(i), add)
 		return err
 	})
 	if err != nil {
 		return runner.Sample{}, err
 	}
-	return w.run(callers, func(i int) error {
+	return w.Run(callers, func(i int) error {
 		number, err := request(ctx, key(i), add)
 		if err != nil {
 			return fmt.Errorf("%s: %w", key(i), err)
@@ -145,87 +136,15 @@ func load(ctx context.Context, request ask, callers int, w window) (runner.Sampl
 	})
 }
 
-// window is the time in which answers count.
-type window struct {
-	length    time.Duration
-	processes []int // whose processor time counts
-}
-
-func (j job) window() window {
-	w := window{length: j.For}
+func (j job) window() runner.Window {
+	w := runner.Window{Length: j.For}
 	if len(j.Processes) > 0 {
-		w.processes = append(slices.Clone(j.Processes), os.Getpid())
+		w.Processes = append(slices.Clone(j.Processes), os.Getpid())
 	}
 	return w
 }
 
-// run lets callers make one call after the other. The value is the number of calls per second.
-func (w window) run(callers int, call func(caller int) error) (runner.Sample, error) {
-	begin := time.Now().Add(max(w.length/3, 150*time.Millisecond)) // after a warm-up
-	end := begin.Add(w.length)
-	used := make(chan time.Duration, 1)
-	go func() {
-		time.Sleep(time.Until(begin))
-		before := runner.CPU(w.processes)
-		time.Sleep(time.Until(end))
-		used <- runner.CPU(w.processes) - before
-	}()
-	took := make([][]time.Duration, callers)
-	err := together(callers, func(i int) error {
-		for {
-			sent := time.Now()
-			if sent.After(end) {
-				return nil
-			}
-			if err := call(i); err != nil {
-				return fmt.Errorf("after %v: %w", time.Since(sent), err)
-			}
-			if answered := time.Now(); answered.After(begin) && answered.Before(end) {
-				took[i] = append(took[i], answered.Sub(sent))
-			}
-		}
-	})
-	all := slices.Concat(took...)
-	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no answer within %v", w.length)
-	}
-	if err != nil {
-		return runner.Sample{}, err
-	}
-	return runner.Sample{
-		Value: float64(len(all)) / w.length.Seconds(), CPU: <-used / time.Duration(len(all)),
-		P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99),
-	}, nil
-}
-
 func key(i int) string { return fmt.Sprintf("key%d", i) }
-
-// until calls f again and again until it returns no error. If ctx ends, it returns the reason.
-func until(ctx context.Context, f func() error) error {
-	var before error
-	for {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() != nil {
-			return cmp.Or(before, err) // the last one may only say that ctx has ended
-		}
-		before = err
-		time.Sleep(5 * probeInterval)
-	}
-}
-
-// together calls f for 0 to n-1 at the same time.
-func together(n int, f func(i int) error) error {
-	errs := make([]error, n)
-	var running sync.WaitGroup
-	for i := range n {
-		running.Go(func() { errs[i] = f(i) })
-	}
-	running.Wait()
-	return errors.Join(errs...)
-}
 
 // firstAnswer repeats a request until the key answers for the first time.
 func firstAnswer(ctx context.Context, request ask, key string, message proto.Message) (int64, error) {
@@ -243,7 +162,7 @@ func firstAnswer(ctx context.Context, request ask, key string, message proto.Mes
 // outage ends the server of a key and measures until the key answers again. Requests are sent all the time, so the result
 // doesn't depend on the timeout of one that is lost.
 func outage(ctx context.Context, request ask, end func(*os.Process) error) (runner.Sample, error) {
-	if _, err := load(ctx, request, 1, window{length: time.Second}); err != nil { // so that the client knows the way
+	if _, err := load(ctx, request, 1, runner.Window{Length: time.Second}); err != nil { // so that the client knows the way
 		return runner.Sample{}, err
 	}
 	server, err := request(ctx, key(0), locate)

@@ -29,11 +29,11 @@ const (
 // describeRestate also reports whether its program is installed.
 func describeRestate() (runner.System, bool) {
 	system := runner.System{Name: restateSystem, Modules: []string{"github.com/restatedev/sdk-go"}}
-	if findProgram(restateProgram) == "" {
+	if runner.FindProgram(restateProgram) == "" {
 		system.Settings = "left out: " + restateProgram + " is not installed; npm has it in the package @restatedev/restate-server-linux-x64"
 		return system, false
 	}
-	system.Version = func() string { return versionOf(restateProgram) }
+	system.Version = func() string { return runner.VersionOf(restateProgram) }
 	system.Settings = fmt.Sprintf("a virtual object in a process of its own; three servers with all roles, %d partitions, replication 2, "+
 		"the log synced as by default; journals are not retained; no telemetry, no TLS; in a network namespace with only loopback", restatePartitions)
 	return system, true
@@ -126,7 +126,7 @@ func startRestate(ctx context.Context, r runner.Round, jobs []job) (ids []int, s
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	client, admin := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"+jobs[0].restateAdmin()
-	err = until(starting, func() error {
+	err = runner.Until(starting, func() error {
 		_, err := fetch(starting, client, http.MethodPost, admin+"/deployments", fmt.Sprintf(`{"uri": "http://%s"}`, jobs[0].restateService()))
 		return err
 	})
@@ -163,7 +163,7 @@ bind-address = %[8]q
 `, name, j.Dir, j.Number == 0, restatePartitions, j.Members[j.Number],
 		strings.Join(j.Members, `", "http://`), j.restateAdmin(), j.HTTP[j.Number])
 	file := filepath.Join(j.Dir, name+".toml")
-	c := exec.CommandContext(ctx, findProgram(restateProgram), "--no-logo", "--config-file", file)
+	c := exec.CommandContext(ctx, runner.FindProgram(restateProgram), "--no-logo", "--config-file", file)
 	c.Env = []string{} // variables would take the place of these settings, or name a proxy
 	c.Stderr = os.Stderr
 	return c, os.WriteFile(file, []byte(config), 0o600)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
@@ -16,7 +15,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 func numbers(options ...ringactor.KindOption) ringactor.Kind {
@@ -48,7 +48,7 @@ func startNode(ctx context.Context, j job) (ask, error) {
 	if !j.isClient() {
 		options = append(options, node.WithKinds(kind))
 	}
-	n, err := node.Start(ctx, newSystem(), j.Node, options...)
+	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -71,8 +71,8 @@ func startNode(ctx context.Context, j job) (ask, error) {
 // actors, until its leaders are balanced. That takes ten seconds if one has to move.
 func awaitKind(ctx context.Context, j job, n *node.Node, name string) error {
 	if j.isClient() {
-		return until(ctx, func() error {
-			_, err := settledKind(ctx, n, name)
+		return runner.Until(ctx, func() error {
+			_, err := localnodes.SettledKind(ctx, n, name)
 			return err
 		})
 	}
@@ -82,25 +82,9 @@ func awaitKind(ctx context.Context, j job, n *node.Node, name string) error {
 	return nil
 }
 
-// settledKind fails until all partitions have their replicas: a kill could otherwise take the
-// majority.
-func settledKind(ctx context.Context, n *node.Node, name string) (*metadata.KindView, error) {
-	view, err := consensus.Reply[*metadata.KindView](live.Ask(ctx, n.System(), n.Group(), consensus.NewStaleQuery(&metadata.GetKind{Name: name})))
-	if err != nil {
-		return nil, err
-	}
-	unsettled := func(p *metadata.KindPartition) bool {
-		return len(p.GetReplicas()) < servers || p.GetSettledVersion() != p.GetVersion()
-	}
-	if len(view.GetPartitions()) == 0 || slices.ContainsFunc(view.GetPartitions(), unsettled) {
-		return nil, fmt.Errorf("kind %s waits for replicas", name)
-	}
-	return view, nil
-}
-
 // leadersOf returns the leader of each partition, as a server sees it.
 func leadersOf(ctx context.Context, n *node.Node, name string) ([]string, error) {
-	view, err := settledKind(ctx, n, name)
+	view, err := localnodes.SettledKind(ctx, n, name)
 	if err != nil {
 		return nil, err
 	}

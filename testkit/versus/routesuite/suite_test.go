@@ -93,7 +93,7 @@ func TestLoadCountsEachRequest(t *testing.T) {
 		numbers[i]++
 		return numbers[i], nil
 	}
-	sample, err := load(t.Context(), request, len(numbers), window{length: 50 * time.Millisecond})
+	sample, err := load(t.Context(), request, len(numbers), runner.Window{Length: 50 * time.Millisecond})
 	if err != nil || sample.Value <= 0 || sample.P99 < sample.P50 {
 		t.Errorf("%+v, %v", sample, err)
 	}
@@ -101,7 +101,7 @@ func TestLoadCountsEachRequest(t *testing.T) {
 		number, err := request(ctx, k, m)
 		return min(number, 5), err
 	}
-	if _, err := load(t.Context(), lost, 1, window{length: 50 * time.Millisecond}); err == nil {
+	if _, err := load(t.Context(), lost, 1, runner.Window{Length: 50 * time.Millisecond}); err == nil {
 		t.Error("a number that stays the same was accepted")
 	}
 }

@@ -25,7 +25,7 @@ func receiver(i int) string { return fmt.Sprintf("receiver%d", i) }
 
 // transfers is load with a transfer in each request. The time until the last one has arrived is
 // added to the measured time, so that messages which pile up don't count.
-func transfers(ctx context.Context, request ask, w window) (runner.Sample, error) {
+func transfers(ctx context.Context, request ask, w runner.Window) (runner.Sample, error) {
 	var sent atomic.Int64
 	sample, err := load(ctx, func(ctx context.Context, key string, _ proto.Message) (int64, error) {
 		number, err := request(ctx, key, transfer)
@@ -36,14 +36,14 @@ func transfers(ctx context.Context, request ask, w window) (runner.Sample, error
 	}, transferKeys, w)
 	for ended := time.Now(); err == nil; {
 		var arrived atomic.Int64
-		err = together(transferKeys, func(i int) error {
+		err = runner.Together(transferKeys, func(i int) error {
 			number, err := request(ctx, receiver(i), look)
 			arrived.Add(number)
 			return err
 		})
 		switch late := time.Since(ended); {
 		case arrived.Load() == sent.Load():
-			sample.Value *= w.length.Seconds() / (w.length + late).Seconds()
+			sample.Value *= w.Length.Seconds() / (w.Length + late).Seconds()
 			return sample, err
 		case arrived.Load() > sent.Load() || late > patience:
 			err = fmt.Errorf("%d transfers were sent, and %d have arrived after %v", sent.Load(), arrived.Load(), late)

@@ -5,16 +5,23 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// CPU returns the processor time of processes, and 0 on other systems than Linux.
+// tick is the unit of the times in /proc/<pid>/stat.
+const tick = 10 * time.Millisecond
+
+// CPU returns the processor time of processes and their children, also of children that have ended.
+// It returns 0 on other systems than Linux.
 func CPU(processes []int) (sum time.Duration) {
-	for _, p := range processes {
-		seconds, _ := CPUSeconds(p)
-		sum += time.Duration(seconds * float64(time.Second))
+	for id, p := range processTimes() {
+		if slices.Contains(processes, id) || slices.Contains(processes, p.parent) {
+			seconds, _ := CPUSeconds(id)
+			sum += time.Duration(seconds*float64(time.Second)) + time.Duration(p.endedTicks)*tick
+		}
 	}
 	return sum
 }

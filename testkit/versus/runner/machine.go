@@ -88,7 +88,7 @@ func busy(d time.Duration) string {
 	time.Sleep(d)
 	type entry struct {
 		name  string
-		ticks uint64
+		ticks int64
 	}
 	var entries []entry
 	for pid, now := range processTimes() {
@@ -108,7 +108,10 @@ func busy(d time.Duration) string {
 
 type processTime struct {
 	name  string
-	ticks uint64 // user and system time
+	ticks int64 // user and system time
+
+	parent     int
+	endedTicks int64 // the same of its children that have ended
 }
 
 func processTimes() map[int]processTime {
@@ -137,13 +140,22 @@ func parseStat(stat []byte) (processTime, bool) {
 		return processTime{}, false
 	}
 	fields := strings.Fields(string(stat[end+1:]))
-	const user, system = 11, 12
-	if len(fields) <= system {
-		return processTime{}, false
+	const parent, user, system, endedUser, endedSystem = 1, 11, 12, 13, 14
+	ok := true
+	number := func(i int) int64 {
+		if i >= len(fields) {
+			ok = false
+			return 0
+		}
+		n, err := strconv.ParseInt(fields[i], 10, 64)
+		ok = ok && err == nil
+		return n
 	}
-	u, err1 := strconv.ParseUint(fields[user], 10, 64)
-	s, err2 := strconv.ParseUint(fields[system], 10, 64)
-	return processTime{name: string(stat[open+1 : end]), ticks: u + s}, err1 == nil && err2 == nil
+	t := processTime{
+		name: string(stat[open+1 : end]), ticks: number(user) + number(system),
+		parent: int(number(parent)), endedTicks: number(endedUser) + number(endedSystem),
+	}
+	return t, ok
 }
 
 func moduleVersions() map[string]string {

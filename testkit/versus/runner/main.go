@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -13,7 +14,7 @@ import (
 )
 
 // Known are the suites that the command line takes; one that is not registered is refused by name.
-var Known = []string{"raft", "remote", "swim", "ring", "route", "idle", "kv"}
+var Known = []string{"raft", "remote", "swim", "ring", "route", "idle", "kv", "store"}
 
 // Main is the command line: the name of a suite and flags, in any order. It returns the exit code: 0, 1 where
 // something could not be measured, 2 where the command line can't be read. Limits that are not reached change
@@ -66,7 +67,7 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	format := flags.String("o", "table", "output: table or json (one object a line)")
 	flags.BoolVar(&o.Quick, "quick", false, "end within five minutes")
 	flags.IntVar(&o.Rounds, "rounds", roundsMin, "rounds, at least 5")
-	flags.DurationVar(&o.For, "for", 0, "how long one measurement takes; 0 means 2s, and 400ms with -quick")
+	flags.DurationVar(&o.For, "for", 0, "how long one measurement takes; 0 means the suite's default: mostly 2s, and 400ms with -quick")
 	flags.StringVar(&cases, "case", "", "run only the cases with one of these names, or that begin with one, separated by commas")
 	flags.StringVar(&systems, "system", "", "run only these systems, separated by commas")
 	flags.StringVar(&o.Profile, "profile", "", "write CPU profiles of all processes into this folder")
@@ -89,14 +90,12 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	if o.Rounds < roundsMin {
 		return Suite{}, o, "", fmt.Errorf("%d rounds: a median takes at least %d", o.Rounds, roundsMin)
 	}
-	if o.For == 0 {
-		o.For = 2 * time.Second
-		if o.Quick {
-			o.For = 400 * time.Millisecond
-		}
-	}
 	o.Cases, o.Systems = list(cases), list(systems)
 	s, err := choose(suites, name)
+	if o.Quick {
+		o.For = cmp.Or(o.For, s.QuickFor, 400*time.Millisecond)
+	}
+	o.For = cmp.Or(o.For, s.For, 2*time.Second)
 	if err == nil && o.Profile != "" {
 		err = os.MkdirAll(o.Profile, 0o755)
 	}

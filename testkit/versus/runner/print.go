@@ -77,6 +77,10 @@ func verdicts(s Suite, c Case, rows []Row) []string {
 		return nil
 	}
 	var out []string
+	if own.MemoryMB > 0 && c.MemoryMB > 0 {
+		out = append(out, fmt.Sprintf("%s: %s MB at the peak of the largest server, wanted < %s MB: %s",
+			own.System, short(own.MemoryMB), short(c.MemoryMB), verdict(own.MemoryMB < c.MemoryMB)))
+	}
 	for _, limit := range c.Limits {
 		value, what := own.Value, own.System
 		if limit.Against != "" {
@@ -90,17 +94,20 @@ func verdicts(s Suite, c Case, rows []Row) []string {
 		if limit.AtMost != 0 {
 			want, holds = "≤ "+short(limit.AtMost), value <= limit.AtMost
 		}
-		verdict := "holds"
-		if !holds {
-			verdict = "falls short"
-		}
 		unit := ""
 		if limit.Against == "" {
 			unit = " " + c.Unit
 		}
-		out = append(out, fmt.Sprintf("%s: %s%s, wanted %s%s: %s", what, short(value), unit, want, unit, verdict))
+		out = append(out, fmt.Sprintf("%s: %s%s, wanted %s%s: %s", what, short(value), unit, want, unit, verdict(holds)))
 	}
 	return out
+}
+
+func verdict(holds bool) string {
+	if holds {
+		return "holds"
+	}
+	return "falls short"
 }
 
 func optional(v *float64) string {

@@ -25,6 +25,9 @@ type Options struct {
 // Run measures a suite and calls done with the rows of each case as it ends. A measurement that failed ends neither
 // its case nor the run: its system misses a round, or its row where all rounds failed, and the error is returned.
 func Run(ctx context.Context, s Suite, o Options, done func(Case, []Row)) error {
+	if s.Close != nil {
+		defer s.Close()
+	}
 	var errs []error
 	ran := false
 	for _, c := range s.Cases {
@@ -96,6 +99,7 @@ func row(suite string, c Case, system string, samples []Sample) Row {
 		r.P99 = &p99
 	}
 	r.CPU = median(column(samples, func(s Sample) float64 { return 1000 * milliseconds(s.CPU) }))
+	r.MemoryMB = slices.Max(column(samples, func(s Sample) float64 { return s.MemoryMB }))
 	return r
 }
 

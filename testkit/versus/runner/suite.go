@@ -13,6 +13,10 @@ type Suite struct {
 	// Process is what the program does when [Start] runs it again; it gets the arguments of Start. Nil where the
 	// suite starts no processes.
 	Process func(ctx context.Context, args []string) error
+	// Close ends what the suite keeps running from one round to the next. It may be nil.
+	Close func()
+	// For and QuickFor replace the default length of a measurement, unless they are zero.
+	For, QuickFor time.Duration
 }
 
 // System is one of those that are compared. The first of a suite is this project's own: ratios are its figure over
@@ -34,6 +38,8 @@ type Case struct {
 	Measure map[string]Measure // by system; a system that is not in it can't do the case
 	Limits  []Limit
 	Slow    bool // left out with Quick, unless it is asked for by name
+	// MemoryMB is the limit for Sample.MemoryMB of the first system; zero if there is none.
+	MemoryMB float64
 }
 
 // Limit is what the first system of a suite has to reach in a case.
@@ -60,6 +66,7 @@ type Sample struct {
 	Value    float64
 	P50, P99 time.Duration // zero where the case has none
 	CPU      time.Duration // processor time of all processes for one operation; zero if it isn't measured
+	MemoryMB float64       // the peak of the largest server; zero if it isn't measured
 }
 
 // Row is the figure of one system in one case, in the form that -o json prints.
@@ -72,6 +79,8 @@ type Row struct {
 	P50    *float64 `json:"p50_ms"` // null where the case has none
 	P99    *float64 `json:"p99_ms"`
 	CPU    float64  `json:"cpu_us,omitempty"` // for one operation
+	// MemoryMB is the highest of all rounds.
+	MemoryMB float64 `json:"memory_mb,omitempty"`
 
 	Low, High float64 `json:"-"` // of the rounds' values
 }

@@ -2,11 +2,6 @@ package serversuite
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
@@ -37,7 +32,7 @@ func measureIdle(ctx context.Context, r runner.Round) (sample runner.Sample, err
 	defer s.stop()
 	time.Sleep(settleTime)
 	if r.Case == memory {
-		sample.Value, err = s.mean(residentMB)
+		sample.Value, err = s.mean(runner.ResidentMB)
 		return sample, err
 	}
 	before, err := s.mean(runner.CPUSeconds)
@@ -62,19 +57,4 @@ func (s *servers) mean(of func(process int) (float64, error)) (float64, error) {
 		sum += v
 	}
 	return sum / float64(len(s.commands)), nil
-}
-
-// residentMB returns the memory that a process has in RAM.
-func residentMB(process int) (float64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", process))
-	if err != nil {
-		return 0, err
-	}
-	for line := range strings.Lines(string(b)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
-			kib, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
-			return kib * 1024 / 1e6, err
-		}
-	}
-	return 0, errors.New("/proc/<pid>/status has no VmRSS")
 }

@@ -22,7 +22,7 @@ func TestFiguresOfAProcess(t *testing.T) {
 	if _, err := os.Stat("/proc/self/schedstat"); err != nil {
 		t.Skip("needs Linux: ", err)
 	}
-	if mb, err := residentMB(os.Getpid()); err != nil || mb < 1 || mb > 10_000 {
+	if mb, err := runner.ResidentMB(os.Getpid()); err != nil || mb < 1 || mb > 10_000 {
 		t.Errorf("%v MB, %v", mb, err)
 	}
 	if seconds, err := runner.CPUSeconds(os.Getpid()); err != nil || seconds <= 0 {

@@ -1,0 +1,75 @@
+package storesuite
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+)
+
+// The fill factor leaves each page room for the next version of a row, so that an update doesn't
+// have to change the index.
+const createTable = "CREATE TABLE records (key text PRIMARY KEY, counter bigint NOT NULL, data bytea NOT NULL) WITH (fillfactor = 90)"
+
+// postgresStore has a connection for each caller. pgx prepares each statement once.
+type postgresStore []*pgx.Conn
+
+func openPostgres(ctx context.Context, j job) (store, error) {
+	s := make(postgresStore, callers)
+	for i := range s {
+		var err error
+		if s[i], err = pgx.Connect(ctx, j.Database); err != nil {
+			return nil, err
+		}
+	}
+	_, err := s[0].Exec(ctx, createTable)
+	return s, err
+}
+
+// encode writes the binary format of COPY, which is the fastest.
+func (postgresStore) encode(m *model) []byte {
+	const signature, flagsAndExtension, columns, end = "PGCOPY\n\xff\r\n\x00", 8, 3, 0xffff
+	file := append([]byte(signature), make([]byte, flagsAndExtension)...)
+	for i := range m.keys {
+		file = binary.BigEndian.AppendUint16(file, columns)
+		for _, column := range [columns][]byte{[]byte(m.keys[i].name), make([]byte, counterBytes), m.initial(i)} {
+			file = append(binary.BigEndian.AppendUint32(file, uint32(len(column))), column...) //nolint:gosec // at most 1 KiB
+		}
+	}
+	return binary.BigEndian.AppendUint16(file, end)
+}
+
+func (s postgresStore) load(ctx context.Context, file []byte) (int, error) {
+	done, err := s[0].PgConn().CopyFrom(ctx, bytes.NewReader(file), "COPY records FROM STDIN (FORMAT binary)")
+	return int(done.RowsAffected()), err
+}
+
+func (s postgresStore) afterLoad(ctx context.Context) error {
+	_, err := s[0].Exec(ctx, "VACUUM ANALYZE records")
+	return err
+}
+
+func (s postgresStore) update(ctx context.Context, caller int, key string, patch []byte) (counter int64, err error) {
+	const statement = "UPDATE records SET data = overlay(data placing $2 from 1), counter = counter + 1 WHERE key = $1 RETURNING counter"
+	err = s[caller].QueryRow(ctx, statement, key, patch).Scan(&counter)
+	return counter, err
+}
+
+func (s postgresStore) read(ctx context.Context, caller int, key string) (r record, err error) {
+	err = s[caller].QueryRow(ctx, "SELECT counter, data FROM records WHERE key = $1", key).Scan(&r.counter, &r.data)
+	return r, err
+}
+
+func (s postgresStore) scan(ctx context.Context, visit func(string, record) error) error {
+	rows, err := s[0].Query(ctx, "SELECT key, counter, data FROM records ORDER BY key")
+	if err != nil {
+		return err
+	}
+	var key string
+	var counter int64
+	var data pgtype.DriverBytes // is not copied
+	_, err = pgx.ForEachRow(rows, []any{&key, &counter, &data}, func() error { return visit(key, record{counter, data}) })
+	return err
+}

@@ -1,0 +1,173 @@
+package storesuite
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/node"
+	admin "github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
+)
+
+const (
+	servers      = 3
+	startTimeout = time.Minute
+)
+
+// records keeps the counter of a key in the first bytes of its state, and the data after it.
+var records = ringactor.Durable("record", func(_ *ringactor.Turn, state *wrapperspb.BytesValue, request proto.Message) (proto.Message, error) {
+	r, err := recordOf(state)
+	if err != nil {
+		return nil, err
+	}
+	switch m := request.(type) {
+	case *emptypb.Empty:
+		return state, nil
+	case *wrapperspb.BytesValue:
+		copy(r.data, m.GetValue())
+		binary.BigEndian.PutUint64(state.GetValue(), uint64(r.counter+1)) //nolint:gosec // not negative
+		return wrapperspb.Int64(r.counter + 1), nil
+	}
+	return nil, ringactor.Unhandled(request)
+})
+
+func recordOf(state *wrapperspb.BytesValue) (record, error) {
+	b := state.GetValue()
+	if len(b) < counterBytes {
+		return record{}, fmt.Errorf("the state has only %d bytes", len(b))
+	}
+	return record{int64(binary.BigEndian.Uint64(b)), b[counterBytes:]}, nil //nolint:gosec // the model checks it
+}
+
+// startNodes starts the servers, and tells the client's job how to reach them.
+func startNodes(ctx context.Context, r runner.Round, client *job) (ids []int, _ func(), err error) {
+	dir, err := os.MkdirTemp("", "versus-store-*")
+	if err != nil {
+		return nil, nil, err
+	}
+	var processes []*runner.Process
+	stop := func() {
+		for _, p := range processes {
+			_ = p.Close() // a round has reported its failure
+		}
+		_ = os.RemoveAll(dir)
+	}
+	defer func() {
+		if err != nil {
+			stop()
+		}
+	}()
+	configs, err := localnodes.Configs(dir, servers+1)
+	if err != nil {
+		return nil, nil, err
+	}
+	if client.Admin, err = runner.FreeAddresses("tcp", servers); err != nil {
+		return nil, nil, err
+	}
+	client.Node = configs[servers]
+	client.Node.Peers = client.Node.Peers[:servers]
+	for i, config := range configs[:servers] {
+		config.Peers, config.Admin.Bind = client.Node.Peers, client.Admin[i]
+		p, err := startProcess(ctx, r, job{System: rivven, IsServer: true, Node: config})
+		if err != nil {
+			return nil, nil, err
+		}
+		processes, ids = append(processes, p), append(ids, p.ID())
+	}
+	for i, p := range processes {
+		if _, err := p.Line(); err != nil {
+			return nil, nil, fmt.Errorf("server %d: %w", i+1, err)
+		}
+	}
+	return ids, stop, nil
+}
+
+type rivvenStore struct {
+	node  *node.Node
+	admin *admin.Client
+}
+
+// openRivven starts a node. It returns no store for a server.
+func openRivven(ctx context.Context, j job) (store, error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	options := []node.Option{node.WithLogger(zap.NewNop())}
+	if j.IsServer {
+		options = append(options, node.WithKinds(records))
+	}
+	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, options...)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.WaitReady(ctx); err != nil || j.IsServer {
+		return nil, err
+	}
+	s := rivvenStore{node: n}
+	if s.admin, err = admin.New(admin.Config{Addresses: j.Admin}); err != nil {
+		return nil, err
+	}
+	return s, runner.Until(ctx, func() error {
+		if _, err := localnodes.SettledKind(ctx, n, records.Name); err != nil {
+			return err
+		}
+		return s.scan(ctx, func(string, record) error { return nil }) // it needs a leader
+	})
+}
+
+// encode writes the lines that an export of the keys would have.
+func (rivvenStore) encode(m *model) (file []byte) {
+	for i := range m.keys {
+		file = fmt.Appendf(file, `{"key":%q,"state":{"type":"google.protobuf.BytesValue","value":"`, m.keys[i].name)
+		file = base64.StdEncoding.AppendEncode(file, append(make([]byte, counterBytes), m.initial(i)...))
+		file = append(file, "\"}}\n"...)
+	}
+	return file
+}
+
+func (s rivvenStore) load(ctx context.Context, file []byte) (int, error) {
+	done, err := s.admin.Durable(records.Name).Import(ctx, bytes.NewReader(file), admin.ImportOptions{})
+	return done.Imported, err
+}
+
+func (rivvenStore) afterLoad(context.Context) error { return nil }
+
+func (s rivvenStore) update(ctx context.Context, _ int, key string, patch []byte) (int64, error) {
+	counter, err := ringactor.Request[*wrapperspb.Int64Value](ctx, s.node, records, key, wrapperspb.Bytes(patch))
+	return counter.GetValue(), err
+}
+
+func (s rivvenStore) read(ctx context.Context, _ int, key string) (record, error) {
+	state, err := ringactor.Request[*wrapperspb.BytesValue](ctx, s.node, records, key, &emptypb.Empty{})
+	if err != nil {
+		return record{}, err
+	}
+	return recordOf(state)
+}
+
+func (s rivvenStore) scan(ctx context.Context, visit func(string, record) error) error {
+	for next, err := range ringactor.Scan[*wrapperspb.BytesValue](ctx, s.node, records) {
+		if err != nil {
+			return err
+		}
+		r, err := recordOf(next.State)
+		if err != nil {
+			return err
+		}
+		if err := visit(next.Key, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
