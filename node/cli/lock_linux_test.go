@@ -19,6 +19,7 @@ var jobFiles = map[string]string{
 	"worker":   `echo worker=$$; exec sleep 600`,
 	"stubborn": `trap '' TERM INT HUP; echo worker=$$; exec sleep 600`,
 	"prompt":   `echo asking >&2; read -r answer < /dev/tty; echo "got $answer"`,
+	"asker":    `echo asker=$$ >&2; . ./prompt`,
 	// It finishes its work after a signal, and for that it needs a line in the pipe "proceed".
 	"careful": `trap 'echo cleaning; sh -c "read -r _ < proceed" && echo cleaned; exit' TERM INT
 		(echo worker=$$; exec sleep 600) & while :; do wait; done`,
@@ -156,11 +157,13 @@ func pipeline(s *shell) {
 }
 
 func interruptedScript(s *shell) {
-	for _, line := range []string{`$LOCK sh prompt`, `$LOCK sh prompt > out`} {
+	for _, line := range []string{`$LOCK sh asker`, `$LOCK sh asker > out`} {
 		s.enter(`bash -c '` + line + `; echo next step'`)
+		asker := s.expectProcess("asker")
 		s.expect("asking")
 		s.press(ctrlC)
 		s.expect("prompt>")
+		asker.expectExit(await.Limit) // It may outlive flock, and would take the first byte of the next line.
 		s.enter("echo exit=$?")
 		s.expect(`exit=\d+\s`)
 	}
