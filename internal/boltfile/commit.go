@@ -95,8 +95,17 @@ func (c *Commit) CheckInUse(id, pages uint64) error {
 	return nil
 }
 
-// Load reads a branch or a leaf, and checks that it is laid out as bbolt writes it.
+// Load reads a branch or a leaf, and checks that it is laid out as bbolt writes it. The page has at least one element.
 func (c *Commit) Load(file io.ReaderAt, id uint64) (Page, error) {
+	page, err := c.load(file, id)
+	if err == nil && page.Len() == 0 {
+		return nil, damage("page %d has no elements", id)
+	}
+	return page, err
+}
+
+// load is Load for trees that may be empty.
+func (c *Commit) load(file io.ReaderAt, id uint64) (Page, error) {
 	page, err := c.firstPage(file, id)
 	if err != nil {
 		return nil, err
@@ -122,10 +131,20 @@ func (c *Commit) Bucket(file io.ReaderAt, name string) (id uint64, inline Page, 
 		return 0, nil, err
 	}
 	i := top.Search(name)
-	if !top.Leaf() || i == top.Len() || string(top.Key(i)) != name || !top.IsBucket(i) || len(top.Value(i)) < bucketHead {
+	if !top.Leaf() || i == top.Len() || string(top.Key(i)) != name || !top.IsBucket(i) {
 		return 0, nil, damage("there is no bucket %q", name)
 	}
-	value := top.Value(i)
+	if id, inline, err = bucketRoot(top.Value(i)); err != nil || inline != nil && inline.Len() == 0 {
+		return 0, nil, damage("bucket %q has no leaf page", name)
+	}
+	return id, inline, nil
+}
+
+// bucketRoot decodes the value that a bucket has in its parent.
+func bucketRoot(value []byte) (id uint64, inline Page, err error) {
+	if len(value) < bucketHead {
+		return 0, nil, damage("a bucket header has %d bytes", len(value))
+	}
 	if id = binary.NativeEndian.Uint64(value); id != 0 {
 		return id, nil, nil
 	}
@@ -134,7 +153,7 @@ func (c *Commit) Bucket(file io.ReaderAt, name string) (id uint64, inline Page, 
 			return 0, inline, inline.checkOrder(0)
 		}
 	}
-	return 0, nil, damage("bucket %q has no leaf page", name)
+	return 0, nil, damage("an inline bucket has no leaf page")
 }
 
 func (c *Commit) firstPage(file io.ReaderAt, id uint64) (Page, error) {
@@ -160,7 +179,7 @@ func (c *Commit) withOverflow(file io.ReaderAt, id uint64, first Page) (Page, er
 	return whole, err
 }
 
-// A Page is a branch or a leaf with at least one element, and its overflow pages.
+// A Page is a branch or a leaf, and its overflow pages. Only the leaf of an empty bucket has no elements.
 type Page []byte
 
 func (p Page) flags() uint16 { return binary.NativeEndian.Uint16(p[8:]) }
@@ -197,10 +216,10 @@ func (p Page) Value(i int) []byte {
 	return p[start:end:end]
 }
 
-// IsBucket reports whether an element of a leaf has any flag.
-func (p Page) IsBucket(i int) bool {
-	return binary.NativeEndian.Uint32(p[pageHead+i*pageElement:]) != 0
-}
+// IsBucket reports whether an element of a leaf is a bucket.
+func (p Page) IsBucket(i int) bool { return p.leafFlags(i) == leafBucket }
+
+func (p Page) leafFlags(i int) uint32 { return binary.NativeEndian.Uint32(p[pageHead+i*pageElement:]) }
 
 // Child returns the page of an element of a branch.
 func (p Page) Child(i int) uint64 { return binary.NativeEndian.Uint64(p[pageHead+i*pageElement+8:]) }
@@ -222,13 +241,16 @@ func (p Page) Search(key string) int {
 // behind the elements, so a wrong count, position or length shows here.
 func (p Page) checkLayout() (uint64, error) {
 	next := uint64(pageHead + p.Len()*pageElement)
-	if !p.Leaf() && p.flags() != pageBranch || p.Len() == 0 || next > uint64(len(p)) {
+	if !p.Leaf() && (p.flags() != pageBranch || p.Len() == 0) || next > uint64(len(p)) {
 		return 0, damage("it has the flags %x", p.flags())
 	}
 	for i := range p.Len() {
 		key, _, end := p.extent(i)
 		if key != next {
 			return 0, damage("element %d begins at %d, want %d", i, key, next)
+		}
+		if p.Leaf() && p.leafFlags(i) > leafBucket {
+			return 0, damage("element %d has the flags %x", i, p.leafFlags(i))
 		}
 		next = end
 	}
