@@ -86,6 +86,7 @@ linters:
           files: ["**/actors/*.go", "**/actors/internal/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/actors/internal/oneshot$
             - github.com/asynkron/protoactor-go/actor$
             - github.com/asynkron/protoactor-go/eventstream$
@@ -120,6 +121,7 @@ linters:
           files: ["**/raftactor/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/lowered$
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
@@ -210,6 +212,7 @@ linters:
           files: ["**/raftactor/hosting/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
@@ -285,11 +288,14 @@ linters:
           files: ["**/swimactor/swim/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/priority$
         ringactor:
           list-mode: strict
           files: ["**/ringactor/*.go", "**/ringactor/internal/manager/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -323,6 +329,8 @@ linters:
           files: ["**/ringactor/router/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/priority$
             - github.com/hupe1980/rivven-cluster/internal/lowered$
             - github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb$
             - github.com/hupe1980/rivven-cluster/actors$
@@ -356,6 +364,7 @@ linters:
           files: ["**/remote/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -406,6 +415,7 @@ linters:
           files: ["**/remote/internal/session/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/remote/transport$
             - github.com/hupe1980/rivven-cluster/remote/internal/delivery$
@@ -451,6 +461,7 @@ linters:
           files: ["**/node/client/**", "**/node/coord/**", "**/node/internal/coordapi/**", "**/node/internal/coordwire/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/node/coord$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$
             - github.com/hupe1980/rivven-cluster/node/internal/coordwire$
@@ -459,6 +470,8 @@ linters:
           files: ["**/node/internal/coordinator/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/priority$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/live$
@@ -511,6 +524,7 @@ linters:
           files: ["**/testkit/world/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/asynkron/protoactor-go/actor$
             - github.com/cespare/xxhash/v2$

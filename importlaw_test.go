@@ -33,6 +33,9 @@ var (
 	anything   = []string{"..."}
 )
 
+// everywhere is what any package may import, like the standard library.
+var everywhere = []string{"internal/backoff", "internal/priority"}
+
 // law is one row of the table: what the packages at and below dir may import directly beside the
 // standard library and packages at and below dir itself. The row with the longest dir counts.
 type law struct {
@@ -51,6 +54,8 @@ var laws = []law{
 	{"actors/consensus", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/membership", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/partition", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
+	{"internal/backoff", nil, nil, "it is arithmetic, and reads no clock"},
+	{"internal/priority", nil, nil, "it is a pure data structure"},
 	{"internal/origin", nil, nil, "it looks at headers"},
 	{"internal/sse", nil, nil, "it writes frames, and knows no events"},
 	{"internal/stored", nil, nil, "machines and the store of checkpoints meet here, and know nothing else of each other"},
@@ -292,8 +297,9 @@ func lawOf(dir string) (law, bool) {
 func (l law) allows(imp string) bool {
 	first, _, _ := strings.Cut(imp, "/")
 	inModule := slices.ContainsFunc(laws, func(o law) bool { return matches(o.dir+"/...", imp) })
-	if !inModule && !strings.Contains(first, ".") {
-		return true // standard library
+	standard := !inModule && !strings.Contains(first, ".")
+	if standard || slices.Contains(everywhere, imp) {
+		return true
 	}
 	for _, pattern := range l.deny {
 		if matches(pattern, imp) && imp != l.dir {

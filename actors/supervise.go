@@ -8,6 +8,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
 // ErrFatal marks a failure that a restart can't repair, such as a failed disk. After a panic with an error that wraps it, the actor is not restarted.
@@ -48,16 +50,16 @@ func Supervise(cfg Supervision) actor.SupervisorStrategy {
 			supervisor.EscalateFailure(reason, message)
 		}
 	}
-	return &backoff{cfg: cfg, failures: make(map[string][]time.Duration)}
+	return &restarter{cfg: cfg, failures: make(map[string][]time.Duration)}
 }
 
-type backoff struct {
+type restarter struct {
 	cfg      Supervision
 	mu       sync.Mutex
 	failures map[string][]time.Duration // by child: the boot times of its failures within the window
 }
 
-func (b *backoff) HandleFailure(as *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, reason, message any) {
+func (b *restarter) HandleFailure(as *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID, _ *actor.RestartStatistics, reason, message any) {
 	s, ok := From(as)
 	if !ok {
 		supervisor.RestartChildren(child)
@@ -81,7 +83,7 @@ func failures(m Metrics) Counter {
 	return m.Counter("rivven_actor_failures_total", "Failures of supervised actors.")
 }
 
-func (b *backoff) countFailure(child string, now time.Duration) int {
+func (b *restarter) countFailure(child string, now time.Duration) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for other, times := range b.failures {
@@ -99,18 +101,14 @@ func (b *backoff) countFailure(child string, now time.Duration) int {
 	return len(b.failures[child])
 }
 
-func (b *backoff) forgetFailures(child string) {
+func (b *restarter) forgetFailures(child string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.failures, child)
 }
 
-func (b *backoff) delay(env Env, child string, failures int) time.Duration {
-	d := b.cfg.BackoffMin
-	for i := 1; i < failures && d < b.cfg.BackoffMax; i++ {
-		d *= 2
-	}
-	d = min(d, b.cfg.BackoffMax)
+func (b *restarter) delay(env Env, child string, failures int) time.Duration {
+	d := backoff.Policy{Min: b.cfg.BackoffMin, Max: b.cfg.BackoffMax}.At(failures - 1)
 	return d + time.Duration(env.Rand("supervision/"+child).Int64N(int64(d)/10+1))
 }
 

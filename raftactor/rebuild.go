@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -22,11 +23,11 @@ import (
 // so the replica never has less than it acknowledged, and the group's members need not change.
 
 const (
-	rebuildsMax     = 3         // in a row; after that the disk is not trusted
-	rebuildsInARow  = time.Hour // damage that comes later than this after a rebuild begins a new row
-	rebuildPauseMin = time.Second
-	rebuildPauseMax = time.Minute
+	rebuildsMax    = 3         // in a row; after that the disk is not trusted
+	rebuildsInARow = time.Hour // damage that comes later than this after a rebuild begins a new row
 )
+
+var rebuildPauses = backoff.Policy{Min: time.Second, Max: time.Minute}
 
 // rebuild is the state of a damaged replica. It outlives an instance.
 type rebuild struct {
@@ -92,7 +93,7 @@ func (g *group) receiveDamaged(ctx actor.Context, peer *actors.PeerInfo, s *wire
 func (g *group) askForSnapshot(ctx actor.Context, leader uint64) {
 	r, now := &g.rebuild, g.env.Boot()
 	if pid := g.network.replica(leader); pid != nil && now >= r.askAt {
-		r.pause = min(max(2*r.pause, rebuildPauseMin), rebuildPauseMax)
+		r.pause = rebuildPauses.After(r.pause)
 		r.askAt = now + r.pause
 		actors.Send(actors.Control, ctx, pid, &wire.Step{Instance: g.instance, Rebuild: true})
 	}
@@ -154,7 +155,7 @@ func (s *snapshotter) renew(ctx actor.Context, to uint64) {
 		return
 	}
 	s.renewals.open = append(s.renewals.open, renewal{to: to, index: s.view.Last + 1})
-	s.renewals.nextAt = s.env.Boot() + rebuildPauseMin
+	s.renewals.nextAt = s.env.Boot() + rebuildPauses.Min
 }
 
 // advanceRenewals takes and sends the snapshots that are owed. After a failure the follower asks again.

@@ -12,15 +12,17 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
 const (
 	// streamIdleTimeout is how long a node may send nothing, not even a heartbeat, before the connection counts as lost.
 	streamIdleTimeout = 45 * time.Second
 	maxFrameBytes     = 1 << 20 // more than the largest configuration value needs
-	minReconnectDelay = 100 * time.Millisecond
-	maxReconnectDelay = 5 * time.Second
 )
+
+var reconnects = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 
 // subscription is a request for server-sent events.
 type subscription struct {
@@ -38,7 +40,7 @@ func follow[T any](ctx context.Context, c *Client, s subscription) iter.Seq2[T, 
 	return func(yield func(T, error) bool) {
 		s := s // each iteration begins at the same position
 		var none T
-		pause := minReconnectDelay
+		pause := reconnects.Min
 		for connected := false; ; {
 			wanted := true
 			opened, err := c.readStream(ctx, &s, func(data []byte) error {
@@ -61,7 +63,7 @@ func follow[T any](ctx context.Context, c *Client, s subscription) iter.Seq2[T, 
 				return
 			}
 			if opened {
-				connected, pause = true, minReconnectDelay
+				connected, pause = true, reconnects.Min
 			}
 			if s.interrupted != nil {
 				s.interrupted(err)
@@ -71,7 +73,7 @@ func follow[T any](ctx context.Context, c *Client, s subscription) iter.Seq2[T, 
 			case <-ctx.Done():
 				return
 			}
-			pause = min(2*pause, maxReconnectDelay)
+			pause = reconnects.After(pause)
 		}
 	}
 }

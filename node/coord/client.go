@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
@@ -33,12 +34,11 @@ var (
 	ErrUnknownOutcome = coordapi.ErrUnknownOutcome
 )
 
-const (
-	// pollWait is how long one request waits for a change.
-	pollWait = 20 * time.Second
-	// retryDelay is the pause before a request is repeated.
-	retryDelay = 50 * time.Millisecond
-)
+// pollWait is how long one request waits for a change.
+const pollWait = 20 * time.Second
+
+// retries are the pauses before a request is repeated.
+var retries = backoff.Policy{Min: 50 * time.Millisecond, Max: time.Second}
 
 // Client reaches the keys, leases and locks of a cluster. It is safe for concurrent use.
 type Client struct {
@@ -54,7 +54,7 @@ func New(backend coordapi.Backend, runtime coordapi.Runtime) *Client {
 
 // persist repeats a request that is safe to repeat, until it gets a definite answer or ctx ends.
 func (c *Client) persist(ctx context.Context, request func() error) error {
-	for delay := retryDelay; ; delay = min(2*delay, time.Second) {
+	for delay := retries.Min; ; delay = retries.After(delay) {
 		err := request()
 		if !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrUnknownOutcome) {
 			return err

@@ -96,7 +96,7 @@ func (l *Lease) keepAlive() {
 		case errors.Is(err, ErrLeaseEnded):
 			l.end(err)
 		case err != nil:
-			pause = max(retryDelay, l.ttl/100)
+			pause = max(retries.Min, l.ttl/100)
 		case l.ctx.Err() == nil:
 			l.deadline.Store(int64(sent + l.ttl))
 			pause = sent + interval - runtime.Now()

@@ -7,13 +7,14 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
+// balanceAfter is the time between the two checks at which a group must be healthy before its preferred replica gets the leadership. It doubles with each transfer,
+// because a replica with a slow disk gives the leadership back.
+var balanceAfter = backoff.Policy{Min: 10 * time.Second, Max: 30 * time.Minute}
+
 const (
-	// balanceAfter is the time between the two checks at which a group must be healthy before its preferred replica gets the leadership.
-	balanceAfter = 10 * time.Second
-	// balanceAfterMax limits the backoff of that time. It doubles with each transfer, because a replica with a slow disk gives the leadership back.
-	balanceAfterMax = 30 * time.Minute
 	// backoffLifetime is the time without a transfer after which the backoff starts over. It is long, because the other replicas may take turns with this one.
 	backoffLifetime = 12 * time.Hour
 	// lagTolerated is how far a replica may be behind in any case: a busy group defers its appends.
@@ -31,13 +32,13 @@ type balanceBackoff struct {
 
 func (b *balanceBackoff) delay(to uint64, now time.Duration) time.Duration {
 	if b.next == 0 || to != b.to || now-b.last > backoffLifetime {
-		return balanceAfter
+		return balanceAfter.Min
 	}
 	return b.next
 }
 
 func (b *balanceBackoff) noteTransfer(to uint64, now time.Duration) {
-	b.to, b.last, b.next = to, now, min(2*b.delay(to, now), balanceAfterMax)
+	b.to, b.last, b.next = to, now, balanceAfter.After(b.delay(to, now))
 }
 
 // preferred returns the other replica that should lead a group that has settled. It returns nil unless all members are healthy: a transfer would risk the quorum.

@@ -164,10 +164,10 @@ func TestBalanceBacksOffIfLeadershipReturns(t *testing.T) {
 	if transfers < 48 || transfers > 60 {
 		t.Errorf("%d transfers in a day, want about two an hour", transfers)
 	}
-	if got := b.delay(3, now); got != balanceAfter {
-		t.Errorf("the delay is %v for another replica, want %v", got, balanceAfter)
+	if got := b.delay(3, now); got != balanceAfter.Min {
+		t.Errorf("the delay is %v for another replica, want %v", got, balanceAfter.Min)
 	}
-	if got := b.delay(2, now+24*time.Hour); got != balanceAfter {
-		t.Errorf("the delay is %v after a day without a transfer, want %v", got, balanceAfter)
+	if got := b.delay(2, now+24*time.Hour); got != balanceAfter.Min {
+		t.Errorf("the delay is %v after a day without a transfer, want %v", got, balanceAfter.Min)
 	}
 }

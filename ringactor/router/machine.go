@@ -11,17 +11,17 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
-const (
-	// attemptTimeout is how long a replica has to answer. It doubles each time that this was too short, because the group may only be slow.
-	attemptTimeout = time.Second
-	attemptPause   = 20 * time.Millisecond
-	// maxDoublings bounds how often timeout and pause double.
-	maxDoublings = 4
-	// forgiveAfter is how long after the last failure the replica of this node is tried again.
-	forgiveAfter = 10 * time.Second
+var (
+	// attemptTimeouts is how long a replica has to answer. It doubles each time that this was too short, because the group may only be slow.
+	attemptTimeouts = backoff.Policy{Min: time.Second, Max: 16 * time.Second}
+	attemptPauses   = backoff.Policy{Min: 20 * time.Millisecond, Max: 320 * time.Millisecond}
 )
+
+// forgiveAfter is how long after the last failure the replica of this node is tried again.
+const forgiveAfter = 10 * time.Second
 
 // machineRoute passes proposals and queries to the group of a replicated state machine. It asks the replica of this node if there is one, and otherwise any; each forwards
 // what only the leader can do. Proposals carry a number of a client session, so that an attempt whose outcome is unknown can be repeated.
@@ -112,7 +112,7 @@ func (m *machineRoute) openSession(ctx actor.Context) {
 	}
 	m.opening = true
 	choice := m.failures
-	actors.Ask(ctx, m.replica(ctx), &consensus.OpenSession{}, attemptTimeout, func(res any, err error) {
+	actors.Ask(ctx, m.replica(ctx), &consensus.OpenSession{}, attemptTimeouts.Min, func(res any, err error) {
 		session, err := consensus.Reply[*consensus.Session](res, err)
 		if err != nil {
 			m.giveUp(choice)
@@ -158,7 +158,7 @@ func (m *machineRoute) tryLocal(ctx actor.Context, local *actor.PID) {
 		return
 	}
 	m.failedAt = m.r.env.Boot()
-	actors.Ask(ctx, local, &consensus.ReadIndex{}, attemptTimeout, func(res any, _ error) {
+	actors.Ask(ctx, local, &consensus.ReadIndex{}, attemptTimeouts.Min, func(res any, _ error) {
 		if _, ok := res.(*consensus.ReadIndexed); ok {
 			m.failures = 0
 		}
@@ -174,7 +174,7 @@ func (m *machineRoute) ask(ctx actor.Context, q *request) {
 		request = &consensus.Propose{Id: &consensus.ProposalID{Session: q.session, Sequence: q.sequence}, Command: q.content}
 		q.ambiguous = true
 	}
-	actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, request), attemptTimeout<<min(q.timeouts, maxDoublings), func(res any, err error) {
+	actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, request), attemptTimeouts.At(q.timeouts), func(res any, err error) {
 		if !m.serves(q) {
 			if err != nil { // also callers with short deadlines get to another replica
 				m.giveUp(choice)
@@ -233,7 +233,7 @@ func (m *machineRoute) onAnswer(ctx actor.Context, q *request, choice int, res a
 
 func (m *machineRoute) retry(ctx actor.Context, q *request, attempts int, err error) {
 	m.failedAt, m.lastErr = m.r.env.Boot(), err
-	pause := attemptPause << min(attempts, maxDoublings)
+	pause := attemptPauses.At(attempts)
 	m.r.env.After(pause+time.Duration(m.r.rand.Int64N(int64(pause))), ctx.Self(), &attempt{m, q})
 }
 

@@ -26,11 +26,6 @@ const (
 	maxInFlight      = 4096
 	maxInFlightBytes = 4 << 20
 
-	// resendMin is how long the oldest request waits for the answer of a server that is alive before all are sent again, in case a message was lost. It doubles each time up to
-	// resendMax, because the server may only be slow.
-	resendMin = 500 * time.Millisecond
-	resendMax = 8 * time.Second
-
 	// maxRedirects is how many redirects in a row are followed at once. Later ones wait for the next [leaderCheck].
 	maxRedirects = 3
 )
@@ -71,7 +66,7 @@ type partitionRoute struct {
 }
 
 func newPartitionRoute(k *kindRoute, index uint32) *partitionRoute {
-	p := &partitionRoute{r: k.r, kind: k, index: index, group: k.groupName(index), resendAfter: resendMin}
+	p := &partitionRoute{r: k.r, kind: k, index: index, group: k.groupName(index), resendAfter: resendAfter.Min}
 	if p.isOrdinary = k.kind.GetType().IsOrdinary(); p.isOrdinary {
 		p.delivered = map[uint64]*request{}
 	}
@@ -254,7 +249,7 @@ func (p *partitionRoute) forget(ctx actor.Context, answered *request, now time.D
 // dequeue removes answered and delivered requests from the front of the queue.
 func (p *partitionRoute) dequeue(ctx actor.Context, answered *request, now time.Duration) {
 	if answered.stream != 0 {
-		p.resendAfter = min(max(2*(now-answered.sentAt), resendMin), resendMax)
+		p.resendAfter = resendAfter.After(now - answered.sentAt)
 		if answered.stream == p.stream {
 			p.inFlightBytes -= answered.bytes
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -47,16 +48,17 @@ type request struct {
 	modulus   uint32               // see durable.Request
 
 	// The rest belongs to the router.
-	sender    *actor.PID // nil if no answer is expected
-	trace     actors.TraceContext
-	number    uint64
-	route     *kindRoute
-	to        destination // nil until the kind is known
-	bytes     int
-	arrived   time.Duration
-	deadline  time.Duration
-	heapIndex int // in the heap of deadlines
-	answered  bool
+	priority.Slot // in the queue of deadlines
+
+	sender   *actor.PID // nil if no answer is expected
+	trace    actors.TraceContext
+	number   uint64
+	route    *kindRoute
+	to       destination // nil until the kind is known
+	bytes    int
+	arrived  time.Duration
+	deadline time.Duration
+	answered bool
 	// ambiguous is true if the request may have taken effect, although there is no answer.
 	ambiguous bool
 

@@ -8,19 +8,24 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 const (
 	// silenceMax is how long a leader may send no message, while it has requests, before the replicas are asked for another leader.
-	silenceMax = 200 * time.Millisecond
-	// searchMin is the pause between two rounds of questions. It doubles every searchRounds rounds up to searchMax, so that an election is noticed soon and a partition without
-	// a majority costs little.
-	searchMin    = 50 * time.Millisecond
-	searchMax    = 2 * time.Second
+	silenceMax   = 200 * time.Millisecond
 	searchRounds = 8
 	probeTimeout = time.Second
 )
+
+// searchPauses are the pauses between two rounds of questions. They double every searchRounds rounds, so that an election is noticed soon and a partition without
+// a majority costs little.
+var searchPauses = backoff.Policy{Min: 50 * time.Millisecond, Max: 2 * time.Second}
+
+// resendAfter is how long the oldest request waits for the answer of a server that is alive before all are sent again, in case a message was lost. It doubles each
+// time, because the server may only be slow.
+var resendAfter = backoff.Policy{Min: 500 * time.Millisecond, Max: 8 * time.Second}
 
 // leaderSearch asks the servers of all replicas who leads. The one that is elected later reports it.
 type leaderSearch struct {
@@ -39,9 +44,9 @@ func (p *partitionRoute) scheduleCheck(ctx actor.Context) {
 	pause := silenceMax
 	switch {
 	case p.search.rounds > 0:
-		pause = min(searchMin<<min(p.search.rounds/searchRounds, 8), searchMax)
+		pause = searchPauses.At(p.search.rounds / searchRounds)
 	case p.next > 0:
-		pause = max(silenceMax-p.silence(), searchMin)
+		pause = max(silenceMax-p.silence(), searchPauses.Min)
 	}
 	pause += time.Duration(p.r.rand.Int64N(int64(pause) / 8))
 	p.search.check = &leaderCheck{p}
@@ -83,7 +88,7 @@ func (p *partitionRoute) onLeaderAlive(ctx actor.Context) {
 // resendOverdue begins a new stream if the leader is alive and has not answered the oldest request for long.
 func (p *partitionRoute) resendOverdue(ctx actor.Context) {
 	if len(p.open) > 0 && p.next > 0 && p.r.env.Boot()-p.open[0].sentAt >= p.resendAfter {
-		p.resendAfter = min(2*p.resendAfter, resendMax)
+		p.resendAfter = resendAfter.After(p.resendAfter)
 		p.connect(ctx, p.leader, p.term)
 	}
 }

@@ -65,7 +65,7 @@ func New(cfg Config, self Record, rng *rand.Rand) (*Core, error) {
 		skipped: syncsSkippedMax, // the first one is never skipped
 	}
 	c.conflicts = conflicts{core: c, probes: make(map[uint64]*conflictProbe)}
-	c.joiner = joiner{core: c, backoff: cfg.JoinInterval}
+	c.joiner = joiner{core: c}
 
 	rec := self.clone()
 	c.self = &member{rec: rec, state: Alive}

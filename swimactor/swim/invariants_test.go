@@ -39,10 +39,10 @@ func (c *Core) fault() error {
 			} else if m.state == Dead {
 				dead++
 			}
-			if !m.state.live() && (m.expiry == nil || m.expiry.index < 0) && !c.left && c.leave == nil {
+			if !m.state.live() && (m.expiry == nil || !c.timers.queue.Contains(m.expiry)) && !c.left && c.leave == nil {
 				return fmt.Errorf("node %d, %v, is never forgotten", id, m.state)
 			}
-			if m.state == Suspect && m.suspicion.timer.index < 0 && !c.left && c.leave == nil {
+			if m.state == Suspect && !c.timers.queue.Contains(m.suspicion.timer) && !c.left && c.leave == nil {
 				return fmt.Errorf("the suspicion of node %d never ends", id)
 			}
 		}

@@ -3,6 +3,8 @@ package swim
 import (
 	"slices"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
 // Limits for seeds.
@@ -22,10 +24,10 @@ type seed struct {
 
 // joiner contacts the seeds.
 type joiner struct {
-	core    *Core
-	seeds   []*seed
-	timer   *timer
-	backoff time.Duration
+	core  *Core
+	seeds []*seed
+	timer *timer
+	tries int // since the backoff began
 }
 
 // Join sets the seeds, replacing earlier ones, and starts to contact them:
@@ -39,7 +41,7 @@ func (c *Core) Join(now time.Duration, seeds []string) Output {
 			c.joiner.seeds = append(c.joiner.seeds, &seed{name: name})
 		}
 	}
-	c.joiner.backoff = c.cfg.JoinInterval
+	c.joiner.tries = 0
 	c.timers.cancel(c.joiner.timer)
 	c.joiner.try(now)
 	return c.takeOutput()
@@ -57,8 +59,8 @@ func (j *joiner) try(now time.Duration) {
 			j.core.out.Resolve = append(j.core.out.Resolve, s.name)
 		}
 	}
-	pause := j.backoff
-	j.backoff = min(2*j.backoff, j.core.cfg.JoinIntervalMax)
+	pause := backoff.Policy{Min: j.core.cfg.JoinInterval, Max: j.core.cfg.JoinIntervalMax}.At(j.tries)
+	j.tries++
 	if !alone {
 		pause = joinedPauseMult * j.core.cfg.JoinIntervalMax
 	}
@@ -98,6 +100,6 @@ func (j *joiner) contact(now time.Duration, s *seed, peers []Peer) {
 // later loses all members retries its seeds quickly again.
 func (j *joiner) resetBackoff() {
 	if len(j.core.live) > 0 {
-		j.backoff = j.core.cfg.JoinInterval
+		j.tries = 0
 	}
 }

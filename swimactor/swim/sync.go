@@ -3,6 +3,8 @@ package swim
 import (
 	"slices"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
 // syncPartBytes is the size above which a list of records is split into several
@@ -42,7 +44,7 @@ const syncsSkippedMax = 3
 // synchronisations if an ack since the last one carried an equal digest, because
 // comparing digests is the first step of a synchronisation.
 func (s *syncer) next(now time.Duration) {
-	s.pause = min(2*s.pause, s.core.cfg.SyncInterval)
+	s.pause = backoff.Policy{Max: s.core.cfg.SyncInterval}.After(s.pause)
 	s.timer = s.core.timers.add(now+s.core.jitter(s.pause), false, s.next)
 	s.core.verifier.refreshSignature(now)
 	if s.core.equalAcks > 0 && s.skipped < syncsSkippedMax && s.pause == s.core.cfg.SyncInterval {
@@ -95,7 +97,7 @@ func (s *syncer) compareDigest(now time.Duration, from Peer, msg *Ack) {
 	}
 	s.core.equalAcks = 0
 	if s.core.gossiper.queue.len()+s.core.gossiper.largeQueue.len()+len(msg.Updates) == 0 && now-s.last >= s.digestPause && s.core.leave == nil {
-		s.digestPause = min(2*s.digestPause, s.core.cfg.SyncInterval)
+		s.digestPause = backoff.Policy{Max: s.core.cfg.SyncInterval}.After(s.digestPause)
 		s.start(now, from, false)
 	}
 }

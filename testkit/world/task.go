@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
 // Blocked is the invariant of a [Failure] whose code waits in a way that the world can't simulate.
@@ -202,8 +204,8 @@ func (w *World) handOver(t *task, what any, wake func()) {
 // awaitYield waits until the task waits for the world. If that takes long, it looks at what the
 // task's goroutine does.
 func (t *task) awaitYield() {
-	const longest = 100 * time.Millisecond
-	pause, heldUp := time.Millisecond, time.Duration(0)
+	looks := backoff.Policy{Min: time.Millisecond, Max: 100 * time.Millisecond}
+	pause, heldUp := looks.Min, time.Duration(0)
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	for {
@@ -228,7 +230,7 @@ func (t *task) awaitYield() {
 				"mutex while you wait, and replace I/O by a fake:\n%s", t, g.text)
 			return
 		}
-		pause = min(2*pause, longest)
+		pause = looks.After(pause)
 		timer.Reset(pause)
 	}
 }

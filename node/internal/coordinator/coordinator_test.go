@@ -74,7 +74,7 @@ func TestWaitingKeepAlivesAreLimited(t *testing.T) {
 func TestCallEndsAfterItsTime(t *testing.T) {
 	w, s, _ := withoutQuorum(t)
 	_, err := s.Get(t.Context(), "k")
-	if took := w.Now(); !errors.Is(err, coordapi.ErrUnavailable) || took < callTimeout-maxRetryDelay || took > callTimeout+maxRetryDelay {
+	if took := w.Now(); !errors.Is(err, coordapi.ErrUnavailable) || took < callTimeout-retries.Max || took > callTimeout+retries.Max {
 		t.Errorf("after %v: %v", took, err)
 	}
 }

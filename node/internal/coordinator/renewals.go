@@ -57,7 +57,7 @@ func (r *renewals) send(ctx actor.Context) {
 		keeper = ctx.Self()
 	}
 	if keeper.GetAddress() == "" {
-		r.pause(ctx, maxRetryDelay)
+		r.pause(ctx, retries.Max)
 		return
 	}
 	batch, n := &KeepAlive{}, 0
@@ -71,7 +71,7 @@ func (r *renewals) send(ctx actor.Context) {
 		switch {
 		case round != r.round:
 		case err != nil || len(kept.GetTtlMs()) != len(batch.Leases):
-			r.pause(ctx, minRetryDelay)
+			r.pause(ctx, retries.Min)
 		default:
 			r.answer(ctx, kept.GetTtlMs())
 		}

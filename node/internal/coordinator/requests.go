@@ -11,15 +11,14 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-const (
-	attemptTimeout = 2500 * time.Millisecond
-	minRetryDelay  = 20 * time.Millisecond
-	maxRetryDelay  = 500 * time.Millisecond
-)
+const attemptTimeout = 2500 * time.Millisecond
+
+var retries = backoff.Policy{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // write is the request to apply a command once.
 type write struct {
@@ -49,10 +48,10 @@ type session struct {
 // repeat sends a message until the answer is definite, the call is over or its time is up. unsure
 // tells whether an attempt may have had an effect.
 func (r *requests) repeat(ctx actor.Context, c *call, message any, then func(res any, unsure bool, err error)) {
-	unsure, delay := false, minRetryDelay
+	unsure, delay := false, retries.Min
 	var attempt func()
 	attempt = func() {
-		timeout := min(attemptTimeout, c.deadline-r.env.Boot()+minRetryDelay)
+		timeout := min(attemptTimeout, c.deadline-r.env.Boot()+retries.Min)
 		r.ask(ctx, r.cfg.Meta, actors.WithTrace(c.trace, message), timeout, func(res any, err error) {
 			if _, failed := res.(*consensus.Failed); failed || err != nil {
 				_, err = consensus.Reply[proto.Message](res, err)
@@ -63,7 +62,7 @@ func (r *requests) repeat(ctx actor.Context, c *call, message any, then func(res
 				return
 			}
 			r.after(ctx, delay, attempt)
-			delay = min(2*delay, maxRetryDelay)
+			delay = retries.After(delay)
 		})
 	}
 	attempt()
@@ -123,7 +122,7 @@ func (r *requests) whenReady(ctx actor.Context, c *call, needsEpoch bool, then f
 		case r.env.Boot() >= c.deadline:
 			r.fail(ctx, c, withoutEffect(errors.New("no node is registered yet")))
 		default:
-			r.after(ctx, minRetryDelay, func() { r.whenReady(ctx, c, needsEpoch, then) })
+			r.after(ctx, retries.Min, func() { r.whenReady(ctx, c, needsEpoch, then) })
 		}
 	})
 }
@@ -150,7 +149,7 @@ func (r *requests) propose(ctx actor.Context, c *call, command *anypb.Any, then 
 	i := slices.IndexFunc(r.sessions, func(s *session) bool { return s.given < consensus.SessionWindow })
 	if i < 0 {
 		r.openSession(ctx, func(err error) {
-			if err != nil && (!isTemporary(err) || r.env.Boot()+maxRetryDelay >= c.deadline) {
+			if err != nil && (!isTemporary(err) || r.env.Boot()+retries.Max >= c.deadline) {
 				r.fail(ctx, c, withoutEffect(err))
 				return
 			}

@@ -1,9 +1,9 @@
 package coordinator
 
 import (
-	"container/heap"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -14,25 +14,27 @@ import (
 // taken back before another keep-alive is confirmed.
 type timetable struct {
 	leases map[uint64]*lease
-	byDue  dueHeap
+	byDue  priority.Queue[*lease]
 	dirty  []*lease // those that may need an entry in the log
 }
 
 type lease struct {
+	priority.Slot
 	id       uint64
 	ttl      time.Duration
 	heard    time.Duration // the last keep-alive, or when this keeper learned of the lease
 	deadline time.Duration
 	check    time.Duration // when its time is logged next, or it expires
 	// due orders the heap. It may be before check, so that a keep-alive need not touch the heap.
-	due   time.Duration
-	index int // in the heap
+	due time.Duration
 
 	dirty    bool // it is in timetable.dirty
 	silent   bool // check has passed since the last keep-alive
 	logged   bool // the log may have a remaining time
 	expiring bool // its expiry is proposed
 }
+
+func (l *lease) Before(other *lease) bool { return l.due < other.due }
 
 func newTimetable() *timetable { return &timetable{leases: map[uint64]*lease{}} }
 
@@ -48,13 +50,13 @@ func (t *timetable) add(record *metadata.Lease, now, patience time.Duration) {
 	l.check = min(now+min(l.ttl/2, patience), l.deadline)
 	l.due = l.check
 	t.leases[l.id] = l
-	heap.Push(&t.byDue, l)
+	t.byDue.Push(l)
 }
 
 func (t *timetable) remove(id uint64) {
 	if l := t.leases[id]; l != nil {
 		delete(t.leases, id)
-		heap.Remove(&t.byDue, l.index)
+		t.byDue.Remove(l)
 	}
 }
 
@@ -79,8 +81,8 @@ func (t *timetable) markDirty(l *lease) {
 
 // advance notes the leases that have become silent or have run out. It returns when the next one may.
 func (t *timetable) advance(now time.Duration) (next time.Duration, ok bool) {
-	for len(t.byDue) > 0 {
-		l := t.byDue[0]
+	for t.byDue.Len() > 0 {
+		l := t.byDue.First()
 		if l.due > now {
 			return l.due, true
 		}
@@ -93,7 +95,7 @@ func (t *timetable) advance(now time.Duration) (next time.Duration, ok bool) {
 			}
 		}
 		l.due = l.check
-		heap.Fix(&t.byDue, 0)
+		t.byDue.Fix(l)
 	}
 	return 0, false
 }
@@ -134,28 +136,4 @@ func (t *timetable) committed(c *metadata.KeepLeases) {
 			l.logged = false
 		}
 	}
-}
-
-// dueHeap implements heap.Interface.
-type dueHeap []*lease
-
-func (h dueHeap) Len() int           { return len(h) }
-func (h dueHeap) Less(i, j int) bool { return h[i].due < h[j].due }
-
-func (h dueHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-
-func (h *dueHeap) Push(x any) {
-	l := x.(*lease)
-	l.index = len(*h)
-	*h = append(*h, l)
-}
-
-func (h *dueHeap) Pop() any {
-	last := len(*h) - 1
-	l := (*h)[last]
-	(*h)[last], *h = nil, (*h)[:last]
-	return l
 }

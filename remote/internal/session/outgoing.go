@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/remote/internal/delivery"
 	"github.com/hupe1980/rivven-cluster/remote/internal/wire"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
@@ -319,10 +320,6 @@ func (out *outgoingConn) stopDialing() {
 
 // backoff returns the time until the next attempt. It doubles from 50 ms to longest, and half of it is random.
 func (s *session) backoff(failures int, longest time.Duration) time.Duration {
-	d := backoffMin
-	for i := 1; i < failures && d < longest; i++ {
-		d *= 2
-	}
-	d = min(d, longest)
+	d := backoff.Policy{Min: backoffMin, Max: longest}.At(failures - 1)
 	return d/2 + time.Duration(s.rand.Int64N(int64(d)/2+1))
 }

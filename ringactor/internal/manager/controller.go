@@ -8,13 +8,11 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-const (
-	retryMin = 250 * time.Millisecond
-	retryMax = 5 * time.Second
-)
+var planRetries = backoff.Policy{Min: 250 * time.Millisecond, Max: 5 * time.Second}
 
 // controller changes the metadata. It is active on the node whose replica leads the metadata group, and has one proposal in flight at a time: the next one is
 // made from a state that contains it.
@@ -55,7 +53,7 @@ type planRetry struct{ _ byte }
 
 // start makes this node the controller. What happened to nodes while the group had no leader is known from nodeMonitor.
 func (c *controller) start() {
-	c.planNeeded, c.retry, c.retryDelay, c.proposedIndex, c.caughtUp = true, nil, retryMin, 0, false
+	c.planNeeded, c.retry, c.retryDelay, c.proposedIndex, c.caughtUp = true, nil, planRetries.Min, 0, false
 	c.unchangedInput = topicInput{}
 	c.activation++
 	c.kinds = newKindPlanner(c.m)
@@ -159,7 +157,7 @@ func (c *controller) propose(ctx actor.Context, command proto.Message, done func
 func (c *controller) retryLater(ctx actor.Context) {
 	c.retry = &planRetry{}
 	c.m.env.After(c.retryDelay, ctx.Self(), c.retry)
-	c.retryDelay = min(2*c.retryDelay, retryMax)
+	c.retryDelay = planRetries.After(c.retryDelay)
 }
 
 func (c *controller) onRetry(ctx actor.Context, retry *planRetry) {

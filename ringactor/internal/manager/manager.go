@@ -61,7 +61,7 @@ func newManager(cfg Config, opened *openedReplicas) *manager {
 	m := &manager{cfg: cfg, tick: &tick{}}
 	m.cache = metadataCache{m: m}
 	m.monitor = nodeMonitor{m: m, downSince: map[uint64]time.Duration{}, deadOrLeftSince: map[uint64]time.Duration{}}
-	m.controller = controller{m: m, retryDelay: retryMin, kinds: newKindPlanner(m)}
+	m.controller = controller{m: m, retryDelay: planRetries.Min, kinds: newKindPlanner(m)}
 	m.requests = topicRequests{m: m}
 	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
 	m.actors = partitionActors{m: m, running: map[string]*partitionActor{}, creating: map[string]bool{}}

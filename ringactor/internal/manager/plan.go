@@ -40,7 +40,7 @@ func (c *controller) plan(ctx actor.Context) bool {
 	c.propose(ctx, &metadata.Batch{Commands: t.commands}, func(ctx actor.Context, _ *consensus.Proposed, err error) {
 		c.planNeeded = true
 		if err == nil {
-			c.retryDelay = retryMin
+			c.retryDelay = planRetries.Min
 			return
 		}
 		c.m.log.Warn("proposing a plan failed, planning again", zap.Error(err), zap.Duration("in", c.retryDelay))

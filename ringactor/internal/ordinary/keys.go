@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
@@ -16,16 +17,16 @@ const (
 	// sweepInterval is the least time between two searches for idle actors and expired requests.
 	sweepInterval = time.Second
 
-	// An actor that fails is restarted after restartMin, and after twice the time with each further
-	// failure. It is stopped at the failure after maxRestarts. Failures are forgotten after a
+	// An actor that fails is stopped at the failure after maxRestarts. Failures are forgotten after a
 	// failureWindow without one.
-	restartMin    = 10 * time.Millisecond
 	maxRestarts   = 10
 	failureWindow = time.Minute
+)
 
-	// A singleton that has ended runs again after rerunMin, which doubles up to rerunMax.
-	rerunMin = time.Second
-	rerunMax = 16 * time.Second
+// The pauses before an actor that has failed is restarted, and before a singleton that has ended runs again.
+var (
+	restartPauses = backoff.Policy{Min: 10 * time.Millisecond, Max: 10 * time.Second}
+	rerunPauses   = backoff.Policy{Min: time.Second, Max: 16 * time.Second}
 )
 
 // key exists while it has an actor or messages. That of a singleton has the name "".
@@ -189,7 +190,7 @@ func (s *server) onActorStopped(ctx actor.Context, who *actor.PID) {
 func (s *server) onEnded(ctx actor.Context, k *key) {
 	if s.host.singleton && s.serving {
 		// A write of the last run may still be on its way, so the next one gets another token.
-		s.getToken(ctx, min(rerunMin<<min(k.reruns, 8), rerunMax))
+		s.getToken(ctx, rerunPauses.At(k.reruns))
 		k.reruns++
 		return
 	}
@@ -260,7 +261,7 @@ func (s *server) HandleFailure(system *actor.ActorSystem, supervisor actor.Super
 		a.stop(system.Root)
 		return
 	}
-	s.env.After(restartMin<<(a.failures-1), s.answers.server, &restartDue{a, supervisor})
+	s.env.After(restartPauses.At(a.failures-1), s.answers.server, &restartDue{a, supervisor})
 }
 
 func (s *server) onRestartDue(m *restartDue) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -16,11 +17,12 @@ import (
 // successor is elected after that and asks later, so it gets a higher token.
 
 const (
-	tokenTimeout = time.Second
-	tokenPause   = 20 * time.Millisecond
+	tokenPause = 20 * time.Millisecond
 	// tokenPatience is how long a leader may be without a token before that is logged.
 	tokenPatience = 2 * time.Second
 )
+
+var tokenTimeouts = backoff.Policy{Min: time.Second, Max: 8 * time.Second}
 
 // tokenAttempt is the state of getting a token, and the timer of the next attempt.
 type tokenAttempt struct {
@@ -47,7 +49,7 @@ func (s *server) askForToken(ctx actor.Context, a *tokenAttempt) {
 	if a != s.attempt {
 		return
 	}
-	timeout := tokenTimeout << min(a.failures/4, 3) // the disks may only be slow
+	timeout := tokenTimeouts.At(a.failures / 4) // the disks may only be slow
 	meta := cmp.Or(s.host.meta, ctx.ActorSystem().NewLocalPID(actors.RaftName(actors.GroupMeta)))
 	command := &metadata.IssueToken{Group: s.name, Epoch: metadata.NewEpoch(s.host.clusterID, s.env.Now())}
 	actors.Ask(ctx, meta, consensus.NewPropose(command), timeout, func(res any, err error) {

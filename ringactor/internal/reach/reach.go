@@ -3,8 +3,6 @@
 package reach
 
 import (
-	"cmp"
-	"container/heap"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
@@ -169,7 +168,7 @@ func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*effects
 // Merge is Scan over the pages that read returns.
 func Merge(partitions []uint32, prefix, after string, read func(uint32, *effects.ReadKeys) (*effects.KeyPage, error)) iter.Seq2[*effects.KeyState, error] {
 	return func(yield func(*effects.KeyState, error) bool) {
-		var open pages
+		var open priority.Queue[*openPage]
 		load := func(index uint32, after string) bool {
 			page, err := read(index, &effects.ReadKeys{Prefix: []byte(prefix), After: []byte(after), Bytes: uint32(scanBytes / len(partitions))}) //nolint:gosec // a constant
 			if err != nil {
@@ -177,7 +176,7 @@ func Merge(partitions []uint32, prefix, after string, read func(uint32, *effects
 				return false
 			}
 			if len(page.GetKeys()) > 0 {
-				heap.Push(&open, &openPage{index, page.GetKeys(), page.GetMore()})
+				open.Push(&openPage{index: index, keys: page.GetKeys(), more: page.GetMore()})
 			}
 			return true
 		}
@@ -186,15 +185,15 @@ func Merge(partitions []uint32, prefix, after string, read func(uint32, *effects
 				return
 			}
 		}
-		for len(open) > 0 {
-			page := open[0]
+		for open.Len() > 0 {
+			page := open.First()
 			next := page.keys[0]
 			if !yield(next, nil) {
 				return
 			}
 			if page.keys = page.keys[1:]; len(page.keys) > 0 {
-				heap.Fix(&open, 0)
-			} else if heap.Pop(&open); page.more && !load(page.index, next.GetKey()) {
+				open.Fix(page)
+			} else if open.Remove(page); page.more && !load(page.index, next.GetKey()) {
 				return
 			}
 		}
@@ -202,21 +201,10 @@ func Merge(partitions []uint32, prefix, after string, read func(uint32, *effects
 }
 
 type openPage struct {
+	priority.Slot
 	index uint32
 	keys  []*effects.KeyState // that are left; never empty
 	more  bool
 }
 
-// pages is a heap for container/heap, with the lowest key on top.
-type pages []*openPage
-
-func (h pages) Len() int           { return len(h) }
-func (h pages) Less(i, j int) bool { return cmp.Less(h[i].keys[0].GetKey(), h[j].keys[0].GetKey()) }
-func (h pages) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *pages) Push(x any)        { *h = append(*h, x.(*openPage)) }
-
-func (h *pages) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
-}
+func (p *openPage) Before(other *openPage) bool { return p.keys[0].GetKey() < other.keys[0].GetKey() }

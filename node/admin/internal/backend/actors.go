@@ -41,7 +41,7 @@ func AskReplica[T any](ctx context.Context, c *Client, replica *actor.PID, messa
 // effect. It does not retry after a timeout, because the change is not idempotent.
 func AskPartitionManager[T proto.Message](ctx context.Context, c *Client, message any) (T, error) {
 	retryUntil := time.Now().Add(c.leaderTimeout)
-	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
+	for pause := retries.Min; ; pause = retries.After(pause) {
 		out, err := partition.Reply[T](live.Ask(ctx, c.system, c.partitions, message))
 		again := errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrBusy) && !errors.Is(err, partition.ErrOverBudget)
 		if !again || time.Now().After(retryUntil) || !Sleep(ctx, pause) {

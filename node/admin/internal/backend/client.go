@@ -12,16 +12,15 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-const (
-	minRetryDelay = 20 * time.Millisecond
-	maxRetryDelay = 500 * time.Millisecond
-	// maxUnknownAnswers is the number of "outcome unknown" answers after which a write is given up. After a change of leadership the next
-	// answer is definite.
-	maxUnknownAnswers = 4
-)
+// maxUnknownAnswers is the number of "outcome unknown" answers after which a write is given up. After a change of leadership the next
+// answer is definite.
+const maxUnknownAnswers = 4
+
+var retries = backoff.Policy{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // Client sends requests to actors. It is safe for concurrent use.
 type Client struct {
@@ -107,7 +106,7 @@ func isFinal(err error) bool {
 // unknown.
 func (c *Client) askUntilFinal(ctx context.Context, message any) (res any, unsure bool, err error) {
 	retryUntil, unknown := time.Now().Add(c.leaderTimeout), 0
-	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
+	for pause := retries.Min; ; pause = retries.After(pause) {
 		res, err = c.ask(ctx, message)
 		switch res.(type) {
 		case *consensus.Answer, *consensus.Proposed: // Reply would decode the result, which the caller does

@@ -14,14 +14,11 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
-const (
-	never = time.Duration(math.MaxInt64)
-	// minRecheck and maxRecheck bound the pause between two looks at a job that is ending.
-	minRecheck = 5 * time.Millisecond
-	maxRecheck = 250 * time.Millisecond
-)
+const never = time.Duration(math.MaxInt64)
 
 // A supervisor takes over here, so that the main function of an app doesn't run a second time.
 func init() {
@@ -122,6 +119,9 @@ func (s *supervisor) startCommand(path string, args []string, ownGroup bool) (er
 	return err
 }
 
+// rechecks are the pauses between two looks at a job that is ending.
+var rechecks = backoff.Policy{Min: 5 * time.Millisecond, Max: 250 * time.Millisecond}
+
 // watch returns when the job has ended.
 func (s *supervisor) watch(children <-chan os.Signal) {
 	orders := make(chan order)
@@ -139,12 +139,12 @@ func (s *supervisor) watch(children <-chan os.Signal) {
 	if surveyInterval > 0 {
 		surveys = time.Tick(surveyInterval)
 	}
-	for recheck := minRecheck; s.reap(); {
+	for recheck := rechecks.Min; s.reap(); {
 		pause, exits := s.enforce(), children
 		if pause == never || s.exited && surveyInterval > 0 {
 			// Look again and again: a process may fork just before it is killed, and one that isn't
 			// a child exits without notice. SIGCHLD is no help, because ps causes it too.
-			pause, recheck, exits = min(pause, recheck), min(2*recheck, maxRecheck), nil
+			pause, recheck, exits = min(pause, recheck), rechecks.After(recheck), nil
 		}
 		select {
 		case o, ok := <-orders:

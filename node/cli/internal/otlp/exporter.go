@@ -17,6 +17,8 @@ import (
 
 	"go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 )
 
 // exporter sends spans with OTLP 1: https://opentelemetry.io/docs/specs/otlp/#otlphttp.
@@ -36,7 +38,6 @@ const logInterval = time.Minute // between two log lines about spans that could 
 // Limits of repeated requests. The SDK also gives up a batch after 30 s.
 const (
 	maxAttempts = 5
-	firstPause  = 250 * time.Millisecond
 	maxPause    = time.Hour
 )
 
@@ -52,6 +53,8 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) 
 	}
 	return nil
 }
+
+var retries = backoff.Policy{Min: 250 * time.Millisecond, Max: 4 * time.Second}
 
 // send repeats a request while the collector is unreachable or overloaded.
 func (e *exporter) send(ctx context.Context, spans []trace.ReadOnlySpan) error {
@@ -72,7 +75,7 @@ func (e *exporter) send(ctx context.Context, spans []trace.ReadOnlySpan) error {
 		if !again {
 			break
 		}
-		if pause := firstPause<<attempt + rand.N(firstPause); time.Until(e.notBefore) < pause { //nolint:gosec // jitter
+		if pause := retries.At(attempt) + rand.N(retries.Min); time.Until(e.notBefore) < pause { //nolint:gosec // jitter
 			e.notBefore = time.Now().Add(pause)
 		}
 	}
