@@ -329,6 +329,7 @@ linters:
           files: ["**/ringactor/router/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/clientsession$
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/priority$
             - github.com/hupe1980/rivven-cluster/internal/lowered$
@@ -470,6 +471,7 @@ linters:
           files: ["**/node/internal/coordinator/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/clientsession$
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/priority$
             - github.com/hupe1980/rivven-cluster/actors$

@@ -115,7 +115,7 @@ func (s configHandlers) listConfig(w http.ResponseWriter, r *http.Request) error
 	if err := scopeOf(r).check(p.prefix); err != nil {
 		return err
 	}
-	list, revision, err := s.backend.ListConfig(r.Context(), &metadata.ListConfig{Prefix: p.prefix, After: p.after, Limit: p.limit}, p.stale)
+	list, revision, err := backend.QueryAt[*metadata.ConfigList](r.Context(), s.backend, &metadata.ListConfig{Prefix: p.prefix, After: p.after, Limit: p.limit}, p.stale)
 	if err != nil {
 		return err
 	}

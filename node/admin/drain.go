@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -38,7 +38,7 @@ func (s *Server) waitForConnections(ctx context.Context) {
 	}
 	ctx, cancel := context.WithDeadline(ctx, s.requests.since.Add(minDrainTime))
 	defer cancel()
-	for s.connections.Load() > 0 && backend.Sleep(ctx, 5*time.Millisecond) {
+	for s.connections.Load() > 0 && live.Sleep(ctx, nil, 5*time.Millisecond) == nil {
 	}
 }
 

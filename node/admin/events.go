@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -224,5 +225,5 @@ func (q watch) sendEntries(ctx context.Context, out *streams.Stream) (listing, e
 func (q watch) appliedConfig(ctx context.Context, request *metadata.ListConfig) (*metadata.ConfigList, uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.cfg.RequestTimeout)
 	defer cancel()
-	return q.backend.ListConfig(ctx, request, true)
+	return backend.QueryAt[*metadata.ConfigList](ctx, q.backend, request, true)
 }

@@ -185,7 +185,7 @@ func TestWriteThatStaysUnansweredIsUnknown(t *testing.T) {
 }
 
 func TestNoEffectAfterALostAnswerIsStillUnknown(t *testing.T) {
-	for _, code := range []consensus.Code{consensus.CodeNotLeader, consensus.CodeShuttingDown} {
+	for _, code := range []consensus.Code{consensus.CodeNotLeader, consensus.CodeShuttingDown, consensus.CodeInvalid, consensus.CodeTooLarge} {
 		w := newWorld(t, func(c *admin.Config) { c.RequestTimeout = 400 * time.Millisecond })
 		first := true
 		w.on(func(m any) any {
@@ -200,8 +200,31 @@ func TestNoEffectAfterALostAnswerIsStillUnknown(t *testing.T) {
 			return consensus.NewFailed(code, "", nil)
 		})
 		if _, err := w.client(t).PutConfig(t.Context(), "k", nil); !errors.Is(err, client.CodeUnknownOutcome) {
-			t.Fatalf("%v: %v", code, err)
+			t.Errorf("%v: %v", code, err)
 		}
+	}
+}
+
+// A replica shuts down when another actor takes its place. The session then still settles a write that was under way.
+func TestWriteOutlastsAReplicaThatShutsDown(t *testing.T) {
+	w := newWorld(t)
+	before, attempts := w.count(), 0
+	w.on(func(m any) any {
+		if _, ok := m.(*consensus.Propose); !ok {
+			return nil
+		}
+		switch attempts++; attempts {
+		case 1:
+			w.answer(m)
+			return consensus.NewFailed(consensus.CodeUnknownOutcome, "", nil)
+		case 2:
+			return consensus.NewFailed(consensus.CodeShuttingDown, "", nil)
+		}
+		return nil
+	})
+	_, err := w.client(t).CompareAndSetConfig(t.Context(), "k", nil, 0)
+	if applied := w.count() - before; err != nil || applied != 1 {
+		t.Fatalf("applied %d times: %v", applied, err)
 	}
 }
 

@@ -3,7 +3,6 @@ package router
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -12,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/clientsession"
 )
 
 var (
@@ -37,11 +37,9 @@ type machineRoute struct {
 	failedAt time.Duration
 	lastErr  error
 
-	session  uint64 // 0 while there is none
+	sessions clientsession.Pool // at most one
 	opening  bool
-	sequence uint64     // the last one that was used
-	queue    []*request // proposals that wait for the session
-	inFlight []*request // proposals of the session, in the order of their sequence numbers
+	queue    []*request // proposals that wait for a number
 }
 
 // attempt is the timer after which a request is sent again, or a session is opened where request is nil.
@@ -76,27 +74,18 @@ func (m *machineRoute) add(ctx actor.Context, q *request) {
 }
 
 func (m *machineRoute) forget(ctx actor.Context, q *request, _ time.Duration) {
-	if i := slices.Index(m.inFlight, q); i >= 0 {
-		m.inFlight = slices.Delete(m.inFlight, i, i+1)
-		m.propose(ctx)
-	}
+	q.call.Release()
+	m.propose(ctx)
 }
 
 // propose sends the proposals that wait, as many as the session allows.
 func (m *machineRoute) propose(ctx actor.Context) {
 	for len(m.queue) > 0 {
-		q := m.queue[0]
-		switch {
-		case !m.serves(q):
-		case m.session == 0:
-			m.openSession(ctx)
-			return
-		case len(m.inFlight) > 0 && m.sequence+1-m.inFlight[0].sequence >= consensus.SessionWindow:
-			return
-		default:
-			m.sequence++
-			q.session, q.sequence = m.session, m.sequence
-			m.inFlight = append(m.inFlight, q)
+		if q := m.queue[0]; m.serves(q) {
+			if q.proposal = m.sessions.Number(&q.call, q.content); q.proposal == nil {
+				m.openSession(ctx)
+				return
+			}
 			m.ask(ctx, q)
 		}
 		m.queue = m.queue[1:]
@@ -106,8 +95,9 @@ func (m *machineRoute) propose(ctx actor.Context) {
 // serves reports whether a request still waits for this partition.
 func (m *machineRoute) serves(q *request) bool { return !q.answered && q.to == destination(m) }
 
+// openSession opens a session unless there is one. If its window is full, proposals wait.
 func (m *machineRoute) openSession(ctx actor.Context) {
-	if m.opening {
+	if m.opening || m.sessions.Len() > 0 {
 		return
 	}
 	m.opening = true
@@ -119,7 +109,8 @@ func (m *machineRoute) openSession(ctx actor.Context) {
 			m.retry(ctx, nil, m.failures, err)
 			return
 		}
-		m.session, m.sequence, m.opening = session.GetId(), 0, false
+		m.sessions.Add(session.GetId())
+		m.opening = false
 		m.propose(ctx)
 	})
 }
@@ -167,12 +158,10 @@ func (m *machineRoute) tryLocal(ctx actor.Context, local *actor.PID) {
 
 // ask sends a request to a replica.
 func (m *machineRoute) ask(ctx actor.Context, q *request) {
-	wasAmbiguous := q.ambiguous
 	choice := m.failures
 	var request proto.Message = &consensus.Query{Request: q.content}
 	if q.operation == propose {
-		request = &consensus.Propose{Id: &consensus.ProposalID{Session: q.session, Sequence: q.sequence}, Command: q.content}
-		q.ambiguous = true
+		request, q.ambiguous = q.proposal, true
 	}
 	actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, request), attemptTimeouts.At(q.timeouts), func(res any, err error) {
 		if !m.serves(q) {
@@ -181,44 +170,21 @@ func (m *machineRoute) ask(ctx actor.Context, q *request) {
 			}
 			return
 		}
-		if isResult(res) {
-			m.r.finish(ctx, q, res.(proto.Message))
-			return
-		}
-		if _, err = consensus.Reply[proto.Message](res, err); err != nil && !errors.Is(err, consensus.ErrUnknownOutcome) {
-			q.ambiguous = wasAmbiguous
-		}
 		m.onAnswer(ctx, q, choice, res, err)
 	})
 }
 
-// isResult reports whether an answer says that the state machine has accepted a request.
-func isResult(res any) bool {
-	switch m := res.(type) {
-	case *consensus.Proposed, *consensus.Answer:
-		return true
-	case *consensus.Failed:
-		return m.GetCode() == consensus.CodeUnknownOutcome && m.GetReason() == consensus.ReasonResultLost
-	}
-	return false
-}
-
 // onAnswer passes an answer on if it settles the request.
 func (m *machineRoute) onAnswer(ctx actor.Context, q *request, choice int, res any, err error) {
-	answer, answered := res.(proto.Message)
+	next, err := q.call.Judge(res, err)
+	q.ambiguous = q.call.Unsure && q.operation == propose
+	answer, _ := res.(proto.Message)
 	switch {
-	case q.ambiguous && (errors.Is(err, consensus.ErrTooLarge) || errors.Is(err, consensus.ErrInvalid)):
-		m.r.fail(ctx, q, err.Error()) // a leader of another version may have accepted an earlier attempt
-	case err == nil, answered && (errors.Is(err, consensus.ErrRefused) || errors.Is(err, consensus.ErrTooLarge) || errors.Is(err, consensus.ErrInvalid)):
+	case next == clientsession.Finish && q.ambiguous && !errors.Is(err, consensus.ErrUnknownOutcome):
+		m.r.fail(ctx, q, err.Error()) // the answer would deny that an earlier attempt may have taken effect
+	case next == clientsession.Finish && answer != nil:
 		m.r.finish(ctx, q, answer)
-	case errors.Is(err, consensus.ErrOverBudget) && !q.ambiguous:
-		m.r.finish(ctx, q, answer)
-	case errors.Is(err, consensus.ErrOverBudget), errors.Is(err, consensus.ErrSessionExpired) && q.ambiguous:
-		m.r.fail(ctx, q, err.Error())
-	case errors.Is(err, consensus.ErrSessionExpired):
-		if q.session == m.session {
-			m.session, m.inFlight = 0, nil
-		}
+	case next == clientsession.Renumber:
 		m.queue = append(m.queue, q)
 		m.propose(ctx)
 	default:

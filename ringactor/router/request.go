@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/clientsession"
 	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
@@ -69,7 +70,8 @@ type request struct {
 	delivered           bool          // it waits for the answer of an ordinary actor
 
 	// Of a proposal and a query.
-	session, sequence  uint64 // 0 until the proposal has one
+	call               clientsession.Request
+	proposal           *consensus.Propose // nil until it has a number
 	attempts, timeouts int
 }
 

@@ -222,7 +222,7 @@ func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, n
 		r.tracer.Record(q.trace, "ring request", end.Add(q.arrived-now), end, "rivven.kind", q.kind)
 	}
 	r.respond(ctx, q, answer)
-	q.answered, q.content = true, nil
+	q.answered, q.content, q.proposal = true, nil, nil
 	if q.to != nil {
 		q.to.waiting().remove(q)
 		q.to.forget(ctx, q, now)

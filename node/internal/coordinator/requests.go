@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -12,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/clientsession"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -34,31 +34,20 @@ type requests struct {
 	supported bool // all nodes know the commands
 	inEpoch   bool // this cluster has begun its epoch
 
-	sessions       []*session
-	withoutSession []func(error) // the writes that wait while a session is opened
+	sessions       clientsession.Pool
+	withoutSession []func(clientsession.Next, error) // the writes that wait while a session is opened
 }
 
-// session is a client session. It gives out one window of numbers, and the next one when all of
-// these are answered. So the group remembers the result of every proposal that may be repeated.
-type session struct {
-	id, last    uint64
-	given, open int // numbers of the present window; those without an answer
-}
-
-// repeat sends a message until the answer is definite, the call is over or its time is up. unsure
-// tells whether an attempt may have had an effect.
-func (r *requests) repeat(ctx actor.Context, c *call, message any, then func(res any, unsure bool, err error)) {
-	unsure, delay := false, retries.Min
+// repeat sends a message until the answer is definite, the call is over or its time is up.
+func (r *requests) repeat(ctx actor.Context, c *call, request *clientsession.Request, message any, then func(res any, next clientsession.Next, err error)) {
+	delay := retries.Min
 	var attempt func()
 	attempt = func() {
 		timeout := min(attemptTimeout, c.deadline-r.env.Boot()+retries.Min)
 		r.ask(ctx, r.cfg.Meta, actors.WithTrace(c.trace, message), timeout, func(res any, err error) {
-			if _, failed := res.(*consensus.Failed); failed || err != nil {
-				_, err = consensus.Reply[proto.Message](res, err)
-			}
-			unsure = unsure || errors.Is(err, consensus.ErrUnknownOutcome)
-			if !isTemporary(err) || c.finished || r.env.Boot()+delay >= c.deadline {
-				then(res, unsure, err)
+			next, err := request.Judge(res, err)
+			if next != clientsession.Retry || c.finished || r.env.Boot()+delay >= c.deadline {
+				then(res, next, err)
 				return
 			}
 			r.after(ctx, delay, attempt)
@@ -68,18 +57,8 @@ func (r *requests) repeat(ctx actor.Context, c *call, message any, then func(res
 	attempt()
 }
 
-func isTemporary(err error) bool {
-	if err == nil || errors.Is(err, consensus.ErrOverBudget) {
-		return false
-	}
-	return slices.ContainsFunc([]error{
-		consensus.ErrUnknownOutcome, consensus.ErrNotLeader, consensus.ErrDropped, consensus.ErrBusy,
-		consensus.ErrReadTimeout, consensus.ErrShuttingDown,
-	}, func(temporary error) bool { return errors.Is(err, temporary) })
-}
-
 func (r *requests) query(ctx actor.Context, c *call, q *consensus.Query, then func(*consensus.Answer)) {
-	r.repeat(ctx, c, q, func(res any, _ bool, err error) {
+	r.repeat(ctx, c, &clientsession.Request{}, q, func(res any, _ clientsession.Next, err error) {
 		if m, ok := res.(*consensus.Answer); ok {
 			then(m)
 			return
@@ -128,7 +107,7 @@ func (r *requests) whenReady(ctx actor.Context, c *call, needsEpoch bool, then f
 }
 
 func (r *requests) beginEpoch(ctx actor.Context, c *call, then func()) {
-	r.repeat(ctx, c, consensus.NewPropose(metadata.NewEpoch(r.cfg.ClusterID, r.env.Now())), func(_ any, _ bool, err error) {
+	r.repeat(ctx, c, &clientsession.Request{}, consensus.NewPropose(metadata.NewEpoch(r.cfg.ClusterID, r.env.Now())), func(_ any, _ clientsession.Next, err error) {
 		if err != nil {
 			r.fail(ctx, c, withoutEffect(err))
 			return
@@ -146,10 +125,11 @@ func (r *requests) propose(ctx actor.Context, c *call, command *anypb.Any, then 
 	if c.finished {
 		return
 	}
-	i := slices.IndexFunc(r.sessions, func(s *session) bool { return s.given < consensus.SessionWindow })
-	if i < 0 {
-		r.openSession(ctx, func(err error) {
-			if err != nil && (!isTemporary(err) || r.env.Boot()+retries.Max >= c.deadline) {
+	request := &clientsession.Request{}
+	proposal := r.sessions.Number(request, command)
+	if proposal == nil {
+		r.openSession(ctx, func(next clientsession.Next, err error) {
+			if err != nil && (next != clientsession.Retry || r.env.Boot()+retries.Max >= c.deadline) {
 				r.fail(ctx, c, withoutEffect(err))
 				return
 			}
@@ -157,26 +137,15 @@ func (r *requests) propose(ctx actor.Context, c *call, command *anypb.Any, then 
 		})
 		return
 	}
-	s := r.sessions[i]
-	s.last++
-	s.given++
-	s.open++
-	proposal := &consensus.Propose{Id: &consensus.ProposalID{Session: s.id, Sequence: s.last}, Command: command}
-	r.repeat(ctx, c, proposal, func(res any, unsure bool, err error) {
-		if s.open--; s.open == 0 {
-			s.given = 0
-		}
-		expired := errors.Is(err, consensus.ErrSessionExpired)
-		if expired {
-			r.sessions = slices.DeleteFunc(r.sessions, func(other *session) bool { return other == s })
-		}
+	r.repeat(ctx, c, request, proposal, func(res any, next clientsession.Next, err error) {
+		request.Release()
 		m, applied := res.(*consensus.Proposed)
 		switch {
 		case applied:
 			then(m)
-		case unsure && !errors.Is(err, consensus.ErrRefused): // the session repeats a refusal
+		case request.Unsure:
 			r.fail(ctx, c, coordapi.Errorf(coordapi.ErrUnknownOutcome, "the write may or may not take effect, read before writing again: %v", err))
-		case expired && r.env.Boot() < c.deadline:
+		case next == clientsession.Renumber && r.env.Boot() < c.deadline:
 			r.propose(ctx, c, command, then)
 		default:
 			r.fail(ctx, c, withoutEffect(err))
@@ -185,18 +154,18 @@ func (r *requests) propose(ctx actor.Context, c *call, command *anypb.Any, then 
 }
 
 // openSession opens one session for all writes that wait for one.
-func (r *requests) openSession(ctx actor.Context, then func(error)) {
+func (r *requests) openSession(ctx actor.Context, then func(clientsession.Next, error)) {
 	if r.withoutSession = append(r.withoutSession, then); len(r.withoutSession) > 1 {
 		return
 	}
-	r.repeat(ctx, &call{deadline: r.env.Boot() + attemptTimeout}, &consensus.OpenSession{}, func(res any, _ bool, err error) {
+	r.repeat(ctx, &call{deadline: r.env.Boot() + attemptTimeout}, &clientsession.Request{}, &consensus.OpenSession{}, func(res any, next clientsession.Next, err error) {
 		if m, ok := res.(*consensus.Session); ok {
-			r.sessions = append(r.sessions, &session{id: m.GetId()})
+			r.sessions.Add(m.GetId())
 		}
 		waiting := r.withoutSession
 		r.withoutSession = nil
 		for _, resume := range waiting {
-			resume(err)
+			resume(next, err)
 		}
 	})
 }

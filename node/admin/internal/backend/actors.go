@@ -13,7 +13,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // Replica returns the actor of this node's replica of a Raft group.
@@ -44,7 +43,7 @@ func AskPartitionManager[T proto.Message](ctx context.Context, c *Client, messag
 	for pause := retries.Min; ; pause = retries.After(pause) {
 		out, err := partition.Reply[T](live.Ask(ctx, c.system, c.partitions, message))
 		again := errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrBusy) && !errors.Is(err, partition.ErrOverBudget)
-		if !again || time.Now().After(retryUntil) || !Sleep(ctx, pause) {
+		if !again || time.Now().After(retryUntil) || live.Sleep(ctx, nil, pause) != nil {
 			return out, err
 		}
 	}
@@ -55,15 +54,4 @@ func (c *Client) ReadIndex(ctx context.Context) (uint64, error) {
 	res, err := c.ask(ctx, &consensus.ReadIndex{})
 	index, err := consensus.Reply[*consensus.ReadIndexed](res, err)
 	return index.GetIndex(), err
-}
-
-// ListConfig returns a page of the configuration as [Query] does, and the log index that it reflects.
-func (c *Client) ListConfig(ctx context.Context, request *metadata.ListConfig, stale bool) (*metadata.ConfigList, uint64, error) {
-	res, _, err := c.askUntilFinal(ctx, newQuery(request, stale))
-	list, err := consensus.Reply[*metadata.ConfigList](res, err)
-	if err != nil {
-		return nil, 0, readError(err)
-	}
-	answer, _ := res.(*consensus.Answer)
-	return list, answer.GetIndex(), nil
 }

@@ -9,10 +9,12 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/clientsession"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -30,20 +32,34 @@ type Client struct {
 	pid           *actor.PID    // this node's replica of the metadata group
 	partitions    *actor.PID    // partition manager
 	leaderTimeout time.Duration // how long to retry while the group has no leader
-	sessions      sessions
+
+	// If a slow write fills the window of a session, later writes use another one. There is at most one
+	// session more than there have been concurrent requests.
+	sessions clientsession.Pool
+	opening  chan struct{} // held by the request that opens a session
 }
 
 // New returns a client for this node's replica of the metadata group and for the partition manager. The timeout is that of an API request.
 func New(system *actor.ActorSystem, meta, partitions *actor.PID, timeout time.Duration) *Client {
-	return &Client{system: system, pid: meta, partitions: partitions, AttemptTimeout: timeout / 4, leaderTimeout: timeout / 2, sessions: sessions{opening: make(chan struct{}, 1)}}
+	return &Client{system: system, pid: meta, partitions: partitions, AttemptTimeout: timeout / 4, leaderTimeout: timeout / 2, opening: make(chan struct{}, 1)}
 }
 
 // Query reads from the metadata: linearizably, or with stale from the local replica. If no answer arrives in time, the error has the
 // code timeout.
 func Query[T proto.Message](ctx context.Context, c *Client, request proto.Message, stale bool) (T, error) {
-	res, _, err := c.askUntilFinal(ctx, newQuery(request, stale))
+	out, _, err := QueryAt[T](ctx, c, request, stale)
+	return out, err
+}
+
+// QueryAt is [Query], and also returns the log index that the result reflects.
+func QueryAt[T proto.Message](ctx context.Context, c *Client, request proto.Message, stale bool) (T, uint64, error) {
+	res, _, err := c.repeat(ctx, &clientsession.Request{}, &consensus.Query{Request: consensus.Pack(request), Stale: stale})
 	out, err := consensus.Reply[T](res, err)
-	return out, readError(err)
+	if errors.Is(err, consensus.ErrUnknownOutcome) { // a read has no effect
+		err = &client.Error{Code: client.CodeTimeout, Message: "no quorum of the metadata group answered in time: try again, or read with stale=true", Cause: err}
+	}
+	answer, _ := res.(*consensus.Answer)
+	return out, answer.GetIndex(), err
 }
 
 // QueryAll sends linearizable queries at the same time, so that they share a round of the group.
@@ -57,81 +73,46 @@ func QueryAll[T proto.Message](ctx context.Context, c *Client, requests []proto.
 	return results, faults
 }
 
-func newQuery(request proto.Message, stale bool) *consensus.Query {
-	if stale {
-		return consensus.NewStaleQuery(request)
-	}
-	return consensus.NewQuery(request)
-}
-
-// readError replaces an unknown outcome, because a read has no effect.
-func readError(err error) error {
-	if errors.Is(err, consensus.ErrUnknownOutcome) {
-		return &client.Error{Code: client.CodeTimeout, Message: "no quorum of the metadata group answered in time: try again, or read with stale=true", Cause: err}
-	}
-	return err
-}
-
 // Propose writes to the metadata. Unless the error is ErrUnknownOutcome, a failed write had no effect.
 func Propose[T proto.Message](ctx context.Context, c *Client, command proto.Message) (T, error) {
 	var none T
+	packed := consensus.NewPropose(command).GetCommand()
 	for {
-		id, err := c.nextID(ctx)
+		var r clientsession.Request
+		proposal, err := c.number(ctx, &r, packed)
 		if err != nil {
-			return none, err
+			return none, sessionError(err)
 		}
-		res, unsure, err := c.askUntilFinal(ctx, consensus.NewProposeOnce(id.GetSession(), id.GetSequence(), command))
+		res, next, err := c.repeat(ctx, &r, proposal)
+		r.Release()
 		out, err := consensus.Reply[T](res, err)
-		expired := errors.Is(err, consensus.ErrSessionExpired)
-		c.sessions.finish(id, expired)
 		switch {
-		case err != nil && unsure && !isFinal(err):
+		case r.Unsure:
 			return none, &client.Error{
 				Code: client.CodeUnknownOutcome, Cause: consensus.ErrUnknownOutcome,
 				Message: fmt.Sprintf("the write may or may not take effect, read before writing again: %v", err),
 			}
-		case !expired:
+		case next != clientsession.Renumber:
 			return out, err
 		}
-		// No attempt was applied, so the write is repeated in another session.
 	}
 }
 
-// isFinal reports whether the group rejected the command itself. Every attempt in the same session gets the same answer.
-func isFinal(err error) bool {
-	return errors.Is(err, consensus.ErrRefused) || errors.Is(err, consensus.ErrInvalid) || errors.Is(err, consensus.ErrTooLarge)
-}
-
-// askUntilFinal sends a message until the answer is final. unsure reports whether an attempt got no answer, so that its effect is
-// unknown.
-func (c *Client) askUntilFinal(ctx context.Context, message any) (res any, unsure bool, err error) {
+// repeat sends a message until the answer is final or waiting no longer pays. It returns what the last ask returned.
+func (c *Client) repeat(ctx context.Context, r *clientsession.Request, message any) (any, clientsession.Next, error) {
 	retryUntil, unknown := time.Now().Add(c.leaderTimeout), 0
 	for pause := retries.Min; ; pause = retries.After(pause) {
-		res, err = c.ask(ctx, message)
-		switch res.(type) {
-		case *consensus.Answer, *consensus.Proposed: // Reply would decode the result, which the caller does
-			return res, unsure, err
+		res, err := c.ask(ctx, message)
+		next, failure := r.Judge(res, err)
+		if err == nil && errors.Is(failure, consensus.ErrUnknownOutcome) {
+			unknown++
 		}
-		_, verdict := consensus.Reply[proto.Message](res, err)
-		switch {
-		case errors.Is(verdict, consensus.ErrUnknownOutcome):
-			unsure = true
-			if err == nil {
-				unknown++
-			}
-		case !isTemporary(verdict):
-			return res, unsure, err
-		}
-		if unknown >= maxUnknownAnswers || !unsure && time.Now().After(retryUntil) || !Sleep(ctx, pause) {
-			return res, unsure, err
+		// The client can take a request that had no effect to another node. Only this session can settle one that may have had.
+		handBack := !r.Unsure && (errors.Is(failure, consensus.ErrShuttingDown) || time.Now().After(retryUntil))
+		if next != clientsession.Retry || handBack || unknown >= maxUnknownAnswers || live.Sleep(ctx, nil, pause) != nil {
+			return res, next, err
 		}
 	}
-}
-
-// isTemporary reports whether the request had no effect and a retry may succeed soon.
-func isTemporary(err error) bool {
-	return errors.Is(err, consensus.ErrNotLeader) || errors.Is(err, consensus.ErrDropped) ||
-		errors.Is(err, consensus.ErrBusy) && !errors.Is(err, consensus.ErrOverBudget) || errors.Is(err, consensus.ErrReadTimeout)
 }
 
 func (c *Client) ask(ctx context.Context, message any) (any, error) {
@@ -140,35 +121,28 @@ func (c *Client) ask(ctx context.Context, message any) (any, error) {
 	return live.Ask(ctx, c.system, c.pid, message)
 }
 
-// nextID returns the next proposal id, and opens a session if no open one has capacity. If it fails, nothing was written.
-func (c *Client) nextID(ctx context.Context) (*consensus.ProposalID, error) {
-	for {
-		if id := c.sessions.next(time.Now()); id != nil {
-			return id, nil
-		}
-		if err := c.openSession(ctx); err != nil {
-			return nil, sessionError(err)
-		}
+// number returns the proposal for a command. If no session has room, it opens one for all requests that wait. If it fails, nothing was written.
+func (c *Client) number(ctx context.Context, r *clientsession.Request, command *anypb.Any) (*consensus.Propose, error) {
+	if proposal := c.sessions.Number(r, command); proposal != nil {
+		return proposal, nil
 	}
-}
-
-// openSession opens one session for all requests that wait for one.
-func (c *Client) openSession(ctx context.Context) error {
 	select {
-	case c.sessions.opening <- struct{}{}:
-		defer func() { <-c.sessions.opening }()
+	case c.opening <- struct{}{}:
+		defer func() { <-c.opening }()
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
-	if c.sessions.haveCapacity(time.Now()) {
-		return nil // another request opened it
+	for {
+		if proposal := c.sessions.Number(r, command); proposal != nil { // another request may have opened one meanwhile
+			return proposal, nil
+		}
+		res, _, err := c.repeat(ctx, &clientsession.Request{}, &consensus.OpenSession{})
+		opened, err := consensus.Reply[*consensus.Session](res, err)
+		if err != nil {
+			return nil, err
+		}
+		c.sessions.Add(opened.GetId())
 	}
-	res, _, err := c.askUntilFinal(ctx, &consensus.OpenSession{})
-	opened, err := consensus.Reply[*consensus.Session](res, err)
-	if err == nil {
-		c.sessions.add(opened.GetId(), time.Now())
-	}
-	return err
 }
 
 func sessionError(err error) error {
@@ -178,16 +152,4 @@ func sessionError(err error) error {
 	}
 	out.Message = "no client session could be opened, nothing was written: " + out.Message
 	return out
-}
-
-// Sleep waits. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
