@@ -19,6 +19,9 @@ func (n *Node) coordination() coordapi.Service {
 }
 
 func (r *root) spawnCoordinator(ctx actor.Context) error {
-	props := coordinator.Props(coordinator.Config{Meta: r.node.metadata(), ClusterID: r.identity.ClusterID})
-	return r.spawn(ctx, props, nil, coordinator.Name)
+	cfg := coordinator.Config{Meta: r.node.metadata(), ClusterID: r.identity.ClusterID}
+	if r.history != nil {
+		cfg.History = r.history.Config
+	}
+	return r.spawn(ctx, coordinator.Props(cfg), nil, coordinator.Name)
 }

@@ -9,14 +9,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/keyhistory"
 )
 
-const (
-	maxEvents      = 4096
-	maxConfigBytes = 16 << 20
-	// configOverhead is what a change of the configuration counts besides its key and value.
-	configOverhead = 128
-)
+const maxEvents = 4096
 
 // History is what one process of a node has seen happen. It is safe for concurrent use.
 type History struct {
@@ -28,13 +24,16 @@ type History struct {
 	env     actors.Env
 	metrics actors.Metrics
 	id      string // of this history: another process of the node has another one
+	// seen is the last index of the metadata that the recorder has handled. It outlives a restart of the
+	// recorder, which alone uses it. Config may be further, because the coordinator fills it too.
+	seen uint64
 }
 
 // NewHistory returns an empty history.
 func NewHistory(env actors.Env, metrics actors.Metrics) *History {
 	id := env.NewID()
 	return &History{
-		Events: NewLog[client.Event](maxEvents), Config: NewLog[[]client.ConfigEvent](maxConfigBytes),
+		Events: NewLog[client.Event](maxEvents), Config: NewLog[[]client.ConfigEvent](keyhistory.MaxBytes),
 		env: env, metrics: metrics, id: hex.EncodeToString(id[:4]),
 	}
 }

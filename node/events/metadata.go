@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/keyhistory"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -30,11 +31,10 @@ var leftOut = []struct {
 // onApplied records what a command changed in the metadata.
 func (r *recorder) onApplied(m *consensus.Applied) {
 	index := m.Entry.Index
-	if index <= r.history.Config.Last() {
+	if index <= r.history.seen {
 		return // the group restarted, and applies its log again
 	}
-	var changes []client.ConfigEvent
-	size := 0
+	r.history.seen = index
 	counts := map[client.EventType]int{}
 	record := func(e client.Event, ok bool) {
 		if ok && index > r.cfg.Replayed {
@@ -43,13 +43,8 @@ func (r *recorder) onApplied(m *consensus.Applied) {
 			}
 		}
 	}
-	if state, ok := m.State.(metadata.State); ok && m.Err == nil {
-		for _, c := range state.Changes().Keys {
-			change := configChange(c)
-			changes = append(changes, change)
-			size += configOverhead + len(change.Key) + len(change.Value)
-			record(configEvent(change), true)
-		}
+	for _, change := range keyhistory.Record(r.history.Config, m) {
+		record(configEvent(change), true)
 	}
 	if m.Err == nil {
 		eachCommand(m.Entry.Command, m.Result, func(command, result proto.Message) { record(eventOf(index, command, result)) })
@@ -58,11 +53,6 @@ func (r *recorder) onApplied(m *consensus.Applied) {
 		if more := counts[left.of] - maxPerCommand; more > 0 {
 			r.history.Record(client.Event{Type: left.of, Message: fmt.Sprintf(left.message, more)})
 		}
-	}
-	if len(changes) > 0 {
-		r.history.Config.Append(index, changes, size)
-	} else {
-		r.history.Config.Skip(index)
 	}
 }
 
@@ -83,14 +73,6 @@ func eachCommand(command, result proto.Message, visit func(command, result proto
 			visit(command, result)
 		}
 	}
-}
-
-func configChange(c metadata.KeyChange) client.ConfigEvent {
-	change := client.ConfigEvent{Type: client.ConfigPut, Key: c.Entry.GetKey(), Value: c.Entry.GetValue(), Revision: c.Entry.GetRevision(), Lease: c.Entry.GetLease()}
-	if c.Deleted {
-		change.Type = client.ConfigDelete
-	}
-	return change
 }
 
 // eventOf returns the event of an applied command, and false for commands that operators need not see.

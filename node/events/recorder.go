@@ -66,7 +66,7 @@ func (r *recorder) Receive(ctx actor.Context) {
 	case *consensus.Subscribed:
 		r.subscribed = true
 		ctx.Watch(r.cfg.Meta)
-		r.history.Config.Reset(m.GetApplied())
+		r.skipTo(m.GetApplied())
 	case *consensus.Restored:
 		r.onRestored(m)
 	case *consensus.Applied:
@@ -123,13 +123,18 @@ func (r *recorder) renew(ctx actor.Context) {
 
 // onRestored handles a snapshot that replaced the metadata. If it is newer than what was applied here, changes are missing.
 func (r *recorder) onRestored(m *consensus.Restored) {
-	if m.Index <= r.history.Config.Last() {
-		return // the group restarted, and applies its log again
-	}
-	r.history.Config.Reset(m.Index)
-	if m.Index > r.cfg.Replayed {
+	if missed := r.skipTo(m.Index); missed && m.Index > r.cfg.Replayed {
 		r.history.Record(client.Event{Type: client.EventReset, Message: "this node was behind and received a snapshot of the metadata: changes before it are not listed"})
 	}
+}
+
+// skipTo notes that the commands up to an index won't be announced, and reports whether any of them were missed. None were if the group
+// has restarted, and applies its log again.
+func (r *recorder) skipTo(index uint64) bool {
+	missed := index > r.history.seen
+	r.history.seen = max(r.history.seen, index)
+	r.history.Config.Reset(index)
+	return missed
 }
 
 func (r *recorder) onLeaderChanged(m *consensus.LeaderChanged) {

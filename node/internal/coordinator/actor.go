@@ -10,6 +10,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
@@ -31,6 +33,8 @@ const (
 type Config struct {
 	Meta      *actor.PID // answers like a replica of the metadata
 	ClusterID string
+	// History has the changes of keys, if the admin API reads them too. Default: a new one.
+	History *events.Log[[]client.ConfigEvent]
 }
 
 // WireTypes returns the messages that a coordinator accepts from other nodes.
@@ -58,6 +62,8 @@ type coordinator struct {
 	stateIndex uint64
 	// gap is the index up to which events may be missing.
 	gap uint64
+	// seen is the index up to which events were handled or are missing.
+	seen uint64
 
 	requests requests
 	renewals renewals
@@ -225,10 +231,10 @@ func (a *coordinator) onRoute(ctx actor.Context, route observer.Route) {
 // onGap handles events that are missing up to an index. A group that has restarted repeats what it
 // has applied, and then nothing is missing.
 func (a *coordinator) onGap(ctx actor.Context, index uint64) {
-	if index <= a.watches.history.Last() {
+	if index <= a.seen {
 		return
 	}
-	a.gap = index
+	a.gap, a.seen = index, index
 	clear(a.notices.wanted)
 	a.watches.history.Reset(index)
 	a.keeper.onGap(ctx)
@@ -237,7 +243,7 @@ func (a *coordinator) onGap(ctx actor.Context, index uint64) {
 
 func (a *coordinator) onApplied(ctx actor.Context, m *consensus.Applied) {
 	state, ok := m.State.(metadata.State)
-	if !ok || m.Entry.Index <= a.watches.history.Last() {
+	if !ok || m.Entry.Index <= a.seen {
 		return
 	}
 	var changes metadata.Changes
@@ -245,12 +251,12 @@ func (a *coordinator) onApplied(ctx actor.Context, m *consensus.Applied) {
 		changes = state.Changes()
 	}
 	before := a.state
-	a.state, a.stateIndex = state, m.Entry.Index
+	a.state, a.stateIndex, a.seen = state, m.Entry.Index, m.Entry.Index
 	a.metrics.leases.Set(float64(state.LeaseCount()))
 	a.metrics.claims.Set(float64(state.ClaimCount()))
 	a.notices.onApplied(ctx, changes)
 	a.locks.onApplied(ctx, changes)
-	a.watches.onApplied(ctx, changes.Keys)
+	a.watches.onApplied(ctx, m)
 	a.keeper.onApplied(ctx, before, changes)
 }
 

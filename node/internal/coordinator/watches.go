@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"container/list"
 	"slices"
 	"strings"
@@ -9,15 +10,14 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/internal/keyhistory"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
-	historyBytes = 16 << 20
-	// changeOverhead is what a change counts besides its key and value.
-	changeOverhead = 128
 	// An answer ends with the revision that takes it above answerBytes.
 	answerBytes = 1 << 20
 	// revisionsPerRead is the number of revisions that are copied from the history at once.
@@ -27,11 +27,11 @@ const (
 	probeInterval  = 20 * time.Millisecond
 )
 
-// watches keeps the latest changes of keys, and the calls that wait for more. A watcher has no
-// queue, only a position in that history.
+// watches has the calls that wait for changes of keys. A watcher has no queue, only a position in the
+// node's history, which may be ahead of the events that this actor has handled.
 type watches struct {
 	*coordinator
-	history *events.Log[[]metadata.KeyChange] // by revision
+	history *events.Log[[]client.ConfigEvent] // by revision
 	waiting *list.List                        // of *watch
 }
 
@@ -41,16 +41,11 @@ type watch struct {
 }
 
 func newWatches(a *coordinator) watches {
-	return watches{coordinator: a, history: events.NewLog[[]metadata.KeyChange](historyBytes), waiting: list.New()}
+	history := cmp.Or(a.cfg.History, events.NewLog[[]client.ConfigEvent](keyhistory.MaxBytes))
+	return watches{coordinator: a, history: history, waiting: list.New()}
 }
 
-func sizeOf(c metadata.KeyChange) int {
-	return changeOverhead + len(c.Entry.GetKey()) + len(c.Entry.GetValue())
-}
-
-func (x *watch) selects(c metadata.KeyChange) bool {
-	return strings.HasPrefix(c.Entry.GetKey(), x.Prefix)
-}
+func (x *watch) selects(c client.ConfigEvent) bool { return strings.HasPrefix(c.Key, x.Prefix) }
 
 func (w *watches) accept(ctx actor.Context, c *call, r coordapi.ChangesRequest) {
 	x := &watch{r, c}
@@ -96,27 +91,21 @@ func (w *watches) probe(ctx actor.Context, c *call) {
 
 func (w *watches) onStatus(ctx actor.Context, status *consensus.Status) {
 	if w.self != nil {
+		w.seen = max(w.seen, status.GetApplied())
 		w.history.Skip(status.GetApplied())
 		w.wake(ctx, status.GetApplied(), nil)
 	}
 }
 
-func (w *watches) onApplied(ctx actor.Context, changes []metadata.KeyChange) {
-	if len(changes) == 0 {
-		w.history.Skip(w.stateIndex)
-		return
+func (w *watches) onApplied(ctx actor.Context, m *consensus.Applied) {
+	if changes := keyhistory.Record(w.history, m); len(changes) > 0 {
+		w.wake(ctx, m.Entry.Index, changes)
 	}
-	size := 0
-	for _, c := range changes {
-		size += sizeOf(c)
-	}
-	w.history.Append(w.stateIndex, changes, size)
-	w.wake(ctx, w.stateIndex, changes)
 }
 
 // wake answers the watches that a revision concerns. The others move past it, so that changes of
 // other keys never push their position out of the history.
-func (w *watches) wake(ctx actor.Context, revision uint64, changes []metadata.KeyChange) {
+func (w *watches) wake(ctx actor.Context, revision uint64, changes []client.ConfigEvent) {
 	for element := w.waiting.Front(); element != nil; {
 		x := element.Value.(*watch)
 		element = element.Next()
@@ -141,11 +130,12 @@ func (w *watches) answer(ctx actor.Context, x *watch, inAnyCase bool) bool {
 		}
 		x.After, more = page.Last, page.Changed == nil
 		for _, changes := range page.Values {
-			update := coordapi.Update{Revision: changes[0].Entry.GetRevision()}
+			update := coordapi.Update{Revision: changes[0].Revision}
 			for _, c := range changes {
 				if x.selects(c) {
-					update.Changes = append(update.Changes, coordapi.Change{Entry: entryOf(c.Entry), Deleted: c.Deleted})
-					size += sizeOf(c)
+					entry := coordapi.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, Lease: c.Lease}
+					update.Changes = append(update.Changes, coordapi.Change{Entry: entry, Deleted: c.Type == client.ConfigDelete})
+					size += keyhistory.Size(c)
 				}
 			}
 			if len(update.Changes) > 0 {
