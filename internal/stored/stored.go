@@ -58,7 +58,9 @@ type Tree interface {
 	From(key string) (k, v []byte, err error)
 	// Before returns the last record whose key is below key, and a nil key if there is none.
 	Before(key string) (k, v []byte, err error)
-	// Scan visits the records from a key on until visit returns false. It fills no cache.
+	// Walk visits the records from a key on until visit returns false.
+	Walk(from string, visit func(k, v []byte) bool) error
+	// Scan is Walk for many records: it neither uses nor fills the cache.
 	Scan(from string, visit func(k, v []byte) bool) error
 	// Warm reports whether From would answer without waiting for the disk.
 	Warm(key string) bool
@@ -153,6 +155,11 @@ func (v *Version) Before(key string) (k, value []byte) {
 		return err
 	})
 	return k, value
+}
+
+// Walk is that of [Tree]. visit must not read the version.
+func (v *Version) Walk(from string, visit func(k, value []byte) bool) {
+	v.read(func(t Tree) error { return t.Walk(from, visit) })
 }
 
 // Scan is that of [Tree]. visit must not read the version.

@@ -208,6 +208,8 @@ func (t stateTree) Before(key string) (k, v []byte, err error) {
 	return t.at(i - 1)
 }
 
+func (t stateTree) Walk(from string, visit func(k, v []byte) bool) error { return t.Scan(from, visit) }
+
 func (t stateTree) Scan(from string, visit func(k, v []byte) bool) error {
 	for i, _ := search(t.records, from); ; i++ {
 		if k, v, err := t.at(i); k == nil || !visit(k, v) {

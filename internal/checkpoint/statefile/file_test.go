@@ -104,13 +104,15 @@ func (m model) compare(t testing.TB, tree stored.Tree, r *rand.Rand, keys int) (
 			expect("Before", key, i-1, k, v, err)
 		}
 	}
-	i := 0
-	err := tree.Scan("", func(k, v []byte) bool {
-		expect("Scan", "", i, k, v, nil)
-		i++
-		return true
-	})
-	expect("the end of Scan", "", i, nil, nil, err)
+	for what, visitFrom := range map[string]func(string, func(k, v []byte) bool) error{"Scan": tree.Scan, "Walk": tree.Walk} {
+		i := 0
+		err := visitFrom("", func(k, v []byte) bool {
+			expect(what, "", i, k, v, nil)
+			i++
+			return true
+		})
+		expect("the end of "+what, "", i, nil, nil, err)
+	}
 	return failed
 }
 

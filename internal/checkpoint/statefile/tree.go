@@ -15,7 +15,8 @@ import (
 // maxHeight is more than any tree has: a branch has at least two children.
 const maxHeight = 48
 
-// prefetchAfter is how many leaves of a branch a walk reads before it asks for all the others.
+// prefetchAfter is how many leaves of a branch a walk reads before one that is not in memory makes
+// it ask for all the others.
 const prefetchAfter = 3
 
 // tree is the [stored.Tree] of one commit.
@@ -139,11 +140,18 @@ func (t *tree) walk(page boltfile.Page, height int, from string, how access, vis
 	if first == page.Len() || first > 0 && string(page.Key(first)) != from {
 		first--
 	}
+	prefetched := height > 1
 	for i := first; i < page.Len(); i++ {
-		if height == 1 && i == first+prefetchAfter {
-			t.prefetch(page, i)
+		child, err := boltfile.Page(nil), errCold
+		if !prefetched && i >= first+prefetchAfter {
+			if child, err = t.leafInMemory(page, i, how); errors.Is(err, errCold) {
+				t.prefetch(page, i)
+				prefetched = true
+			}
 		}
-		child, err := t.child(page, i, height-1, how)
+		if errors.Is(err, errCold) {
+			child, err = t.child(page, i, height-1, how)
+		}
 		if err != nil {
 			return false, err
 		}
@@ -152,6 +160,16 @@ func (t *tree) walk(page boltfile.Page, height int, from string, how access, vis
 		}
 	}
 	return true, nil
+}
+
+// leafInMemory returns a child of a branch, or errCold if it might have to wait for the disk. Asking
+// the system to prefetch pages that it has costs almost as much as reading them.
+func (t *tree) leafInMemory(branch boltfile.Page, i int, how access) (boltfile.Page, error) {
+	if t.pin != nil {
+		return nil, errCold
+	}
+	how.from = cachedOnly{t.file.data}
+	return t.child(branch, i, 0, how)
 }
 
 // prefetch lets the system read the children of a branch from one on, in the background.
@@ -193,7 +211,11 @@ func (t *tree) seek(key string, how access) (k, v []byte, err error) {
 
 // scan visits keys and stored values, without the two that mark the ends.
 func (t *tree) scan(from string, visit func(k, v []byte) bool) error {
-	return t.walkAll(max(from, stored.Lowest+"\x00"), access{from: t.file.data, again: true}, func(k, v []byte) bool {
+	return t.records(from, access{from: t.file.data, again: true}, visit)
+}
+
+func (t *tree) records(from string, how access, visit func(k, v []byte) bool) error {
+	return t.walkAll(max(from, stored.Lowest+"\x00"), how, func(k, v []byte) bool {
 		return string(k) != stored.Highest && visit(k, v)
 	})
 }
@@ -233,6 +255,10 @@ func (t *tree) Before(key string) (k, v []byte, err error) {
 		return nil, nil, nil
 	}
 	return page.Key(i), page.Value(i)[checksumBytes:], nil
+}
+
+func (t *tree) Walk(from string, visit func(k, v []byte) bool) error {
+	return t.records(from, access{from: t.file.data, keep: true}, func(k, v []byte) bool { return visit(k, v[checksumBytes:]) })
 }
 
 func (t *tree) Scan(from string, visit func(k, v []byte) bool) error {

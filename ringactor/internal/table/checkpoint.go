@@ -68,7 +68,8 @@ func (t *Table) merged() *Table {
 // eachHidden visits the keys in the gaps, and reports whether visit wants more.
 func (t *Table) eachHidden(visit func(string) bool) bool {
 	for last, k := range t.gaps.All() {
-		for ok := true; ok; k, _, ok = t.below.from(after(k)) {
+		c := &cursor{}
+		for ok := true; ok; k, _, ok = t.below.from(after(k), c) {
 			if !visit(k) {
 				return false
 			}

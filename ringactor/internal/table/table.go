@@ -129,7 +129,7 @@ func (t *Table) hide(k string) {
 		}
 	}
 	if end, start, ok := t.gaps.Ceiling(key(k)); ok {
-		if next, _, _ := t.below.from(after(k)); next == start {
+		if next, _, _ := t.below.from(after(k), nil); next == start {
 			last = string(end)
 		}
 	}
@@ -141,9 +141,13 @@ func (t *Table) hide(k string) {
 // after returns the lowest key above k.
 func after(k string) string { return k + "\x00" }
 
-func (l *lower) from(k string) (string, []byte, bool) {
-	if l.frozen != nil {
-		return l.frozen.From(k)
+// from reads the checkpoint through a cursor, unless that is nil.
+func (l *lower) from(k string, c *cursor) (string, []byte, bool) {
+	switch {
+	case l.frozen != nil:
+		return l.frozen.from(k, c)
+	case c != nil:
+		return c.from(l, k)
 	}
 	return l.own(l.base.From(l.prefix + k))
 }
@@ -164,10 +168,14 @@ func (l *lower) own(k, v []byte) (string, []byte, bool) {
 }
 
 // From returns the first record whose key is not below from, and false if there is none.
-func (t *Table) From(from string) (k string, v []byte, ok bool) {
+func (t *Table) From(from string) (k string, v []byte, ok bool) { return t.from(from, nil) }
+
+// from may move the cursor beyond the record that it returns, but only over records in gaps. So the
+// next call misses nothing, although the cursor doesn't go back.
+func (t *Table) from(from string, c *cursor) (k string, v []byte, ok bool) {
 	put, value, isPut := t.puts.Ceiling(key(from))
 	for t.below != nil && t.count > 0 {
-		if k, v, ok = t.below.from(from); !ok || isPut && k >= string(put) {
+		if k, v, ok = t.below.from(from, c); !ok || isPut && k >= string(put) {
 			break
 		}
 		_, last, hidden := t.gapAt(k)
@@ -204,9 +212,10 @@ func (t *Table) Range(prefix, from string) iter.Seq2[string, []byte] {
 			was.puts.From(key(from))(func(k key, v []byte) bool { return strings.HasPrefix(string(k), prefix) && yield(string(k), v) })
 			return
 		}
-		k, v, ok := was.From(from)
+		c := &cursor{prefix: prefix}
+		k, v, ok := was.from(from, c)
 		for ok && strings.HasPrefix(k, prefix) && yield(k, v) {
-			k, v, ok = was.From(after(k))
+			k, v, ok = was.from(after(k), c)
 		}
 	}
 }

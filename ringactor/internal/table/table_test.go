@@ -47,12 +47,17 @@ func (s sorted) From(key string) (k, v []byte, err error)   { return s.at(key, 0
 func (s sorted) Before(key string) (k, v []byte, err error) { return s.at(key, -1) }
 func (sorted) Warm(string) bool                             { return true }
 
+func (s sorted) Walk(from string, visit func(k, v []byte) bool) error { return s.Scan(from, visit) }
+
 func (s sorted) Scan(from string, visit func(k, v []byte) bool) error {
-	for i := 0; ; i++ {
-		if k, v, _ := s.at(from, i); k == nil || !visit(k, v) {
-			return nil
+	*s.reads++
+	first, _ := slices.BinarySearch(s.keys, from)
+	for _, k := range s.keys[first:] {
+		if !visit([]byte(k), []byte(s.records[k])) {
+			break
 		}
 	}
+	return nil
 }
 
 func compare(t *testing.T, table *Table, model map[string]string, probe string) {
@@ -72,6 +77,14 @@ func compare(t *testing.T, table *Table, model map[string]string, probe string) 
 		t.Fatalf("Get(%q) = %q, %v, want %q, %v", probe, v, ok, want, has)
 	}
 	i, _ := slices.BinarySearch(keys, probe)
+	prefix := probe[:1]
+	got = nil
+	for k := range table.Range(prefix, probe) {
+		got = append(got, k)
+	}
+	if want := slices.DeleteFunc(slices.Clone(keys[i:]), func(k string) bool { return !strings.HasPrefix(k, prefix) }); !slices.Equal(got, want) {
+		t.Fatalf("Range(%q, %q) = %q, want %q", prefix, probe, got, want)
+	}
 	if k, _, ok := table.From(probe); ok != (i < len(keys)) || ok && k != keys[i] {
 		t.Fatalf("From(%q) = %q, %v among %q", probe, k, ok, keys)
 	}
@@ -148,6 +161,30 @@ func TestEndsOfAQueueCostTheSameAfterManyDeletes(t *testing.T) {
 	last, _, _ := queue.Before(key(records))
 	if first != key(records/3) || last != key(records-1-records/3) || *disk.reads > 4 {
 		t.Errorf("the ends are %x and %x after %d reads", first, last, *disk.reads)
+	}
+}
+
+func TestARangeSearchesOnceForManyRecords(t *testing.T) {
+	const records = 3000
+	var table Table
+	set, key := Set{{1, &table}}, func(i int) string { return Key{}.Uint(uint64(i)).String() }
+	for i := range records {
+		table.Put(key(i), make([]byte, 1000))
+	}
+	disk := sorted{reads: new(int)}.with(t, set.Freeze())
+	set.Rebase(disk.version())
+	for i := 0; i < records; i += 10 {
+		table.Put(key(i), nil)
+		table.Delete(key(i + 5))
+	}
+	set.Freeze()
+	*disk.reads = 0
+	count := 0
+	for range table.Range("", "") {
+		count++
+	}
+	if count != table.Len() || *disk.reads > records/50 {
+		t.Errorf("%d of %d records after %d searches", count, table.Len(), *disk.reads)
 	}
 }
 
