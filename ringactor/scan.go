@@ -33,7 +33,7 @@ func AfterKey(key string) ScanOption { return ScanOption{func(r *scanRange) { r.
 //
 //	for order, err := range ringactor.Scan[*pb.Order](ctx, n, orders, ringactor.Prefix("eu/")) {
 //
-// It reads pages from all partitions, about 4 MiB in all or one state of each. So it has every change
+// It reads pages from all partitions, about 4 MiB in all or two states of each. So it has every change
 // that was answered before it began, but is no snapshot. An error ends it, such as [ErrUnavailable]
 // if a partition doesn't answer for 10 seconds; continue with [AfterKey].
 func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanOption) iter.Seq2[KeyState[S], error] {
@@ -56,8 +56,8 @@ func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanO
 
 func scanStates(ctx context.Context, n Node, k Kind, within scanRange) iter.Seq2[*effects.KeyState, error] {
 	if h, ok := n.(*Harness); ok {
-		return reach.Merge([]uint32{0}, within.prefix, within.after, func(_ uint32, m *effects.ReadKeys) (*effects.KeyPage, error) {
-			return readOf[*effects.KeyPage](h, k.Name, m)
+		return reach.Merge([]uint32{0}, within.prefix, within.after, func(_ uint32, m *effects.ReadKeys) func() (*effects.KeyPage, error) {
+			return func() (*effects.KeyPage, error) { return readOf[*effects.KeyPage](h, k.Name, m) }
 		})
 	}
 	kind, err := reach.Open(ctx, n.System(), k.Name)

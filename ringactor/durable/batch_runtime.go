@@ -18,7 +18,7 @@ import (
 const (
 	// maxRuntimeMessage is like MaxMessage for the runtime's requests, which carry those of apps.
 	maxRuntimeMessage = 2 * MaxMessage
-	maxKeyPageBytes   = 256 << 10
+	maxKeyPageBytes   = 1 << 20
 	maxPageKeys       = 1024
 )
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -15,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
@@ -23,8 +21,6 @@ import (
 const (
 	// timeout limits each request.
 	timeout = 10 * time.Second
-	// scanBytes is about what a scan has in memory, unless single states are larger.
-	scanBytes = 4 << 20
 	// splitPause gives the node time to learn of a split.
 	splitPause = 20 * time.Millisecond
 )
@@ -142,69 +138,3 @@ func (k Kind) CurrentCursor(ctx context.Context) (watch.Cursor, error) {
 		return watch.CursorAt(k.Name, k.All(), ends), nil
 	})
 }
-
-// Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
-func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*effects.KeyState, error] {
-	return func(yield func(*effects.KeyState, error) bool) {
-		k, after := k, after
-		read := func(index uint32, m *effects.ReadKeys) (*effects.KeyPage, error) {
-			return Read[*effects.KeyPage](ctx, k, index, m)
-		}
-		_, err := Retry(ctx, &k, func() (struct{}, error) {
-			for next, err := range Merge(k.All(), prefix, after, read) {
-				if err != nil || !yield(next, nil) {
-					return struct{}{}, err
-				}
-				after = next.GetKey()
-			}
-			return struct{}{}, nil
-		})
-		if err != nil {
-			yield(nil, err)
-		}
-	}
-}
-
-// Merge is Scan over the pages that read returns.
-func Merge(partitions []uint32, prefix, after string, read func(uint32, *effects.ReadKeys) (*effects.KeyPage, error)) iter.Seq2[*effects.KeyState, error] {
-	return func(yield func(*effects.KeyState, error) bool) {
-		var open priority.Queue[*openPage]
-		load := func(index uint32, after string) bool {
-			page, err := read(index, &effects.ReadKeys{Prefix: []byte(prefix), After: []byte(after), Bytes: uint32(scanBytes / len(partitions))}) //nolint:gosec // a constant
-			if err != nil {
-				yield(nil, err)
-				return false
-			}
-			if len(page.GetKeys()) > 0 {
-				open.Push(&openPage{index: index, keys: page.GetKeys(), more: page.GetMore()})
-			}
-			return true
-		}
-		for _, index := range partitions {
-			if !load(index, after) {
-				return
-			}
-		}
-		for open.Len() > 0 {
-			page := open.First()
-			next := page.keys[0]
-			if !yield(next, nil) {
-				return
-			}
-			if page.keys = page.keys[1:]; len(page.keys) > 0 {
-				open.Fix(page)
-			} else if open.Remove(page); page.more && !load(page.index, next.GetKey()) {
-				return
-			}
-		}
-	}
-}
-
-type openPage struct {
-	priority.Slot
-	index uint32
-	keys  []*effects.KeyState // that are left; never empty
-	more  bool
-}
-
-func (p *openPage) Before(other *openPage) bool { return p.keys[0].GetKey() < other.keys[0].GetKey() }
