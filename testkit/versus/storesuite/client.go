@@ -159,9 +159,9 @@ func (c client) load(ctx context.Context) (runner.Sample, error) {
 func (c client) update(ctx context.Context, caller, i int) error {
 	k := &c.model.keys[i]
 	stamp, atLeast := k.beginUpdate()
-	counter, err := c.store.update(ctx, caller, k.name, c.model.patch(i, stamp))
+	counter, err := c.store.update(ctx, caller, k.name(), c.model.patch(i, stamp))
 	if err != nil {
-		return fmt.Errorf("updating %s: %w", k.name, err)
+		return fmt.Errorf("updating %s: %w", k.name(), err)
 	}
 	return k.endUpdate(stamp, atLeast, counter)
 }
@@ -169,9 +169,9 @@ func (c client) update(ctx context.Context, caller, i int) error {
 func (c client) read(ctx context.Context, caller, i int) error {
 	k := &c.model.keys[i]
 	atLeast := k.answered()
-	r, err := c.store.read(ctx, caller, k.name)
+	r, err := c.store.read(ctx, caller, k.name())
 	if err != nil {
-		return fmt.Errorf("reading %s: %w", k.name, err)
+		return fmt.Errorf("reading %s: %w", k.name(), err)
 	}
 	return c.model.check(i, atLeast, r)
 }
@@ -179,7 +179,7 @@ func (c client) read(ctx context.Context, caller, i int) error {
 func (c client) scan(ctx context.Context) error {
 	keys, i := c.model.keys, 0
 	err := c.store.scan(ctx, func(key string, r record) error {
-		if i == len(keys) || key != keys[i].name {
+		if i == len(keys) || key != keys[i].name() {
 			return fmt.Errorf("the scan has returned %s after %d keys", key, i)
 		}
 		i++

@@ -35,7 +35,7 @@ type model struct {
 }
 
 type keyModel struct {
-	name string
+	id [12]byte // no string, which the client's garbage collector would have to follow
 
 	mu      sync.Mutex
 	sent    int64 // updates
@@ -49,7 +49,7 @@ func newModel(keys int) *model {
 	m := &model{keys: make([]keyModel, keys), noise: make([]byte, noiseBytes+dataBytes)}
 	_, _ = rand.NewChaCha8([32]byte{}).Read(m.noise) // it never fails
 	for i := range m.keys {
-		m.keys[i].name = fmt.Sprintf("key%09d", i)
+		copy(m.keys[i].id[:], fmt.Sprintf("key%09d", i))
 	}
 	return m
 }
@@ -67,6 +67,8 @@ func (m *model) patch(i int, stamp int64) []byte {
 
 // initial returns the data that a key is loaded with.
 func (m *model) initial(i int) []byte { return append(m.patch(i, 0), m.noiseOf(i, 0)[patchBytes:]...) }
+
+func (k *keyModel) name() string { return string(k.id[:]) }
 
 // answered returns the highest counter that an update has returned. No later call may see a lower one.
 func (k *keyModel) answered() int64 {
@@ -89,7 +91,7 @@ func (k *keyModel) endUpdate(stamp, atLeast, counter int64) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if counter < atLeast || counter > k.sent || counter == k.highest {
-		return fmt.Errorf("an update of %s has returned %d, want a new counter from %d to %d", k.name, counter, atLeast, k.sent)
+		return fmt.Errorf("an update of %s has returned %d, want a new counter from %d to %d", k.name(), counter, atLeast, k.sent)
 	}
 	if counter > k.highest {
 		k.highest, k.stamp = counter, stamp
@@ -97,7 +99,7 @@ func (k *keyModel) endUpdate(stamp, atLeast, counter int64) error {
 	k.answers++
 	k.sum += counter
 	if n := k.sent; k.answers == n && k.sum != n*(n+1)/2 {
-		return fmt.Errorf("the %d updates of %s have not each returned another counter", n, k.name)
+		return fmt.Errorf("the %d updates of %s have not each returned another counter", n, k.name())
 	}
 	return nil
 }
@@ -108,14 +110,14 @@ func (m *model) check(i int, atLeast int64, r record) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if r.counter < atLeast || r.counter > k.sent || len(r.data) != dataBytes {
-		return fmt.Errorf("%s has the counter %d and %d bytes, want %d to %d and %d bytes", k.name, r.counter, len(r.data), atLeast, k.sent, dataBytes)
+		return fmt.Errorf("%s has the counter %d and %d bytes, want %d to %d and %d bytes", k.name(), r.counter, len(r.data), atLeast, k.sent, dataBytes)
 	}
 	stamp := int64(binary.BigEndian.Uint64(r.data)) //nolint:gosec // checked next
 	if stamp < 0 || stamp > k.sent || r.counter == k.highest && stamp != k.stamp {
-		return fmt.Errorf("%s has the counter %d with the data of another update, number %d", k.name, r.counter, stamp)
+		return fmt.Errorf("%s has the counter %d with the data of another update, number %d", k.name(), r.counter, stamp)
 	}
 	if !bytes.Equal(r.data[stampBytes:patchBytes], m.noiseOf(i, stamp)[stampBytes:patchBytes]) || !bytes.Equal(r.data[patchBytes:], m.noiseOf(i, 0)[patchBytes:]) {
-		return fmt.Errorf("%s has data that was never written", k.name)
+		return fmt.Errorf("%s has data that was never written", k.name())
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func (postgresStore) encode(m *model) []byte {
 	file := append([]byte(signature), make([]byte, flagsAndExtension)...)
 	for i := range m.keys {
 		file = binary.BigEndian.AppendUint16(file, columns)
-		for _, column := range [columns][]byte{[]byte(m.keys[i].name), make([]byte, counterBytes), m.initial(i)} {
+		for _, column := range [columns][]byte{[]byte(m.keys[i].name()), make([]byte, counterBytes), m.initial(i)} {
 			file = append(binary.BigEndian.AppendUint32(file, uint32(len(column))), column...) //nolint:gosec // at most 1 KiB
 		}
 	}

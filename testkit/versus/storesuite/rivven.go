@@ -129,7 +129,7 @@ func openRivven(ctx context.Context, j job) (store, error) {
 // encode writes the lines that an export of the keys would have.
 func (rivvenStore) encode(m *model) (file []byte) {
 	for i := range m.keys {
-		file = fmt.Appendf(file, `{"key":%q,"state":{"type":"google.protobuf.BytesValue","value":"`, m.keys[i].name)
+		file = fmt.Appendf(file, `{"key":%q,"state":{"type":"google.protobuf.BytesValue","value":"`, m.keys[i].name())
 		file = base64.StdEncoding.AppendEncode(file, append(make([]byte, counterBytes), m.initial(i)...))
 		file = append(file, "\"}}\n"...)
 	}
