@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
 )
 
 const (
@@ -76,7 +78,7 @@ type Imported struct {
 func (d Durable) Import(ctx context.Context, r io.Reader, o ImportOptions) (Imported, error) {
 	im := importer{kind: d, options: o}
 	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, maxImportLine)
+	lines.Buffer(make([]byte, 64<<10), maxImportLine)
 	for lines.Scan() {
 		if err := im.add(ctx, lines.Bytes()); err != nil {
 			return im.done, err
@@ -107,27 +109,52 @@ type importer struct {
 
 func (im *importer) next() int { return im.done.Lines + im.count + 1 }
 
+// lineHead is what the client needs to know of a line.
+type lineHead struct {
+	key       string
+	continues bool
+}
+
+// headOf ignores errors: the node says what is wrong with a line.
+func headOf(line []byte) (head lineHead) {
+	for name, value := range jsonsplit.Members(bytes.TrimPrefix(line, []byte("\ufeff"))) {
+		switch textOf(name) {
+		case "key":
+			head.key = textOf(value)
+		case "continues":
+			head.continues = string(value) == "true"
+		}
+	}
+	return head
+}
+
+// textOf returns "" for a value that is no string.
+func textOf(value []byte) string {
+	if content, ok := jsonsplit.Plain(value); ok {
+		return string(content)
+	}
+	var text string
+	_ = json.Unmarshal(value, &text)
+	return text
+}
+
 func (im *importer) add(ctx context.Context, line []byte) error {
-	var head struct {
-		Key       string `json:"key"`
-		Continues bool   `json:"continues"`
+	head := headOf(line)
+	if head.continues && (head.key != im.key || im.keyLine == 0) {
+		return &Error{Code: CodeInvalid, Message: fmt.Sprintf("line %d: it continues key %.100q, which the line before doesn't have", im.next(), head.key)}
 	}
-	_ = json.Unmarshal(bytes.TrimPrefix(line, []byte("\ufeff")), &head) // the node says what is wrong
-	if head.Continues && (head.Key != im.key || im.keyLine == 0) {
-		return &Error{Code: CodeInvalid, Message: fmt.Sprintf("line %d: it continues key %.100q, which the line before doesn't have", im.next(), head.Key)}
-	}
-	if im.count > 0 && (head.Continues || im.count == importLines || len(im.text)+len(line) >= importBytes) {
+	if im.count > 0 && (head.continues || im.count == importLines || len(im.text)+len(line) >= importBytes) {
 		if err := im.flush(ctx); err != nil {
 			return err
 		}
 	}
 	switch {
-	case head.Continues && im.skipped:
+	case head.continues && im.skipped:
 		im.done.Lines++
 		im.done.Skipped++
 		return nil
-	case !head.Continues && head.Key != "":
-		im.key, im.keyLine, im.skipped = head.Key, im.next(), false
+	case !head.continues && head.key != "":
+		im.key, im.keyLine, im.skipped = head.key, im.next(), false
 	}
 	im.text = append(append(im.text, line...), '\n')
 	im.count++
@@ -150,6 +177,6 @@ func (im *importer) flush(ctx context.Context) error {
 	im.done.Imported += result.Imported
 	im.done.Skipped += len(result.SkippedLines)
 	im.skipped = im.skipped || slices.Contains(result.SkippedLines, im.keyLine)
-	im.text, im.count = nil, 0
+	im.text, im.count = make([]byte, 0, len(im.text)+len(im.text)/8), 0 // the transport may still read the old buffer
 	return nil
 }

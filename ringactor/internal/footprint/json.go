@@ -45,13 +45,7 @@ func (s *scanner) token() []byte {
 	case len(text) == 0:
 		return nil
 	case text[0] == '"':
-		for end < len(text) && text[end] != '"' {
-			if text[end] == '\\' {
-				end++
-			}
-			end++
-		}
-		end = min(end+1, len(text))
+		end = stringLength(text)
 	case !isDelimiter(text[0]):
 		for end < len(text) && !isDelimiter(text[end]) {
 			end++
@@ -59,6 +53,21 @@ func (s *scanner) token() []byte {
 	}
 	s.text = text[end:]
 	return text[:end]
+}
+
+// stringLength returns the length of the string that text begins with, or of text if it doesn't end.
+func stringLength(text []byte) int {
+	for end := 1; ; {
+		i := bytes.IndexByte(text[end:], '"')
+		if i < 0 {
+			return len(text)
+		}
+		before := text[end : end+i]
+		end += i + 1
+		if backslashes := len(before) - len(bytes.TrimRight(before, `\`)); backslashes%2 == 0 {
+			return end
+		}
+	}
 }
 
 func isDelimiter(c byte) bool {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 )
 
@@ -49,15 +50,17 @@ func lineOf(record *effects.KeyRecord) Line {
 }
 
 // parseLine is the inverse of lineOf. It refuses what package json would drop or replace silently.
+// The record refers to text.
 func parseLine(text []byte) (*effects.KeyRecord, error) {
 	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("it is not UTF-8: save the file in that encoding")
 	}
-	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
+	if !jsonsplit.Valid(text) {
+		err := json.Unmarshal(text, new(json.RawMessage)) // it says what is wrong
 		return nil, fmt.Errorf("%w: want one whole JSON object on each line", err)
 	}
 	record := &effects.KeyRecord{}
-	err := object(text, fields{
+	err := object(bytes.TrimSpace(text), fields{
 		"key":         str(&record.Key),
 		"continues":   plain(&record.Continues, "true or false"),
 		"state":       payload(&record.State),
@@ -84,18 +87,15 @@ type fields map[string]field
 
 // object reads the fields of an object. One that is null counts as absent, unless it is a value.
 func object(text []byte, known fields) error {
-	d := json.NewDecoder(bytes.NewReader(text))
-	if token, _ := d.Token(); token != json.Delim('{') {
+	if text[0] != '{' {
 		return fmt.Errorf("it is %.30s, want an object", text)
 	}
 	seen := map[string]bool{}
-	for d.More() {
-		token, _ := d.Token()
-		name, _ := token.(string)
-		var value json.RawMessage
-		switch err := d.Decode(&value); {
+	for quoted, value := range jsonsplit.Members(text) {
+		var name string
+		switch err := str(&name)(quoted); {
 		case err != nil:
-			return err
+			return fmt.Errorf("the name of a field: %w", err)
 		case known[name] == nil:
 			return fmt.Errorf("the field %.50q is none of %s", name, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		case seen[name]:
@@ -122,6 +122,10 @@ func plain[T any](to *T, want string) field {
 // str refuses half of a surrogate pair, for which package json would make up another key.
 func str(to *string) field {
 	return func(value []byte) error {
+		if content, ok := jsonsplit.Plain(value); ok {
+			*to = string(content)
+			return nil
+		}
 		var s wrapperspb.StringValue
 		if protojson.Unmarshal(value, &s) != nil {
 			return fmt.Errorf("it is %.50s, want a string of whole characters", value)
@@ -169,17 +173,13 @@ func encoding(text []byte, p *effects.Payload, others fields) error {
 func array(element func(json.RawMessage) error) field {
 	return func(text []byte) error {
 		// One by one, so that the first wrong element ends it: a list of all would be much larger than its text.
-		d := json.NewDecoder(bytes.NewReader(text))
-		if token, _ := d.Token(); token != json.Delim('[') {
+		if text[0] != '[' {
 			return fmt.Errorf("it is %.50s, want an array", text)
 		}
-		for number := 1; d.More(); number++ {
-			var value json.RawMessage
-			err := d.Decode(&value)
-			if err == nil {
-				err = element(value)
-			}
-			if err != nil {
+		number := 0
+		for value := range jsonsplit.Elements(text) {
+			number++
+			if err := element(value); err != nil {
 				return fmt.Errorf("number %d: %w", number, err)
 			}
 		}
