@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"container/heap"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -15,6 +14,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
@@ -32,7 +32,7 @@ type world struct {
 	t       testing.TB
 	now     time.Duration
 	turns   []func()
-	events  eventQueue
+	events  priority.Queue[*worldEvent]
 	seq     uint64
 	nodes   map[string]*worldNode // by address
 	cut     map[[2]string]bool
@@ -40,26 +40,15 @@ type world struct {
 }
 
 type worldEvent struct {
+	priority.Slot
 	at   time.Duration
 	seq  uint64
 	run  func()
 	dead bool
 }
 
-type eventQueue []*worldEvent
-
-func (q eventQueue) Len() int      { return len(q) }
-func (q eventQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *eventQueue) Push(x any)   { *q = append(*q, x.(*worldEvent)) }
-func (q *eventQueue) Pop() any {
-	old := *q
-	e := old[len(old)-1]
-	*q = old[:len(old)-1]
-	return e
-}
-
-func (q eventQueue) Less(i, j int) bool {
-	return q[i].at < q[j].at || q[i].at == q[j].at && q[i].seq < q[j].seq
+func (e *worldEvent) Before(other *worldEvent) bool {
+	return e.at < other.at || e.at == other.at && e.seq < other.seq
 }
 
 func newWorld(t testing.TB) *world {
@@ -73,7 +62,7 @@ func (w *world) Throughput() int   { return 1 }
 func (w *world) after(d time.Duration, run func()) *worldEvent {
 	w.seq++
 	e := &worldEvent{at: w.now + max(d, 0), seq: w.seq, run: run}
-	heap.Push(&w.events, e)
+	w.events.Push(e)
 	return e
 }
 
@@ -91,8 +80,9 @@ func (w *world) settle() {
 func (w *world) runFor(d time.Duration) {
 	end := w.now + d
 	w.settle()
-	for len(w.events) > 0 && w.events[0].at <= end {
-		e := heap.Pop(&w.events).(*worldEvent)
+	for w.events.Len() > 0 && w.events.First().at <= end {
+		e := w.events.First()
+		w.events.Remove(e)
 		w.now = e.at
 		if !e.dead {
 			e.run()

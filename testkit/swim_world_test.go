@@ -1,7 +1,6 @@
 package testkit_test
 
 import (
-	"container/heap"
 	"flag"
 	"fmt"
 	"hash/fnv"
@@ -12,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 )
@@ -23,7 +23,7 @@ type swimWorld struct {
 	seed    uint64
 	rng     *rand.Rand // of latencies and losses
 	now     time.Duration
-	agenda  swimAgenda
+	agenda  priority.Queue[*swimEntry]
 	seq     uint64
 	cfg     swim.Config
 	members []*swimMember          // by index; those that ended stay
@@ -54,24 +54,14 @@ type swimMember struct {
 }
 
 type swimEntry struct {
+	priority.Slot
 	at  time.Duration
 	seq uint64
 	do  func()
 }
 
-type swimAgenda []swimEntry
-
-func (h swimAgenda) Len() int { return len(h) }
-func (h swimAgenda) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
-}
-func (h swimAgenda) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *swimAgenda) Push(x any)   { *h = append(*h, x.(swimEntry)) }
-func (h *swimAgenda) Pop() any {
-	last := len(*h) - 1
-	x := (*h)[last]
-	*h = (*h)[:last]
-	return x
+func (e *swimEntry) Before(other *swimEntry) bool {
+	return e.at < other.at || e.at == other.at && e.seq < other.seq
 }
 
 // swimSeeds is what -testkit.seed and -testkit.seeds ask for.
@@ -136,16 +126,17 @@ func (w *swimWorld) at(id uint64) *swimMember { return w.homes[swimAddress(id)] 
 
 func (w *swimWorld) after(d time.Duration, do func()) {
 	w.seq++
-	heap.Push(&w.agenda, swimEntry{at: w.now + max(d, 0), seq: w.seq, do: do})
+	w.agenda.Push(&swimEntry{at: w.now + max(d, 0), seq: w.seq, do: do})
 }
 
 func (w *swimWorld) run(d time.Duration) {
 	for end := w.now + d; ; {
-		if len(w.agenda) == 0 || w.agenda[0].at > end {
+		if w.agenda.Len() == 0 || w.agenda.First().at > end {
 			w.now = end
 			return
 		}
-		e := heap.Pop(&w.agenda).(swimEntry)
+		e := w.agenda.First()
+		w.agenda.Remove(e)
 		w.now = e.at
 		e.do()
 	}

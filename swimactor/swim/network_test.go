@@ -1,11 +1,12 @@
 package swim
 
 import (
-	"container/heap"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/priority"
 )
 
 // network runs cores in virtual time on one goroutine, with seeded loss and faults.
@@ -13,7 +14,7 @@ type network struct {
 	t           fataler
 	rng         *rand.Rand
 	now         time.Duration
-	agenda      happenings
+	agenda      priority.Queue[*happening]
 	seq         uint64
 	nodes       map[uint64]*node
 	order       []uint64
@@ -51,24 +52,14 @@ type fataler interface {
 }
 
 type happening struct {
+	priority.Slot
 	at  time.Duration
 	seq uint64
 	do  func()
 }
 
-type happenings []happening
-
-func (h happenings) Len() int { return len(h) }
-func (h happenings) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
-}
-func (h happenings) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *happenings) Push(x any)   { *h = append(*h, x.(happening)) }
-func (h *happenings) Pop() any {
-	last := len(*h) - 1
-	x := (*h)[last]
-	*h = (*h)[:last]
-	return x
+func (e *happening) Before(other *happening) bool {
+	return e.at < other.at || e.at == other.at && e.seq < other.seq
 }
 
 func newNetwork(t fataler, seed uint64) *network {
@@ -114,14 +105,15 @@ func (n *network) cluster(cfg Config, count int) {
 
 func (n *network) at(d time.Duration, do func()) {
 	n.seq++
-	heap.Push(&n.agenda, happening{at: n.now + d, seq: n.seq, do: do})
+	n.agenda.Push(&happening{at: n.now + d, seq: n.seq, do: do})
 }
 
 // run advances the time by d.
 func (n *network) run(d time.Duration) {
 	end := n.now + d
-	for len(n.agenda) > 0 && n.agenda[0].at <= end {
-		h := heap.Pop(&n.agenda).(happening)
+	for n.agenda.Len() > 0 && n.agenda.First().at <= end {
+		h := n.agenda.First()
+		n.agenda.Remove(h)
 		n.now = h.at
 		h.do()
 	}
