@@ -93,7 +93,11 @@ func newFailingKind(t *testing.T, shop *shoptest.Shop, failure *partition.Failed
 			return
 		}
 		request := reflect.ValueOf(ctx.Message()).Elem().FieldByName("Request").Interface() // its type is internal
-		if checks, ok := request.(interface{ GetCheck() bool }); request != nil && (!ok || !checks.GetCheck()) {
+		lines, isImport := request.(interface {
+			GetCheck() bool
+			GetThenStore() bool
+		})
+		if request != nil && (!isImport || !lines.GetCheck() || lines.GetThenStore()) {
 			ctx.Respond(failure)
 			return
 		}
@@ -284,5 +288,38 @@ func testImportSaysHowFarItGot(t *testing.T, shop *shoptest.Shop) {
 	done, err = kind.Import(t.Context(), strings.NewReader(lines.String()), client.ImportOptions{Existing: client.ExistingSkip})
 	if err != nil || done != (client.Imported{Lines: 1010, Imported: 10, Skipped: 1000}) {
 		t.Errorf("%+v, %v", done, err)
+	}
+
+	// The leader checks and stores lines in one step if they all belong to its partition.
+	var own []string
+	for i := 1; len(own) < 3; i++ {
+		key, err := kind.Key(t.Context(), fmt.Sprint("i/", i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if key.Partition == 0 {
+			own = append(own, key.Key)
+		}
+	}
+	overwrite := func(values ...string) (client.Imported, error) {
+		lines.Reset()
+		for i, value := range values {
+			fmt.Fprintf(&lines, `{"key":%q,"state":{"value":%s}}`+"\n", own[i], value)
+		}
+		return kind.Import(t.Context(), strings.NewReader(lines.String()), client.ImportOptions{Existing: client.ExistingOverwrite})
+	}
+	changed := func() int {
+		var b strings.Builder
+		if _, err := kind.Export(t.Context(), &b, "i/"); err != nil {
+			t.Fatal(err)
+		}
+		return strings.Count(b.String(), `"changed"`)
+	}
+	const value = `{"changed":true}`
+	if _, err := overwrite(value, value, "7"); err == nil || !strings.Contains(err.Error(), "no line from line 1 on is imported") || changed() != 0 {
+		t.Errorf("%d keys have changed: %v", changed(), err)
+	}
+	if done, err := overwrite(value, value, value); err != nil || done.Imported != 3 || changed() != 3 {
+		t.Errorf("%d keys have changed: %+v, %v", changed(), done, err)
 	}
 }

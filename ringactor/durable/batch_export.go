@@ -18,6 +18,9 @@ const (
 	maxExportRecord = 512 << 10
 	// reminderRecordBytes is about what a reminder adds to a line beside the application's data.
 	reminderRecordBytes = 128
+	// maxImportedAtOnce leaves room for the other requests of an entry. A record can be several
+	// times as large as its JSON.
+	maxImportedAtOnce = maxTurnBytes / 2
 )
 
 func (b *batch) exportKeys(m *effects.ExportKeys) *effects.ExportPage {
@@ -75,20 +78,74 @@ func (b *batch) recordOf(from *effects.Bookmark) (record *effects.KeyRecord, nex
 }
 
 func (b *batch) importKeys(m *effects.ImportKeys) *effects.ImportedKeys {
+	switch {
+	case !m.GetCheck():
+		return importEach(m, b.decoder(m, false), b.store)
+	case !m.GetThenStore():
+		return importEach(m, b.decoder(m, true), b.checkImported)
+	}
+	return b.checkAndStore(m)
+}
+
+// checkAndStore stores the records if all are valid and fit into one entry. So they are sent to the
+// leader only once, and most are decoded only once.
+func (b *batch) checkAndStore(m *effects.ImportKeys) *effects.ImportedKeys {
+	// The effect of a record that has only a state doesn't depend on the records before it, so it can
+	// be kept. Reminders and items take their numbers from the batch.
+	kept, size, decode := make([]*effect, len(m.GetRecords())), 0, b.decoder(m, true)
+	checked := importEach(m, func(i int) (effect, error) {
+		e, err := decode(i)
+		size += len(m.Records[i].GetKey()) + recordBytes + len(e.after) + e.draft.Written()
+		for _, r := range e.added {
+			size += r.SizeVT()
+		}
+		if len(e.added)+len(e.draft.Changes()) == 0 && size <= maxImportedAtOnce {
+			kept[i] = &e
+		}
+		return e, err
+	}, b.checkImported)
+	if int(checked.GetDone()) < len(kept) || size > maxImportedAtOnce {
+		return checked
+	}
+	decode = b.decoder(m, false)
+	stored := importEach(m, func(i int) (effect, error) {
+		if kept[i] != nil {
+			return *kept[i], nil
+		}
+		return decode(i)
+	}, b.store)
+	stored.Stored = true
+	return stored
+}
+
+// decoder returns a function that returns the effect of one of the records.
+func (b *batch) decoder(m *effects.ImportKeys, check bool) func(i int) (effect, error) {
+	return func(i int) (effect, error) {
+		record := m.Records[i]
+		e, err := b.decodeRecord(record, check)
+		e.cancelled = !record.GetContinues() && b.isUsed(record.GetKey())
+		return e, err
+	}
+}
+
+func (b *batch) checkImported(key string, e effect) error {
+	return b.checkLimits(&request{key: key}, e)
+}
+
+// importEach gives take the effect of each record that is not skipped, up to the first failure.
+func importEach(m *effects.ImportKeys, decode func(i int) (effect, error), take func(key string, e effect) error) *effects.ImportedKeys {
 	out := &effects.ImportedKeys{}
-	for _, record := range m.GetRecords() {
+	for i, record := range m.GetRecords() {
 		key := record.GetKey()
-		e, err := b.decodeRecord(record, m.GetCheck())
-		switch e.cancelled = !record.GetContinues() && b.isUsed(key); {
+		e, err := decode(i)
+		switch {
 		case err != nil:
 		case e.cancelled && m.GetExisting() == effects.ImportKeys_EXISTING_SKIP:
 			out.Skipped = append(out.Skipped, out.Done)
 		case e.cancelled && m.GetExisting() != effects.ImportKeys_EXISTING_OVERWRITE:
 			err = &partition.Error{Code: partition.CodeAlreadyExists, Message: fmt.Sprintf("key %.100q exists", key)}
-		case m.GetCheck():
-			err = b.checkLimits(&request{key: key}, e)
 		default:
-			err = b.store(key, e)
+			err = take(key, e)
 		}
 		if err != nil {
 			failed := failure(key, err)

@@ -259,6 +259,40 @@ func TestImportRefusesWhatNoTurnCouldStore(t *testing.T) {
 	}
 }
 
+func TestImportStoresAtOnceOnlyIfAllRecordsPass(t *testing.T) {
+	o := newOperated(t, effects.Settings{State: (&wrapperspb.BytesValue{}).ProtoReflect().Type()})
+	state, tick := &effects.Payload{Json: []byte(`"YQ=="`)}, &effects.Payload{Type: "google.protobuf.Duration", Json: []byte(`"2s"`)}
+	plain := func(key string) *effects.KeyRecord { return &effects.KeyRecord{Key: key, State: state} }
+	reminding := func(key string) *effects.KeyRecord {
+		return &effects.KeyRecord{Key: key, Reminders: []*effects.ReminderRecord{{DueMs: 1 << 50, Message: tick}}}
+	}
+	large := func(key string) *effects.KeyRecord {
+		encoded, _ := proto.Marshal(wrapperspb.Bytes(make([]byte, maxImportedAtOnce/2)))
+		return &effects.KeyRecord{Key: key, State: &effects.Payload{Binary: encoded}}
+	}
+	for _, c := range []struct {
+		name            string
+		records         []*effects.KeyRecord
+		done, skipped   int
+		stored          bool
+		keys, reminders int // afterwards
+	}{
+		{"the last is wrong", []*effects.KeyRecord{plain("a"), reminding("b"), {Key: "c", State: tick}}, 2, 0, false, 0, 0},
+		{"too large for an entry", []*effects.KeyRecord{large("a"), large("b")}, 2, 0, false, 0, 0},
+		{"all are right", []*effects.KeyRecord{plain("a"), reminding("b"), reminding("c"), plain("d")}, 4, 0, true, 2, 2},
+		{"two exist", []*effects.KeyRecord{plain("b"), plain("e"), reminding("a")}, 3, 2, true, 3, 2},
+	} {
+		got := operate[*effects.ImportedKeys](o, &effects.ImportKeys{Records: c.records, Existing: effects.ImportKeys_EXISTING_SKIP, Check: true, ThenStore: true})
+		s := o.replica.State()
+		if int(got.Done) != c.done || len(got.Skipped) != c.skipped || got.Stored != c.stored || s.Len() != c.keys || s.Reminders() != c.reminders {
+			t.Errorf("%s: %v, and there are %d keys and %d reminders", c.name, got, s.Len(), s.Reminders())
+		}
+	}
+	if got := string(o.replica.State().Get("e")); got != "\x0a\x01a" {
+		t.Errorf("the state is %q", got)
+	}
+}
+
 func TestImportMeasuresBeforeItDecodes(t *testing.T) {
 	list := &structpb.ListValue{}
 	o := newOperated(t, effects.Settings{State: list.ProtoReflect().Type()})

@@ -1745,7 +1745,10 @@ type ImportKeys struct {
 	Records  []*KeyRecord           `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	Existing ImportKeys_Existing    `protobuf:"varint,2,opt,name=existing,proto3,enum=rivven.effects.v1.ImportKeys_Existing" json:"existing,omitempty"`
 	// Nothing is stored.
-	Check         bool `protobuf:"varint,3,opt,name=check,proto3" json:"check,omitempty"`
+	Check bool `protobuf:"varint,3,opt,name=check,proto3" json:"check,omitempty"`
+	// With check: if all records pass, the leader may store them at once. It needn't, and an older
+	// one never does.
+	ThenStore     bool `protobuf:"varint,4,opt,name=then_store,json=thenStore,proto3" json:"then_store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1801,15 +1804,24 @@ func (x *ImportKeys) GetCheck() bool {
 	return false
 }
 
+func (x *ImportKeys) GetThenStore() bool {
+	if x != nil {
+		return x.ThenStore
+	}
+	return false
+}
+
 type ImportedKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many records were stored or skipped, and the indexes of the skipped ones.
 	Done    uint32   `protobuf:"varint,1,opt,name=done,proto3" json:"done,omitempty"`
 	Skipped []uint32 `protobuf:"varint,2,rep,packed,name=skipped,proto3" json:"skipped,omitempty"`
 	// If there is a further record: the fields of its partition.Failed.
-	Code          int32  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	Text          string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
+	Code   int32  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Text   string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
+	// The leader has followed then_store, and the other fields are about the storing.
+	Stored        bool `protobuf:"varint,6,opt,name=stored,proto3" json:"stored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1877,6 +1889,13 @@ func (x *ImportedKeys) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *ImportedKeys) GetStored() bool {
+	if x != nil {
+		return x.Stored
+	}
+	return false
 }
 
 // GetStats asks what a partition has, and what its leader has done lately. The answer is Stats.
@@ -2239,22 +2258,25 @@ const file_ringactor_internal_effects_inspect_proto_rawDesc = "" +
 	"\n" +
 	"ExportPage\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.rivven.effects.v1.KeyRecordR\arecords\x12/\n" +
-	"\x04next\x18\x02 \x01(\v2\x1b.rivven.effects.v1.BookmarkR\x04next\"\xea\x01\n" +
+	"\x04next\x18\x02 \x01(\v2\x1b.rivven.effects.v1.BookmarkR\x04next\"\x89\x02\n" +
 	"\n" +
 	"ImportKeys\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.rivven.effects.v1.KeyRecordR\arecords\x12B\n" +
 	"\bexisting\x18\x02 \x01(\x0e2&.rivven.effects.v1.ImportKeys.ExistingR\bexisting\x12\x14\n" +
-	"\x05check\x18\x03 \x01(\bR\x05check\"J\n" +
+	"\x05check\x18\x03 \x01(\bR\x05check\x12\x1d\n" +
+	"\n" +
+	"then_store\x18\x04 \x01(\bR\tthenStore\"J\n" +
 	"\bExisting\x12\x13\n" +
 	"\x0fEXISTING_REFUSE\x10\x00\x12\x11\n" +
 	"\rEXISTING_SKIP\x10\x01\x12\x16\n" +
-	"\x12EXISTING_OVERWRITE\x10\x02\"|\n" +
+	"\x12EXISTING_OVERWRITE\x10\x02\"\x94\x01\n" +
 	"\fImportedKeys\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\rR\x04done\x12\x18\n" +
 	"\askipped\x18\x02 \x03(\rR\askipped\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\tR\x04text\"\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\x12\x16\n" +
+	"\x06stored\x18\x06 \x01(\bR\x06stored\"\n" +
 	"\n" +
 	"\bGetStats\"\xf8\x02\n" +
 	"\x05Stats\x12\x12\n" +

@@ -20,6 +20,8 @@ const (
 	maxRecordBytes = 2*durable.MaxMessage - 1<<10
 	// importBytes is the size of a request to a partition, unless one record is larger.
 	importBytes = 128 << 10
+	// wholeImportBytes is the same for a request that has all lines. The client sends no more.
+	wholeImportBytes = 1 << 20
 )
 
 // Exported is a page of an export. It may be empty although Next is not.
@@ -58,12 +60,25 @@ type Imported struct {
 	SkippedLines []int `json:"skipped_lines"`
 }
 
+// pass is what an import asks the partitions to do.
+type pass int
+
+const (
+	checking pass = iota
+	storing
+	// checkingWhole is for an import whose lines all belong to one partition. No other partition can
+	// refuse a line then, so the leader may store the lines as soon as it has checked them.
+	checkingWhole
+)
+
 // share is the part of an import for one partition.
 type share struct {
 	records []*effects.KeyRecord
 	lines   []int // their numbers
+	bytes   int   // of the records
 
-	done    int // records that were stored or skipped
+	stored  bool // the leader has stored the records right after it checked them
+	done    int  // records that were stored or skipped
 	skipped []int
 	failure *partition.Error // of the record behind them
 }
@@ -80,17 +95,21 @@ func (k Kind) Import(ctx context.Context, text []byte, first int, existing strin
 	if err != nil {
 		return nil, withProgress(errorOf(err), 0, first)
 	}
-	out, failure := k.importAll(ctx, shares, rule, true)
-	if failure != nil {
-		return nil, withProgress(failure, 0, first)
+	p := checking
+	if !check && len(shares) == 1 && shares[0].bytes <= wholeImportBytes {
+		p = checkingWhole
 	}
-	if check {
+	out, stored, failure := k.importAll(ctx, shares, rule, p)
+	if failure == nil && !check && !stored {
+		out, stored, failure = k.importAll(ctx, shares, rule, storing)
+	}
+	switch {
+	case failure == nil:
 		return out, nil
-	}
-	if out, failure = k.importAll(ctx, shares, rule, false); failure != nil {
+	case stored:
 		return nil, withProgress(failure, out.Imported, first)
 	}
-	return out, nil
+	return nil, withProgress(failure, 0, first)
 }
 
 // withProgress adds to a failure how many lines of its request were stored.
@@ -109,7 +128,7 @@ func withProgress(failure *partition.Error, stored, first int) error {
 	return failure
 }
 
-// split parses the lines, and sorts them by partition.
+// split parses the lines, and returns a share for each partition that has some.
 func (k Kind) split(text []byte, number int) ([]share, error) {
 	partitions := k.reach.All()
 	shares, seen := make([]share, len(partitions)), map[string]int{}
@@ -137,17 +156,20 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 		i, _ := slices.BinarySearch(partitions, k.reach.Of(record.Key))
 		s := &shares[i]
 		s.records, s.lines = append(s.records, record), append(s.lines, number)
+		s.bytes += record.SizeVT()
 	}
-	return shares, nil
+	return slices.DeleteFunc(shares, func(s share) bool { return len(s.records) == 0 }), nil
 }
 
-// importAll returns what was done, and the failure of the first line that has one.
-func (k Kind) importAll(ctx context.Context, shares []share, rule effects.ImportKeys_Existing, check bool) (*Imported, *partition.Error) {
+// importAll returns what was done, whether that was storing, and the failure of the first line that
+// has one.
+func (k Kind) importAll(ctx context.Context, shares []share, rule effects.ImportKeys_Existing, p pass) (_ *Imported, stored bool, _ *partition.Error) {
 	shares = slices.Clone(shares)
-	k.each(func(i int, _ uint32) error {
-		k.importShare(ctx, &shares[i], rule, check)
+	together(len(shares), func(i int) error {
+		k.importShare(ctx, &shares[i], rule, p)
 		return nil
 	})
+	stored = p == storing || p == checkingWhole && shares[0].stored
 	out, unknown := &Imported{SkippedLines: []int{}}, false
 	var failed *share
 	for i, s := range shares {
@@ -160,34 +182,39 @@ func (k Kind) importAll(ctx context.Context, shares []share, rule effects.Import
 	}
 	slices.Sort(out.SkippedLines)
 	if failed == nil {
-		return out, nil
+		return out, stored, nil
 	}
 	failure := *failed.failure
 	failure.Message = fmt.Sprintf("line %d: %s", failed.lines[failed.done], failure.Message)
 	if unknown {
 		failure.Code = partition.CodeUnknownOutcome
 	}
-	return out, &failure
+	return out, stored, &failure
 }
 
-func (k Kind) importShare(ctx context.Context, s *share, rule effects.ImportKeys_Existing, check bool) {
-	send := reach.Change[*effects.ImportedKeys]
-	if check {
-		send = reach.Read[*effects.ImportedKeys]
+func (k Kind) importShare(ctx context.Context, s *share, rule effects.ImportKeys_Existing, p pass) {
+	limit := importBytes
+	if p == checkingWhole {
+		limit = wholeImportBytes
 	}
 	for s.done < len(s.records) && s.failure == nil {
 		rest, n := s.records[s.done:], 0
 		answer, err := reach.Retry(ctx, &k.reach, func() (*effects.ImportedKeys, error) {
 			index, size := k.reach.Of(rest[0].Key), rest[0].SizeVT() // after a split, the share has several
-			for n = 1; n < len(rest) && size+rest[n].SizeVT() <= importBytes && k.reach.Of(rest[n].Key) == index; n++ {
+			for n = 1; n < len(rest) && size+rest[n].SizeVT() <= limit && k.reach.Of(rest[n].Key) == index; n++ {
 				size += rest[n].SizeVT()
 			}
-			return send(ctx, k.reach, index, &effects.ImportKeys{Records: rest[:n], Existing: rule, Check: check})
+			m := &effects.ImportKeys{Records: rest[:n], Existing: rule, Check: p != storing, ThenStore: p == checkingWhole && n == len(s.records)}
+			if m.Check && !m.ThenStore {
+				return reach.Read[*effects.ImportedKeys](ctx, k.reach, index, m)
+			}
+			return reach.Change[*effects.ImportedKeys](ctx, k.reach, index, m)
 		})
 		if err != nil {
 			s.failure = errorOf(err)
 			return
 		}
+		s.stored = answer.GetStored()
 		for _, i := range answer.GetSkipped() {
 			s.skipped = append(s.skipped, s.lines[s.done+min(int(i), n-1)])
 		}

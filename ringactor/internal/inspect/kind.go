@@ -157,13 +157,18 @@ func readAt[T proto.Message](ctx context.Context, k *Kind, key string, request p
 // each calls ask for all partitions, several at once, and returns their errors. i counts them.
 func (k Kind) each(ask func(i int, index uint32) error) []error {
 	partitions := k.reach.All()
-	faults := make([]error, len(partitions))
+	return together(len(partitions), func(i int) error { return ask(i, partitions[i]) })
+}
+
+// together calls ask for 0 to n-1, several at once, and returns their errors.
+func together(n int, ask func(i int) error) []error {
+	faults := make([]error, n)
 	slots := make(chan struct{}, atOnce)
 	var all sync.WaitGroup
-	for i, index := range partitions {
+	for i := range n {
 		slots <- struct{}{}
 		all.Go(func() {
-			faults[i] = ask(i, index)
+			faults[i] = ask(i)
 			<-slots
 		})
 	}
