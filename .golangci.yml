@@ -196,6 +196,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/fetch$
             - github.com/hupe1980/rivven-cluster/internal/stored$
             - github.com/hupe1980/rivven-cluster/raftactor/internal/answers$
             - github.com/hupe1980/rivven-cluster/actors$

@@ -42,6 +42,8 @@ type group struct {
 	changes    membershipChanges
 	leadership leadership
 	slowDisk   slowDisk
+	pacer      pacer
+	successor  successor
 	quiescence quiescence
 	failover   failover
 	network    network
@@ -68,11 +70,13 @@ func newGroup(cfg Config, events *subscribers) *group {
 	g.forwarder = forwarder{groupState: r}
 	g.proposals = proposals{groupState: r, writes: &g.writes, forwarder: &g.forwarder}
 	g.reads = reads{groupState: r}
-	g.writes = logWriter{groupState: r, network: &g.network, snapshots: &g.snapshots, reads: &g.reads, senders: &g.senders}
+	g.writes = logWriter{groupState: r, network: &g.network, pacer: &g.pacer, snapshots: &g.snapshots, reads: &g.reads, senders: &g.senders}
 	g.snapshots = snapshotter{groupState: r, network: &g.network, writes: &g.writes, proposals: &g.proposals, senders: &g.senders}
 	g.changes = membershipChanges{groupState: r, forwarder: &g.forwarder, proposals: &g.proposals, senders: &g.senders}
 	g.leadership = leadership{groupState: r, forwarder: &g.forwarder}
 	g.slowDisk = slowDisk{groupState: r, network: &g.network, writes: &g.writes, leadership: &g.leadership}
+	g.pacer = pacer{groupState: r, network: &g.network}
+	g.successor = successor{groupState: r, leadership: &g.leadership}
 	g.quiescence = quiescence{groupState: r, network: &g.network, clock: &g.clock, reads: &g.reads}
 	g.failover = failover{groupState: r, network: &g.network, quiescence: &g.quiescence, clock: &g.clock}
 	g.network = network{groupState: r, reads: &g.reads, leadership: &g.leadership, quiescence: &g.quiescence}
@@ -139,6 +143,8 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.failover.peerExited(ctx, m.Replica)
 	case *leaderChecked:
 		g.failover.leaderChecked(ctx, m)
+	case *voterProgress:
+		g.successor.consider(ctx, m)
 	case *ticker.QuiesceRefused:
 		g.quiescence.unquiesce(ctx, raft.None)
 	case *logstore.Opened:

@@ -69,6 +69,8 @@ type groupState struct {
 	applier *actor.PID // the state machine's actor
 	// applying is the highest index that was given to the applier, applied the highest whose result came back.
 	applying, applied uint64
+	backlog           backlog
+	neededUntil       uint64 // in ticks; see canCampaign
 
 	budget   accounting
 	diskFull bool // no entries are accepted and no votes requested until a snapshot has freed space
@@ -203,13 +205,4 @@ func (r *groupState) snapshotIndex() uint64 {
 		return 0
 	}
 	return r.storage.Ref.Index
-}
-
-// campaignBacklogMax is how many committed entries may be unapplied when a replica requests votes. RawNode reads all of them before that, in
-// search of membership changes.
-const campaignBacklogMax = 1024
-
-// canCampaign reports whether this replica may request votes.
-func (r *groupState) canCampaign() bool {
-	return !r.diskFull && r.view.Commit <= r.applied+campaignBacklogMax
 }

@@ -59,11 +59,13 @@ func (n *network) send(ctx actor.Context, out []outbox.Message) {
 	})
 }
 
-// noteSent remembers what the guard and the answers to clients need to know about sent messages.
+// noteSent remembers what the guard, elections and the answers to clients need to know about sent messages.
 func (n *network) noteSent(m *raftpb.Message) {
 	switch {
 	case m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) == 8:
 		n.view.ReadsSent = max(n.view.ReadsSent, binary.LittleEndian.Uint64(m.GetContext()))
+	case m.GetType() == raftpb.MsgPreVoteResp && m.GetReject():
+		n.neededUntil = n.ticks + uint64(neededTimeouts*n.cfg.electionTicks())
 	case m.GetType() == raftpb.MsgReadIndexResp:
 		n.reads.peerReadAnswered()
 	case m.GetType() == raftpb.MsgTimeoutNow && n.leadership.transfer != nil:

@@ -121,6 +121,8 @@ func (ps *proposals) holdBatch(ctx actor.Context) bool {
 	switch {
 	case ps.writes.snapshots.throttles() && ps.isLeader():
 		return true
+	case ps.leadsFromBehind(): // their results would wait as long, also if a successor took over
+		return true
 	case len(ps.batch) >= batchMax || uint64(ps.batchBytes) >= ps.cfg.MaxSizePerMsg || !ps.isLeader():
 		return false
 	case ps.writes.writingEntries():

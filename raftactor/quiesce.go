@@ -37,7 +37,7 @@ type quiescence struct {
 
 // isIdle reports whether the log is committed, durable and applied here up to its end, and no request is in progress.
 func (g *group) isIdle() bool {
-	return g.phase == running && !g.view.Dirty && !g.node.HasReady() && len(g.writes.queue) == 0 && g.appends.Empty() &&
+	return g.phase == running && !g.view.Dirty && !g.node.HasReady() && len(g.writes.queue) == 0 && g.appends.Empty() && len(g.pacer.held) == 0 &&
 		g.storage.Last == g.view.Last && g.applied == g.view.Last && g.node.BasicStatus().GetCommit() == g.view.Last &&
 		!g.changes.inProgress() && g.changes.handover == nil && g.leadership.transfer == nil && !g.config.Joint() &&
 		g.proposals.idle() && g.forwarder.inFlight == 0 && g.reads.idle() && g.snapshots.idle() && !g.writes.commitUnwritten()

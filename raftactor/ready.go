@@ -41,6 +41,11 @@ func (g *group) tick(ctx actor.Context, m *ticker.Tick) {
 	g.changes.complete(ctx)
 	g.changes.checkHandover(ctx)
 	g.slowDisk.check(ctx)
+	g.successor.search(ctx)
+	g.pacer.release(ctx)
+	if lag := g.applyLag(); lag > 0 {
+		g.meter.ApplyLag.Observe(lag.Seconds())
+	}
 	g.snapshots.advanceRenewals(ctx)
 	g.writes.writeIdleCommit(ctx)
 	g.budget.forgetSilent(&g.network)
@@ -80,6 +85,10 @@ func (g *group) flush(ctx actor.Context) {
 	g.reads.requestIndex()
 	g.handleReady(ctx)
 	g.sendDueAppends(ctx)
+	if g.phase == running {
+		g.measureBacklog()
+		g.pacer.release(ctx)
+	}
 }
 
 // appendsDue tells a leader that the appends that it holds back may have waited for long enough.
@@ -173,6 +182,7 @@ func (g *group) observe() {
 		g.meter.CommitTime.Cancel() // another leader may replace the entries
 		g.view.ReadsSent = 0
 		clear(g.probed)
+		g.pacer.reset()
 		g.termStart = g.view.Last + 1
 		g.appends.Reset(g.cfg.appendLimits())
 		g.reads.roleChanged(st.RaftState == raft.StateLeader)
@@ -326,6 +336,8 @@ func (g *group) batchApplied(ctx actor.Context, m *applier.Applied) {
 		}
 	}
 	g.traces.Reached(traces.Apply, g.applied, g.view.Term)
+	g.noteApplied(len(m.Results))
+	g.pacer.repay(len(m.Results))
 	g.meter.ApplyTime.Reached(g.applied, g.env)
 	g.meter.Applied.Set(float64(g.applied))
 	for _, response := range m.Responses {

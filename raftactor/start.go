@@ -64,6 +64,8 @@ func (g *group) reset(ctx actor.Context) {
 	g.meter.CommitTime.Cancel()
 	g.meter.ApplyTime.Cancel()
 	g.writes.reset()
+	g.pacer.reset()
+	g.backlog = backlog{}
 	g.appends.Reset(g.cfg.appendLimits())
 	g.proposals.reset()
 	g.forwarder.reset()

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -79,6 +80,7 @@ func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 	s.Quiesced = g.quiescence.quiesced
 	s.EntryTerm = g.committedTerm(m.GetEntryIndex())
 	s.MembershipPending = g.membershipPending()
+	s.ApplyLagMs = g.applyLag().Milliseconds()
 	s.Role, s.Term, s.Commit, s.Applied = roles[st.RaftState], st.GetTerm(), st.GetCommit(), g.applied
 	if g.config.Learner(g.cfg.Replica) {
 		s.Role = consensus.RoleLearner
@@ -110,7 +112,7 @@ func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 	}
 	s.Problems = append(s.Problems, g.digests.Problems(g.config.Member)...)
 	if g.phase == halted {
-		s.Role, s.Leader, s.Progress = consensus.RoleUnspecified, nil, nil
+		s.Role, s.Leader, s.Progress, s.ApplyLagMs = consensus.RoleUnspecified, nil, nil, 0
 	}
 	return s
 }
@@ -132,6 +134,11 @@ func (g *group) addDiskStatus(s *consensus.Status) {
 	if disk, ok := g.cfg.Store.Reader.(logstore.OnDisk); ok {
 		if free, known := disk.FreeBytes(); known {
 			s.DiskFreeBytes = &free
+		}
+	}
+	if store := checkpoint.Of(g.cfg.Store.Files); store != nil && !g.ofKind {
+		if free, known := store.Free(); known {
+			s.StateDiskFreeBytes = &free
 		}
 	}
 	if len(g.writes.queue) > 0 {

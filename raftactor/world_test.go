@@ -48,9 +48,10 @@ const (
 
 func newWorld(t testing.TB, seed uint64) *world {
 	w := &world{
-		World: sim.New(sim.Config{Seed: seed, AllowPanics: true}), t: t, cut: map[[2]int]bool{}, classes: map[string]time.Duration{},
+		t: t, cut: map[[2]int]bool{}, classes: map[string]time.Duration{},
 		entries: map[uint64]string{}, leaders: map[uint64]uint64{}, log: zap.NewNop(),
 	}
+	w.World = sim.New(sim.Config{Seed: seed, AllowPanics: true, TurnTime: w.turnTime})
 	w.rng = w.SeededRand("test")
 	if os.Getenv("RAFT_LOG") != "" {
 		w.log, _ = zap.NewDevelopment(zap.AddStacktrace(zap.FatalLevel))
@@ -59,6 +60,15 @@ func newWorld(t testing.TB, seed uint64) *world {
 	crand.Reader = rand.NewChaCha8([32]byte{byte(seed)})
 	t.Cleanup(func() { crand.Reader = real })
 	return w
+}
+
+func (w *world) turnTime(h *sim.Host, actor string) time.Duration {
+	for _, n := range w.nodes {
+		if n.Host == h && strings.HasSuffix(actor, "/apply") {
+			return n.applyTime
+		}
+	}
+	return 0
 }
 
 // until runs the world until ok or until max virtual time has passed.
@@ -110,6 +120,8 @@ type node struct {
 	address string
 	store   *slowStore
 	files   snapshots.Files
+	// applyTime is what the state machine's actor takes for each message.
+	applyTime time.Duration
 
 	sys     *actors.System
 	cfg     Config

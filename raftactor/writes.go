@@ -20,6 +20,7 @@ import (
 type logWriter struct {
 	*groupState
 	network   *network
+	pacer     *pacer
 	snapshots *snapshotter
 	reads     *reads
 	senders   *senders
@@ -229,7 +230,7 @@ func (w *logWriter) complete(ctx actor.Context, a *logWrite) {
 	for _, m := range a.self {
 		w.step(m)
 	}
-	w.network.send(ctx, a.out)
+	w.pacer.send(ctx, a.out)
 	if a.own {
 		w.snapshots.taken(ctx)
 	}

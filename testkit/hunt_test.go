@@ -50,6 +50,7 @@ func TestHunt(t *testing.T) {
 	t.Run("room", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyRoom}) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
 	t.Run("outages", func(t *testing.T) { testkit.Run(t, outagesHunt()) })
+	t.Run("backlogs", func(t *testing.T) { testkit.Run(t, backlogsHunt()) })
 	t.Run("ordinary", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary}) })
 }
 

@@ -34,3 +34,16 @@ func (m TurnModel) time(r *rand.Rand) func(*world.Host, string) time.Duration {
 		return 0
 	}
 }
+
+// withSlowAppliers adds the world's applyTimes to the times of a model, which may be nil.
+func (w *World) withSlowAppliers(model func(*world.Host, string) time.Duration) func(*world.Host, string) time.Duration {
+	return func(h *world.Host, actor string) (d time.Duration) {
+		if model != nil {
+			d = model(h, actor)
+		}
+		if len(w.applyTimes) > 0 && strings.HasSuffix(actor, "/apply") {
+			d += w.applyTimes[h.ID()]
+		}
+		return d
+	}
+}

@@ -124,6 +124,8 @@ type World struct {
 	bank      *load.Bank
 	backups   *backups
 	reader    reader
+
+	applyTimes map[int]time.Duration // by node: what its state machines take for a message, beside the model's time
 }
 
 func newWorld(t testing.TB, s Scenario, c world.Config) *World {
@@ -132,7 +134,7 @@ func newWorld(t testing.TB, s Scenario, c world.Config) *World {
 	w.chaos.world, w.checks.world = w, w
 	c.AllowPanics = s.AllowPanics
 	c.BeforeTurn, c.AfterStep = w.beforeTurn, w.checks.checkInvariants
-	c.TurnTime = s.Turns.time(world.SeededRand(c.Seed, "turns"))
+	c.TurnTime = w.withSlowAppliers(s.Turns.time(world.SeededRand(c.Seed, "turns")))
 	w.World = world.New(c)
 	w.load = w.newLoad()
 	w.lowerLimits()

@@ -1006,10 +1006,14 @@ type Status struct {
 	Damaged bool `protobuf:"varint,52,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// The term of the entry at GetStatus.entry_index. 0 unless it is committed and still in the log.
 	EntryTerm uint64 `protobuf:"varint,53,opt,name=entry_term,json=entryTerm,proto3" json:"entry_term,omitempty"`
+	// An estimate of the time that the replica needs to apply the committed entries in its log.
+	ApplyLagMs int64 `protobuf:"varint,54,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
 	// The wall clock of the node, in milliseconds since 1970.
 	NowMs int64 `protobuf:"varint,21,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// Free bytes on the disk of the log. Not set if that is unknown.
 	DiskFreeBytes *uint64 `protobuf:"varint,22,opt,name=disk_free_bytes,json=diskFreeBytes,proto3,oneof" json:"disk_free_bytes,omitempty"`
+	// Free bytes on the disk of the state files. Not set if that is unknown, nor by the groups of kinds.
+	StateDiskFreeBytes *uint64 `protobuf:"varint,55,opt,name=state_disk_free_bytes,json=stateDiskFreeBytes,proto3,oneof" json:"state_disk_free_bytes,omitempty"`
 	// Why the last snapshot could not be taken. Empty if it was taken.
 	SnapshotError string `protobuf:"bytes,30,opt,name=snapshot_error,json=snapshotError,proto3" json:"snapshot_error,omitempty"`
 	// The replica ids of the new and of the old voters while the configuration is a joint one.
@@ -1217,6 +1221,13 @@ func (x *Status) GetEntryTerm() uint64 {
 	return 0
 }
 
+func (x *Status) GetApplyLagMs() int64 {
+	if x != nil {
+		return x.ApplyLagMs
+	}
+	return 0
+}
+
 func (x *Status) GetNowMs() int64 {
 	if x != nil {
 		return x.NowMs
@@ -1227,6 +1238,13 @@ func (x *Status) GetNowMs() int64 {
 func (x *Status) GetDiskFreeBytes() uint64 {
 	if x != nil && x.DiskFreeBytes != nil {
 		return *x.DiskFreeBytes
+	}
+	return 0
+}
+
+func (x *Status) GetStateDiskFreeBytes() uint64 {
+	if x != nil && x.StateDiskFreeBytes != nil {
+		return *x.StateDiskFreeBytes
 	}
 	return 0
 }
@@ -1827,7 +1845,7 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\x06lag_ms\x18\b \x01(\x03R\x05lagMs\x12\x1b\n" +
 	"\tsilent_ms\x18\t \x01(\x03R\bsilentMs\x12)\n" +
 	"\x10snapshot_percent\x18\n" +
-	" \x01(\rR\x0fsnapshotPercent\"\xad\b\n" +
+	" \x01(\rR\x0fsnapshotPercent\"\xa1\t\n" +
 	"\x06Status\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12-\n" +
 	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\x12-\n" +
@@ -1856,13 +1874,17 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\bconflict\x183 \x01(\bR\bconflict\x12\x18\n" +
 	"\adamaged\x184 \x01(\bR\adamaged\x12\x1d\n" +
 	"\n" +
-	"entry_term\x185 \x01(\x04R\tentryTerm\x12\x15\n" +
+	"entry_term\x185 \x01(\x04R\tentryTerm\x12 \n" +
+	"\fapply_lag_ms\x186 \x01(\x03R\n" +
+	"applyLagMs\x12\x15\n" +
 	"\x06now_ms\x18\x15 \x01(\x03R\x05nowMs\x12+\n" +
-	"\x0fdisk_free_bytes\x18\x16 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01\x12%\n" +
+	"\x0fdisk_free_bytes\x18\x16 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01\x126\n" +
+	"\x15state_disk_free_bytes\x187 \x01(\x04H\x01R\x12stateDiskFreeBytes\x88\x01\x01\x12%\n" +
 	"\x0esnapshot_error\x18\x1e \x01(\tR\rsnapshotError\x12'\n" +
 	"\x0fincoming_voters\x18\x1f \x03(\x04R\x0eincomingVoters\x12'\n" +
 	"\x0foutgoing_voters\x18  \x03(\x04R\x0eoutgoingVotersB\x12\n" +
-	"\x10_disk_free_bytes\"Q\n" +
+	"\x10_disk_free_bytesB\x18\n" +
+	"\x16_state_disk_free_bytes\"Q\n" +
 	"\x12TransferLeadership\x12\x1d\n" +
 	"\n" +
 	"to_replica\x18\x01 \x01(\x04R\ttoReplica\x12\x1c\n" +

@@ -720,6 +720,20 @@ func (m *Status) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.StateDiskFreeBytes != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.StateDiskFreeBytes))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xb8
+	}
+	if m.ApplyLagMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ApplyLagMs))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xb0
+	}
 	if m.EntryTerm != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EntryTerm))
 		i--
@@ -1826,6 +1840,12 @@ func (m *Status) SizeVT() (n int) {
 	}
 	if m.EntryTerm != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.EntryTerm))
+	}
+	if m.ApplyLagMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.ApplyLagMs))
+	}
+	if m.StateDiskFreeBytes != nil {
+		n += 2 + protohelpers.SizeOfVarint(uint64(*m.StateDiskFreeBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4287,6 +4307,45 @@ func (m *Status) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 54:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ApplyLagMs", wireType)
+			}
+			m.ApplyLagMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ApplyLagMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 55:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StateDiskFreeBytes", wireType)
+			}
+			var v uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.StateDiskFreeBytes = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -35,6 +35,15 @@ func (s *Store) SetReserve(bytes uint64) {
 	s.scratch.reserve = bytes
 }
 
+// Free returns the free bytes of the disk, and false if they are unknown. Temporary files count as free.
+func (s *Store) Free() (uint64, bool) {
+	c := &s.scratch
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	free, known := c.disk.Free()
+	return free + c.bytes, known
+}
+
 // Cramped reports whether the disk has too little room for states to grow. It must keep the reserve,
 // and room for a copy of the largest state, which both a smaller file and a snapshot need. Temporary
 // files are what that room is for, so they don't make the disk cramped.

@@ -1412,6 +1412,7 @@ components:
         snapshot_bytes: {type: integer}
         snapshot_age_ms: {type: integer, description: "-1 if it was taken before the node started."}
         write_ms: {type: integer, description: Age of the oldest write that is not durable yet.}
+        apply_lag_ms: {type: integer, description: An estimate of the time that the replica needs to apply the committed entries in its log.}
         halted: {type: string, description: Why the replica has stopped applying entries.}
         problems: {type: array, items: {type: string}, description: "Conditions that an operator should look at although the replica runs."}
         lag: {$ref: "#/components/schemas/RaftLag"}

@@ -112,7 +112,7 @@ func replicaOf(st *consensus.Status) client.RaftReplica {
 		Voter: slices.ContainsFunc(st.GetVoters(), func(p *consensus.Peer) bool { return p.GetReplica() == st.GetSelf().GetReplica() }),
 		Term:  st.GetTerm(), Commit: st.GetCommit(), Applied: st.GetApplied(), FirstIndex: st.GetFirstIndex(), LastIndex: st.GetLastIndex(),
 		LogBytes: st.GetLogBytes(), SnapshotIndex: st.GetSnapshotIndex(), SnapshotBytes: st.GetSnapshotBytes(), SnapshotAgeMs: st.GetSnapshotAgeMs(),
-		WriteMs: st.GetWriteMs(), Halted: st.GetHalted(), Problems: st.GetProblems(),
+		WriteMs: st.GetWriteMs(), ApplyLagMs: st.GetApplyLagMs(), Halted: st.GetHalted(), Problems: st.GetProblems(),
 	}
 }
 

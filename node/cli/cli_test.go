@@ -138,7 +138,7 @@ func newStandIn() *standIn {
 		FileBytes: 8 << 20, LiveBytes: 5000, Batches: 12, MedianMicro: 300, P99Micro: 1500, WorstMicro: 20_000,
 	}})
 	s.answer("GET /v1/raft/meta", 200, client.RaftGroup{Group: "meta", Leader: 2, Term: 7, Replicas: []client.RaftReplica{
-		{NodeID: 1, Replica: "11", Role: client.RoleFollower, Voter: true, Term: 7, Commit: 41, Applied: 41, FirstIndex: 2, LastIndex: 42, LogBytes: 900,
+		{NodeID: 1, Replica: "11", Role: client.RoleFollower, Voter: true, Term: 7, Commit: 41, Applied: 37, ApplyLagMs: 1500, FirstIndex: 2, LastIndex: 42, LogBytes: 900,
 			SnapshotIndex: 1, SnapshotAgeMs: -1, WriteMs: 250, Lag: &client.RaftLag{Match: 41, Entries: 1, Ms: 250, Active: true}},
 		{NodeID: 2, Replica: "22", Role: client.RoleLeader, Voter: true, Term: 7, Commit: 42, Applied: 42, FirstIndex: 2, LastIndex: 42, LogBytes: 900,
 			SnapshotIndex: 30, SnapshotBytes: 70, SnapshotAgeMs: 61_000},

@@ -53,6 +53,8 @@ type RaftReplica struct {
 	SnapshotAgeMs int64  `json:"snapshot_age_ms"` // -1: taken before the node started
 	WriteMs       int64  `json:"write_ms"`        // age of the oldest write that is not durable yet
 	Halted        string `json:"halted,omitempty"`
+	// ApplyLagMs estimates the time that the replica needs to apply the committed entries in its log.
+	ApplyLagMs int64 `json:"apply_lag_ms,omitempty"`
 	// Problems lists conditions that an operator should look at although the replica runs.
 	Problems []string `json:"problems,omitempty"`
 	// Lag is what the leader knows of a follower. It is nil for the leader, and if no leader answered.

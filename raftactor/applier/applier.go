@@ -3,6 +3,7 @@ package applier
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,11 +12,15 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/fetch"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
+
+// reportAfter is the time after which the results so far go to the group, which measures the progress.
+const reportAfter = 10 * time.Millisecond
 
 type applier struct {
 	group    string
@@ -35,13 +40,19 @@ type applier struct {
 	measured Usage // after the last batch
 
 	checkpoints checkpoints
+
+	// queue has the group's messages from the first one that waits for the disk, in order. Its batches
+	// lose their entries as these are applied. RawNode bounds the entries, and the group the rest.
+	queue  []any
+	ahead  ahead
+	peeked proto.Message // the command of the present entry, if ahead has decoded it
 }
 
 // Spawn starts the actor of a group's state machine as a child of the caller. files and log are the storage of this node, machine makes a new state
 // machine, and evicted counts client sessions that are forgotten before they expire.
 func Spawn(ctx actor.Context, group string, files snapshots.Reader, log logstore.Reader, machine func() consensus.Machine, evicted actors.Counter) *actor.PID {
 	props := actor.PropsFromProducer(func() actor.Actor {
-		return &applier{group: group, files: files, log: log, factory: machine, evicted: evicted}
+		return &applier{group: group, files: files, log: log, factory: machine, evicted: evicted, ahead: ahead{pool: fetch.Pool{Width: fetchWidth}}}
 	}, actors.Named(actors.RaftName(group)+"/apply"))
 	pid, err := ctx.SpawnNamed(props, "apply")
 	if err != nil {
@@ -52,6 +63,21 @@ func Spawn(ctx actor.Context, group string, files snapshots.Reader, log logstore
 
 func (a *applier) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
+	case *fetch.Done:
+		a.ahead.pool.Finish(ctx, m)
+	case *Begin, *Restore, *Batch, *AnswerQueries, *Capture, *Settle, *Verify:
+		a.queue = append(a.queue, m)
+	default:
+		return
+	}
+	for len(a.queue) > 0 && a.handle(ctx, a.queue[0]) {
+		a.queue[0], a.queue = nil, a.queue[1:]
+	}
+}
+
+// handle handles the first message in the queue. It returns false if that has to wait for the disk.
+func (a *applier) handle(ctx actor.Context, message any) bool {
+	switch m := message.(type) {
 	case *Begin:
 		a.instance, a.reason = m.Instance, ""
 		a.checkpoints = checkpoints{handle: m.Checkpoints}
@@ -61,7 +87,10 @@ func (a *applier) Receive(ctx actor.Context) {
 			ctx.Send(ctx.Parent(), &Restored{instance(a.instance), m.Ref, a.usage(), a.checkpoints.imported})
 		}
 	case *Batch:
-		if a.accepts(m.Instance) {
+		for a.accepts(m.Instance) && len(m.Entries) > 0 {
+			if a.lookAhead(ctx); a.ahead.waits() {
+				return false
+			}
 			a.batch(ctx, m)
 		}
 	case *AnswerQueries:
@@ -87,6 +116,7 @@ func (a *applier) Receive(ctx actor.Context) {
 	case *Verify:
 		ctx.Send(ctx.Parent(), &Verified{instance(m.Instance), m.Ref, a.verify(m.Ref)})
 	}
+	return true
 }
 
 func (a *applier) accepts(instance uint64) bool { return instance == a.instance && a.reason == "" }
@@ -95,6 +125,7 @@ func (a *applier) accepts(instance uint64) bool { return instance == a.instance 
 func (a *applier) stop(ctx actor.Context, format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	a.reason = err.Error()
+	a.ahead.forget()
 	ctx.Send(ctx.Parent(), &Stopped{instance(a.instance), a.reason, err})
 }
 
@@ -143,12 +174,24 @@ func (a *applier) verify(ref *logstore.SnapshotRef) error {
 	return in.Close()
 }
 
+// batch applies the next entries of a batch and removes them from it. It ends before an entry whose
+// records are being fetched or were not looked at yet, and after about reportAfter.
 func (a *applier) batch(ctx actor.Context, m *Batch) {
 	a.decoded = m.Decoded
-	defer func() { a.decoded = nil }()
-	out := newApplied(a.instance, len(m.Entries))
-	for i, e := range m.Entries {
+	defer func() { m.Decoded, a.decoded, a.peeked = a.decoded, nil, nil }()
+	entries, env := m.Entries, actors.Of(ctx).Env()
+	if seen := len(a.ahead.entries); seen > 0 {
+		entries = entries[:min(seen, len(entries))]
+	}
+	out, began := newApplied(a.instance, len(entries)), env.Boot()
+	for i, e := range entries {
+		// The clock is read at powers of two, because it costs as much as a small command.
+		if i > 0 && (a.ahead.waits() || i&(i-1) == 0 && env.Boot()-began >= reportAfter) {
+			out.Results = out.Results[:i]
+			break
+		}
 		r := &out.Results[i]
+		a.peeked = a.ahead.pop()
 		if err := a.apply(r, e); err != nil {
 			*r, out.Results = Result{}, out.Results[:i]
 			out.Usage = a.measured // the machine may be broken
@@ -161,7 +204,9 @@ func (a *applier) batch(ctx actor.Context, m *Batch) {
 		a.index, a.term = e.GetIndex(), e.GetTerm()
 		r.Digest = a.digest.add(e, r.Event.Err != nil, a.machine)
 	}
-	out.Responses = m.Responses
+	if m.Entries = m.Entries[len(out.Results):]; len(m.Entries) == 0 {
+		out.Responses = m.Responses
+	}
 	out.Usage = a.usage()
 	ctx.Send(ctx.Parent(), out)
 }
@@ -234,8 +279,11 @@ func (a *applier) command(r *Result, id *consensus.ProposalID, packed wire.Comma
 	return nil
 }
 
-// unpack decodes a command by its registered type, unless the group has done that.
+// unpack decodes a command by its registered type, unless that was done before.
 func (a *applier) unpack(r *Result, packed wire.Command) (proto.Message, error) {
+	if a.peeked != nil {
+		return a.peeked, nil
+	}
 	for r.Origin == a.instance && len(a.decoded) > 0 && a.decoded[0].Number <= r.Number {
 		d := a.decoded[0]
 		a.decoded = a.decoded[1:]
@@ -243,6 +291,10 @@ func (a *applier) unpack(r *Result, packed wire.Command) (proto.Message, error) 
 			return d.Command, nil
 		}
 	}
+	return a.decode(packed)
+}
+
+func (a *applier) decode(packed wire.Command) (proto.Message, error) {
 	if a.url != string(packed.URL) {
 		a.url = string(packed.URL)
 	}

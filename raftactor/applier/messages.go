@@ -23,12 +23,13 @@ type (
 		// Checkpoints is nil unless the state may be kept on disk.
 		Checkpoints *checkpoint.Handle
 	}
-	// Batch applies committed entries in order. The answer is Applied, followed by Stopped if an entry can't be applied.
+	// Batch applies committed entries in order. The answer is one or more Applied, followed by Stopped if an entry can't be applied.
+	// The applier changes the message, but not the entries.
 	Batch struct {
 		Instance  uint64
 		Entries   []*raftpb.Entry
 		Decoded   []Decoded         // the commands of some of these entries, in order
-		Responses []*raftpb.Message // returned with the results
+		Responses []*raftpb.Message // returned with the last results
 	}
 	// Decoded is the command of a proposal of this instance.
 	Decoded struct {
@@ -73,7 +74,7 @@ func (i instance) ToInstance() uint64 { return uint64(i) }
 
 // What the group gets.
 type (
-	// Applied has the results of a batch.
+	// Applied has the next results of a batch.
 	Applied struct {
 		instance
 		Results   []Result

@@ -66,8 +66,8 @@ func (h *host) balance(ctx actor.Context, r *replica, to *consensus.Peer) {
 	case now < r.leader.balanceAt:
 		r.due = min(now+h.pause(r), r.leader.balanceAt)
 	default:
-		h.probe(ctx, r, to, func(uint64) { // a quiesced group doesn't notice that a replica has stopped
-			if r.pid == nil || h.transfers >= transfersMax {
+		h.probe(ctx, r, to, func(answer *ReplicaProbed) { // a quiesced group doesn't notice that a replica has stopped
+			if r.pid == nil || h.transfers >= transfersMax || answer.GetApplyLagMs() > lagTolerated.Milliseconds() {
 				return // the next check is due in an interval
 			}
 			r.leader.preferred = 0

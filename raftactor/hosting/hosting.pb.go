@@ -81,7 +81,9 @@ type ReplicaProbed struct {
 	// The end of the replica's log.
 	LastIndex uint64 `protobuf:"varint,2,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	// Why the replica does not run.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// That of the replica's status.
+	ApplyLagMs    int64 `protobuf:"varint,4,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -137,6 +139,13 @@ func (x *ReplicaProbed) GetReason() string {
 	return ""
 }
 
+func (x *ReplicaProbed) GetApplyLagMs() int64 {
+	if x != nil {
+		return x.ApplyLagMs
+	}
+	return 0
+}
+
 var File_raftactor_hosting_hosting_proto protoreflect.FileDescriptor
 
 const file_raftactor_hosting_hosting_proto_rawDesc = "" +
@@ -144,12 +153,14 @@ const file_raftactor_hosting_hosting_proto_rawDesc = "" +
 	"\x1fraftactor/hosting/hosting.proto\x12\x11rivven.hosting.v1\">\n" +
 	"\fProbeReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
-	"\areplica\x18\x02 \x01(\x04R\areplica\"Z\n" +
+	"\areplica\x18\x02 \x01(\x04R\areplica\"|\n" +
 	"\rReplicaProbed\x12\x12\n" +
 	"\x04runs\x18\x01 \x01(\bR\x04runs\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x02 \x01(\x04R\tlastIndex\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reasonB6Z4github.com/hupe1980/rivven-cluster/raftactor/hostingb\x06proto3"
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12 \n" +
+	"\fapply_lag_ms\x18\x04 \x01(\x03R\n" +
+	"applyLagMsB6Z4github.com/hupe1980/rivven-cluster/raftactor/hostingb\x06proto3"
 
 var (
 	file_raftactor_hosting_hosting_proto_rawDescOnce sync.Once

@@ -60,7 +60,7 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 	case p.transfer != nil:
 		h.transfer(ctx, r, p)
 	case p.add != nil:
-		h.probe(ctx, r, p.add, func(uint64) {
+		h.probe(ctx, r, p.add, func(*ReplicaProbed) {
 			// The slot is taken only now, so that a node that doesn't answer holds none.
 			if !r.leader.copies && !h.hasCopySlot(r) {
 				r.due = h.env.Boot() + h.cfg.Interval/4
@@ -173,7 +173,7 @@ func (h *host) avoid(r *replica, p *consensus.Peer, d time.Duration) {
 }
 
 // probe asks the node of a replica whether it runs it, and then continues with the end of its log.
-func (h *host) probe(ctx actor.Context, r *replica, p *consensus.Peer, then func(last uint64)) {
+func (h *host) probe(ctx actor.Context, r *replica, p *consensus.Peer, then func(*ReplicaProbed)) {
 	r.busy = true
 	pid := actor.NewPID(p.GetAddress(), actors.NameGroups)
 	actors.AskClass(actors.Control, ctx, pid, &ProbeReplica{Group: r.group, Replica: p.GetReplica()}, statusTimeout, func(res any, err error) {
@@ -187,7 +187,7 @@ func (h *host) probe(ctx actor.Context, r *replica, p *consensus.Peer, then func
 			r.waits = fmt.Sprintf("node %d doesn't run its replica: %.200s", p.GetNodeId(), answer.GetReason())
 			h.avoid(r, p, h.cfg.Interval)
 		default:
-			then(answer.GetLastIndex())
+			then(answer)
 			return
 		}
 		r.due = h.env.Boot() + h.cfg.Interval/4
@@ -205,8 +205,8 @@ func (h *host) workNow(ctx actor.Context, r *replica) {
 func (h *host) confirm(ctx actor.Context, r *replica, st *consensus.Status, p *consensus.Peer, then func()) {
 	i := slices.IndexFunc(st.GetProgress(), func(m *consensus.Progress) bool { return m.GetPeer().GetReplica() == p.GetReplica() })
 	match := st.GetProgress()[i].GetMatch()
-	h.probe(ctx, r, p, func(last uint64) {
-		if last < match {
+	h.probe(ctx, r, p, func(answer *ReplicaProbed) {
+		if answer.GetLastIndex() < match {
 			h.change(ctx, r, "the replica has lost its log", []*consensus.Change{{Kind: consensus.ChangeRemove, Peer: p}})
 			return
 		}

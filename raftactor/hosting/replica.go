@@ -325,7 +325,7 @@ func (h *host) probed(ctx actor.Context, m *ProbeReplica, leader *actor.PID) {
 			answer(&ReplicaProbed{Reason: "the replica stops"})
 		default:
 			r.probes++
-			answer(&ReplicaProbed{Runs: true, LastIndex: st.GetLastIndex()})
+			answer(&ReplicaProbed{Runs: true, LastIndex: st.GetLastIndex(), ApplyLagMs: st.GetApplyLagMs()})
 		}
 	})
 }

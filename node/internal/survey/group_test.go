@@ -86,6 +86,7 @@ func TestJudgement(t *testing.T) {
 		"joint":               {func(f fixture) { f.r[0].Incoming, f.r[0].Outgoing = f.r[0].Voters, []uint64{10} }, moving, unsafe, "move", ""},
 		"change not durable":  {func(f fixture) { f.r[0].ChangePending = true }, moving, unsafe, "move", ""},
 		"lag":                 {func(f fixture) { f.r[0].Behind = []uint64{30} }, weak, unsafe, "node 3 catches up", reduced},
+		"backlog":             {func(f fixture) { f.r[2].ApplyLagMs = 5001 }, weak, unsafe, "node 3 catches up", reduced},
 		"short log":           {func(f fixture) { f.r[2].LastIndex = 8 }, weak, unsafe, "node 3 catches up", reduced},
 		"another node stops":  {func(f fixture) { f.node(3).stopping = true }, weak, unsafe, "about to stop", reduced},
 		"unregistered directory": {func(f fixture) {

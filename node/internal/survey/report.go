@@ -24,6 +24,7 @@ const (
 	// A member has caught up within these limits. Under load it is always a little behind.
 	maxLag        = time.Second
 	maxLagEntries = 16_384
+	maxApplyLag   = 5 * time.Second // a checkpoint may make entries wait for a few seconds
 	maxSilence    = 5 * time.Second
 )
 
@@ -156,6 +157,7 @@ func replicaOf(group string, st *consensus.Status) *Replica {
 		Leader:        st.GetLeader().GetReplica(),
 		Commit:        st.GetCommit(),
 		Applied:       st.GetApplied(),
+		ApplyLagMs:    st.GetApplyLagMs(),
 		LastIndex:     st.GetLastIndex(),
 		Quiesced:      st.GetQuiesced(),
 		ChangePending: st.GetMembershipPending(),

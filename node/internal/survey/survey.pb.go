@@ -181,6 +181,7 @@ type Replica struct {
 	ChangePending bool `protobuf:"varint,20,opt,name=change_pending,json=changePending,proto3" json:"change_pending,omitempty"`
 	// Set by a leader of a kind's partition: why its node handles no requests for the partition.
 	Obstacle      string `protobuf:"bytes,21,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	ApplyLagMs    int64  `protobuf:"varint,22,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -362,6 +363,13 @@ func (x *Replica) GetObstacle() string {
 	return ""
 }
 
+func (x *Replica) GetApplyLagMs() int64 {
+	if x != nil {
+		return x.ApplyLagMs
+	}
+	return 0
+}
+
 // Problem is an actors.Problem.
 type Problem struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -452,7 +460,7 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
 	"\bstopping\x18\x03 \x01(\bR\bstopping\x125\n" +
 	"\bproblems\x18\x04 \x03(\v2\x19.rivven.survey.v1.ProblemR\bproblems\x12\x16\n" +
-	"\x06failed\x18\x05 \x01(\bR\x06failed\"\xba\x04\n" +
+	"\x06failed\x18\x05 \x01(\bR\x06failed\"\xdc\x04\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x12\n" +
@@ -477,7 +485,9 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x05waits\x18\x12 \x01(\tR\x05waits\x12\x1b\n" +
 	"\twaited_ms\x18\x13 \x01(\x03R\bwaitedMs\x12%\n" +
 	"\x0echange_pending\x18\x14 \x01(\bR\rchangePending\x12\x1a\n" +
-	"\bobstacle\x18\x15 \x01(\tR\bobstacle\"\x86\x01\n" +
+	"\bobstacle\x18\x15 \x01(\tR\bobstacle\x12 \n" +
+	"\fapply_lag_ms\x18\x16 \x01(\x03R\n" +
+	"applyLagMs\"\x86\x01\n" +
 	"\aProblem\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +

@@ -176,6 +176,13 @@ func (m *Replica) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ApplyLagMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ApplyLagMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb0
+	}
 	if len(m.Obstacle) > 0 {
 		i -= len(m.Obstacle)
 		copy(dAtA[i:], m.Obstacle)
@@ -547,6 +554,9 @@ func (m *Replica) SizeVT() (n int) {
 	l = len(m.Obstacle)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ApplyLagMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.ApplyLagMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1524,6 +1534,25 @@ func (m *Replica) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Obstacle = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 22:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ApplyLagMs", wireType)
+			}
+			m.ApplyLagMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ApplyLagMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

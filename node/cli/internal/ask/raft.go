@@ -70,7 +70,7 @@ func (a raftCommands) tables(b *bytes.Buffer, n *client.RaftNode, g *client.Raft
 				lag += fmt.Sprintf(" (snapshot, %d %%)", r.Lag.SnapshotPercent)
 			}
 		}
-		t.Row(r.NodeID, command.RoleCell(r.Role), r.Commit, r.Applied, fmt.Sprintf("%d-%d", r.FirstIndex, r.LastIndex),
+		t.Row(r.NodeID, command.RoleCell(r.Role), r.Commit, appliedCell(r), fmt.Sprintf("%d-%d", r.FirstIndex, r.LastIndex),
 			lag, behind, r.SnapshotIndex, age(r.SnapshotAgeMs), diskCell(r))
 	}
 	t.Write(b, a.Color)
@@ -99,6 +99,14 @@ func age(ms int64) string {
 		return "-"
 	}
 	return millis(ms)
+}
+
+// appliedCell shows a backlog of committed entries by the time that it takes.
+func appliedCell(r client.RaftReplica) command.Cell {
+	if r.ApplyLagMs == 0 {
+		return command.Cell{Text: fmt.Sprint(r.Applied)}
+	}
+	return command.Cell{Text: fmt.Sprintf("%d (%s behind)", r.Applied, millis(r.ApplyLagMs))}
 }
 
 // diskCell shows a write that hangs.
