@@ -692,7 +692,12 @@ type ReportLoad struct {
 	// How many handlers the node can run at the same time.
 	Processors uint32 `protobuf:"varint,1,opt,name=processors,proto3" json:"processors,omitempty"`
 	// Up to 1,000. Those that are small and idle are left out.
-	Groups        []*GroupLoad `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	Groups []*GroupLoad `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	// The thousandths of a processor that the whole process has used since its last report, 0 if that is
+	// unknown. This field and the next need feature level 4.
+	ProcessorUse uint32 `protobuf:"varint,3,opt,name=processor_use,json=processorUse,proto3" json:"processor_use,omitempty"`
+	// Free bytes on the disk of the node's state files. Not set if they are unknown, or plenty.
+	DiskFreeBytes *uint64 `protobuf:"varint,4,opt,name=disk_free_bytes,json=diskFreeBytes,proto3,oneof" json:"disk_free_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -739,6 +744,20 @@ func (x *ReportLoad) GetGroups() []*GroupLoad {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *ReportLoad) GetProcessorUse() uint32 {
+	if x != nil {
+		return x.ProcessorUse
+	}
+	return 0
+}
+
+func (x *ReportLoad) GetDiskFreeBytes() uint64 {
+	if x != nil && x.DiskFreeBytes != nil {
+		return *x.DiskFreeBytes
+	}
+	return 0
 }
 
 type GroupLoad struct {
@@ -1354,13 +1373,16 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x8d\x01\n" +
 	"\rReportSettled\x129\n" +
 	"\x06groups\x18\x01 \x03(\v2!.rivven.partition.v1.SettledGroupR\x06groups\x12A\n" +
-	"\tunsettled\x18\x02 \x03(\v2#.rivven.partition.v1.UnsettledGroupR\tunsettled\"d\n" +
+	"\tunsettled\x18\x02 \x03(\v2#.rivven.partition.v1.UnsettledGroupR\tunsettled\"\xca\x01\n" +
 	"\n" +
 	"ReportLoad\x12\x1e\n" +
 	"\n" +
 	"processors\x18\x01 \x01(\rR\n" +
 	"processors\x126\n" +
-	"\x06groups\x18\x02 \x03(\v2\x1e.rivven.partition.v1.GroupLoadR\x06groups\"\xba\x01\n" +
+	"\x06groups\x18\x02 \x03(\v2\x1e.rivven.partition.v1.GroupLoadR\x06groups\x12#\n" +
+	"\rprocessor_use\x18\x03 \x01(\rR\fprocessorUse\x12+\n" +
+	"\x0fdisk_free_bytes\x18\x04 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01B\x12\n" +
+	"\x10_disk_free_bytes\"\xba\x01\n" +
 	"\tGroupLoad\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x12\n" +
@@ -1475,6 +1497,7 @@ func file_actors_partition_partition_proto_init() {
 		return
 	}
 	file_actors_partition_partition_proto_msgTypes[2].OneofWrappers = []any{}
+	file_actors_partition_partition_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

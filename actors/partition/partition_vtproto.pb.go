@@ -597,6 +597,16 @@ func (m *ReportLoad) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DiskFreeBytes != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.DiskFreeBytes))
+		i--
+		dAtA[i] = 0x20
+	}
+	if m.ProcessorUse != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ProcessorUse))
+		i--
+		dAtA[i] = 0x18
+	}
 	if len(m.Groups) > 0 {
 		for iNdEx := len(m.Groups) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Groups[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1379,6 +1389,12 @@ func (m *ReportLoad) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.ProcessorUse != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ProcessorUse))
+	}
+	if m.DiskFreeBytes != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.DiskFreeBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2981,6 +2997,45 @@ func (m *ReportLoad) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ProcessorUse", wireType)
+			}
+			m.ProcessorUse = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ProcessorUse |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DiskFreeBytes", wireType)
+			}
+			var v uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.DiskFreeBytes = &v
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

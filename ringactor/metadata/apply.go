@@ -23,6 +23,9 @@ const LevelCoordination = 3
 // LevelSplits is the feature level at which partitions split, and are placed by their load.
 const LevelSplits = 3
 
+// LevelUsage is the feature level at which nodes report their processor time and their disk space.
+const LevelUsage = 4
+
 // LevelRelay is the feature level at which nodes pass messages on to the leader of the metadata.
 const LevelRelay = 4
 

@@ -8,7 +8,7 @@ import (
 
 func nodes(count int, processors uint32) (all []Node) {
 	for id := range uint64(count) {
-		all = append(all, Node{ID: id + 1, Weight: 1, Processors: processors, Kinds: []string{"k"}})
+		all = append(all, Node{ID: id + 1, Weight: 1, Processors: processors, Kinds: []string{"k"}, FreeBytes: 1 << 40})
 	}
 	return all
 }
@@ -28,6 +28,24 @@ func changed(p Partition, change func(*Partition)) Partition {
 // crowded has a busy node 1, whose followers are busy too, and an idle node 4.
 func crowded() []Partition {
 	return []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 650), changed(led(3, 3, 650), func(p *Partition) { p.Replicas[0] = 4 })}
+}
+
+func using(all []Node, use uint32) []Node {
+	all[0].ProcessorUse = use
+	return all
+}
+
+func withRoom(all []Node, bytes uint64) []Node {
+	all[len(all)-1].FreeBytes = bytes
+	return all
+}
+
+// sized returns idle partitions of one size.
+func sized(count uint32, bytes uint64) (all []Partition) {
+	for i := range count {
+		all = append(all, changed(led(i, 1, 0), func(p *Partition) { p.Bytes = bytes }))
+	}
+	return all
 }
 
 func TestSplitsNeedAGain(t *testing.T) {
@@ -51,9 +69,23 @@ func TestSplitsNeedAGain(t *testing.T) {
 		{"not while a replica is down", slices.Delete(nodes(4, 1), 1, 2), crowded(), 0, 1},
 		{"not from a node that has lost it", nodes(4, 1), append(crowded()[2:], changed(led(0, 1, 480), moved), changed(led(1, 1, 480), moved)), 0, 1},
 		{"no move helps", nodes(3, 1), []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 480), led(3, 3, 480)}, 0, 1},
-		{"large and idle", nodes(3, 1), []Partition{changed(led(0, 1, 0), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},
-		{"large and busy", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Bytes = SplitBytes })}, 0, 1},
-		{"almost large", nodes(3, 1), []Partition{changed(led(0, 1, 0), func(p *Partition) { p.Bytes = SplitBytes - 1 })}, 0, 0},
+		{"starved", using(nodes(3, 1), 100), []Partition{led(0, 1, 820)}, 0, 0},
+		{"starved with many", using(nodes(3, 1), 300), []Partition{led(0, 1, 480), led(1, 1, 480), led(2, 2, 480), led(3, 3, 480)}, 0, 0},
+		{"a starved node gives up a leadership", using(nodes(3, 1), 100), []Partition{led(0, 1, 480), led(1, 1, 480)}, 1, 0},
+		{"really busy", using(nodes(3, 1), 780), []Partition{led(0, 1, 820)}, 0, 1},
+		{"large on all nodes", nodes(3, 1), sized(1, MostBytes-1), 0, 0},
+		{"large on all nodes, and busy", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Bytes = LeastSplitBytes })}, 0, 1},
+		{"too large to copy", nodes(3, 1), sized(1, MostBytes), 0, 1},
+		{"too large, and busy", nodes(3, 1), []Partition{changed(led(0, 1, 950), func(p *Partition) { p.Bytes = MostBytes })}, 0, 1},
+		{"a node to spread over", nodes(4, 1), sized(1, LeastSplitBytes), 0, 1},
+		{"too small to spread", nodes(4, 1), sized(1, LeastSplitBytes-1), 0, 0},
+		{"a node without the kind", append(nodes(3, 1), Node{ID: 4, Weight: 1, Processors: 1}), sized(1, LeastSplitBytes), 0, 0},
+		{"spread enough", nodes(4, 1), sized(4, MostBytes-1), 0, 0},
+		{"more nodes to spread over", nodes(12, 1), sized(4, LeastSplitBytes), 0, 4},
+		{"just enough room", withRoom(nodes(3, 1), RoomFactor<<30), sized(1, 1<<30), 0, 0},
+		{"a disk fills up", withRoom(nodes(3, 1), RoomFactor<<30-1), sized(1, 1<<30), 0, 1},
+		{"small on a full disk", withRoom(nodes(3, 1), 0), sized(1, LeastSplitBytes-1), 0, 0},
+		{"the full disk has no replica", withRoom(nodes(4, 1), 0), sized(4, 1<<30), 0, 0},
 	} {
 		if moves, splits := PlanLoad(c.nodes, c.partitions); len(moves) != c.moves || len(splits) != c.splits {
 			t.Errorf("%s: %v and %v, want %d moves and %d splits", c.name, moves, splits, c.moves, c.splits)

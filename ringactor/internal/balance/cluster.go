@@ -9,6 +9,11 @@ type Node struct {
 	Weight     uint32 // above 0
 	Processors uint32 // above 0
 	Kinds      []string
+
+	// ProcessorUse is the thousandths of a processor that its process has really had, 0 if unknown.
+	ProcessorUse uint32
+	// FreeBytes is the room on its disk.
+	FreeBytes uint64
 }
 
 // Partition is a partition of a durable kind.

@@ -6,9 +6,6 @@ import (
 	"slices"
 )
 
-// SplitBytes is the size from which a partition splits.
-const SplitBytes = 512 << 20
-
 // Loads in thousandths: of all processors of a node, or for a partition of one processor.
 const (
 	// A node above busyLoad gives leaderships to those below idleLoad. Loads between the two stay.
@@ -39,6 +36,7 @@ type LeaderMove struct {
 type Split struct {
 	Partition *Partition
 	Reason    string
+	ForLoad   bool // and not for its size
 }
 
 // host is a node with the partitions that it leads, or is about to.
@@ -73,9 +71,6 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 				h.follows = append(h.follows, p)
 			}
 		}
-		if p.MaySplit && p.Bytes >= SplitBytes {
-			splits = append(splits, Split{p, fmt.Sprintf("it has %d MiB", p.Bytes>>20)})
-		}
 	}
 	slices.SortStableFunc(hosts, func(a, b *host) int { return cmp.Compare(b.load(0), a.load(0)) })
 	for _, from := range hosts {
@@ -97,8 +92,10 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 			moves = append(moves, move)
 		}
 	}
+	forSize := splitsForSize(nodes, partitions)
+	splits = slices.Clip(forSize)
 	for _, h := range hosts {
-		splits = append(splits, h.splits(hosts)...)
+		splits = append(splits, h.splits(hosts, forSize)...)
 	}
 	return moves, splits
 }
@@ -143,8 +140,18 @@ func (h *host) exchange(p *Partition, to *host, up map[uint64]*host) (best *Part
 	return best, best != nil
 }
 
+// used returns how much of a load is processor time. Loads are measured on the clock, so they include
+// the time in which the process waits for a processor or for the disk. Another leader may cure that,
+// but a split only adds work. All turns together can't have had more time than the process.
+func (h *host) used(load int) int {
+	if use := int(h.ProcessorUse); use > 0 && use < h.busy {
+		return load * use / h.busy
+	}
+	return load
+}
+
 // splits returns the partitions that fill a processor, or else the busiest one of a busy node.
-func (h *host) splits(hosts []*host) (splits []Split) {
+func (h *host) splits(hosts []*host, forSize []Split) (splits []Split) {
 	if h.changes {
 		return nil
 	}
@@ -153,15 +160,15 @@ func (h *host) splits(hosts []*host) (splits []Split) {
 	for _, p := range h.led {
 		sustained += int(p.Sustained)
 	}
-	isBusy := h.load(0) >= busyLoad && sustained/int(h.Processors) >= idleLoad
+	isBusy := h.used(h.load(0)) >= busyLoad && h.used(sustained)/int(h.Processors) >= idleLoad
 	for _, p := range h.led {
 		switch {
-		case !p.MaySplit || !p.Quiet || p.HotKey || p.Bytes >= SplitBytes:
+		case !p.MaySplit || !p.Quiet || p.HotKey || slices.ContainsFunc(forSize, func(s Split) bool { return s.Partition == p }):
 		case !slices.ContainsFunc(hosts, func(other *host) bool { return other.runs(p) && other.load(0) < idleLoad }):
-		case p.Sustained >= busyPartition:
-			splits = append(splits, Split{p, fmt.Sprintf("it takes %d%% of a processor, and others are idle", p.Busy/10)})
-		case isBusy && p.Sustained >= leastSplit && len(splits) == 0:
-			splits = append(splits, Split{p, fmt.Sprintf("its leader, node %d, is %d%% busy, and others are idle", h.ID, h.load(0)/10)})
+		case h.used(int(p.Sustained)) >= busyPartition:
+			splits = append(splits, Split{p, fmt.Sprintf("it takes %d%% of a processor, and others are idle", p.Busy/10), true})
+		case isBusy && h.used(int(p.Sustained)) >= leastSplit && len(splits) == 0:
+			splits = append(splits, Split{p, fmt.Sprintf("its leader, node %d, is %d%% busy, and others are idle", h.ID, h.load(0)/10), true})
 		}
 	}
 	return splits

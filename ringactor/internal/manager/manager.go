@@ -42,8 +42,9 @@ type manager struct {
 	subscribed bool
 	// handingOver is true while the leadership of the metadata group is being transferred.
 	handingOver bool
-	// hasReportedLoad is true if the last report of this node's load had any partition.
+	// hasReportedLoad is true if the last report of this node's load had any partition, or a lack of room.
 	hasReportedLoad bool
+	usage           usage
 
 	cache      metadataCache
 	freshness  freshness

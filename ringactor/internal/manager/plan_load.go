@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -31,9 +32,6 @@ const (
 	reasonLoad = "balance of loads"
 )
 
-// processorCounter is an actors.Env that knows how many handlers can run at the same time.
-type processorCounter interface{ Processors() int }
-
 // reportLoad tells the controller what the partitions cost that this node leads.
 func (m *manager) reportLoad(ctx actor.Context) {
 	report := &partition.ReportLoad{Processors: 1}
@@ -51,8 +49,11 @@ func (m *manager) reportLoad(ctx actor.Context) {
 		return cmp.Or(cmp.Compare(b.Busy/reportedBusy, a.Busy/reportedBusy), cmp.Compare(b.Bytes, a.Bytes))
 	})
 	report.Groups = report.Groups[:min(len(report.Groups), maxReported)]
+	if m.cache.state.MinFeatureLevel() >= metadata.LevelUsage {
+		m.addUsage(ctx, report)
+	}
 	reported := m.hasReportedLoad
-	switch m.hasReportedLoad = len(report.Groups) > 0; {
+	switch m.hasReportedLoad = len(report.Groups) > 0 || report.DiskFreeBytes != nil; {
 	case !reported && !m.hasReportedLoad, m.cache.state.MinFeatureLevel() < metadata.LevelSplits:
 	case m.isController():
 		m.controller.kinds.onLoad(m.cfg.NodeID, report)
@@ -102,7 +103,7 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 		return
 	}
 	k.loads.due = false
-	nodes, partitions := k.balanceNodes(all), k.balancePartitions(t.state)
+	nodes, partitions := k.balanceNodes(t.state, all), k.balancePartitions(t.state)
 	moves, splits := balance.PlanLoad(nodes, partitions)
 	k.keepLeaders(t, partitions, moves, splits)
 	for _, move := range moves {
@@ -130,7 +131,7 @@ func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partitio
 		changes[move.Partition.Kind] = true
 	}
 	for _, split := range splits {
-		changes[split.Partition.Kind] = changes[split.Partition.Kind] || split.Partition.Bytes < balance.SplitBytes
+		changes[split.Partition.Kind] = changes[split.Partition.Kind] || split.ForLoad
 	}
 	for i := range partitions {
 		p := &partitions[i]
@@ -178,7 +179,7 @@ func (k *kindPlanner) moveReplica(t *commandBatch, id balance.PartitionID, from,
 
 // balanceNodes returns the nodes that may get replicas. One that has reported nothing is taken to be
 // like the smallest that has.
-func (k *kindPlanner) balanceNodes(all []placement.Node) (nodes []balance.Node) {
+func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (nodes []balance.Node) {
 	fewest := uint32(0)
 	for _, n := range all {
 		if processors := k.loads.reports[n.ID].GetProcessors(); processors > 0 {
@@ -187,11 +188,23 @@ func (k *kindPlanner) balanceNodes(all []placement.Node) (nodes []balance.Node) 
 	}
 	for _, n := range all {
 		if n.Status == placement.Alive && !n.Drain && n.Weight > 0 {
-			processors := cmp.Or(k.loads.reports[n.ID].GetProcessors(), fewest, 1)
-			nodes = append(nodes, balance.Node{ID: n.ID, Zone: n.Zone, Weight: n.Weight, Processors: processors, Kinds: n.Kinds})
+			report := k.loads.reports[n.ID].ReportLoad
+			nodes = append(nodes, balance.Node{
+				ID: n.ID, Zone: n.Zone, Weight: n.Weight, Processors: cmp.Or(report.GetProcessors(), fewest, 1), Kinds: n.Kinds,
+				ProcessorUse: report.GetProcessorUse(), FreeBytes: freeBytesIn(report, state),
+			})
 		}
 	}
 	return nodes
+}
+
+// freeBytesIn returns the room on a node's disk by its report, which may be nil. While nodes can't say
+// that they are short of room, they are all taken to be.
+func freeBytesIn(report *partition.ReportLoad, state metadata.State) uint64 {
+	if state.MinFeatureLevel() >= metadata.LevelUsage && (report == nil || report.DiskFreeBytes == nil) {
+		return math.MaxUint64
+	}
+	return report.GetDiskFreeBytes()
 }
 
 // balancePartitions returns the durable partitions with their newest reports.

@@ -57,6 +57,7 @@ type node struct {
 	seen        membership.View
 	kinds       []Kind
 	running     map[string]bool // servers, by the name of the group
+	diskFree    *uint64
 	directories int             // earlier data directories
 	routes      router.Metadata // the last state that the router received
 }
@@ -229,6 +230,8 @@ func (n *node) group(c actor.Context) {
 		c.Respond(&consensus.Answer{Index: uint64(n.applied), Result: consensus.Pack(result)})
 	case *consensus.Propose:
 		n.propose(c, msg)
+	case *consensus.GetStatus:
+		c.Respond(&consensus.Status{StateDiskFreeBytes: n.diskFree})
 	}
 }
 
