@@ -31,7 +31,8 @@ func openPostgres(ctx context.Context, j job) (store, error) {
 // encode writes the binary format of COPY, which is the fastest.
 func (postgresStore) encode(m *model) []byte {
 	const signature, flagsAndExtension, columns, end = "PGCOPY\n\xff\r\n\x00", 8, 3, 0xffff
-	file := append([]byte(signature), make([]byte, flagsAndExtension)...)
+	file := make([]byte, 0, len(m.keys)*dataBytes*9/8)
+	file = append(append(file, signature...), make([]byte, flagsAndExtension)...)
 	for i := range m.keys {
 		file = binary.BigEndian.AppendUint16(file, columns)
 		for _, column := range [columns][]byte{[]byte(m.keys[i].name()), make([]byte, counterBytes), m.initial(i)} {

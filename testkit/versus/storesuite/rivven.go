@@ -127,7 +127,8 @@ func openRivven(ctx context.Context, j job) (store, error) {
 }
 
 // encode writes the lines that an export of the keys would have.
-func (rivvenStore) encode(m *model) (file []byte) {
+func (rivvenStore) encode(m *model) []byte {
+	file := make([]byte, 0, len(m.keys)*dataBytes*3/2)
 	for i := range m.keys {
 		file = fmt.Appendf(file, `{"key":%q,"state":{"type":"google.protobuf.BytesValue","value":"`, m.keys[i].name())
 		file = base64.StdEncoding.AppendEncode(file, append(make([]byte, counterBytes), m.initial(i)...))

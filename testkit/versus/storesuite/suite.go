@@ -51,7 +51,7 @@ func suiteOf(keys int) runner.Suite {
 		return runner.Case{Name: name, Unit: "per second", Measure: measures, MemoryMB: memoryMB, Limits: []runner.Limit{{Against: postgres, AtLeast: atLeast}}}
 	}
 	return runner.Suite{
-		Name: "store", Process: process, Close: b.close, For: 5 * time.Second, QuickFor: 2 * time.Second,
+		Name: "store", Process: process, Close: b.close, For: 5 * time.Second, QuickFor: 1500 * time.Millisecond,
 		Systems: []runner.System{{
 			Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
 			Settings: "defaults: ringactor.Durable with 3 replicas and a cache of 64 MiB, mutual TLS 1.3 between nodes; " +
