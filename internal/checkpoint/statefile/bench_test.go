@@ -74,6 +74,19 @@ func BenchmarkFilled(b *testing.B) {
 			check(b, err)
 		}
 	})
+	b.Run("ascending", func(b *testing.B) { // as an import, an export and a sweep do
+		keys := make([]string, benchRecords)
+		for i := range keys {
+			keys[i] = benchKey(benchRecords/2 + i)
+		}
+		for b.Loop() {
+			for _, key := range keys {
+				_, _, err := f.Tree().From(key)
+				check(b, err)
+			}
+		}
+		perRecord(b, benchRecords)
+	})
 	b.Run("scan", func(b *testing.B) {
 		for b.Loop() {
 			check(b, f.Tree().Scan("", func(_, _ []byte) bool { return true }))

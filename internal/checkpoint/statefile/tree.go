@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync/atomic"
 
 	"github.com/hupe1980/rivven-cluster/internal/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/filesystem"
@@ -31,6 +32,10 @@ type tree struct {
 	root   boltfile.Page // nil if it is large, and left to the cache
 	height int           // 0 if the root is a leaf
 	pin    *pin          // if it isn't nil, all pages are read through it
+
+	// recent is the leaf of the last search through the cache. Keys that are read in their order mostly
+	// lie in it, and then need neither the branches nor the cache's mutex.
+	recent *atomic.Pointer[boltfile.Page]
 }
 
 // access says how pages are read that the cache doesn't have.
@@ -60,7 +65,7 @@ func newTree(f *file, commit *boltfile.Commit) (*tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &tree{file: f, commit: commit, rootID: id, root: root}
+	t := &tree{file: f, commit: commit, rootID: id, root: root, recent: new(atomic.Pointer[boltfile.Page])}
 	for page := root; !page.Leaf(); t.height++ {
 		if t.height == maxHeight {
 			return nil, errors.New("the branches form a cycle")
@@ -130,6 +135,9 @@ func (t *tree) child(branch boltfile.Page, i, height int, how access) (boltfile.
 func (t *tree) walk(page boltfile.Page, height int, from string, how access, visit func(k, v []byte) bool) (bool, error) {
 	first := page.Search(from)
 	if height == 0 {
+		if how.keep && len(page) == boltfile.PageSize {
+			t.recent.Store(new(page))
+		}
 		for i := first; i < page.Len(); i++ {
 			if !visit(page.Key(i), page.Value(i)) {
 				return false, nil
@@ -202,6 +210,11 @@ func (t *tree) walkAll(from string, how access, visit func(k, v []byte) bool) er
 
 // seek returns the first key that is not below key, and its stored value.
 func (t *tree) seek(key string, how access) (k, v []byte, err error) {
+	if leaf := t.recent.Load(); leaf != nil && how.keep && string(leaf.Key(0)) <= key {
+		if i := leaf.Search(key); i < leaf.Len() {
+			return leaf.Key(i), leaf.Value(i), nil
+		}
+	}
 	err = t.walkAll(key, how, func(key, value []byte) bool {
 		k, v = key, value
 		return false

@@ -3,7 +3,9 @@ package statefile
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
+	"strconv"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -20,6 +22,8 @@ const (
 	fill = 0.8
 	// unsyncedBytes is by how much an unpublished file grows between two syncs.
 	unsyncedBytes = 16 << 20
+	// mappedAhead is more than most checkpoints add to a file.
+	mappedAhead = 64 << 20
 )
 
 // guarded runs bbolt. It panics or faults on a page that is damaged after it was verified.
@@ -47,13 +51,23 @@ func (f *file) openDB() error {
 	return guarded(func() (err error) {
 		f.db, err = bbolt.Open(f.path, 0o600, &bbolt.Options{
 			PageSize: boltfile.PageSize, FreelistType: bbolt.FreelistMapType,
-			NoSync: !f.mustSync(), NoGrowSync: true, NoStatistics: true, Timeout: time.Minute,
+			NoSync: !f.mustSync(), NoGrowSync: true, NoStatistics: true, Timeout: time.Minute, InitialMmapSize: f.mapSize(),
 		})
 		if err == nil {
 			f.db.AllocSize = 0
 		}
 		return err
 	})
+}
+
+// mapSize returns how much of the file to map, or 0 for as much as it has. When a transaction
+// outgrows the map, bbolt copies all that it has changed so far. Windows would make the file as large
+// as the map, and 32-bit systems have no addresses to spare.
+func (f *file) mapSize() int {
+	if f.tree == nil || runtime.GOOS == "windows" || strconv.IntSize < 64 {
+		return 0
+	}
+	return int(f.tree.commit.Bytes() + mappedAhead)
 }
 
 // mustSync reports whether the next commit is synced. A large file is synced in parts before it is
