@@ -340,7 +340,9 @@ linters:
             - github.com/hupe1980/rivven-cluster/actors/partition$
             - github.com/hupe1980/rivven-cluster/actors/live$
             - github.com/hupe1980/rivven-cluster/ringactor/durable$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/effects$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/keymap$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/messages$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/protocol$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/watch$

@@ -31,7 +31,21 @@ var (
 	quic       = []string{"github.com/quic-go/quic-go/..."}
 	xsys       = []string{"golang.org/x/sys/..."}
 	anything   = []string{"..."}
+
+	// The sorts of records in a durable partition, and what they are built on.
+	sorts      = ring("epochs", "events", "holds", "items", "keystates", "messages", "reminders", "requestids", "sessions")
+	belowSorts = ring("keymap", "records", "store", "table")
 )
+
+const aSort = "a sort has its records and their rules, and knows no entry and no leader"
+
+// ring returns the paths of packages in ringactor/internal.
+func ring(names ...string) (paths []string) {
+	for _, name := range names {
+		paths = append(paths, "ringactor/internal/"+name)
+	}
+	return paths
+}
 
 // everywhere is what any package may import, like the standard library.
 var everywhere = []string{"internal/backoff", "internal/priority"}
@@ -93,23 +107,40 @@ var laws = []law{
 	{"swimactor", allow(actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"swimactor/swim", nil, nil, "the protocol is a pure state machine"},
 	{"ringactor", allow(actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
-	{"ringactor/internal/manager", allow(actors, []string{"ringactor/durable", "ringactor/internal/balance", "ringactor/internal/effects", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
+	{"ringactor/internal/manager", allow(actors, []string{"ringactor/durable", "ringactor/internal/balance", "ringactor/internal/keymap", "ringactor/internal/leader", "ringactor/internal/settings", "ringactor/internal/split", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
 	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition", "internal/origin", "internal/sse", "ringactor/internal/footprint"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
 	{"ringactor/internal/footprint", protobuf, nil, "an estimate knows types and bytes, and no requests"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
 	{"ringactor/internal/balance", nil, nil, "it is pure integer arithmetic"},
 	{"ringactor/placement", xxhash, nil, "the solver is pure integer arithmetic"},
-	{"ringactor/durable", allow([]string{"ringactor/internal/footprint", "internal/lowered", "internal/stored", "ringactor/internal/collections", "ringactor/internal/table", "actors", "actors/consensus", "actors/partition", "ringactor/internal/effects", "ringactor/internal/records", "ringactor/internal/tree", "github.com/robfig/cron/v3"}, protoactor, protobuf, zap, xxhash), nil, "the state of a partition knows neither routers nor placement"},
+	{"ringactor/durable", allow([]string{"actors", "actors/consensus", "actors/partition"}, sorts, ring("entry", "keymap", "leader", "protocol", "replica", "settings", "turn"), protoactor, protobuf), nil, "it has the released names of a partition, and no logic"},
+	{"ringactor/internal/store", allow([]string{"internal/stored"}, ring("keymap", "records", "table", "tree"), protobuf), nil, "the store knows no sort of record"},
+	{"ringactor/internal/keymap", allow(protobuf, xxhash), nil, "the mapping from keys to partitions is pure"},
+	{"ringactor/internal/protocol", allow([]string{"actors/consensus", "actors/partition"}, ring("keymap"), protobuf), nil, "routers and servers share these messages, and no state"},
+	{"ringactor/internal/settings", allow(ring("events"), protobuf), nil, "settings are plain data"},
+	{"ringactor/internal/keystates", allow(belowSorts, protobuf), nil, aSort},
+	{"ringactor/internal/sessions", allow(belowSorts, ring("protocol"), protobuf), nil, aSort},
+	{"ringactor/internal/requestids", allow(belowSorts, ring("protocol", "sessions"), protobuf, xxhash), nil, aSort},
+	{"ringactor/internal/reminders", allow([]string{"github.com/robfig/cron/v3"}, belowSorts, protobuf), nil, aSort},
+	{"ringactor/internal/epochs", allow(belowSorts, protobuf, xxhash), nil, aSort},
+	{"ringactor/internal/holds", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
+	{"ringactor/internal/events", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
+	{"ringactor/internal/messages", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
+	{"ringactor/internal/items", allow([]string{"actors/partition", "internal/stored"}, belowSorts, protobuf), nil, aSort},
+	{"ringactor/internal/entry", allow([]string{"actors/consensus"}, sorts, belowSorts, ring("protocol"), protobuf), nil, "an entry knows records, and no state"},
+	{"ringactor/internal/replica", allow([]string{"actors", "actors/consensus", "internal/stored"}, sorts, belowSorts, ring("entry"), protobuf, xxhash), nil, "a replica applies results, and knows neither turns nor an app's types"},
+	{"ringactor/internal/split", allow([]string{"actors/partition", "internal/lowered"}, sorts, belowSorts, ring("entry", "protocol"), protobuf), nil, "the rules of a split are pure"},
+	{"ringactor/internal/views", allow([]string{"actors/partition", "internal/lowered"}, sorts, belowSorts, ring("entry", "protocol", "replica", "settings"), protobuf), nil, "a view changes nothing"},
+	{"ringactor/internal/turn", allow([]string{"actors", "actors/consensus", "actors/partition", "internal/backoff", "internal/lowered", "internal/stored"}, sorts, belowSorts, ring("entry", "footprint", "protocol", "replica", "settings", "split", "views"), protobuf, zap), nil, "turns are evaluated without actors, timers and messages"},
+	{"ringactor/internal/leader", allow([]string{"actors", "actors/consensus", "actors/partition", "internal/backoff", "internal/lowered", "internal/stored"}, sorts, belowSorts, ring("entry", "protocol", "replica", "split", "turn", "views"), protoactor, protobuf, zap), nil, "the server of a partition knows neither placement nor the metadata"},
 	{"ringactor/internal/table", []string{"internal/stored", "ringactor/internal/records", "ringactor/internal/tree"}, nil, "a table reads checkpoints through their vocabulary"},
-	{"ringactor/internal/collections", allow([]string{"actors/partition", "internal/stored", "ringactor/internal/records", "ringactor/internal/table"}, protobuf), nil, "the state of items is pure, and knows no type of the app"},
 	{"ringactor/internal/records", allow(protobuf, xxhash), nil, "snapshots of sorted records know no state"},
-	{"ringactor/internal/effects", allow([]string{"ringactor/internal/table", "ringactor/internal/records", "ringactor/internal/tree"}, protobuf, xxhash), nil, "the state of messages, activities and events is pure"},
-	{"ringactor/internal/watch", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/effects"}, protoactor, protobuf, xxhash), nil, "the hub reaches partitions through messages"},
+	{"ringactor/internal/watch", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol"}, protoactor, protobuf, xxhash), nil, "the hub reaches partitions through messages"},
 	{"ringactor/internal/ordinary", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/durable", "ringactor/metadata", "github.com/asynkron/protoactor-go/ctxext"}, protoactor, protobuf, zap), nil, "a server meets routers and groups through messages"},
 	{"ringactor/internal/pubsub", allow(actors, protoactor, protobuf, xxhash), nil, "a broker knows members and routers by their messages, and no kind"},
-	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/effects", "ringactor/internal/watch"}, protoactor, protobuf), nil, "its calls for callers outside actors wait"},
-	{"ringactor/internal/inspect", allow([]string{"internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/effects", "ringactor/internal/reach"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
-	{"ringactor/router", allow([]string{"internal/clientsession", "internal/lowered", "actors", "actors/consensus", "actors/partition", "actors/live", "ringactor/durable", "ringactor/internal/effects", "ringactor/internal/ordinary", "ringactor/internal/pubsub", "ringactor/internal/watch", "ringactor/metadata"}, protoactor, protobuf, zap, xxhash), nil, "the router reaches servers through messages; its calls for callers outside actors wait"},
+	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol", "ringactor/internal/watch"}, protoactor, protobuf), nil, "its calls for callers outside actors wait"},
+	{"ringactor/internal/inspect", allow([]string{"internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/reach"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
+	{"ringactor/router", allow([]string{"internal/clientsession", "internal/lowered", "actors", "actors/consensus", "actors/partition", "actors/live", "ringactor/durable", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/ordinary", "ringactor/internal/pubsub", "ringactor/internal/watch", "ringactor/metadata"}, protoactor, protobuf, zap, xxhash), nil, "the router reaches servers through messages; its calls for callers outside actors wait"},
 	{"ringactor/observer", allow([]string{"actors", "actors/consensus", "actors/membership", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "an observer reaches replicas through messages"},
 	{"ringactor/internal/tree", nil, nil, "a persistent map is a pure data structure"},
 	{"ringactor/metadata", allow([]string{"actors/consensus", "actors/partition", "ringactor/placement", "ringactor/internal/records", "ringactor/internal/tree"}, protobuf), nil, "the replicated state machine depends on nothing that differs between replicas"},

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
 
 // Failure is the message that a handler receives in place of the answer to Turn.Call or the result
@@ -38,7 +38,7 @@ type Failure = durable.Failure
 // A later Activity for the same type In replaces an earlier one, so a test can give a kind a fake.
 func Activity[In, Out proto.Message](run func(ctx context.Context, id string, message In) (Out, error), options ...ActivityOption) KindOption {
 	var none In
-	var a effects.Activity
+	var a settings.Activity
 	if proto.Message(none) != nil { // or In is an interface
 		a.Message = typeOf[In]{}
 	}
@@ -62,24 +62,24 @@ func Activity[In, Out proto.Message](run func(ctx context.Context, id string, me
 }
 
 // ActivityOption configures an [Activity].
-type ActivityOption struct{ apply func(*effects.Activity) }
+type ActivityOption struct{ apply func(*settings.Activity) }
 
 // AttemptTimeout sets after how long the context of one attempt ends. The default is a minute.
 func AttemptTimeout(d time.Duration) ActivityOption {
-	return ActivityOption{func(a *effects.Activity) { a.Timeout = d }}
+	return ActivityOption{func(a *settings.Activity) { a.Timeout = d }}
 }
 
 // MaxAttempts ends an activity after so many failed attempts, with a [Failure] whose reason is
 // "attempts". They may have had effects. Those that a change of leader ends don't count. The default
 // is no limit.
 func MaxAttempts(n int) ActivityOption {
-	return ActivityOption{func(a *effects.Activity) { a.Attempts = n }}
+	return ActivityOption{func(a *settings.Activity) { a.Attempts = n }}
 }
 
 // Concurrency sets how many calls of an activity run at the same time for each partition: up to
 // 4,096, by default 16.
 func Concurrency(n int) ActivityOption {
-	return ActivityOption{func(a *effects.Activity) { a.Concurrency = n }}
+	return ActivityOption{func(a *settings.Activity) { a.Concurrency = n }}
 }
 
 // OutboxLimit sets how many messages a partition of a durable kind may have on their way, and how

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -78,7 +78,7 @@ func RequestIDRetention(d time.Duration) KindOption { return func(k *Kind) { k.i
 // their type; a durable kind then reads them under the new one. Callers that still use the old name
 // get their answers under it. After several changes, give each old name with the latest one.
 func Renamed(from, to string) KindOption {
-	rename := effects.Rename{Old: protoreflect.FullName(from), New: protoreflect.FullName(to)}
+	rename := settings.Rename{Old: protoreflect.FullName(from), New: protoreflect.FullName(to)}
 	return func(k *Kind) { k.settings.Renames = append(slices.Clip(k.settings.Renames), rename) }
 }
 

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
@@ -88,11 +88,11 @@ func nextEvents(ctx context.Context, n Node, k Kind, key string, next NextEvents
 // without missing a change, get the cursor, then read the states, and then watch since the cursor.
 func CurrentCursor(ctx context.Context, n Node, k Kind) (Cursor, error) {
 	if h, ok := n.(*Harness); ok {
-		page, err := readOf[*effects.EventPage](h, k.Name, &effects.ReadEvents{Latest: true})
+		page, err := readOf[*events.EventPage](h, k.Name, &events.ReadEvents{Latest: true})
 		if err != nil {
 			return "", err
 		}
-		return watch.CursorAt(k.Name, []uint32{0}, []*effects.Position{page.GetEnd()}), nil
+		return watch.CursorAt(k.Name, []uint32{0}, []*events.Position{page.GetEnd()}), nil
 	}
 	kind, err := reach.Open(ctx, n.System(), k.Name)
 	if err != nil {

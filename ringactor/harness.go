@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -124,7 +124,7 @@ func (h *Harness) nextEvents(kind, key string, next NextEvents) (*Events, error)
 	if next.AllKeys {
 		key = ""
 	}
-	return watch.Read(&watch.Pull{Kind: kind, Key: key, After: next.After}, func(m *effects.ReadEvents) (*effects.EventPage, error) {
-		return readOf[*effects.EventPage](h, kind, m)
+	return watch.Read(&watch.Pull{Kind: kind, Key: key, After: next.After}, func(m *events.ReadEvents) (*events.EventPage, error) {
+		return readOf[*events.EventPage](h, kind, m)
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/collections"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 )
 
 // ItemName is the type of the names in a [Collection]. Strings have the order of their bytes.
@@ -71,24 +71,24 @@ func (c Collection[N, V]) Clear(t *Turn) { durable.ItemsOf(t).Clear(c.name) }
 
 // All iterates over the items in the order of their names. A loop sees them as they were when it
 // began, so it may change them.
-func (c Collection[N, V]) All(t *Turn) iter.Seq2[N, V] { return c.iterate(t, collections.Range{}) }
+func (c Collection[N, V]) All(t *Turn) iter.Seq2[N, V] { return c.iterate(t, items.Range{}) }
 
 // From is like [Collection.All], for the items whose names are first or above.
 func (c Collection[N, V]) From(t *Turn, first N) iter.Seq2[N, V] {
-	return c.iterate(t, collections.Range{Name: storedName(first)})
+	return c.iterate(t, items.Range{Name: storedName(first)})
 }
 
 // Backward is like [Collection.All], from the last item to the first.
 func (c Collection[N, V]) Backward(t *Turn) iter.Seq2[N, V] {
-	return c.iterate(t, collections.Range{Name: collections.AboveAll, Backward: true})
+	return c.iterate(t, items.Range{Name: items.AboveAll, Backward: true})
 }
 
 // Before is like [Collection.Backward], for the items whose names are below end.
 func (c Collection[N, V]) Before(t *Turn, end N) iter.Seq2[N, V] {
-	return c.iterate(t, collections.Range{Name: storedName(end), Backward: true})
+	return c.iterate(t, items.Range{Name: storedName(end), Backward: true})
 }
 
-func (c Collection[N, V]) iterate(t *Turn, r collections.Range) iter.Seq2[N, V] {
+func (c Collection[N, V]) iterate(t *Turn, r items.Range) iter.Seq2[N, V] {
 	return func(yield func(N, V) bool) {
 		draft := durable.ItemsOf(t)
 		for stored, encoded := range draft.Range(c.spec(), r) {
@@ -100,11 +100,11 @@ func (c Collection[N, V]) iterate(t *Turn, r collections.Range) iter.Seq2[N, V] 
 	}
 }
 
-func (c Collection[N, V]) spec() collections.Spec {
-	return collections.Spec{Name: c.name, Type: string(typeOf[V]{}.Descriptor().FullName()), Numbered: isNumber[N]()}
+func (c Collection[N, V]) spec() items.Spec {
+	return items.Spec{Name: c.name, Type: string(typeOf[V]{}.Descriptor().FullName()), Numbered: isNumber[N]()}
 }
 
-func (c Collection[N, V]) decode(draft *collections.Draft, name N, encoded []byte) V {
+func (c Collection[N, V]) decode(draft *items.Draft, name N, encoded []byte) V {
 	value, ok := typeOf[V]{}.New().Interface().(V)
 	if !ok {
 		draft.Fail(partition.CodeInvalid, c.name, "a new %s is no %T", c.spec().Type, value)
@@ -120,12 +120,12 @@ func isNumber[N ItemName]() bool {
 	return is
 }
 
-func textOf[N ItemName](name N) string { return collections.Text(storedName(name), isNumber[N]()) }
+func textOf[N ItemName](name N) string { return items.Text(storedName(name), isNumber[N]()) }
 
 func storedName[N ItemName](name N) (stored string) {
 	switch name := any(name).(type) {
 	case uint64:
-		stored = collections.NameOf(name)
+		stored = items.NameOf(name)
 	case string:
 		stored = name
 	}
@@ -135,7 +135,7 @@ func storedName[N ItemName](name N) (stored string) {
 func nameOf[N ItemName](stored string) (name N) {
 	switch to := any(&name).(type) {
 	case *uint64:
-		*to = collections.NumberOf(stored)
+		*to = items.NumberOf(stored)
 	case *string:
 		*to = stored
 	}

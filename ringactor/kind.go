@@ -9,9 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -37,7 +37,7 @@ type Kind struct {
 	ordinary    ordinary.Settings
 	idRetention time.Duration // see RequestIDRetention
 	exposed     []exposure    // see Expose
-	settings    effects.Settings
+	settings    settings.Settings
 	handler     durable.Handler // nil unless Durable has made the kind
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
@@ -54,20 +54,20 @@ func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanO
 	}
 }
 
-func scanStates(ctx context.Context, n Node, k Kind, within scanRange) iter.Seq2[*effects.KeyState, error] {
+func scanStates(ctx context.Context, n Node, k Kind, within scanRange) iter.Seq2[*protocol.KeyState, error] {
 	if h, ok := n.(*Harness); ok {
-		return reach.Merge([]uint32{0}, within.prefix, within.after, func(_ uint32, m *effects.ReadKeys) func() (*effects.KeyPage, error) {
-			return func() (*effects.KeyPage, error) { return readOf[*effects.KeyPage](h, k.Name, m) }
+		return reach.Merge([]uint32{0}, within.prefix, within.after, func(_ uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
+			return func() (*protocol.KeyPage, error) { return readOf[*protocol.KeyPage](h, k.Name, m) }
 		})
 	}
 	kind, err := reach.Open(ctx, n.System(), k.Name)
 	if err != nil {
-		return func(yield func(*effects.KeyState, error) bool) { yield(nil, err) }
+		return func(yield func(*protocol.KeyState, error) bool) { yield(nil, err) }
 	}
 	return kind.Scan(ctx, within.prefix, within.after)
 }
 
-func decodeState[S proto.Message](k Kind, stored *effects.KeyState) (none S, _ error) {
+func decodeState[S proto.Message](k Kind, stored *protocol.KeyState) (none S, _ error) {
 	stateType := k.settings.State
 	if stateType == nil {
 		return none, fmt.Errorf("%w: kind %q was not made by Durable", ErrInvalid, k.Name)

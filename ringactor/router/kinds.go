@@ -10,7 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -19,7 +19,7 @@ type kindRoute struct {
 	r          *router
 	name       string
 	kind       *metadata.Kind // nil while the kind is unknown; its requests wait
-	layout     effects.Kind   // of kind
+	layout     keymap.Kind    // of kind
 	usage      Limit
 	metrics    kindMetrics
 	partitions map[uint32]destination // those that got a request
@@ -41,7 +41,7 @@ func (r *router) route(name string) *kindRoute {
 
 func (k *kindRoute) setKind(kind *metadata.Kind) {
 	k.kind = kind
-	k.layout = effects.NewKind(kind.GetId(), kind.GetPartitions(), func(index uint32) uint32 {
+	k.layout = keymap.NewKind(kind.GetId(), kind.GetPartitions(), func(index uint32) uint32 {
 		return k.r.table.KindPartition(k.name, index).GetModulus()
 	})
 }
@@ -94,7 +94,7 @@ func (k *kindRoute) destination(q *request) (destination, *partition.Failed) {
 	}
 	if index >= k.kind.GetPartitions() && k.r.table.KindPartition(k.name, index) == nil {
 		if q.ofRuntime != nil { // its sender knows of a split that is on its way here
-			return nil, &partition.Failed{Code: partition.CodeUnavailable, Reason: effects.ReasonSplit, Message: k.partitionName(index) + " is not known yet"}
+			return nil, &partition.Failed{Code: partition.CodeUnavailable, Reason: keymap.ReasonSplit, Message: k.partitionName(index) + " is not known yet"}
 		}
 		return nil, failed(partition.CodeInvalid, "kind %q has no partition %d: it has %d", k.name, index, k.kind.GetPartitions())
 	}
@@ -283,5 +283,5 @@ func (r *router) failUnknownKinds(ctx actor.Context) {
 
 // PartitionOf returns the partition of a key in a kind with so many partitions, until that splits.
 func PartitionOf(key string, partitions uint32) uint32 {
-	return effects.PartitionOf(key, partitions)
+	return keymap.PartitionOf(key, partitions)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
 
@@ -211,7 +211,7 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 
 // isRefusedTurn reports whether a failure is that of a turn, which had no effect.
 func isRefusedTurn(f *partition.Failed) bool {
-	return f.GetReason() == consensus.ReasonOverBudget || f.GetReason() == effects.ReasonOutboxFull
+	return f.GetReason() == consensus.ReasonOverBudget || f.GetReason() == messages.ReasonOutboxFull
 }
 
 // isCurrent reports whether a message is about the present stream, and from the node that it goes to.

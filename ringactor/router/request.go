@@ -15,7 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/clientsession"
 	"github.com/hupe1980/rivven-cluster/internal/priority"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 const (
@@ -43,10 +43,10 @@ type request struct {
 	kind, key string
 	index     uint32 // the partition, for a state machine where key is empty
 	content   *anypb.Any
-	id        []byte               // see [WithRequestID]
-	timeout   time.Duration        // 0: [DefaultTimeout]
-	ofRuntime *effects.ToPartition // nil for the requests of apps
-	modulus   uint32               // see durable.Request
+	id        []byte                // see [WithRequestID]
+	timeout   time.Duration         // 0: [DefaultTimeout]
+	ofRuntime *protocol.ToPartition // nil for the requests of apps
+	modulus   uint32                // see durable.Request
 
 	// The rest belongs to the router.
 	priority.Slot // in the queue of deadlines

@@ -5,7 +5,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -14,7 +14,7 @@ import (
 // forRouter turns what was sent to the PID of a key into the message that the router gets.
 func forRouter(kind, key string, content any) (any, *partition.Failed) {
 	switch m := content.(type) {
-	case *effects.ToPartition:
+	case *protocol.ToPartition:
 		q := &request{kind: kind, index: m.Partition, timeout: m.Timeout, ofRuntime: m, modulus: m.Kind.Modulus(m.Partition)}
 		if m.Request == nil {
 			return q, nil

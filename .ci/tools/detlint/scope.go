@@ -42,7 +42,7 @@ var allowed = map[string][]string{
 	"remote/remote.go": {"context.WithTimeout"},
 	"remote/spawn.go":  {"actor.RootContext.RequestFuture", "actor.Future.Result"},
 	// It compacts the JSON and cuts the heading off errors, which are the parts that vary.
-	"ringactor/durable/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
+	"ringactor/internal/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
 	// A field of protoactor's is read through its address, which goes nowhere.
 	"actors/spawn.go": {"reflect.Value.UnsafeAddr"},
 }

@@ -12,9 +12,18 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
+// share is replica.ShareView, which this package can't import.
+type share = interface {
+	GetModulus() uint32
+	GetPartition() uint32
+	GetFilledBy() uint64
+	GetSealedFor() uint64
+	GetAttempt() uint64
+}
+
 // outliner is the machine of durable kinds.
 type outliner interface {
-	Outline(note func(index uint64, s durable.State, timeMs int64, used bool)) consensus.Machine
+	Outline(note func(index uint64, s share, timeMs int64, used bool)) consensus.Machine
 }
 
 // Read returns the spans of a copy of a durable partition, the oldest first. Only the last one can
@@ -24,7 +33,7 @@ func Read(index uint32, ref *logstore.SnapshotRef, data io.Reader, log iter.Seq2
 	var past []*Span
 	now, restored := &Span{Blank: true}, ref.Size == 0
 	var previous *raftpb.Entry // of the entry that is being applied
-	machine := new(durable.Replica).NewMachine().(outliner).Outline(func(at uint64, s durable.State, timeMs int64, used bool) {
+	machine := new(durable.Replica).NewMachine().(outliner).Outline(func(at uint64, s share, timeMs int64, used bool) {
 		next := spanOf(index, s, used)
 		next.TimeMs = timeMs
 		if at > 0 && !now.Blank && !now.isPartial() && (next.Modulus != now.Modulus || next.isPartial()) {
@@ -59,12 +68,11 @@ func Read(index uint32, ref *logstore.SnapshotRef, data io.Reader, log iter.Seq2
 	return append(past, now), nil
 }
 
-func spanOf(index uint32, s durable.State, used bool) *Span {
-	share := s.Share()
-	if share == nil || share.GetPartition() != index { // a repair has copied it from an ancestor
-		return &Span{Blank: share == nil && !used}
+func spanOf(index uint32, s share, used bool) *Span {
+	if s == nil || s.GetPartition() != index { // a repair has copied it from an ancestor
+		return &Span{Blank: s == nil && !used}
 	}
-	return &Span{Modulus: share.GetModulus(), FilledBy: share.GetFilledBy(), Attempt: share.GetAttempt(), Sealed: share.GetSealedFor() != 0}
+	return &Span{Modulus: s.GetModulus(), FilledBy: s.GetFilledBy(), Attempt: s.GetAttempt(), Sealed: s.GetSealedFor() != 0}
 }
 
 func (x *Span) isPartial() bool { return x.GetFilledBy() != 0 && x.GetModulus() == 0 }

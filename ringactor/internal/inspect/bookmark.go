@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
@@ -16,7 +17,7 @@ import (
 // a split in between repeats nothing and skips nothing: both halves go on where the parent was.
 
 // cursorOf returns "" for nil, which is the end.
-func cursorOf(b *effects.Bookmark) string {
+func cursorOf(b *protocol.Bookmark) string {
 	if b == nil {
 		return ""
 	}
@@ -24,8 +25,8 @@ func cursorOf(b *effects.Bookmark) string {
 	return base64.RawURLEncoding.EncodeToString(encoded)
 }
 
-func (k Kind) bookmarkOf(cursor string) (*effects.Bookmark, error) {
-	b := &effects.Bookmark{}
+func (k Kind) bookmarkOf(cursor string) (*protocol.Bookmark, error) {
+	b := &protocol.Bookmark{}
 	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
 	if err != nil || b.UnmarshalVT(encoded) != nil || !k.isValid(b) {
 		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
@@ -33,7 +34,7 @@ func (k Kind) bookmarkOf(cursor string) (*effects.Bookmark, error) {
 	return b, nil
 }
 
-func (k Kind) isValid(b *effects.Bookmark) bool {
+func (k Kind) isValid(b *protocol.Bookmark) bool {
 	for _, later := range b.GetLater() {
 		if len(later.GetLater()) > 0 || !k.isValid(later) {
 			return false
@@ -44,11 +45,11 @@ func (k Kind) isValid(b *effects.Bookmark) bool {
 
 // askAt sends a request to the partition of a bookmark. It first adds the children to the bookmark
 // that were split off since it was made. request gets the bookmark without those.
-func askAt[T proto.Message](ctx context.Context, k *Kind, at *effects.Bookmark, ask func(from *effects.Bookmark) (T, error)) (T, error) {
+func askAt[T proto.Message](ctx context.Context, k *Kind, at *protocol.Bookmark, ask func(from *protocol.Bookmark) (T, error)) (T, error) {
 	return reach.Retry(ctx, &k.reach, func() (none T, _ error) {
 		modulus := k.reach.Modulus(at.Partition)
 		if !k.reach.Has(at.Partition) || modulus < at.Modulus {
-			return none, &partition.Error{Code: partition.CodeUnavailable, Reason: effects.ReasonSplit, Message: "the page before has a split that this node doesn't know"}
+			return none, &partition.Error{Code: partition.CodeUnavailable, Reason: keymap.ReasonSplit, Message: "the page before has a split that this node doesn't know"}
 		}
 		from := proto.CloneOf(at)
 		from.Later = nil
@@ -63,7 +64,7 @@ func askAt[T proto.Message](ctx context.Context, k *Kind, at *effects.Bookmark, 
 }
 
 // advance returns where the page after one begins. next is where its partition goes on, or nil.
-func (k Kind) advance(at, next *effects.Bookmark) *effects.Bookmark {
+func (k Kind) advance(at, next *protocol.Bookmark) *protocol.Bookmark {
 	switch n := len(at.Later); {
 	case next != nil:
 		next.Partition, next.Modulus, next.Later = at.Partition, at.Modulus, at.Later
@@ -72,7 +73,7 @@ func (k Kind) advance(at, next *effects.Bookmark) *effects.Bookmark {
 		at.Later[n-1].Later = at.Later[:n-1]
 		return at.Later[n-1]
 	case at.Partition%k.reach.Partitions+1 < k.reach.Partitions:
-		return &effects.Bookmark{Partition: at.Partition%k.reach.Partitions + 1}
+		return &protocol.Bookmark{Partition: at.Partition%k.reach.Partitions + 1}
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // Collection describes the items that a key has under one name.
@@ -18,7 +18,7 @@ type Collection struct {
 	Bytes    uint64 `json:"bytes"`
 }
 
-func collectionOf(v *effects.CollectionView) Collection {
+func collectionOf(v *protocol.CollectionView) Collection {
 	return Collection{v.GetName(), v.GetType(), v.GetNumbered(), v.GetCount(), v.GetBytes()}
 }
 
@@ -28,7 +28,7 @@ type Item struct {
 	*Payload
 }
 
-func itemsOf(v *effects.CollectionView) []Item {
+func itemsOf(v *protocol.CollectionView) []Item {
 	items := make([]Item, len(v.GetItems()))
 	for i, it := range v.GetItems() {
 		items[i] = Item{it.GetName(), payloadOf(it.GetValue())}
@@ -49,8 +49,8 @@ func (k Kind) Items(ctx context.Context, key, collection, after string, limit ui
 	if err := cmp.Or(checkText("key", key), checkText("collection", collection), checkText("after", after)); err != nil {
 		return nil, err
 	}
-	request := &effects.ReadCollection{Key: key, Collection: collection, After: after, Limit: pageLimit(limit)}
-	page, err := readAt[*effects.CollectionView](ctx, &k, key, request)
+	request := &protocol.ReadCollection{Key: key, Collection: collection, After: after, Limit: pageLimit(limit)}
+	page, err := readAt[*protocol.CollectionView](ctx, &k, key, request)
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +65,9 @@ type LineCollection struct {
 	Items    []Item `json:"items"`
 }
 
-func lineCollections(to *[]*effects.CollectionView) field {
+func lineCollections(to *[]*protocol.CollectionView) field {
 	return array(func(text json.RawMessage) error {
-		c := &effects.CollectionView{}
+		c := &protocol.CollectionView{}
 		*to = append(*to, c)
 		err := object(text, fields{
 			"name":     str(&c.Name),
@@ -82,9 +82,9 @@ func lineCollections(to *[]*effects.CollectionView) field {
 	})
 }
 
-func lineItems(to *[]*effects.NamedValue) field {
+func lineItems(to *[]*protocol.NamedValue) field {
 	return array(func(text json.RawMessage) error {
-		it := &effects.NamedValue{Value: &effects.Payload{}}
+		it := &protocol.NamedValue{Value: &protocol.Payload{}}
 		*to = append(*to, it)
 		err := encoding(text, it.Value, fields{"name": str(&it.Name)})
 		if err == nil && it.Name == "" {

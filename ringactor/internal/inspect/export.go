@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
@@ -38,8 +38,8 @@ func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, err
 	}
 	out, size := &Exported{Lines: []Line{}}, 0
 	for n := 0; n < pageRequests && at != nil && size < pageBytes; n++ {
-		page, err := askAt(ctx, &k, at, func(from *effects.Bookmark) (*effects.ExportPage, error) {
-			return reach.Read[*effects.ExportPage](ctx, k.reach, from.Partition, &effects.ExportKeys{Prefix: prefix, From: from})
+		page, err := askAt(ctx, &k, at, func(from *protocol.Bookmark) (*protocol.ExportPage, error) {
+			return reach.Read[*protocol.ExportPage](ctx, k.reach, from.Partition, &protocol.ExportKeys{Prefix: prefix, From: from})
 		})
 		if err != nil {
 			return nil, err
@@ -73,7 +73,7 @@ const (
 
 // share is the part of an import for one partition.
 type share struct {
-	records []*effects.KeyRecord
+	records []*protocol.KeyRecord
 	lines   []int // their numbers
 	bytes   int   // of the records
 
@@ -87,7 +87,7 @@ type share struct {
 // overwrite. It checks all lines before it stores one, and with check it stores none. An error names
 // its line, and says if others were stored.
 func (k Kind) Import(ctx context.Context, text []byte, first int, existing string, check bool) (*Imported, error) {
-	rule := effects.ImportKeys_Existing(slices.Index([]string{"refuse", "skip", "overwrite"}, cmp.Or(existing, "refuse")))
+	rule := protocol.ImportKeys_Existing(slices.Index([]string{"refuse", "skip", "overwrite"}, cmp.Or(existing, "refuse")))
 	if rule < 0 {
 		return nil, invalid("existing is %.50q, want refuse, skip or overwrite", existing)
 	}
@@ -163,7 +163,7 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 
 // importAll returns what was done, whether that was storing, and the failure of the first line that
 // has one.
-func (k Kind) importAll(ctx context.Context, shares []share, rule effects.ImportKeys_Existing, p pass) (_ *Imported, stored bool, _ *partition.Error) {
+func (k Kind) importAll(ctx context.Context, shares []share, rule protocol.ImportKeys_Existing, p pass) (_ *Imported, stored bool, _ *partition.Error) {
 	shares = slices.Clone(shares)
 	together(len(shares), func(i int) error {
 		k.importShare(ctx, &shares[i], rule, p)
@@ -192,23 +192,23 @@ func (k Kind) importAll(ctx context.Context, shares []share, rule effects.Import
 	return out, stored, &failure
 }
 
-func (k Kind) importShare(ctx context.Context, s *share, rule effects.ImportKeys_Existing, p pass) {
+func (k Kind) importShare(ctx context.Context, s *share, rule protocol.ImportKeys_Existing, p pass) {
 	limit := importBytes
 	if p == checkingWhole {
 		limit = wholeImportBytes
 	}
 	for s.done < len(s.records) && s.failure == nil {
 		rest, n := s.records[s.done:], 0
-		answer, err := reach.Retry(ctx, &k.reach, func() (*effects.ImportedKeys, error) {
+		answer, err := reach.Retry(ctx, &k.reach, func() (*protocol.ImportedKeys, error) {
 			index, size := k.reach.Of(rest[0].Key), rest[0].SizeVT() // after a split, the share has several
 			for n = 1; n < len(rest) && size+rest[n].SizeVT() <= limit && k.reach.Of(rest[n].Key) == index; n++ {
 				size += rest[n].SizeVT()
 			}
-			m := &effects.ImportKeys{Records: rest[:n], Existing: rule, Check: p != storing, ThenStore: p == checkingWhole && n == len(s.records)}
+			m := &protocol.ImportKeys{Records: rest[:n], Existing: rule, Check: p != storing, ThenStore: p == checkingWhole && n == len(s.records)}
 			if m.Check && !m.ThenStore {
-				return reach.Read[*effects.ImportedKeys](ctx, k.reach, index, m)
+				return reach.Read[*protocol.ImportedKeys](ctx, k.reach, index, m)
 			}
-			return reach.Change[*effects.ImportedKeys](ctx, k.reach, index, m)
+			return reach.Change[*protocol.ImportedKeys](ctx, k.reach, index, m)
 		})
 		if err != nil {
 			s.failure = errorOf(err)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
@@ -47,7 +47,7 @@ type Payload struct {
 }
 
 // payloadOf returns nil for the state of a key that has none.
-func payloadOf(p *effects.Payload) *Payload {
+func payloadOf(p *protocol.Payload) *Payload {
 	if p == nil || len(p.GetJson()) == 0 && p.Binary == nil {
 		return nil
 	}
@@ -77,11 +77,11 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 		return nil, err
 	}
 	limit = pageLimit(limit)
-	lists, err := reach.Retry(ctx, &k.reach, func() ([]*effects.KeyList, error) {
-		lists := make([]*effects.KeyList, len(k.reach.All()))
-		request := &effects.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/uint32(len(lists))+8, limit)}
+	lists, err := reach.Retry(ctx, &k.reach, func() ([]*protocol.KeyList, error) {
+		lists := make([]*protocol.KeyList, len(k.reach.All()))
+		request := &protocol.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/uint32(len(lists))+8, limit)}
 		return lists, cmp.Or(k.each(func(i int, index uint32) (err error) {
-			lists[i], err = reach.Read[*effects.KeyList](ctx, k.reach, index, request)
+			lists[i], err = reach.Read[*protocol.KeyList](ctx, k.reach, index, request)
 			return err
 		})...)
 	})
@@ -119,11 +119,11 @@ func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err
 	}
-	state, err := readAt[*effects.Payload](ctx, &k, key, &effects.ShowState{Key: key})
+	state, err := readAt[*protocol.Payload](ctx, &k, key, &protocol.ShowState{Key: key})
 	if err != nil {
 		return nil, err
 	}
-	list, err := readAt[*effects.CollectionList](ctx, &k, key, &effects.ShowCollections{Key: key})
+	list, err := readAt[*protocol.CollectionList](ctx, &k, key, &protocol.ShowCollections{Key: key})
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (k Kind) Delete(ctx context.Context, key string) error {
 	if err := checkText("key", key); err != nil {
 		return err
 	}
-	return k.change(ctx, func() uint32 { return k.reach.Of(key) }, &effects.DeleteKey{Key: key})
+	return k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.DeleteKey{Key: key})
 }
 
 // readAt reads from the partition of a key.

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // Line is a line of an export. Its JSON is a format: files are kept.
@@ -38,7 +38,7 @@ type Reminder struct {
 	Message  *Payload  `json:"message"`
 }
 
-func lineOf(record *effects.KeyRecord) Line {
+func lineOf(record *protocol.KeyRecord) Line {
 	line := Line{Key: record.GetKey(), Continues: record.GetContinues(), State: payloadOf(record.GetState())}
 	for _, r := range record.GetReminders() {
 		line.Reminders = append(line.Reminders, Reminder{r.GetName(), timeOf(r.GetDueMs()), r.GetRelative(), r.GetEveryMs(), r.GetCron(), payloadOf(r.GetMessage())})
@@ -51,7 +51,7 @@ func lineOf(record *effects.KeyRecord) Line {
 
 // parseLine is the inverse of lineOf. It refuses what package json would drop or replace silently.
 // The record refers to text.
-func parseLine(text []byte) (*effects.KeyRecord, error) {
+func parseLine(text []byte) (*protocol.KeyRecord, error) {
 	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return nil, errors.New("it is not UTF-8: save the file in that encoding")
 	}
@@ -59,7 +59,7 @@ func parseLine(text []byte) (*effects.KeyRecord, error) {
 		err := json.Unmarshal(text, new(json.RawMessage)) // it says what is wrong
 		return nil, fmt.Errorf("%w: want one whole JSON object on each line", err)
 	}
-	record := &effects.KeyRecord{}
+	record := &protocol.KeyRecord{}
 	err := object(bytes.TrimSpace(text), fields{
 		"key":         str(&record.Key),
 		"continues":   plain(&record.Continues, "true or false"),
@@ -145,15 +145,15 @@ func moment(to **time.Time) field {
 	}
 }
 
-func payload(to **effects.Payload) field {
+func payload(to **protocol.Payload) field {
 	return func(text []byte) error {
-		*to = &effects.Payload{}
+		*to = &protocol.Payload{}
 		return encoding(text, *to, fields{"type": str(&(*to).Type)})
 	}
 }
 
 // encoding reads an object that has either value or base64, and may have other fields.
-func encoding(text []byte, p *effects.Payload, others fields) error {
+func encoding(text []byte, p *protocol.Payload, others fields) error {
 	others["value"] = func(value []byte) error { p.Json = value; return nil }
 	others["base64"] = func(value []byte) (err error) {
 		var encoded string
@@ -187,9 +187,9 @@ func array(element func(json.RawMessage) error) field {
 	}
 }
 
-func reminders(to *[]*effects.ReminderRecord) field {
+func reminders(to *[]*protocol.ReminderRecord) field {
 	return array(func(text json.RawMessage) error {
-		r := &effects.ReminderRecord{}
+		r := &protocol.ReminderRecord{}
 		var due *time.Time
 		err := object(text, fields{
 			"name":     str(&r.Name),

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // everyField is a line as exports have it. It must always be read.
@@ -17,7 +17,7 @@ const everyField = `{"key":"o-1","state":{"type":"shop.Order","value":{"sku":"<a
 	`{"name":"lines","type":"chat.Said","numbered":true,"items":[{"name":"1","value":{"text":"hi"}},{"name":"2","base64":""}]},` +
 	`{"name":"tags","type":"google.protobuf.Value","items":[{"name":"é","value":null}]}]}`
 
-func format(t *testing.T, record *effects.KeyRecord) string {
+func format(t *testing.T, record *protocol.KeyRecord) string {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

@@ -12,7 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
@@ -49,7 +50,7 @@ type Address struct {
 	Key  string `json:"key"`
 }
 
-func pendingOf(index uint32, v *effects.ItemView) Pending {
+func pendingOf(index uint32, v *protocol.PendingView) Pending {
 	it := Pending{
 		ID: idOf(index, v.GetRef()), Place: v.GetPlace(), Key: v.GetKey(), Message: payloadOf(v.GetMessage()), Call: v.GetCall(),
 		ActivityID: v.GetActivityId(), Name: v.GetName(), EveryMs: v.GetEveryMs(), Cron: v.GetCron(),
@@ -67,7 +68,7 @@ func pendingOf(index uint32, v *effects.ItemView) Pending {
 		it.Due = new(timeOf(v.GetDueMs()))
 	}
 	if v.GetWaitsFor() != 0 {
-		it.WaitsFor = idOf(index, &effects.Ref{Number: v.GetWaitsFor()})
+		it.WaitsFor = idOf(index, &protocol.Ref{Number: v.GetWaitsFor()})
 	}
 	return it
 }
@@ -75,18 +76,18 @@ func pendingOf(index uint32, v *effects.ItemView) Pending {
 // An id has the partition and the number. That of a reminder also has its clock and its time.
 var idPattern = regexp.MustCompile(`^(\d+)-(\d+)(?:([ar])(-?\d+))?$`)
 
-func idOf(index uint32, ref *effects.Ref) string {
+func idOf(index uint32, ref *protocol.Ref) string {
 	id := fmt.Sprintf("%d-%d", index, ref.GetNumber())
 	switch ref.GetList() {
-	case effects.Ref_LIST_ABSOLUTE_REMINDERS:
+	case protocol.Ref_LIST_ABSOLUTE_REMINDERS:
 		return fmt.Sprintf("%sa%d", id, ref.GetDueMs())
-	case effects.Ref_LIST_RELATIVE_REMINDERS:
+	case protocol.Ref_LIST_RELATIVE_REMINDERS:
 		return fmt.Sprintf("%sr%d", id, ref.GetDueMs())
 	}
 	return id
 }
 
-func parseID(id string) (index uint32, ref *effects.Ref, ok bool) {
+func parseID(id string) (index uint32, ref *protocol.Ref, ok bool) {
 	parts := idPattern.FindStringSubmatch(id)
 	if parts == nil {
 		return 0, nil, false
@@ -94,12 +95,12 @@ func parseID(id string) (index uint32, ref *effects.Ref, ok bool) {
 	wide, badIndex := strconv.ParseUint(parts[1], 10, 32)
 	number, badNumber := strconv.ParseUint(parts[2], 10, 64)
 	due, badDue := strconv.ParseInt(cmp.Or(parts[4], "0"), 10, 64)
-	ref = &effects.Ref{List: effects.Ref_LIST_ITEMS, Number: number, DueMs: due}
+	ref = &protocol.Ref{List: protocol.Ref_LIST_PENDING, Number: number, DueMs: due}
 	switch parts[3] {
 	case "a":
-		ref.List = effects.Ref_LIST_ABSOLUTE_REMINDERS
+		ref.List = protocol.Ref_LIST_ABSOLUTE_REMINDERS
 	case "r":
-		ref.List = effects.Ref_LIST_RELATIVE_REMINDERS
+		ref.List = protocol.Ref_LIST_RELATIVE_REMINDERS
 	}
 	return uint32(wide), ref, cmp.Or(badIndex, badNumber, badDue) == nil
 }
@@ -116,9 +117,9 @@ func (k Kind) Select(key, place, messageType string) Selection {
 }
 
 // begin returns where a page begins.
-func (s Selection) begin(cursor string) (*effects.Bookmark, error) {
-	if s.place != "" && !slices.Contains(effects.PlaceNames[:], s.place) {
-		return nil, invalid("place is %.50q, want one of %s", s.place, strings.Join(effects.PlaceNames[:], ", "))
+func (s Selection) begin(cursor string) (*protocol.Bookmark, error) {
+	if s.place != "" && !slices.Contains(messages.PlaceNames[:], s.place) {
+		return nil, invalid("place is %.50q, want one of %s", s.place, strings.Join(messages.PlaceNames[:], ", "))
 	}
 	from, err := s.kind.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("key", s.key), checkText("type", s.messageType)); err != nil {
@@ -128,7 +129,7 @@ func (s Selection) begin(cursor string) (*effects.Bookmark, error) {
 }
 
 // askSelected is askAt, but for a selection of one key it asks the partition of that key.
-func askSelected[T proto.Message](ctx context.Context, s *Selection, at *effects.Bookmark, ask func(from *effects.Bookmark) (T, error)) (T, error) {
+func askSelected[T proto.Message](ctx context.Context, s *Selection, at *protocol.Bookmark, ask func(from *protocol.Bookmark) (T, error)) (T, error) {
 	if s.key == "" {
 		return askAt(ctx, &s.kind, at, ask)
 	}
@@ -139,15 +140,15 @@ func askSelected[T proto.Message](ctx context.Context, s *Selection, at *effects
 	})
 }
 
-func (s Selection) advance(at, next *effects.Bookmark) *effects.Bookmark {
+func (s Selection) advance(at, next *protocol.Bookmark) *protocol.Bookmark {
 	if s.key != "" && next == nil {
 		return nil
 	}
 	return s.kind.advance(at, next)
 }
 
-func (s Selection) encode(stuck bool) *effects.Selection {
-	return &effects.Selection{Key: s.key, Place: s.place, Type: s.messageType, Stuck: stuck}
+func (s Selection) encode(stuck bool) *protocol.Selection {
+	return &protocol.Selection{Key: s.key, Place: s.place, Type: s.messageType, Stuck: stuck}
 }
 
 // Pending returns a page of what is selected, or of what is stuck among that.
@@ -158,17 +159,17 @@ func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit
 	}
 	out, left, size := &PendingPage{Pending: []Pending{}}, int(pageLimit(limit)), 0
 	for n := 0; n < pageRequests && at != nil && left > 0 && size < pageBytes; n++ {
-		list, err := askSelected(ctx, &s, at, func(from *effects.Bookmark) (*effects.ItemList, error) {
-			request := &effects.ListItems{Selection: s.encode(stuck), After: from.GetAfter(), Limit: uint32(left)}
-			return reach.Read[*effects.ItemList](ctx, s.kind.reach, from.Partition, request)
+		list, err := askSelected(ctx, &s, at, func(from *protocol.Bookmark) (*protocol.PendingList, error) {
+			request := &protocol.ListPending{Selection: s.encode(stuck), After: from.GetAfter(), Limit: uint32(left)}
+			return reach.Read[*protocol.PendingList](ctx, s.kind.reach, from.Partition, request)
 		})
 		if err != nil {
 			return nil, err
 		}
-		for _, view := range list.GetItems() {
+		for _, view := range list.GetPending() {
 			out.Pending = append(out.Pending, pendingOf(at.Partition, view))
 		}
-		left -= len(list.GetItems())
+		left -= len(list.GetPending())
 		size += list.SizeVT()
 		if at.After = list.GetNext(); at.After == nil {
 			at = s.advance(at, nil)
@@ -193,9 +194,9 @@ func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Reso
 	}
 	out := &Resolved{}
 	for n := 0; n < pageRequests && at != nil && out.Count == 0; n++ {
-		done, err := askSelected(ctx, &s, at, func(from *effects.Bookmark) (*effects.ResolvedItems, error) {
-			request := &effects.ResolveItems{Selection: s.encode(true), From: from, Drop: drop}
-			return reach.Change[*effects.ResolvedItems](ctx, s.kind.reach, from.Partition, request)
+		done, err := askSelected(ctx, &s, at, func(from *protocol.Bookmark) (*protocol.ResolvedPending, error) {
+			request := &protocol.ResolvePending{Selection: s.encode(true), From: from, Drop: drop}
+			return reach.Change[*protocol.ResolvedPending](ctx, s.kind.reach, from.Partition, request)
 		})
 		if err != nil {
 			return nil, err
@@ -212,9 +213,9 @@ func (k Kind) ResolveOne(ctx context.Context, drop bool, id string) (*Resolved, 
 	if !ok || !k.reach.Has(index) {
 		return nil, invalid("%.70q is not the id of anything that is pending in kind %s", id, k.reach.Name)
 	}
-	var request proto.Message = &effects.ResolveReminder{Ref: ref, Drop: drop}
-	if ref.GetList() == effects.Ref_LIST_ITEMS {
-		request = &effects.Resolve{Number: ref.GetNumber(), Drop: drop}
+	var request proto.Message = &protocol.ResolveReminder{Ref: ref, Drop: drop}
+	if ref.GetList() == protocol.Ref_LIST_PENDING {
+		request = &protocol.Resolve{Number: ref.GetNumber(), Drop: drop}
 	}
 	if err := k.change(ctx, func() uint32 { return index }, request); err != nil {
 		return nil, err

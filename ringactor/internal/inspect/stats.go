@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
@@ -58,13 +59,13 @@ type HotKey struct {
 }
 
 // gather asks all partitions. It fails only if none answers.
-func (k *Kind) gather(ctx context.Context) (all []*effects.Stats, unanswered []uint32, _ error) {
+func (k *Kind) gather(ctx context.Context) (all []*protocol.Stats, unanswered []uint32, _ error) {
 	faults, _ := reach.Retry(ctx, &k.reach, func() ([]error, error) { // each fault is reported below
-		all = make([]*effects.Stats, len(k.reach.All()))
+		all = make([]*protocol.Stats, len(k.reach.All()))
 		faults := k.each(func(i int, index uint32) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, statsTimeout)
 			defer cancel()
-			all[i], err = reach.Read[*effects.Stats](ctx, k.reach, index, &effects.GetStats{})
+			all[i], err = reach.Read[*protocol.Stats](ctx, k.reach, index, &protocol.GetStats{})
 			return err
 		})
 		if i := slices.IndexFunc(faults, reach.IsSplit); i >= 0 {
@@ -85,7 +86,7 @@ func (k *Kind) gather(ctx context.Context) (all []*effects.Stats, unanswered []u
 }
 
 // perSecond takes at least a second for the span, so that a new leader shows no wild rate.
-func perSecond(count uint64, of *effects.Stats) float64 {
+func perSecond(count uint64, of *protocol.Stats) float64 {
 	return float64(count) * 1000 / float64(max(of.GetSpanMs(), 1000))
 }
 
@@ -96,13 +97,13 @@ func (k Kind) Stats(ctx context.Context) (*Stats, error) {
 		return nil, err
 	}
 	out := &Stats{Pending: map[string]uint64{}, Unanswered: unanswered}
-	var latencies [effects.LatencyBuckets]float64
+	var latencies [protocol.LatencyBuckets]float64
 	for _, p := range all {
 		out.Keys += p.GetKeys()
 		out.Items += p.GetStoredItems()
 		out.Bytes += p.GetBytes()
-		for i, count := range p.GetItems()[:min(len(p.GetItems()), len(effects.PlaceNames))] {
-			out.Pending[effects.PlaceNames[i]] += count
+		for i, count := range p.GetPending()[:min(len(p.GetPending()), len(messages.PlaceNames))] {
+			out.Pending[messages.PlaceNames[i]] += count
 		}
 		for i, count := range p.GetLatencies()[:min(len(p.GetLatencies()), len(latencies))] {
 			latencies[i] += perSecond(count, p)
@@ -125,7 +126,7 @@ func percentile(histogram []float64, share float64) int64 {
 	}
 	for bucket, weight := range histogram {
 		if sum += weight; weight > 0 && sum >= share*total {
-			return effects.LatencyBound(bucket).Microseconds()
+			return protocol.LatencyBound(bucket).Microseconds()
 		}
 	}
 	return 0

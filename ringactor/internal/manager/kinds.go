@@ -14,8 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -28,7 +28,7 @@ type Kind struct {
 	AutoSplit         bool
 	Open              func(partition.Group) Replica
 	IDRetention       time.Duration // see ringactor.RequestIDRetention
-	Settings          effects.Settings
+	Settings          settings.Settings
 	Ordinary          ordinary.Settings
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -106,7 +106,7 @@ func (m *manager) Receive(ctx actor.Context) {
 		m.groups.onSettled(ctx, msg)
 	case *consensus.GroupUnsettled:
 		m.groups.onUnsettled(ctx, msg)
-	case *effects.Sealed:
+	case *split.Sealed:
 		m.onSealed(ctx, msg)
 	case *reportDue:
 		m.groups.report(ctx)

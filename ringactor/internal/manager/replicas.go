@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/leader"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -18,7 +18,7 @@ import (
 // continues when the partition manager restarts, so this table outlives the manager. It is safe for concurrent use.
 type openedReplicas struct {
 	kinds   map[string]*Kind
-	cluster effects.Cluster
+	cluster leader.Cluster
 
 	mu      sync.Mutex
 	byGroup map[string]Replica

@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -39,28 +39,28 @@ func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 		kind := g.directory.Kind(id.Kind)
 		child := kind.NextChild(id.Partition)
 		if kind.ID != 0 && (kind.ID == old.Kind(id.Kind).ID && kind != old.Kind(id.Kind) || g.directory.Partition(id.Kind, child) != old.Partition(id.Kind, child)) {
-			ctx.Send(g.servers[group].pid, &effects.KindChanged{})
+			ctx.Send(g.servers[group].pid, &split.KindChanged{})
 		}
 	}
 }
 
 // onSealed ends a split for the server of its parent, or finds out whether that would work.
-func (m *manager) onSealed(ctx actor.Context, sealed *effects.Sealed) {
+func (m *manager) onSealed(ctx actor.Context, sealed *split.Sealed) {
 	server := ctx.Sender()
 	if sealed.ChildGroupID == 0 {
 		actors.Ask(ctx, m.cfg.Meta, &consensus.ReadIndex{}, m.cfg.RequestTimeout, func(res any, err error) {
 			_, err = consensus.Reply[*consensus.ReadIndexed](res, err)
-			ctx.Send(server, &effects.Finished{Err: err})
+			ctx.Send(server, &split.Finished{Err: err})
 		})
 		return
 	}
-	var command proto.Message = &metadata.FinishSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID, Irrevocable: sealed.Ending == effects.FinishAnyway}
-	if sealed.Ending == effects.Cancel {
+	var command proto.Message = &metadata.FinishSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID, Irrevocable: sealed.Phase == split.FinishingAnyway}
+	if sealed.Phase == split.Cancelling {
 		command = &metadata.CancelSplit{Group: sealed.Group, ChildGroupId: sealed.ChildGroupID}
 	}
 	actors.Ask(ctx, m.cfg.Meta, consensus.NewPropose(command), m.cfg.RequestTimeout, func(res any, err error) {
 		_, err = consensus.Reply[*consensus.Proposed](res, err)
-		ctx.Send(server, &effects.Finished{Err: err})
+		ctx.Send(server, &split.Finished{Err: err})
 	})
 }
 

@@ -14,7 +14,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
 
@@ -27,7 +29,7 @@ const (
 
 // Kind is a durable kind as one node reaches it.
 type Kind struct {
-	effects.Kind
+	keymap.Kind
 	Name   string
 	system *actor.ActorSystem
 }
@@ -35,7 +37,7 @@ type Kind struct {
 // Open looks a kind up.
 func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
 	k := Kind{Name: name, system: as}
-	info, err := ask[*effects.Kind](ctx, k, "", &effects.ToPartition{Timeout: timeout})
+	info, err := ask[*keymap.Kind](ctx, k, "", &protocol.ToPartition{Timeout: timeout})
 	if err != nil {
 		return k, withoutEffect(err)
 	}
@@ -46,7 +48,7 @@ func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error)
 // IsSplit reports whether a request had no effect because its Kind is outdated by a split.
 func IsSplit(err error) bool {
 	failed, ok := errors.AsType[*partition.Error](err)
-	return ok && failed.Reason == effects.ReasonSplit
+	return ok && failed.Reason == keymap.ReasonSplit
 }
 
 // Retry calls f, and again with the kind's new partitions while that fails because of a split.
@@ -69,7 +71,7 @@ func Retry[T any](ctx context.Context, k *Kind, f func() (T, error)) (T, error) 
 // Change sends a request that may have an effect to a partition. It takes effect at most once.
 func Change[T proto.Message](ctx context.Context, k Kind, index uint32, request proto.Message) (T, error) {
 	limit := min(live.Remaining(ctx, timeout), timeout)
-	return ask[T](ctx, k, "", &effects.ToPartition{Kind: k.Kind, Partition: index, Request: request, Timeout: max(limit, time.Millisecond)})
+	return ask[T](ctx, k, "", &protocol.ToPartition{Kind: k.Kind, Partition: index, Request: request, Timeout: max(limit, time.Millisecond)})
 }
 
 // Read is Change for a request without an effect, whose outcome is never unknown.
@@ -127,9 +129,9 @@ func NextEvents(ctx context.Context, as *actor.ActorSystem, kind, key string, ne
 // CurrentCursor returns the position behind all events of the kind.
 func (k Kind) CurrentCursor(ctx context.Context) (watch.Cursor, error) {
 	return Retry(ctx, &k, func() (watch.Cursor, error) {
-		var ends []*effects.Position
+		var ends []*events.Position
 		for _, index := range k.All() {
-			page, err := Read[*effects.EventPage](ctx, k, index, &effects.ReadEvents{Latest: true})
+			page, err := Read[*events.EventPage](ctx, k, index, &events.ReadEvents{Latest: true})
 			if err != nil {
 				return "", err
 			}

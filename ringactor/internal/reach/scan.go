@@ -6,7 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/priority"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 const (
@@ -18,11 +18,11 @@ const (
 )
 
 // A PageReader asks a partition for a page, and returns a function that waits for the answer.
-type PageReader func(partition uint32, m *effects.ReadKeys) (wait func() (*effects.KeyPage, error))
+type PageReader func(partition uint32, m *protocol.ReadKeys) (wait func() (*protocol.KeyPage, error))
 
 // Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
-func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*effects.KeyState, error] {
-	return func(yield func(*effects.KeyState, error) bool) {
+func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
+	return func(yield func(*protocol.KeyState, error) bool) {
 		k, after := k, after
 		_, err := Retry(ctx, &k, func() (struct{}, error) {
 			for next, err := range Merge(k.All(), prefix, after, k.pageReader(ctx)) {
@@ -41,14 +41,14 @@ func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*effects
 
 // pageReader reads in the background. A request that nobody waits for ends at its timeout.
 func (k Kind) pageReader(ctx context.Context) PageReader {
-	return func(index uint32, m *effects.ReadKeys) func() (*effects.KeyPage, error) {
-		return live.Ahead(k.system, func() (*effects.KeyPage, error) { return Read[*effects.KeyPage](ctx, k, index, m) })
+	return func(index uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
+		return live.Ahead(k.system, func() (*protocol.KeyPage, error) { return Read[*protocol.KeyPage](ctx, k, index, m) })
 	}
 }
 
 // Merge is Scan over the pages that read returns.
-func Merge(partitions []uint32, prefix, after string, read PageReader) iter.Seq2[*effects.KeyState, error] {
-	return func(yield func(*effects.KeyState, error) bool) {
+func Merge(partitions []uint32, prefix, after string, read PageReader) iter.Seq2[*protocol.KeyState, error] {
+	return func(yield func(*protocol.KeyState, error) bool) {
 		var open priority.Queue[*reader] // each has a key left
 		for _, index := range partitions {
 			r := &reader{read: read, index: index, prefix: []byte(prefix), maxBytes: scanBytes / 2 / len(partitions), last: after, more: true}
@@ -89,11 +89,11 @@ type reader struct {
 	prefix   []byte
 	maxBytes int // of a page
 
-	keys  []*effects.KeyState // that are left of the present page
-	last  string              // the last key of that page
+	keys  []*protocol.KeyState // that are left of the present page
+	last  string               // the last key of that page
 	more  bool
-	bytes int                              // that the last request has asked for
-	ahead func() (*effects.KeyPage, error) // nil unless a page is on its way
+	bytes int                               // that the last request has asked for
+	ahead func() (*protocol.KeyPage, error) // nil unless a page is on its way
 }
 
 func (r *reader) nextPage() error {
@@ -115,7 +115,7 @@ func (r *reader) nextPage() error {
 
 func (r *reader) ask() {
 	r.bytes = min(max(2*r.bytes, firstPageBytes), r.maxBytes)
-	r.ahead = r.read(r.index, &effects.ReadKeys{Prefix: r.prefix, After: []byte(r.last), Bytes: uint32(r.bytes)}) //nolint:gosec // at most scanBytes
+	r.ahead = r.read(r.index, &protocol.ReadKeys{Prefix: r.prefix, After: []byte(r.last), Bytes: uint32(r.bytes)}) //nolint:gosec // at most scanBytes
 }
 
 // Before orders readers by their next keys.

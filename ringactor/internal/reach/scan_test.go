@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // shelf has keys of 1 KiB, which its partitions own in turn.
@@ -19,19 +19,19 @@ type shelf struct {
 
 func keyOf(i int) string { return fmt.Sprintf("%06d", i) }
 
-func (s *shelf) read(index uint32, m *effects.ReadKeys) func() (*effects.KeyPage, error) {
+func (s *shelf) read(index uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
 	s.asked++
 	s.largest = max(s.largest, int(m.GetBytes()))
-	page, fault := &effects.KeyPage{}, error(nil)
+	page, fault := &protocol.KeyPage{}, error(nil)
 	if s.asked == 3 {
 		fault = s.fault
 	}
 	for i := int(index); i < s.keys && !page.More; i += s.partitions {
 		if page.More = len(page.Keys)<<10 >= int(m.GetBytes()); !page.More && keyOf(i) > string(m.GetAfter()) {
-			page.Keys = append(page.Keys, &effects.KeyState{Key: keyOf(i)})
+			page.Keys = append(page.Keys, &protocol.KeyState{Key: keyOf(i)})
 		}
 	}
-	return func() (*effects.KeyPage, error) {
+	return func() (*protocol.KeyPage, error) {
 		s.awaited++
 		if fault != nil {
 			return nil, fault

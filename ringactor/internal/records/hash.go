@@ -14,7 +14,6 @@ import (
 // Record is a message that a state contains. Records have no maps, so that equal records have equal
 // encodings.
 type Record interface {
-	proto.Message
 	SizeVT() int
 	MarshalToSizedBufferVT(b []byte) (int, error)
 }

@@ -47,3 +47,6 @@ func Text(s string) string {
 	}
 	return string(text)
 }
+
+// Prefix begins a key with a text, such as the key of an actor.
+func Prefix(text string) Key { return make(Key, 0, 64).Text(text) }

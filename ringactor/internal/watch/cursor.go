@@ -9,7 +9,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
 
 // Cursor is the text of a position among the events of a key or of a kind.
@@ -47,7 +48,7 @@ type place struct {
 	number    uint64
 }
 
-func placeOf(partition uint32, p *effects.Position) place {
+func placeOf(partition uint32, p *events.Position) place {
 	return place{partition, p.GetEpoch(), p.GetNumber()}
 }
 
@@ -55,7 +56,7 @@ func placeOf(partition uint32, p *effects.Position) place {
 func scopeOf(kind, key string) uint32 { return uint32(xxhash.Sum64String(kind+"/"+key) >> 32) }
 
 // CursorAt returns the cursor of a kind with a position for each of these ascending partitions.
-func CursorAt(kind string, partitions []uint32, ends []*effects.Position) Cursor {
+func CursorAt(kind string, partitions []uint32, ends []*events.Position) Cursor {
 	p := position{scope: scopeOf(kind, "")}
 	for i, end := range ends {
 		p.places = append(p.places, placeOf(partitions[i], end))
@@ -64,7 +65,7 @@ func CursorAt(kind string, partitions []uint32, ends []*effects.Position) Cursor
 }
 
 // inheriting returns the position with a place of its own for a partition that was split off.
-func (p position) inheriting(kind effects.Kind, partition uint32) position {
+func (p position) inheriting(kind keymap.Kind, partition uint32) position {
 	for from := partition; ; {
 		i, found := p.find(from)
 		parent, isChild := kind.Parent(from)
@@ -82,7 +83,7 @@ func (p position) inheriting(kind effects.Kind, partition uint32) position {
 
 // aheadOf returns a partition of a kind that must have split for the position to be one of that
 // kind, and false if there is none.
-func (p position) aheadOf(kind effects.Kind) (uint32, bool) {
+func (p position) aheadOf(kind keymap.Kind) (uint32, bool) {
 	for _, at := range p.places {
 		if index := at.partition; !kind.Has(index) {
 			for !kind.Has(index) {
@@ -99,9 +100,9 @@ func (p position) find(partition uint32) (int, bool) {
 }
 
 // in returns the position in a partition, nil if that is before its oldest event.
-func (p position) in(partition uint32) *effects.Position {
+func (p position) in(partition uint32) *events.Position {
 	if i, ok := p.find(partition); ok && p.places[i].epoch != beforeOldest {
-		return &effects.Position{Epoch: p.places[i].epoch, Number: p.places[i].number}
+		return &events.Position{Epoch: p.places[i].epoch, Number: p.places[i].number}
 	}
 	return nil
 }

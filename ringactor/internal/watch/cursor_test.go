@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 )
 
 // Apps store cursors, so this one is never changed.
 const goldenCursor = "AQi-XDYAAAAAAAAAAAAAAQcAAAAAAAAAgICAgICAgAI"
 
 func TestGoldenCursor(t *testing.T) {
-	if got := CursorAt("order", []uint32{0, 1}, []*effects.Position{{}, {Epoch: 7, Number: 1 << 50}}); got != goldenCursor {
+	if got := CursorAt("order", []uint32{0, 1}, []*events.Position{{}, {Epoch: 7, Number: 1 << 50}}); got != goldenCursor {
 		t.Errorf("got %s", got)
 	}
 	if p, err := parse(goldenCursor, "order", "o-1"); err != nil || !slices.Equal(p.places, []place{{0, 0, 0}, {1, 7, 1 << 50}}) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 )
 
 const (
@@ -28,9 +28,9 @@ type feed struct {
 	index uint32
 
 	// events are all between start and end. end is nil until the partition has answered.
-	start  *effects.Position
-	end    *effects.Position
-	events []*effects.Event
+	start  *events.Position
+	end    *events.Position
+	events []*events.Event
 	bytes  int64
 
 	seated map[string][]*watcher // those that are at end, by key
@@ -56,21 +56,21 @@ func (h *hub) feed(ctx actor.Context, k *kind, index uint32) *feed {
 }
 
 // covers reports whether the feed has all events behind a position.
-func (f *feed) covers(p *effects.Position) bool {
+func (f *feed) covers(p *events.Position) bool {
 	if p == nil || f.end == nil || p.GetNumber() < f.start.GetNumber() || p.GetNumber() > f.end.GetNumber() {
 		return false
 	}
 	return p.GetEpoch() == f.end.GetEpoch() || p.GetEpoch() == f.start.GetEpoch() && p.GetNumber() == f.start.GetNumber()
 }
 
-func (f *feed) eventsAfter(p *effects.Position, key string) (events []*effects.Event) {
-	first, _ := slices.BinarySearchFunc(f.events, p.GetNumber()+1, func(e *effects.Event, n uint64) int { return cmp.Compare(e.GetNumber(), n) })
+func (f *feed) eventsAfter(p *events.Position, key string) (kept []*events.Event) {
+	first, _ := slices.BinarySearchFunc(f.events, p.GetNumber()+1, func(e *events.Event, n uint64) int { return cmp.Compare(e.GetNumber(), n) })
 	for _, e := range f.events[first:] {
 		if key == "" || e.GetKey() == key {
-			events = append(events, e)
+			kept = append(kept, e)
 		}
 	}
-	return events
+	return kept
 }
 
 func (h *hub) onFeedTimer(ctx actor.Context, f *feed) {
@@ -97,12 +97,12 @@ func (h *hub) poll(ctx actor.Context, f *feed) {
 	}
 	f.polling = true
 	f.timer.Set(ctx, h.env.Boot()+pollInterval, f)
-	h.ask(ctx, f, &effects.ReadEvents{After: f.end, Latest: f.end == nil, Notify: true}, func(page *effects.EventPage, failed *partition.Failed) {
+	h.ask(ctx, f, &events.ReadEvents{After: f.end, Latest: f.end == nil, Notify: true}, func(page *events.EventPage, failed *partition.Failed) {
 		f.polling = false
 		if f.kind.feeds[f.index] != f {
 			return
 		}
-		lost := failed.GetReason() == effects.ReasonCursorLost
+		lost := failed.GetReason() == events.ReasonCursorLost
 		if f.failing = page == nil && !lost; f.failing {
 			return // the timer tries again
 		}
@@ -123,7 +123,7 @@ func (h *hub) poll(ctx actor.Context, f *feed) {
 }
 
 // extend adds a page. It returns the watchers that may have something to do.
-func (f *feed) extend(page *effects.EventPage) []*watcher {
+func (f *feed) extend(page *events.EventPage) []*watcher {
 	woken := f.parked
 	f.parked = nil
 	for _, w := range woken {
@@ -161,7 +161,7 @@ func (f *feed) trim() {
 	n := 0
 	for ; f.bytes > feedBytes; n++ {
 		f.bytes -= f.events[n].Memory()
-		f.start = &effects.Position{Epoch: f.end.GetEpoch(), Number: f.events[n].GetNumber()}
+		f.start = &events.Position{Epoch: f.end.GetEpoch(), Number: f.events[n].GetNumber()}
 	}
 	clear(f.events[:n])
 	f.events = f.events[n:]

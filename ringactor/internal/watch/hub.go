@@ -11,7 +11,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 const (
@@ -44,8 +46,8 @@ type hub struct {
 type kind struct {
 	name    string
 	pid     *actor.PID
-	info    effects.Kind // zero while the router is being asked
-	pending []*watcher   // wait for info
+	info    keymap.Kind // zero while the router is being asked
+	pending []*watcher  // wait for info
 	feeds   map[uint32]*feed
 }
 
@@ -126,8 +128,8 @@ func (h *hub) accept(ctx actor.Context, m *Pull) {
 }
 
 func (h *hub) describe(ctx actor.Context, k *kind) {
-	actors.Ask(ctx, k.pid, &effects.ToPartition{}, maxWait, func(res any, _ error) {
-		info, ok := res.(*effects.Kind)
+	actors.Ask(ctx, k.pid, &protocol.ToPartition{}, maxWait, func(res any, _ error) {
+		info, ok := res.(*keymap.Kind)
 		if !ok {
 			failed, _ := res.(*partition.Failed)
 			h.dropKind(ctx, k, failed)
@@ -229,16 +231,16 @@ func (h *hub) serve(ctx actor.Context, w *watcher) {
 }
 
 // read asks a partition for the events of a watcher that is not where the feed is.
-func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *effects.Position) {
+func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *events.Position) {
 	w.reading = true
-	h.ask(ctx, f, &effects.ReadEvents{Key: w.key, After: after}, func(page *effects.EventPage, failed *partition.Failed) {
+	h.ask(ctx, f, &events.ReadEvents{Key: w.key, After: after}, func(page *events.EventPage, failed *partition.Failed) {
 		switch w.reading = false; {
 		case w.done:
 			return
 		case len(page.GetEvents()) > 0:
 			h.answer(ctx, w, newPage(w.at, f.index, page.GetEvents(), page.GetEnd()))
 			return
-		case failed.GetReason() == effects.ReasonCursorLost:
+		case failed.GetReason() == events.ReasonCursorLost:
 			h.answer(ctx, w, failed)
 			return
 		case page != nil:
@@ -255,15 +257,15 @@ func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *effects.Positi
 }
 
 // ask reads from the partition of a feed. It doesn't call then if the kind is gone or has split.
-func (h *hub) ask(ctx actor.Context, f *feed, read *effects.ReadEvents, then func(*effects.EventPage, *partition.Failed)) {
-	request := &effects.ToPartition{Kind: f.kind.info, Partition: f.index, Request: read, Timeout: readTimeout}
+func (h *hub) ask(ctx actor.Context, f *feed, read *events.ReadEvents, then func(*events.EventPage, *partition.Failed)) {
+	request := &protocol.ToPartition{Kind: f.kind.info, Partition: f.index, Request: read, Timeout: readTimeout}
 	actors.Ask(ctx, f.kind.pid, request, 2*readTimeout, func(res any, _ error) {
-		page, _ := res.(*effects.EventPage)
+		page, _ := res.(*events.EventPage)
 		failed, _ := res.(*partition.Failed)
 		if failed.GetCode() == partition.CodeNotFound {
 			h.dropKind(ctx, f.kind, failed)
 		}
-		if failed.GetReason() == effects.ReasonSplit {
+		if failed.GetReason() == keymap.ReasonSplit {
 			h.followSplit(ctx, f.kind)
 		}
 		if h.kinds[f.kind.name] == f.kind {

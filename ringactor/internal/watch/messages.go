@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 )
 
 // Event is ringactor.Event.
@@ -60,7 +60,7 @@ func (*Page) IgnoreDeadLetterLogging() {}
 func (*Pull) IgnoreDeadLetterLogging() {}
 
 // newPage returns events of one partition for a watcher that is at a position.
-func newPage(before position, partition uint32, events []*effects.Event, end *effects.Position) *Page {
+func newPage(before position, partition uint32, events []*events.Event, end *events.Position) *Page {
 	page := &Page{Events: make([]Event, len(events)), Cursor: before.with(placeOf(partition, end)).cursor()}
 	for i, e := range events {
 		message, err := consensus.Unpack(e.GetMessage())
@@ -76,12 +76,12 @@ func newPage(before position, partition uint32, events []*effects.Event, end *ef
 }
 
 // Read answers a Pull for a kind with one partition, without waiting.
-func Read(m *Pull, read func(*effects.ReadEvents) (*effects.EventPage, error)) (*Page, error) {
+func Read(m *Pull, read func(*events.ReadEvents) (*events.EventPage, error)) (*Page, error) {
 	at, err := parse(m.After, m.Kind, m.Key)
 	if err != nil {
 		return nil, invalid(err).AsError()
 	}
-	page, err := read(&effects.ReadEvents{Key: m.Key, After: at.in(0)})
+	page, err := read(&events.ReadEvents{Key: m.Key, After: at.in(0)})
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 )
 
 // splitPause gives the router time to learn of a split.
@@ -39,13 +39,13 @@ func (h *hub) checkAhead(ctx actor.Context, w *watcher, f *feed) {
 		return
 	}
 	w.reading = true
-	h.ask(ctx, f, &effects.ReadEvents{Latest: true}, func(page *effects.EventPage, _ *partition.Failed) {
+	h.ask(ctx, f, &events.ReadEvents{Latest: true}, func(page *events.EventPage, _ *partition.Failed) {
 		switch w.reading = false; {
 		case w.done:
 		case page == nil:
 			w.park(h.feed(ctx, w.kind, f.index))
 		default:
-			h.answer(ctx, w, &partition.Failed{Code: partition.CodeInvalid, Reason: effects.ReasonCursorLost,
+			h.answer(ctx, w, &partition.Failed{Code: partition.CodeInvalid, Reason: events.ReasonCursorLost,
 				Message: "the cursor is not of this history: it has a partition that the kind doesn't have"})
 		}
 	})

@@ -7,7 +7,7 @@
 package relaypb
 
 import (
-	durable "github.com/hupe1980/rivven-cluster/ringactor/durable"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -33,9 +33,9 @@ type Relayed struct {
 	// a replica of the group.
 	From uint64 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
 	// One of these is set.
-	Requests      *durable.Requests `protobuf:"bytes,4,opt,name=requests,proto3" json:"requests,omitempty"`
-	Replies       *durable.Replies  `protobuf:"bytes,5,opt,name=replies,proto3" json:"replies,omitempty"`
-	Redirect      *durable.Redirect `protobuf:"bytes,6,opt,name=redirect,proto3" json:"redirect,omitempty"`
+	Requests      *protocol.Requests `protobuf:"bytes,4,opt,name=requests,proto3" json:"requests,omitempty"`
+	Replies       *protocol.Replies  `protobuf:"bytes,5,opt,name=replies,proto3" json:"replies,omitempty"`
+	Redirect      *protocol.Redirect `protobuf:"bytes,6,opt,name=redirect,proto3" json:"redirect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -91,21 +91,21 @@ func (x *Relayed) GetFrom() uint64 {
 	return 0
 }
 
-func (x *Relayed) GetRequests() *durable.Requests {
+func (x *Relayed) GetRequests() *protocol.Requests {
 	if x != nil {
 		return x.Requests
 	}
 	return nil
 }
 
-func (x *Relayed) GetReplies() *durable.Replies {
+func (x *Relayed) GetReplies() *protocol.Replies {
 	if x != nil {
 		return x.Replies
 	}
 	return nil
 }
 
-func (x *Relayed) GetRedirect() *durable.Redirect {
+func (x *Relayed) GetRedirect() *protocol.Redirect {
 	if x != nil {
 		return x.Redirect
 	}
@@ -116,7 +116,7 @@ var File_ringactor_router_internal_relaypb_relay_proto protoreflect.FileDescript
 
 const file_ringactor_router_internal_relaypb_relay_proto_rawDesc = "" +
 	"\n" +
-	"-ringactor/router/internal/relaypb/relay.proto\x12\x0frivven.relay.v1\x1a\x1fringactor/durable/durable.proto\"\xeb\x01\n" +
+	"-ringactor/router/internal/relaypb/relay.proto\x12\x0frivven.relay.v1\x1a*ringactor/internal/protocol/requests.proto\"\xeb\x01\n" +
 	"\aRelayed\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x12\n" +
@@ -139,10 +139,10 @@ func file_ringactor_router_internal_relaypb_relay_proto_rawDescGZIP() []byte {
 
 var file_ringactor_router_internal_relaypb_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
 var file_ringactor_router_internal_relaypb_relay_proto_goTypes = []any{
-	(*Relayed)(nil),          // 0: rivven.relay.v1.Relayed
-	(*durable.Requests)(nil), // 1: rivven.durable.v1.Requests
-	(*durable.Replies)(nil),  // 2: rivven.durable.v1.Replies
-	(*durable.Redirect)(nil), // 3: rivven.durable.v1.Redirect
+	(*Relayed)(nil),           // 0: rivven.relay.v1.Relayed
+	(*protocol.Requests)(nil), // 1: rivven.durable.v1.Requests
+	(*protocol.Replies)(nil),  // 2: rivven.durable.v1.Replies
+	(*protocol.Redirect)(nil), // 3: rivven.durable.v1.Redirect
 }
 var file_ringactor_router_internal_relaypb_relay_proto_depIdxs = []int32{
 	1, // 0: rivven.relay.v1.Relayed.requests:type_name -> rivven.durable.v1.Requests

@@ -6,7 +6,7 @@ package relaypb
 
 import (
 	fmt "fmt"
-	durable "github.com/hupe1980/rivven-cluster/ringactor/durable"
+	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	io "io"
@@ -260,7 +260,7 @@ func (m *Relayed) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Requests == nil {
-				m.Requests = &durable.Requests{}
+				m.Requests = &protocol.Requests{}
 			}
 			if err := m.Requests.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
@@ -296,7 +296,7 @@ func (m *Relayed) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Replies == nil {
-				m.Replies = &durable.Replies{}
+				m.Replies = &protocol.Replies{}
 			}
 			if err := m.Replies.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
@@ -332,7 +332,7 @@ func (m *Relayed) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			if m.Redirect == nil {
-				m.Redirect = &durable.Redirect{}
+				m.Redirect = &protocol.Redirect{}
 			}
 			if err := m.Redirect.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err

@@ -1,0 +1,15 @@
+package entry
+
+// The feature levels at which a leader may write more than the first release could. It waits until
+// every node with a replica has the level. Old entries apply as they always did, because it is the
+// entry that switches a new rule on.
+const (
+	// LevelClock has entries with a Clock. The first of them makes ids and sessions age by elapsed
+	// time, and ends the limit on the number of ids. An entry needs a Clock for named and relative
+	// reminders, messages, activities, events, items and splits.
+	LevelClock = 3
+	// LevelStreams has streams that name the keys of the other partition, and answers that name their
+	// call. A message then only goes to the kind with the id that it is bound to. Plain tables begin
+	// here, too: see store.LevelPlain.
+	LevelStreams = 4
+)

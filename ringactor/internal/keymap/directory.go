@@ -1,0 +1,39 @@
+package keymap
+
+// Directory is one state of the metadata. It is immutable and comparable.
+type Directory interface {
+	Kind(name string) Kind
+	// Absent reports whether there is no durable kind of that name and none is about to be
+	// created, although the metadata have reached a log index.
+	Absent(name string, index uint64) bool
+	// Partition returns a partition of a kind, the zero value if there is none.
+	Partition(kind string, index uint32) Partition
+	// Index returns the log index that the metadata have reached.
+	Index() uint64
+}
+
+// Partition is what the metadata say of a partition that is split off another one.
+type Partition struct {
+	// GroupID is the log index of the split, or a later one after a repair.
+	GroupID uint64
+	// Filling says that its keys still belong to its parent, and Stopped that they are to stay there.
+	Filling, Stopped bool
+}
+
+// FillingID returns the group id while the partition is filling, and otherwise 0.
+func (p Partition) FillingID() uint64 {
+	if p.Filling {
+		return p.GroupID
+	}
+	return 0
+}
+
+// NoDirectory is the directory of a node that has no metadata yet.
+var NoDirectory Directory = noDirectory{}
+
+type noDirectory struct{}
+
+func (noDirectory) Kind(string) Kind                   { return Kind{} }
+func (noDirectory) Absent(string, uint64) bool         { return false }
+func (noDirectory) Partition(string, uint32) Partition { return Partition{} }
+func (noDirectory) Index() uint64                      { return 0 }

@@ -1,0 +1,122 @@
+// Package keymap says which partition of a durable kind has a key: as the metadata see it, in a [Kind],
+// and as a partition's own state sees it, in a [Share]. The two differ while a split is under way.
+package keymap
+
+import (
+	"cmp"
+	"math/bits"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// ReasonSplit is the reason of a request of the runtime that had no effect, because its sender and
+// the partition disagree on the keys that the partition has. One of them is about to learn more.
+const ReasonSplit = "split"
+
+// Kind is what the metadata say of a durable kind. It is comparable.
+//
+// A partition has the keys whose hash leaves its number as the remainder of a modulus. At first that
+// is the number of partitions. Partition p with the modulus m splits into p and p+m, both with 2m.
+type Kind struct {
+	// ID is the log index of its creation, 0 if there is no such durable kind.
+	ID uint64
+	// Partitions is how many it was created with.
+	Partitions uint32
+
+	added string // has a bit for each partition that was split off
+}
+
+// PartitionOf returns the partition of a key in a kind with so many partitions, before any split.
+func PartitionOf(key string, partitions uint32) uint32 {
+	return uint32(xxhash.Sum64String(key) % uint64(max(partitions, 1)))
+}
+
+// NewKind returns a kind. modulusOf returns that of a partition, or 0 if it was never split.
+func NewKind(id uint64, partitions uint32, modulusOf func(index uint32) uint32) Kind {
+	var added []byte
+	var visit func(index, modulus uint32)
+	visit = func(index, modulus uint32) {
+		for last := modulusOf(index); modulus < last; modulus *= 2 {
+			child := index + modulus
+			for len(added) <= int(child/8) {
+				added = append(added, 0)
+			}
+			added[child/8] |= 1 << (child % 8)
+			visit(child, 2*modulus)
+		}
+	}
+	for index := range partitions {
+		visit(index, partitions)
+	}
+	return Kind{ID: id, Partitions: partitions, added: string(added)}
+}
+
+// Has reports whether a partition exists and has keys.
+func (k Kind) Has(index uint32) bool {
+	return index < k.Partitions || int(index/8) < len(k.added) && k.added[index/8]&(1<<(index%8)) != 0
+}
+
+// All returns the numbers of the partitions, in ascending order.
+func (k Kind) All() (all []uint32) {
+	for index := range max(k.Partitions, uint32(8*len(k.added))) { //nolint:gosec // at most 1,024
+		if k.Has(index) {
+			all = append(all, index)
+		}
+	}
+	return all
+}
+
+// Of returns the partition of a key.
+func (k Kind) Of(key string) uint32 {
+	hash, modulus := xxhash.Sum64String(key), uint64(max(k.Partitions, 1))
+	index := uint32(hash % modulus)
+	for ; modulus < uint64(8*len(k.added)); modulus *= 2 {
+		next := uint32(hash % (2 * modulus))
+		if !k.Has(next) {
+			break
+		}
+		index = next
+	}
+	return index
+}
+
+// FirstModulus returns the modulus with which a partition begins.
+func (k Kind) FirstModulus(index uint32) uint32 {
+	initial := max(k.Partitions, 1)
+	return initial << bits.Len32(index/initial)
+}
+
+// Parent returns the partition that another one is split off from, and false for an initial one.
+func (k Kind) Parent(index uint32) (uint32, bool) {
+	return index - k.FirstModulus(index)/2, index >= k.Partitions
+}
+
+// Modulus returns that of a partition, and like Share.Modulus 0 before the first split.
+func (k Kind) Modulus(index uint32) uint32 {
+	if k.added == "" {
+		return 0
+	}
+	modulus := k.FirstModulus(index)
+	for k.Has(index + modulus) {
+		modulus *= 2
+	}
+	if modulus == k.Partitions {
+		return 0
+	}
+	return modulus
+}
+
+// Divisor is like Modulus, but the number of initial partitions before the first split.
+func (k Kind) Divisor(index uint32) uint32 { return cmp.Or(k.Modulus(index), k.Partitions) }
+
+// NextChild returns the number that the next child of a partition gets.
+func (k Kind) NextChild(index uint32) uint32 { return index + k.Divisor(index) }
+
+// Owns reports whether a key belongs to the partition. The empty one stands for the partition
+// itself. x may be nil.
+func (x *Share) Owns(key string) bool {
+	return x == nil || x.FilledBy == 0 && (x.Modulus == 0 || key == "" || PartitionOf(key, x.Modulus) == x.Partition)
+}
+
+// Rests reports whether the partition may take no turns. x may be nil.
+func (x *Share) Rests() bool { return x.GetFilledBy() != 0 || x.GetSealedFor() != 0 }

@@ -1,0 +1,180 @@
+package leader
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
+)
+
+// Causes of findings, as package node/client names them.
+const (
+	causeHandlerBlocked    = "handler_blocked"
+	causeRemindersFailing  = "reminders_failing"
+	causeMessagesFailing   = "messages_failing"
+	causeOutboxStuck       = "outbox_stuck"
+	causeActivitiesFailing = "activities_failing"
+	causeDeadLetters       = "dead_letters"
+)
+
+// lastingFailures is after how many failures in a row a message or an activity is reported. They take
+// up to half a minute.
+const lastingFailures = 6
+
+// findings tells operators of work that fails or is stuck: in the status, in metrics and in the log.
+type findings struct {
+	*shared
+	load *load
+
+	panicLog, reminderLog, messageLog, activityLog logLimit
+	// reminderErrors has the last errors of reminders, which the state doesn't.
+	reminderErrors map[errorKey]string
+	lastReminder   string // describes the last failure of one
+
+	oldest      uint64        // the number of the first message in the outbox
+	oldestSince time.Duration // on Env.Boot
+
+	reported [5]bool                   // for each finding, whether the status has it
+	counted  [len(messages.Places)]int // this partition's share of the gauges of pending records
+}
+
+// review keeps findings in the status while the head has what needs an operator, and so withdraws all
+// once a term has ended. Keys and the application's errors are only in Problem.Private, because reading
+// the status needs no permission for those.
+func (f *findings) review(ctx actor.Context) {
+	tx, kind := f.head.Tx(), f.p.Group.Kind
+	if f.head.Share.GetFilledBy() != 0 { // the parent still reports what its child has
+		tx = &store.Tx{}
+	}
+	f.countPending(tx)
+	found := findLasting(tx)
+	for i, problem := range [len(f.reported)]actors.Problem{
+		f.reminderProblem(tx),
+		found.messages.problem(causeMessagesFailing, kind, messages.Inbox, "the handler keeps failing on messages", "deploy a handler that accepts them"),
+		f.outboxProblem(tx),
+		found.activities.problem(causeActivitiesFailing, kind, messages.Activities, "activities keep failing", "repair what they call"),
+		deadLetterProblem(kind, messages.UsageOf(tx, messages.DeadLetters).Count, found.gaps),
+	} {
+		problem.Group = f.name
+		if problem.Message != "" || f.reported[i] {
+			actors.ReportProblem(ctx.ActorSystem(), problem)
+		}
+		f.reported[i] = problem.Message != ""
+	}
+}
+
+func (f *findings) reminderProblem(tx *store.Tx) actors.Problem {
+	p, failing := actors.Problem{Cause: causeRemindersFailing}, reminders.Failing.Get(tx)
+	if failing == 0 {
+		f.reminderErrors = nil
+		return p
+	}
+	p.Message, p.Private = fmt.Sprintf("the handler has failed on %d reminders", failing), f.lastReminder
+	p.NextStep = fmt.Sprintf(`deploy a handler that accepts them, which is tried within five minutes, or give them up with "rivven-node kinds drop %s --place reminders"`, f.p.Group.Kind)
+	return p
+}
+
+// lasting counts the records of a place that keep failing.
+type lasting struct {
+	count int
+	first *messages.Pending
+}
+
+type lastingWork struct {
+	messages   lasting
+	activities lasting
+	gaps       int // dead letters that report one
+}
+
+// findLasting looks at the oldest records, which have had the most attempts.
+func findLasting(tx *store.Tx) (found lastingWork) {
+	if messages.UsageOf(tx, messages.Inbox).Failing+messages.UsageOf(tx, messages.Activities).Failing+messages.UsageOf(tx, messages.DeadLetters).Count == 0 {
+		return found
+	}
+	examined := 0
+	for it := range messages.Kept(tx, 0) {
+		switch lasts := it.GetFailures() >= lastingFailures; {
+		case lasts && it.GetPlace() == messages.Inbox:
+			found.messages.add(it)
+		case lasts && it.GetPlace() == messages.Activities:
+			found.activities.add(it)
+		case it.GetKey() == "":
+			found.gaps++
+		}
+		examined++
+		if examined == views.MaxExamined {
+			break
+		}
+	}
+	return found
+}
+
+func (l *lasting) add(it *messages.Pending) {
+	l.count++
+	if l.first == nil {
+		l.first = it
+	}
+}
+
+func (l lasting) problem(cause, kind string, place messages.Place, what, remedy string) actors.Problem {
+	p := actors.Problem{Cause: cause}
+	if l.count > 0 {
+		p.Message = fmt.Sprintf("%s (%d): the oldest, a %.200s, has failed %d times", what, l.count, l.first.GetMessage().MessageName(), l.first.GetFailures())
+		p.NextStep = fmt.Sprintf(`see the errors with "rivven-node kinds pending %s --stuck --place %s"; %s, or give one up with "rivven-node kinds drop %[1]s ID"`,
+			kind, place.Name(), remedy)
+	}
+	return p
+}
+
+func (f *findings) outboxProblem(tx *store.Tx) actors.Problem {
+	p, now := actors.Problem{Cause: causeOutboxStuck}, f.env.Boot()
+	for it := range messages.Outgoing(tx, 0) {
+		if it.GetNumber() != f.oldest {
+			f.oldest, f.oldestSince = it.GetNumber(), now
+		}
+		if now-f.oldestSince < messages.OutboxPatience {
+			return p
+		}
+		directory := f.p.Directory()
+		p.Message = fmt.Sprintf("the oldest message in the outbox (%d) has waited for over a minute: %s", messages.UsageOf(tx, messages.Outbox).Count, views.WhyUnconfirmed(it, directory))
+		p.NextStep = fmt.Sprintf(`the receiver needs a leader that runs the kind, see "rivven-node kinds describe %s", and room in its inbox, see "rivven-node kinds pending %[1]s --stuck"`, it.GetOtherKind())
+		if directory.Kind(it.GetOtherKind()).ID == 0 {
+			p.NextStep = fmt.Sprintf(`start nodes that run the kind; without them the messages become dead letters or failures once there is room, see "rivven-node kinds pending %s --stuck"`, f.p.Group.Kind)
+		}
+		return p
+	}
+	f.oldest = 0
+	return p
+}
+
+func deadLetterProblem(kind string, count, gaps int) actors.Problem {
+	p := actors.Problem{Cause: causeDeadLetters}
+	if count == 0 {
+		return p
+	}
+	p.Message = fmt.Sprintf("there are dead letters (%d): messages that were refused or have no receiver", count)
+	if gaps > 0 {
+		p.Message = fmt.Sprintf("there are dead letters (%d), among them reports (%d) that a repair has lost or repeated messages", count, gaps)
+	}
+	p.NextStep = fmt.Sprintf(`read them with "rivven-node kinds pending %s --place dead_letters"; then run "rivven-node kinds retry %[1]s --place dead_letters", or the same with drop`, kind)
+	if gaps > 0 {
+		p.NextStep += "; the reports can only be dropped"
+	}
+	return p
+}
+
+// countPending keeps this partition's share of the gauges up to date. It has one while it leads.
+func (f *findings) countPending(tx *store.Tx) {
+	for i, place := range messages.Places {
+		if count := messages.UsageOf(tx, place).Count; count != f.counted[i] {
+			f.cluster.count(f.p.Group.Kind, place, count-f.counted[i], f.metrics.pending[i].Set)
+			f.counted[i] = count
+		}
+	}
+}

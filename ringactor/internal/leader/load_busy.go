@@ -1,0 +1,64 @@
+package leader
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+)
+
+// busyWindows is how many times between two renewals the controller's figures cover.
+const busyWindows = 6
+
+// busyness measures how much of a processor a leader takes, for the controller.
+type busyness struct {
+	since   time.Duration // when the present window began
+	time    time.Duration // of the server in it
+	windows []uint32      // the earlier ones in thousandths, the oldest first
+
+	// A weighted majority vote (Boyer and Moore, 1981) over the times of turns. lead is at least
+	// the time of a key less that of all others. Both times are halved with each window.
+	key   string
+	lead  time.Duration
+	turns time.Duration
+}
+
+func (m *busyness) countTurn(key string, took time.Duration) {
+	m.turns += took
+	switch {
+	case key == m.key:
+		m.lead += took
+	case took > m.lead:
+		m.key, m.lead = key, took-m.lead
+	default:
+		m.lead -= took
+	}
+}
+
+// forgetBusy begins to measure again, because the past says nothing about a new term or share.
+func (l *load) forgetBusy() { l.busy = busyness{since: l.env.Boot()} }
+
+// endWindow tells the controller what the partition has cost.
+func (l *load) endWindow() {
+	m, now := &l.busy, l.env.Boot()
+	if !l.serving || now-m.since < renewInterval/2 {
+		return
+	}
+	splitting := !l.isOpen() || l.course().Child != 0 || l.head.Share.GetSweeps() || l.head.Share != nil && items.Clearing(l.head.Tx())
+	if splitting { // its own work counts, too
+		m.windows = nil
+	}
+	m.windows = append(m.windows[max(len(m.windows)+1-busyWindows, 0):], uint32(min(1000*m.time/(now-m.since), 1000))) //nolint:gosec // bounded
+	load := Load{
+		Group: l.name, Bytes: uint64(l.head.Bytes()), HotKey: m.key != "" && m.lead > m.turns/5, Splitting: splitting, Modulus: l.head.Share.GetModulus(),
+	}
+	for _, busy := range m.windows {
+		load.Busy += busy
+	}
+	load.Busy /= uint32(len(m.windows)) //nolint:gosec // bounded
+	if len(m.windows) == busyWindows {
+		load.Sustained = slices.Min(m.windows)
+	}
+	m.since, m.time, m.lead, m.turns = now, 0, m.lead/2, m.turns/2
+	l.cluster.setLoad(load)
+}

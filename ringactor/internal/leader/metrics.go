@@ -1,0 +1,95 @@
+package leader
+
+import (
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+)
+
+// pauseBounds are in seconds.
+var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
+
+// instruments are the metrics of all partitions of a kind on this node.
+type instruments struct {
+	requests, entries, restarts, redirects, busy, panics, reminders, remindersFailed actors.Counter
+
+	expired actors.Counter
+	blocked actors.Counter
+	fetches actors.Counter
+
+	itemWrites actors.Counter
+
+	splitAttempts actors.Counter
+	splitBytes    actors.Counter
+	splitPauses   actors.Histogram
+
+	sent       actors.Counter
+	messages   outcomes
+	activities outcomes
+	events     actors.Counter
+	pending    [len(messages.Places)]actors.Gauge
+}
+
+func newInstruments(m actors.Metrics, kind string) instruments {
+	counter := func(name, help string) actors.Counter { return m.Counter("rivven_durable_"+name, help, "kind", kind) }
+	messages := func(outcome string) actors.Counter {
+		return m.Counter("rivven_durable_messages_total", "Turns for messages of keys and results of activities.", "kind", kind, "outcome", outcome)
+	}
+	activities := func(outcome string) actors.Counter {
+		return m.Counter("rivven_durable_activities_total", "Attempts of activities that have ended.", "kind", kind, "outcome", outcome)
+	}
+	pending := func(place string) actors.Gauge {
+		return m.Gauge("rivven_durable_pending", "Open messages, open activities and dead letters in the partitions that this node leads.", "kind", kind, "place", place)
+	}
+	return instruments{
+		sent:       counter("messages_sent_total", "Messages of keys that their receiver has confirmed."),
+		messages:   newOutcomes(messages),
+		activities: newOutcomes(activities),
+		events:     counter("events_total", "Events that were published."),
+		pending:    [...]actors.Gauge{pending("outbox"), pending("inbox"), pending("activities"), pending("dead_letters")},
+
+		requests:        counter("requests_total", "Requests that the leader answered."),
+		entries:         counter("entries_total", "Entries that replicate the results of requests."),
+		restarts:        counter("restarts_total", "Times that requests were evaluated again because an entry had no effect, or an unknown one."),
+		redirects:       counter("redirects_total", "Times that a router was told to send its requests again."),
+		busy:            counter("busy_total", "Requests that were refused because too many waited."),
+		expired:         counter("expired_total", "Requests that were not handled because their time had run out."),
+		blocked:         counter("blocked_total", "Calls of the handler that were reported because they did not return."),
+		fetches:         counter("fetches_total", "Times that a key waited until its state was read from the disk."),
+		itemWrites:      counter("item_writes_total", "Items that were put or deleted one by one."),
+		splitAttempts:   counter("split_attempts_total", "Times that a partition has begun to copy half of its keys to a new one."),
+		splitBytes:      counter("split_bytes_total", "Bytes that partitions have copied to new ones."),
+		splitPauses:     m.Histogram("rivven_durable_split_pause_seconds", "Times for which a split has kept the requests of a partition waiting.", pauseBounds, "kind", kind),
+		panics:          counter("panics_total", "Requests and reminders on which the handler panicked."),
+		reminders:       counter("reminders_total", "Reminders that were delivered."),
+		remindersFailed: counter("reminders_failed_total", "Reminders on which the handler failed."),
+	}
+}
+
+// outcomes counts turns or attempts. One that has failed is tried again.
+type outcomes struct{ ok, refused, failed actors.Counter }
+
+func newOutcomes(counter func(outcome string) actors.Counter) outcomes {
+	return outcomes{ok: counter("ok"), refused: counter("refused"), failed: counter("failed")}
+}
+
+func (o *outcomes) count(failed *partition.Failed, final bool) {
+	switch {
+	case failed == nil:
+		o.ok.Add(1)
+	case final:
+		o.refused.Add(1)
+	default:
+		o.failed.Add(1)
+	}
+}
+
+func outcomeName(failed *partition.Failed, final bool) string {
+	switch {
+	case failed == nil:
+		return "ok"
+	case final:
+		return "refused"
+	}
+	return "failed"
+}

@@ -1,0 +1,118 @@
+package leader
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// queue holds the requests that wait for their evaluation. The keys take turns, so one with many
+// requests delays another one by one call of the handler. The requests of a key keep their order.
+type queue struct {
+	byKey map[string]*keyQueue
+	first *keyQueue // whose turn it is
+	last  *keyQueue
+	count int // without the requests of parked keys
+}
+
+// keyQueue has the requests of one key.
+type keyQueue struct {
+	first *request
+	last  *request
+	count int
+	took  time.Duration // the key's last call of the handler
+	next  *keyQueue
+	// parked is set while the key's records are read from the disk. It takes no turns meanwhile.
+	parked bool
+}
+
+func (q *queue) push(r *request) { q.add(r, false) }
+
+// add queues a request. If it is the only one of its key, park says whether the key is parked.
+func (q *queue) add(r *request, park bool) *keyQueue {
+	k := q.byKey[r.Key]
+	if k == nil {
+		if q.byKey == nil {
+			q.byKey = map[string]*keyQueue{}
+		}
+		k = &keyQueue{first: r, parked: park}
+		q.byKey[r.Key] = k
+		if !park {
+			q.pushKey(k)
+		}
+	} else {
+		k.last.next = r
+	}
+	k.last = r
+	k.count++
+	if !k.parked {
+		q.count++
+	}
+	return k
+}
+
+// unpark lets a key take turns, unless it is not parked in this queue.
+func (q *queue) unpark(k *keyQueue) {
+	if k.parked && q.byKey[k.first.Key] == k {
+		k.parked = false
+		q.count += k.count
+		q.pushKey(k)
+	}
+}
+
+func (q *queue) pushKey(k *keyQueue) {
+	if q.first == nil {
+		q.first = k
+	} else {
+		q.last.next = k
+	}
+	q.last = k
+}
+
+// pop removes the next request, which is q.first.first. The queue must not be empty.
+func (q *queue) pop() *request {
+	k := q.first
+	r := k.first
+	q.first, k.next = k.next, nil
+	k.first, r.next = r.next, nil
+	k.count--
+	q.count--
+	if k.count > 0 {
+		q.pushKey(k)
+	} else {
+		k.last = nil
+		delete(q.byKey, r.Key)
+	}
+	return r
+}
+
+func (q *queue) countOf(key string) int {
+	if k := q.byKey[key]; k != nil {
+		return k.count
+	}
+	return 0
+}
+
+// putBack queues requests again, in the order of their arrival.
+func (q *queue) putBack(requests []*request) {
+	for _, key := range slices.Sorted(maps.Keys(q.byKey)) {
+		q.unpark(q.byKey[key])
+	}
+	for q.count > 0 {
+		requests = append(requests, q.pop())
+	}
+	slices.SortFunc(requests, func(a, b *request) int { return cmp.Compare(a.order, b.order) })
+	for _, r := range requests {
+		q.push(r)
+	}
+}
+
+// expired reports whether the answer to the key's next request would come too late. It leaves time
+// for the turns that run until the entry is applied: an overloaded key would otherwise run each
+// request just before its deadline, and answer none in time.
+func (k *keyQueue) expired(now time.Duration) bool {
+	r := k.first
+	reserve := min((pipelineDepth+1)*k.took, r.timeout/2)
+	return r.timeout > 0 && now-r.arrived >= r.timeout-reserve
+}

@@ -1,0 +1,263 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+)
+
+const (
+	proposeTimeout = 10 * time.Second
+	barrierTimeout = 2 * time.Second
+	retryDelay     = 50 * time.Millisecond
+	// renewInterval is the time between two subscriptions to the group, which forgets its subscribers
+	// when it restarts. All slow periodic work shares that timer.
+	renewInterval = 5 * time.Second
+)
+
+// Config is the configuration of a server. durable.Config has the meaning and the defaults.
+type Config struct {
+	// Partition needs Group, Handler, Settings and IDRetention. The server sets the rest.
+	Partition    turn.Partition
+	Replica      *replica.Replica
+	Cluster      *Cluster
+	MaxOpen      int
+	MaxOpenBytes int
+}
+
+// server follows the leadership of the group, and dispatches each message to the part that handles it.
+// Each part owns its state, and has pointers to the other parts that it uses.
+type server struct {
+	shared
+	renewal *renew // the timer for the next subscription
+
+	routers    routers
+	waiting    waiting
+	pipeline   pipeline
+	clock      clock
+	reminders  reminderTimer
+	courier    courier
+	inbox      inbox
+	activities activities
+	expiry     expiry
+	splits     splits
+	load       load
+	findings   findings
+	watcher    watcher
+}
+
+// Timers. They aren't empty, so that each has an address of its own.
+type (
+	renew struct{ _ byte }
+	retry struct{ resets uint64 }
+)
+
+// New returns a server. It runs on the same node as the replica of the group.
+func New(cfg Config) actor.Actor {
+	s := &server{shared: shared{p: cfg.Partition, replica: cfg.Replica, cluster: cfg.Cluster, name: cfg.Partition.Group.Name()}}
+	c := &s.shared
+	c.owner = s
+	s.routers = routers{shared: c, waiting: &s.waiting, load: &s.load, maxOpen: cfg.MaxOpen, maxBytes: cfg.MaxOpenBytes, byNode: map[uint64]*router{}, searches: map[uint64]*actor.PID{}}
+	s.waiting = waiting{shared: c}
+	s.pipeline = pipeline{
+		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
+		load: &s.load, findings: &s.findings, watcher: &s.watcher,
+	}
+	s.clock = clock{shared: c}
+	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
+	s.courier = courier{shared: c}
+	s.inbox = inbox{shared: c, waiting: &s.waiting, queued: map[uint64]bool{}}
+	s.activities = activities{shared: c, waiting: &s.waiting, load: &s.load, findings: &s.findings, open: map[uint64]*attempt{}, running: map[string]int{}}
+	s.expiry = expiry{shared: c, clock: &s.clock, routers: &s.routers}
+	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
+	s.load = load{shared: c}
+	s.findings = findings{shared: c, load: &s.load}
+	s.watcher = watcher{shared: c}
+	return s
+}
+
+func (s *server) Receive(ctx actor.Context) { s.guard(ctx, func() { s.dispatch(ctx) }) }
+
+// guard runs all that the server does for one message. If the state can't be read, the server begins
+// again as after an election: the replica has halted, or has a later state by then.
+func (s *server) guard(ctx actor.Context, f func()) {
+	if s.serving {
+		began := s.env.Boot()
+		defer func() { s.load.busy.time += s.env.Boot() - began }()
+	}
+	s.afterFault(ctx, stored.Catch(s.pipeline.followCheckpoint))
+	s.afterFault(ctx, stored.Catch(f))
+}
+
+func (s *server) afterFault(ctx actor.Context, err error) {
+	if err == nil {
+		return
+	}
+	s.log.Debug("the state can't be read", zap.Error(err))
+	s.metrics.restarts.Add(1)
+	s.watcher.end()
+	s.stepDown(ctx, s.term, s.leader)
+	s.env.After(retryDelay, ctx.Self(), &retry{s.resets})
+}
+
+// dispatch shows every message that a server handles, and which part handles it.
+func (s *server) dispatch(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	// The life of this actor, and the leadership.
+	case *actor.Started:
+		s.start(ctx)
+	case *actor.Stopping, *actor.Restarting:
+		s.stepDown(ctx, s.term, nil)
+	case *renew:
+		if m == s.renewal {
+			s.renew(ctx)
+		}
+	case *actor.DeadLetterResponse: // the group is not running yet, or no longer
+		s.renewIn(ctx, retryDelay)
+	case *consensus.Subscribed:
+		s.node = m.GetSelf().GetNodeId()
+	case *consensus.LeaderChanged:
+		s.onLeaderChanged(ctx, m)
+	case *retry:
+		if m.resets == s.resets {
+			s.begin(ctx)
+		}
+	case *partition.GetServing:
+		ctx.Respond(&partition.Serving{Obstacle: s.obstacle()})
+
+	// Requests on their way to an entry.
+	case *protocol.Requests:
+		s.receive(ctx, s.node, m)
+	case *actors.Inbound:
+		if requests, ok := m.Message.(*protocol.Requests); ok && m.Peer != nil {
+			s.receive(ctx, m.Peer.NodeID, requests)
+		}
+	case *fetched:
+		if s.waiting.onFetched(ctx, m) {
+			s.pipeline.flush(ctx)
+		}
+	case *gathered:
+		s.pipeline.onGathered(ctx)
+	case *resume:
+		s.pipeline.onResume(ctx)
+	case *readsConfirmed:
+		s.onReadsConfirmed(ctx, m)
+
+	// Work that needs no request.
+	case *remindersDue:
+		s.reminders.queueDue(ctx)
+		s.advance(ctx)
+	case *wakeUp:
+		s.wakeAlarm.Stop()
+		s.advance(ctx)
+	case *split.KindChanged:
+		s.splits.stall.review(ctx)
+		s.advance(ctx)
+	case *route:
+		s.courier.onPauseEnded(ctx, m)
+	case *attemptEnded:
+		s.activities.onEnded(ctx, m)
+	case *pollAgain:
+		s.clock.onPollAgain(ctx, m)
+	}
+}
+
+func (s *server) start(ctx actor.Context) {
+	sys := actors.Of(ctx)
+	s.env, s.log = sys.Env(), sys.Log().Named("durable").With(zap.String("group", s.name))
+	s.metrics = newInstruments(sys.Metrics(), s.p.Group.Kind)
+	s.random = s.env.Rand("durable/" + s.name)
+	s.group = sys.NewLocalPID(actors.RaftName(s.name))
+	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
+	s.p.Runner, s.p.Low = &s.pipeline, lowered.Of(ctx.ActorSystem())
+	s.routers.maxOpen = s.p.Low.Int(lowered.OpenRequests, s.routers.maxOpen)
+	s.replica.Attach(s.env)
+	s.subscribe(ctx)
+}
+
+func (s *server) renew(ctx actor.Context) {
+	s.subscribe(ctx)
+	s.expiry.findUnusedSessions()
+	s.clock.recheck(ctx)
+	s.findings.review(ctx)
+	s.splits.stall.review(ctx)
+	s.activities.check(ctx)
+	s.load.roll(s.env.Boot())
+	s.load.endWindow()
+	s.advance(ctx)
+}
+
+func (s *server) subscribe(ctx actor.Context) {
+	if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(s.group.GetId()); !runs { // a request would end in the log as a dead letter
+		s.renewIn(ctx, retryDelay)
+		return
+	}
+	ctx.Request(s.group, &consensus.Subscribe{LeaderOnly: true})
+	s.renewIn(ctx, renewInterval)
+}
+
+func (s *server) renewIn(ctx actor.Context, d time.Duration) {
+	s.renewal = &renew{}
+	s.env.After(d, ctx.Self(), s.renewal)
+}
+
+func (s *server) receive(ctx actor.Context, node uint64, m *protocol.Requests) {
+	if s.routers.receive(ctx, node, m) {
+		s.waiting.fetch(ctx)
+		s.pipeline.flush(ctx)
+	}
+}
+
+func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
+	if m.resets != s.resets {
+		return
+	}
+	s.pipeline.readsConfirmed(ctx)
+	s.reminders.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
+	s.pipeline.confirmReads(ctx)
+	// So are jobs whose record has ended, and the steps of a sweep that find nothing.
+	if s.head.HasEffects() || s.head.Share.GetSweeps() {
+		s.advance(ctx)
+	}
+}
+
+// advance does all that the state and the time ask for. It may be called at any moment.
+func (s *server) advance(ctx actor.Context) {
+	s.reminders.setAlarm(ctx)
+	s.expiry.tend()
+	// A child's records count once the entry is applied with which it has got its keys.
+	applied := s.replica.State()
+	if s.head.HasEffects() && s.isOpen() && !applied.Share.Rests() && applied.Share.GetModulus() == s.head.Share.GetModulus() {
+		nowMs := s.clock.now().elapsedMs
+		s.courier.send(ctx, applied.Tx())
+		s.activities.start(ctx, applied.Tx(), nowMs)
+		s.inbox.queueDue(ctx, nowMs)
+		s.courier.tend(ctx)
+		s.expiry.checkEvents(nowMs)
+	}
+	s.splits.tend(ctx)
+	s.pipeline.flush(ctx)
+}
+
+// obstacle says why requests wait or are sent elsewhere, "" if they are handled.
+func (s *server) obstacle() string {
+	switch {
+	case !s.serving:
+		return "it has not begun its term"
+	case !s.isOpen():
+		return "it waits for the metadata to end its split"
+	}
+	return ""
+}

@@ -1,0 +1,56 @@
+package messages
+
+import (
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
+)
+
+// InboxLane is the lane of the messages in the inbox that wait for no other. The lane of an activity is
+// the URL of its message's type, so that a type at its limit holds up no other.
+const InboxLane = ""
+
+// schedule has the records that are to get an attempt, by lane and time.
+var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bool) {
+	lane := InboxLane
+	if it.GetPlace() == Activities {
+		lane = it.GetMessage().GetTypeUrl()
+	} else if it.GetPlace() != Inbox || it.GetWaits() {
+		return "", false
+	}
+	return table.Prefix(lane).Int(it.GetDueMs()).Uint(it.GetNumber()).String(), true
+}}
+
+// Scheduled iterates over the numbers of a lane's records and the times at which they are due, the
+// earliest first.
+func Scheduled(tx *store.Tx, lane string) iter.Seq2[uint64, int64] {
+	return func(yield func(number uint64, dueMs int64) bool) {
+		if schedule.Rows(tx).Len() == 0 {
+			return
+		}
+		prefix := table.Prefix(lane).String()
+		for at := range schedule.Rows(tx).Range(prefix, "") {
+			if !yield(epochs.NumberAtEnd(at), table.Int(at[len(prefix):])) {
+				return
+			}
+		}
+	}
+}
+
+// ActivityLanes iterates over the lanes that have activities.
+func ActivityLanes(tx *store.Tx) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for lane := InboxLane; UsageOf(tx, Activities).Count > 0; {
+			at, _, ok := schedule.Rows(tx).From(table.Prefix(lane + "\x00").String())
+			if !ok {
+				return
+			}
+			lane = table.Text(at)
+			if !yield(lane) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package protocol
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+// maxFailureText and maxFailureReason bound the texts of a handler's error, in bytes.
+const (
+	maxFailureText   = 16 << 10
+	maxFailureReason = 1 << 10
+)
+
+// TooLarge returns the error of a turn that exceeds a limit.
+func TooLarge(format string, args ...any) error {
+	return &partition.Error{Code: partition.CodeTooLarge, Message: fmt.Sprintf(format, args...)}
+}
+
+// Invalid returns the error of a turn that asks for something that can't be done.
+func Invalid(format string, args ...any) error {
+	return &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf(format, args...)}
+}
+
+// Prefixed says what an error is about, and keeps its code.
+func Prefixed(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	failed := FailedFrom("", err)
+	failed.Message = what + ": " + failed.GetMessage()
+	return failed.AsError()
+}
+
+// FailedFrom describes an error of a key's handler to the caller.
+func FailedFrom(key string, err error) *partition.Failed {
+	var known *partition.Error
+	var refusal *consensus.Refusal
+	switch {
+	case errors.As(err, &known):
+		return NewFailed(cmp.Or(known.Code, partition.CodeRefused), known.Reason, known.Message)
+	case errors.As(err, &refusal):
+		return NewFailed(partition.CodeRefused, refusal.Reason, refusal.Message)
+	}
+	return Failedf(partition.CodeRefused, "key %q: %v", key, err)
+}
+
+// Failedf is NewFailed without a reason.
+func Failedf(code partition.Code, format string, args ...any) *partition.Failed {
+	return NewFailed(code, "", fmt.Sprintf(format, args...))
+}
+
+// NewFailed returns a failure that can be sent and stored, whatever its texts contain.
+func NewFailed(code partition.Code, reason, message string) *partition.Failed {
+	return &partition.Failed{Code: code, Reason: Encodable(reason, maxFailureReason), Message: Encodable(message, maxFailureText)}
+}
+
+// Encodable returns the start of a text as valid UTF-8, without which protobuf refuses the whole
+// message that contains it.
+func Encodable(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "…"
+	}
+	return strings.ToValidUTF8(text, "\uFFFD")
+}

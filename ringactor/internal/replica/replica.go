@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"cmp"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+)
+
+// Replica is where the state machine of a partition's group and the partition's server meet on one
+// node. The machine publishes each state here, and the server reads it. Safe for concurrent use.
+type Replica struct {
+	// Level is the feature level that all nodes have.
+	Level atomic.Uint32
+	// Unsettled is the term in which this node has proposed entries that may still apply, or 0. It is
+	// kept here because they outlive a server that restarts.
+	Unsettled atomic.Uint64
+	// Released tells the server that its parent stops, and must not wait for a handler that blocks.
+	Released atomic.Bool
+
+	state     atomic.Pointer[State]
+	budget    atomic.Pointer[consensus.Budget] // nil if the node has none
+	env       atomic.Pointer[actors.Env]       // nil until a server has started
+	appliedAt atomic.Int64
+}
+
+var empty = &State{}
+
+// State returns the state after the last entry that was applied here. It must not be changed.
+func (r *Replica) State() *State { return cmp.Or(r.state.Load(), empty) }
+
+// Budget returns that of the node, nil if it has none.
+func (r *Replica) Budget() consensus.Budget {
+	if b := r.budget.Load(); b != nil {
+		return *b
+	}
+	return nil
+}
+
+// AppliedAt returns a time of Env.Boot that is not before the last entry was applied.
+func (r *Replica) AppliedAt() time.Duration { return time.Duration(r.appliedAt.Load()) }
+
+// Attach is called by a server that starts.
+func (r *Replica) Attach(env actors.Env) {
+	r.Released.Store(false)
+	if r.env.Swap(&env) == nil {
+		r.appliedAt.Store(int64(env.Boot()))
+	}
+}
+
+// NewMachine returns a state machine for the partition's group. Its snapshots are what public makes of a
+// state, or that state if public is nil.
+func (r *Replica) NewMachine(public func(State) io.WriterTo) consensus.Machine {
+	return &machine{replica: r, public: public}
+}

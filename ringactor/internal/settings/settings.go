@@ -1,0 +1,104 @@
+// Package settings has what the options of a durable kind set: its activities, its limits, and the
+// former names of its types.
+package settings
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+)
+
+// Defaults and bounds of [Settings].
+const (
+	DefaultOutboxLimit = 20_000
+	MaxOutboxLimit     = 1_000_000
+
+	DefaultEventTime  = 24 * time.Hour
+	DefaultEventBytes = 8 << 20
+
+	DefaultActivityTimeout     = time.Minute
+	DefaultActivityConcurrency = 16
+	MaxActivityConcurrency     = 4096
+)
+
+// Settings are what the options of a durable kind set. Zero values mean the defaults.
+type Settings struct {
+	// State is the type of the keys' states, nil if it is unknown.
+	State protoreflect.MessageType
+	// Activities has the last one for a type of message after the earlier ones.
+	Activities  []Activity
+	Renames     Renames
+	OutboxLimit int
+	EventTime   time.Duration
+	EventBytes  int
+}
+
+// Activity runs the messages of one type that turns start.
+type Activity struct {
+	Message     protoreflect.MessageType
+	Run         func(ctx context.Context, id string, message proto.Message) (proto.Message, error)
+	Timeout     time.Duration
+	Concurrency int
+	Attempts    int // 0: no limit
+}
+
+// WithDefaults returns the settings with the defaults in place of zero values.
+func (s Settings) WithDefaults() Settings {
+	s.OutboxLimit = cmp.Or(s.OutboxLimit, DefaultOutboxLimit)
+	s.EventTime = cmp.Or(s.EventTime, DefaultEventTime)
+	s.EventBytes = cmp.Or(s.EventBytes, DefaultEventBytes)
+	return s
+}
+
+// Activity returns the activity for a message, with its defaults. Its Run is nil if there is none.
+func (s *Settings) Activity(message *anypb.Any) Activity {
+	found, name := Activity{}, s.Renames.Current(message).MessageName()
+	for _, a := range s.Activities {
+		if a.Message != nil && a.Message.Descriptor().FullName() == name {
+			found = a
+		}
+	}
+	found.Timeout = cmp.Or(found.Timeout, DefaultActivityTimeout)
+	found.Concurrency = cmp.Or(found.Concurrency, DefaultActivityConcurrency)
+	return found
+}
+
+// Validate returns all faults at once.
+func (s *Settings) Validate() error {
+	var faults []error
+	if s.OutboxLimit < 0 || s.OutboxLimit > MaxOutboxLimit {
+		faults = append(faults, fmt.Errorf("the limit of the outbox is %d: want 1 to %d", s.OutboxLimit, MaxOutboxLimit))
+	}
+	if s.EventTime < 0 || s.EventBytes < 0 {
+		faults = append(faults, fmt.Errorf("events are kept for %v and up to %d bytes: want no negative value", s.EventTime, s.EventBytes))
+	}
+	for _, a := range s.Activities {
+		switch {
+		case a.Run == nil || a.Message == nil:
+			faults = append(faults, errors.New("an activity needs a function that takes one generated type of message"))
+		case a.Timeout < 0 || a.Attempts < 0 || a.Concurrency < 0 || a.Concurrency > MaxActivityConcurrency:
+			faults = append(faults, fmt.Errorf("the activity for %s has a timeout of %v, %d attempts and a concurrency of %d: want no negative value, and a concurrency up to %d",
+				a.Message.Descriptor().FullName(), a.Timeout, a.Attempts, a.Concurrency, MaxActivityConcurrency))
+		}
+	}
+	for _, r := range s.Renames {
+		if !r.Old.IsValid() || !isKnown(r.New) && protoregistry.GlobalFiles.NumFilesByPackage(r.New) == 0 {
+			faults = append(faults, fmt.Errorf("%q is renamed to %q: want full names, the second of a proto package or message in this program", r.Old, r.New))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// Retention returns for how long and up to what size events are kept.
+func (s *Settings) Retention() events.Retention {
+	return events.Retention{Time: s.EventTime, Bytes: int64(s.EventBytes)}
+}

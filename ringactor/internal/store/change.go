@@ -1,0 +1,78 @@
+package store
+
+import "fmt"
+
+// Limits of a record, in bytes. All replicas must have the same.
+const (
+	// MaxRecord allows for a state or a message of 1 MiB and what a record adds to it.
+	MaxRecord = 1<<20 + 64<<10
+	// MaxPosition bounds its positions in a plain table and in the indexes of that.
+	MaxPosition = 8 << 10
+)
+
+// PutOf returns the change that adds an encoded record to a plain table.
+func (d *Declaration) PutOf(encoded []byte) *Change {
+	return &Change{Table: uint32(d.id), Change: &Change_Put{Put: encoded}}
+}
+
+// DeleteOf returns the change that removes a record from a plain table.
+func (d *Declaration) DeleteOf(at string) *Change {
+	return &Change{Table: uint32(d.id), Change: &Change_Delete{Delete: []byte(at)}}
+}
+
+// table returns nil unless this program has the plain table of a change.
+func (x *Change) table() *Declaration {
+	if id := x.GetTable(); id >= FirstPlainID && int(id) < len(schema.byID) {
+		return schema.byID[id]
+	}
+	return nil
+}
+
+// IsNewer reports whether only a newer version can apply the change.
+func (x *Change) IsNewer() bool { return x.table() == nil || len(x.unknownFields) > 0 }
+
+// Level returns the feature level that a valid change needs.
+func (x *Change) Level() uint32 { return x.table().level }
+
+// Check returns why a change can't be applied to any state.
+func (x *Change) Check() error {
+	d := x.table()
+	switch {
+	case d == nil:
+		return fmt.Errorf("there is no table %d", x.GetTable())
+	case x.GetChange() == nil:
+		return fmt.Errorf("a change of table %d is empty", d.id)
+	case len(x.GetPut()) > MaxRecord:
+		return fmt.Errorf("a record of table %d has %d bytes, allowed are %d", d.id, len(x.GetPut()), MaxRecord)
+	}
+	if put, ok := x.GetChange().(*Change_Put); ok {
+		return d.check(put.Put)
+	}
+	return nil
+}
+
+func (t *Table[R]) checkEncoded(encoded []byte) error {
+	r := t.empty()
+	if err := r.UnmarshalVT(encoded); err != nil {
+		return fmt.Errorf("a record of table %d can't be decoded: %w", t.id, err)
+	}
+	longest := len(t.key(r))
+	for _, x := range t.indexes {
+		at, _ := x.Key(r)
+		longest = max(longest, len(at))
+	}
+	if longest > MaxPosition {
+		return fmt.Errorf("a record of table %d has a key of %d bytes, allowed are %d", t.id, longest, MaxPosition)
+	}
+	return nil
+}
+
+// Apply makes a change that has passed Check.
+func (tx *Tx) Apply(c *Change) {
+	switch change := c.GetChange().(type) {
+	case *Change_Put:
+		_, _ = c.table().load(tx, change.Put) // Check has decoded it
+	case *Change_Delete:
+		c.table().remove(tx, string(change.Delete))
+	}
+}

@@ -1,0 +1,91 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+)
+
+// Outcome is how an attempt of an activity has ended.
+type Outcome struct {
+	Result *anypb.Any
+	Failed *partition.Failed
+	Final  bool   // the activity has refused
+	Stack  string // if it has panicked
+}
+
+// RunActivity makes one attempt, and blocks for it. It runs all code of the application, and turns
+// a panic into a failure.
+func RunActivity(ctx context.Context, s *settings.Settings, it *messages.Pending) (o Outcome) {
+	defer func() {
+		if fault := recover(); fault != nil {
+			o = Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity panicked: %v", fault), Stack: zap.StackSkip("", 1).String}
+		}
+	}()
+	activity := s.Activity(it.GetMessage())
+	if activity.Run == nil {
+		return Outcome{Failed: protocol.Failedf(partition.CodeInvalid, "the leader's program has no activity for %s: give the kind one with ringactor.Activity", it.GetMessage().MessageName())}
+	}
+	message, err := decode(s.Renames, it.GetMessage())
+	if err != nil {
+		return Outcome{Failed: protocol.FailedFrom(it.GetKey(), err)}
+	}
+	result, err := activity.Run(ctx, it.GetId(), message)
+	if err != nil {
+		return Outcome{Failed: protocol.FailedFrom(it.GetKey(), err), Final: isRefusal(err)}
+	}
+	if result != nil {
+		if o.Result, err = encodeMessage("the result", result); err != nil {
+			o.Failed = protocol.FailedFrom(it.GetKey(), err)
+		}
+	}
+	return o
+}
+
+// isRefusal reports whether an error is that of ringactor.Refuse.
+func isRefusal(err error) bool {
+	var refusal *consensus.Refusal
+	return errors.As(err, &refusal)
+}
+
+// Conclude records the outcome of an attempt. The entry that removes the activity also has the
+// turn for its result, so that takes effect once.
+func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) {
+	it := messages.Get(b.tx, attempted.GetNumber())
+	if it.GetPlace() != messages.Activities || !b.base.Share.Owns(it.GetKey()) {
+		return // an earlier evaluation has taken changes, an operator has dropped it, or its key has moved
+	}
+	message := orEmpty(o.Result)
+	switch attempts := b.p.Settings.Activity(it.GetMessage()).Attempts; {
+	case o.Failed == nil:
+	case o.Final:
+		message = failureOf(it.GetMessage(), o.Failed.GetReason(), o.Failed.GetMessage())
+	case it.GetFailures() != attempted.GetFailures():
+		return // this failure is counted already
+	case attempts > 0 && int(it.GetFailures())+1 >= attempts:
+		message = failureOf(it.GetMessage(), messages.ReasonAttempts, fmt.Sprintf("the last of %d attempts failed: %s", attempts, o.Failed.GetMessage()))
+	default:
+		b.Change(entry.Put(b.afterFailure(it, o.Failed.GetMessage(), b.p.Runner.RandomNumber())))
+		return
+	}
+	b.Change(entry.Remove(it.GetNumber()))
+	b.allowance.growth -= it.Memory()
+	b.receive(r, resultOf(it, message))
+}
+
+// resultOf returns the message with which an activity ends.
+func resultOf(activity *messages.Pending, message *anypb.Any) *messages.Pending {
+	it := activity.Moved(messages.Inbox)
+	it.OtherKey, it.Message = activity.GetId(), message
+	return it
+}

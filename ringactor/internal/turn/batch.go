@@ -1,0 +1,176 @@
+package turn
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
+)
+
+const (
+	batchBytes    = 512 << 10 // size after which an entry gets no further request
+	batchRequests = 1024
+)
+
+// Partition is what the batches of one partition need beside its state.
+type Partition struct {
+	Group       partition.Group
+	Handler     Handler
+	Settings    settings.Settings // with their defaults
+	IDRetention time.Duration
+	Origin      uint64 // see epochs.Origin
+	// Directory returns the newest metadata.
+	Directory func() keymap.Directory
+	// Decoding is the footprint of the imported records that the node is decoding, in bytes.
+	Decoding *atomic.Int64
+	Runner   Runner
+	Low      *lowered.Limits
+}
+
+// Runner is the one who evaluates batches: a leader, or a [Local].
+type Runner interface {
+	views.Leader
+	RandomNumber() uint64
+	NewActivityID() string
+	// BeginTurn is called before each turn of a request that has several.
+	BeginTurn(r *Request)
+	// TimeIsUp reports whether such a request should leave its other turns for a later batch.
+	TimeIsUp() bool
+}
+
+// Start is what a batch begins with.
+type Start struct {
+	// State has the effects of all earlier batches, also of those that are not committed yet.
+	State replica.State
+	// TimeMs is the Unix time of the turns, unless the state is ahead of it.
+	TimeMs int64
+	// Clock is nil below entry.LevelClock.
+	Clock *entry.Clock
+	// Level is the feature level that all nodes have.
+	Level uint32
+	// Filling says that the partition is a child that has no keys yet.
+	Filling bool
+	// Budget is nil if the node has none. Growth is what the entries in flight will take of it.
+	Budget consensus.Budget
+	Growth int64
+}
+
+// Batch evaluates requests on a state, and collects what they change in one entry.
+//
+// Whatever changes Entry changes tx in the same way and raises edits, so that later turns see it. The
+// exceptions are sessions, shares and parts, which no turn of the same batch reads.
+type Batch struct {
+	// Entry lacks its id and its term.
+	Entry *entry.Entry
+	// Handled has the turns for messages, and Published counts the events. The leader reports both once
+	// the entry is committed.
+	Handled   []Handled
+	Published int
+
+	p         *Partition
+	base      replica.State
+	tx        *store.Tx // a fork of base
+	level     uint32
+	filling   bool
+	allowance allowance
+
+	requests int // so far
+	size     int // of the entry, roughly
+	edits    int // rises with each change of the entry
+
+	keys   map[string]*keystates.Key // in the entry, which has each key once
+	stored map[*passive]bool         // answers without an effect that the entry adds to sessions
+	epoch  *epochs.Epoch             // nil until it is needed
+}
+
+// NewBatch returns a batch without requests.
+func NewBatch(p *Partition, start Start) *Batch {
+	base := start.State
+	b := &Batch{
+		Entry: &entry.Entry{Base: base.Last, TimeMs: max(start.TimeMs, base.TimeMs), Clock: start.Clock},
+		p:     p, base: base, level: start.Level, filling: start.Filling, allowance: allowance{start.Budget, start.Growth},
+		keys: map[string]*keystates.Key{},
+	}
+	b.tx = b.base.Tx().Fork()
+	return b
+}
+
+// Full reports whether the batch is to get no further request.
+func (b *Batch) Full() bool {
+	return b.size >= b.p.Low.Int(lowered.EntryBytes, batchBytes) || b.requests >= b.p.Low.Int(lowered.EntryRequests, batchRequests)
+}
+
+// Changes reports whether the entry has an effect. Otherwise all requests were reads.
+func (b *Batch) Changes() bool { return entry.Changes(b.Entry) }
+
+// nowMs returns the partition's elapsed time, by which messages and activities are due.
+func (b *Batch) nowMs() int64 { return b.Entry.Clock.GetElapsedMs() }
+
+// edited notes a change of the entry that has a size.
+func (b *Batch) edited(size int) {
+	b.edits++
+	b.size += size
+}
+
+// Change changes the messages, activities, events or holds.
+func (b *Batch) Change(c *entry.Change) {
+	b.edited(c.SizeVT())
+	b.Entry.Effects = append(b.Entry.Effects, c)
+	c.ApplyTo(b.tx)
+}
+
+func (b *Batch) setState(key string, state []byte) {
+	k := b.keys[key]
+	if k == nil {
+		k = &keystates.Key{Key: key}
+		b.keys[key], b.Entry.Keys = k, append(b.Entry.Keys, k)
+	}
+	b.edited(len(key) + len(state) - len(k.State))
+	k.State = state
+	keystates.Set(b.tx, k)
+}
+
+// join takes over what a turn has written to its own fork: items, and the records of plain tables.
+func (b *Batch) join(fork *store.Tx, draft *items.Draft) {
+	if len(draft.Changes())+len(fork.Changes()) == 0 {
+		return
+	}
+	b.edited(draft.Written() + fork.Written())
+	b.tx.Join(fork)
+	b.Entry.Items, b.Entry.Records = append(b.Entry.Items, draft.Changes()...), b.tx.Changes()
+}
+
+// nextNumber returns the number for a new message, activity or event. After a restore or a repair it
+// first begins an epoch, whose numbers are above those of the lost time unless the clock is behind.
+func (b *Batch) nextNumber() uint64 {
+	if b.epoch == nil {
+		b.epoch = epochs.Present(b.tx)
+	}
+	if b.epoch == nil || b.epoch.GetOrigin() != b.p.Origin {
+		b.beginEpoch()
+	}
+	return epochs.Last.Get(b.tx) + 1
+}
+
+func (b *Batch) beginEpoch() {
+	microseconds := uint64(max(b.Entry.TimeMs, 0)) * 1000
+	b.epoch = &epochs.Epoch{
+		Id: b.p.Runner.RandomNumber() | 1, Origin: b.p.Origin, Floor: max(epochs.Last.Get(b.tx), microseconds),
+		Previous: epochs.Present(b.tx).GetId(), PreviousLast: epochs.Last.Get(b.tx),
+	}
+	if old := epochs.Present(b.tx); old != nil && old.GetFloor() == b.epoch.Floor { // epochs are stored by it
+		b.epoch.Floor++
+	}
+	b.Change(entry.Begin(b.epoch))
+}

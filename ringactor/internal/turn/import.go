@@ -1,0 +1,240 @@
+package turn
+
+import (
+	"fmt"
+	"math"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
+)
+
+// maxImportedAtOnce leaves room for the other requests of an entry. A record can be several times as
+// large as its JSON.
+const maxImportedAtOnce = maxTurnBytes / 2
+
+func (b *Batch) importKeys(m *protocol.ImportKeys) *protocol.ImportedKeys {
+	switch {
+	case !m.GetCheck():
+		return importEach(m, b.decoder(m, false), b.store)
+	case !m.GetThenStore():
+		return importEach(m, b.decoder(m, true), b.checkImported)
+	}
+	return b.checkAndStore(m)
+}
+
+// checkAndStore stores the records if all are valid and fit into one entry. So they are sent to the
+// leader only once, and most are decoded only once.
+func (b *Batch) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
+	// The changes of a record that has only a state don't depend on the records before it, so they can
+	// be kept. Reminders and items take their numbers from the batch.
+	kept, size, decode := make([]*changes, len(m.GetRecords())), 0, b.decoder(m, true)
+	checked := importEach(m, func(i int) (changes, error) {
+		e, err := decode(i)
+		size += len(m.Records[i].GetKey()) + entry.RecordBytes + len(e.after) + e.draft.Written()
+		for _, r := range e.added {
+			size += r.SizeVT()
+		}
+		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && size <= maxImportedAtOnce {
+			kept[i] = &e
+		}
+		return e, err
+	}, b.checkImported)
+	if int(checked.GetDone()) < len(kept) || size > maxImportedAtOnce {
+		return checked
+	}
+	decode = b.decoder(m, false)
+	stored := importEach(m, func(i int) (changes, error) {
+		if kept[i] != nil {
+			return *kept[i], nil
+		}
+		return decode(i)
+	}, b.store)
+	stored.Stored = true
+	return stored
+}
+
+// decoder returns a function that returns the changes of one of the records.
+func (b *Batch) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes, error) {
+	return func(i int) (changes, error) {
+		record := m.Records[i]
+		e, err := b.decodeRecord(record, check)
+		e.cancelled = !record.GetContinues() && b.isUsed(record.GetKey())
+		return e, err
+	}
+}
+
+func (b *Batch) checkImported(key string, e changes) error {
+	return b.checkLimits(&Request{Key: key}, e)
+}
+
+// importEach gives take the changes of each record that is not skipped, up to the first failure.
+func importEach(m *protocol.ImportKeys, decode func(i int) (changes, error), take func(key string, e changes) error) *protocol.ImportedKeys {
+	out := &protocol.ImportedKeys{}
+	for i, record := range m.GetRecords() {
+		key := record.GetKey()
+		e, err := decode(i)
+		switch {
+		case err != nil:
+		case e.cancelled && m.GetExisting() == protocol.ImportKeys_EXISTING_SKIP:
+			out.Skipped = append(out.Skipped, out.Done)
+		case e.cancelled && m.GetExisting() != protocol.ImportKeys_EXISTING_OVERWRITE:
+			err = &partition.Error{Code: partition.CodeAlreadyExists, Message: fmt.Sprintf("key %.100q exists", key)}
+		default:
+			err = take(key, e)
+		}
+		if err != nil {
+			failed := protocol.FailedFrom(key, err)
+			out.Code, out.Reason, out.Text = int32(failed.GetCode()), failed.GetReason(), failed.GetMessage()
+			break
+		}
+		out.Done++
+	}
+	return out
+}
+
+// changesOf returns the turn that gives a key what a record has.
+func (b *Batch) changesOf(record *protocol.KeyRecord) (e changes, err error) {
+	key := record.GetKey()
+	if key == "" || len(key) > protocol.MaxKey || !utf8.ValidString(key) {
+		return e, protocol.Invalid("the key has %d bytes, want 1 to %d bytes of UTF-8", len(key), protocol.MaxKey)
+	}
+	e.before = keystates.Get(b.tx, key)
+	if e.after, err = views.ParseState(&b.p.Settings, record.GetState()); err != nil {
+		return e, err
+	}
+	if len(e.after) > protocol.MaxState {
+		return e, protocol.TooLarge("the state has %d bytes, allowed are %d", len(e.after), protocol.MaxState)
+	}
+	if record.GetContinues() {
+		e.after = e.before
+	}
+	named := map[string]bool{}
+	for i, r := range record.GetReminders() {
+		added, err := b.reminderOf(key, r)
+		if err == nil && named[r.GetName()] {
+			err = protocol.Invalid("an earlier one has the name %q too", r.GetName())
+		}
+		if err != nil {
+			return e, protocol.Prefixed(fmt.Sprint("reminder ", i+1), err)
+		}
+		if r.GetName() != "" {
+			named[r.GetName()] = true
+			e.names = append(e.names, r.GetName())
+		}
+		e.added = append(e.added, added)
+	}
+	return e, nil
+}
+
+func (b *Batch) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.Reminder, error) {
+	const maxEveryMs = math.MaxInt64 / int64(time.Millisecond)
+	switch every, cron := r.GetEveryMs(), r.GetCron(); {
+	case len(r.GetName()) > reminders.MaxName || !utf8.ValidString(r.GetName()):
+		return nil, protocol.Invalid("the name has %d bytes, allowed are %d bytes of UTF-8", len(r.GetName()), reminders.MaxName)
+	case r.GetName() != "" && b.Entry.Clock == nil:
+		return nil, &partition.Error{Code: partition.CodeUnavailable, Message: "names need feature level 3: upgrade or remove all older nodes"}
+	case every < 0 || every > maxEveryMs:
+		return nil, protocol.Invalid("every_ms is %d, want 1 to %d", every, maxEveryMs)
+	case every > 0 && (cron != "" || !r.GetRelative()):
+		return nil, protocol.Invalid(`with every_ms it needs "relative": true, and can't have cron`)
+	case (every > 0 || cron != "") && r.GetName() == "":
+		return nil, protocol.Invalid("it repeats, and so needs a name")
+	case cron != "":
+		if _, err := reminders.NextCron(cron, time.UnixMilli(b.Entry.TimeMs)); err != nil {
+			return nil, protocol.Invalid("%v", err)
+		}
+	}
+	message, err := views.ParseMessage(&b.p.Settings, r.GetMessage())
+	if err != nil {
+		return nil, err
+	}
+	added := b.newReminder(key, message, r.GetDueMs(), r.GetRelative())
+	added.Name, added.EveryMs, added.Cron = r.GetName(), r.GetEveryMs(), r.GetCron()
+	return added, nil
+}
+
+// store changes the state, items and reminders of a key for an operator, within the limits of a turn.
+func (b *Batch) store(key string, e changes) error {
+	r := &Request{Key: key}
+	if err := b.checkLimits(r, e); err != nil {
+		return err
+	}
+	if err := b.admit(r, e); err != nil {
+		return err
+	}
+	b.addTurn(key, e)
+	return nil
+}
+
+// importItems returns the draft that gives a key the items of a record.
+func (b *Batch) importItems(fork *store.Tx, record *protocol.KeyRecord, check bool) (*items.Draft, error) {
+	draft := b.newDraft(fork, record.GetKey())
+	// A check has not stored the record that this one continues, which replaces all items.
+	if !record.GetContinues() || check {
+		if err := draft.Try(draft.ClearAll); err != nil {
+			return nil, err
+		}
+	}
+	seen := map[string]bool{}
+	for _, c := range record.GetCollections() {
+		if seen[c.GetName()] {
+			return nil, protocol.Invalid("the collection %.100q occurs twice", c.GetName())
+		}
+		seen[c.GetName()] = true
+		if err := draft.Try(func() { b.importCollection(draft, c) }); err != nil {
+			return nil, err
+		}
+	}
+	return draft, b.checkWrites(fork, draft)
+}
+
+func (b *Batch) importCollection(draft *items.Draft, c *protocol.CollectionView) {
+	fail := func(format string, args ...any) { draft.Fail(partition.CodeInvalid, c.GetName(), format, args...) }
+	if !protoreflect.FullName(c.GetType()).IsValid() {
+		fail("their type is %.200q, want a full name such as chat.Said", c.GetType())
+	}
+	current := b.p.Settings.Renames.CurrentName(c.GetType())
+	spec, known := items.Spec{Name: c.GetName(), Type: string(current), Numbered: c.GetNumbered()}, views.KnownType(current)
+	seen := map[string]bool{}
+	for _, it := range c.GetItems() {
+		name, ok := items.ParseText(it.GetName(), spec.Numbered)
+		value, err := views.EncodingOf(it.GetValue(), known)
+		switch {
+		case !ok:
+			fail("they are numbered, and one has the name %.100q", it.GetName())
+		case seen[name]:
+			fail("the name %.100q occurs twice", it.GetName())
+		case err != nil:
+			fail("%s", protocol.FailedFrom("", protocol.Prefixed(fmt.Sprintf("item %.100q can't be read as %.200s", it.GetName(), current), err)).GetMessage())
+		}
+		seen[name] = true
+		draft.Put(spec, name, value)
+	}
+}
+
+// isUsed reports whether a key has a state, items or reminders after the changes so far.
+func (b *Batch) isUsed(key string) bool {
+	return len(keystates.Get(b.tx, key)) > 0 || len(items.Of(b.tx, key)) > 0 || key != "" && reminders.NextKey(b.tx, key) == key
+}
+
+func (b *Batch) deleteKey(key string) error {
+	if !b.isUsed(key) {
+		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state, items or reminders", key)}
+	}
+	e := changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork()}
+	e.draft = b.newDraft(e.tx, key)
+	if err := e.draft.Try(e.draft.ClearAll); err != nil {
+		return err
+	}
+	return b.store(key, e)
+}

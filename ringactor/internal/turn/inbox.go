@@ -1,0 +1,227 @@
+package turn
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+)
+
+const (
+	// failureFactor is like hardFactor, for the Failures of calls.
+	failureFactor = 3
+	// maxErrorText bounds the text of a pending record's last error, in bytes.
+	maxErrorText = 2 << 10
+)
+
+// retryPause follows a failed attempt of a message or an activity.
+var retryPause = backoff.Policy{Min: time.Second, Max: time.Minute}
+
+// Handled is a turn for a message, which the server reports once it is committed.
+type Handled struct {
+	*Request
+	Failed *partition.Failed
+}
+
+// deliver takes as many messages of another partition as it can. The position of their stream is
+// committed with their effects, so each takes effect once.
+func (b *Batch) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
+	epoch := m.GetEpoch().GetId()
+	if holds.Any(b.tx) || b.Entry.Clock == nil {
+		return &messages.Delivered{Number: messages.Received(b.tx, epoch).GetNumber()}
+	}
+	b.reportGaps(m)
+	before := messages.Received(b.tx, epoch)
+	position := before.GetNumber()
+	for _, sent := range m.GetMessages() {
+		if sent.GetNumber() <= position {
+			continue
+		}
+		if position != before.GetNumber() && b.leavesRest(r) {
+			break
+		}
+		it := sent.Moved(messages.Inbox)
+		it.Key, it.OtherKind, it.OtherKey, it.CallNumber = sent.GetOtherKey(), m.GetKind(), sent.GetKey(), 0
+		if sent.GetCall() && m.GetKindId() != 0 { // the sender has seen entry.LevelStreams
+			it.CallNumber = sent.GetNumber()
+		}
+		if !b.receive(r, it) {
+			break
+		}
+		b.closeCall(sent.GetCallNumber(), it)
+		position = sent.GetNumber()
+	}
+	if before == nil || position != before.GetNumber() {
+		b.Change(entry.Advance(messages.Taken(b.tx, m, epoch, position)))
+	}
+	return &messages.Delivered{Number: position}
+}
+
+// closeCall removes a call from the outbox when its answer has arrived. Its confirmation may be lost,
+// or may have gone to the other half of a split, and the call would then fail if the receiving kind
+// is deleted.
+func (b *Batch) closeCall(number uint64, answer *messages.Pending) {
+	if number == 0 {
+		return
+	}
+	call := messages.Get(b.tx, number)
+	between := func(it *messages.Pending) [3]string {
+		return [...]string{it.GetKey(), it.GetOtherKind(), it.GetOtherKey()}
+	}
+	if call.GetPlace() == messages.Outbox && call.GetCall() && between(call) == between(answer) {
+		b.Change(entry.Remove(number))
+	}
+}
+
+// leavesRest reports whether a request that has had a turn is to have no further one.
+func (b *Batch) leavesRest(r *Request) bool { return r.Alone || b.Full() || b.p.Runner.TimeIsUp() }
+
+// reportGaps adds a dead letter if this partition or the sender has gone back in time alone.
+func (b *Batch) reportGaps(m *messages.Deliver) {
+	report := func(format string) {
+		b.add(&messages.Pending{
+			Place: messages.DeadLetters, OtherKind: m.GetKind(), Message: consensus.Pack(&messages.Gap{}), SinceMs: b.Entry.TimeMs,
+			Error: fmt.Sprintf(format, m.GetPartition(), m.GetKind()),
+		})
+	}
+	if c := m.GetConfirmed(); c.GetEpoch() != 0 && c.GetNumber() > messages.Received(b.tx, c.GetEpoch()).GetNumber() {
+		report("messages from partition %d of kind %q are lost: a repair or recovery has undone their turns here")
+		b.Change(entry.Advance(messages.Taken(b.tx, m, c.GetEpoch(), c.GetNumber())))
+	}
+	if messages.HasUndone(b.tx, m) {
+		report("messages from partition %d of kind %q have taken effect here, but a repair or recovery has undone the turns that sent them")
+	}
+}
+
+// receive gives a new message its turn, or keeps it in the inbox. It returns false, and changes
+// nothing, if the inbox has no room for it.
+func (b *Batch) receive(r *Request, it *messages.Pending) bool {
+	var failed *partition.Failed
+	if messages.FirstInInbox(b.tx, it) == nil {
+		if failed = b.attempt(r, it); failed == nil {
+			return true
+		}
+		it = b.afterFailure(it, failed.GetMessage(), 0)
+	}
+	if it.IsFromKey() && !b.hasRoom(messages.Inbox) { // a result takes the place of its activity
+		return false
+	}
+	b.enqueue(it)
+	return true
+}
+
+func (b *Batch) hasRoom(place messages.Place) bool {
+	return messages.HasRoom(b.tx, place) && (place != messages.Inbox || messages.UsageOf(b.tx, place).Count < b.p.Low.Int(lowered.Inbox, messages.MaxKept))
+}
+
+// enqueue adds a message to the inbox, after those between the same keys.
+func (b *Batch) enqueue(it *messages.Pending) {
+	it.Waits = messages.FirstInInbox(b.tx, it) != nil
+	b.add(it)
+}
+
+// dequeue removes a message from the inbox, and makes the next one between the same keys due. It
+// returns that one.
+func (b *Batch) dequeue(it *messages.Pending) *messages.Pending {
+	b.Change(entry.Remove(it.GetNumber()))
+	next := messages.FirstInInbox(b.tx, it)
+	if next.GetWaits() {
+		next = next.Rescheduled(b.nowMs())
+		b.Change(entry.Put(next))
+	}
+	return next
+}
+
+// attempt calls the handler for a message, and answers the sender. It returns nil if the message is
+// done with, otherwise why it must be tried again.
+func (b *Batch) attempt(r *Request, it *messages.Pending) *partition.Failed {
+	turn := &Request{Key: it.GetKey(), Message: it.GetMessage(), Pending: it, Trace: actors.ParseTraceContext(it.GetTrace()), Refusal: r.Refusal}
+	if r.Trace == "" {
+		r.Trace = turn.Trace
+	}
+	b.p.Runner.BeginTurn(turn)
+	answer, failed := b.call(turn)
+	switch {
+	case failed == nil && it.GetCall():
+		b.answerCall(it, orEmpty(answer))
+	case turn.Final:
+		turn.Final = b.refuse(it, failed)
+	}
+	b.Handled = append(b.Handled, Handled{turn, failed})
+	if turn.Final {
+		return nil
+	}
+	return failed
+}
+
+func (b *Batch) answerCall(call *messages.Pending, answer *anypb.Any) {
+	it := call.Moved(messages.Outbox)
+	it.Message, it.Call, it.SinceMs = answer, false, b.Entry.TimeMs
+	b.post(it)
+}
+
+// refuse ends a message with a Failure or as a dead letter. It returns false if neither has room.
+func (b *Batch) refuse(it *messages.Pending, why *partition.Failed) bool {
+	open := messages.UsageOf(b.tx, messages.Outbox)
+	if it.GetCall() && open.Count < failureFactor*b.p.Settings.OutboxLimit && open.Bytes < failureFactor*messages.OutboxBytes {
+		b.answerCall(it, failureOf(it.GetMessage(), why.GetReason(), why.GetMessage()))
+		return true
+	}
+	if !b.hasRoom(messages.DeadLetters) {
+		return false
+	}
+	dead := it.Moved(messages.DeadLetters)
+	dead.Error = protocol.Encodable(why.GetReason()+": "+why.GetMessage(), maxErrorText)
+	b.add(dead)
+	return true
+}
+
+// afterFailure returns a pending record with the time of its next attempt. A random number above 0 shortens
+// the wait by up to a half.
+func (b *Batch) afterFailure(it *messages.Pending, why string, random uint64) *messages.Pending {
+	wait := retryPause.At(int(it.GetFailures())).Milliseconds()
+	next := it.Rescheduled(b.nowMs() + wait - int64(random>>32)%(wait/2))
+	next.Failures++
+	next.Error = protocol.Encodable(why, maxErrorText)
+	return next
+}
+
+// RetryInbox gives a message in the inbox another turn, and then those that wait for it.
+func (b *Batch) RetryInbox(r *Request, number uint64) {
+	it := messages.Get(b.tx, number)
+	if it.GetPlace() != messages.Inbox || it.GetWaits() || it.GetKey() != r.Key {
+		return // dropped, or added by an entry that had no effect
+	}
+	if !b.base.Share.Owns(it.GetKey()) {
+		b.Change(entry.Remove(number))
+		return
+	}
+	for it != nil {
+		if failed := b.attempt(r, it); failed != nil {
+			b.Change(entry.Put(b.afterFailure(it, failed.GetMessage(), 0)))
+			return
+		}
+		it = b.dequeue(it)
+		if b.leavesRest(r) {
+			return
+		}
+	}
+}
+
+func isDeliverable(m *messages.Deliver) bool {
+	return m.GetEpoch().GetId() != 0 && m.GetKind() != "" && !slices.ContainsFunc(m.GetMessages(), func(it *messages.Pending) bool {
+		return !it.Valid() || it.GetOtherKey() == "" || len(it.GetOtherKey()) > protocol.MaxKey || it.SizeVT() > store.MaxRecord-2*maxErrorText
+	})
+}

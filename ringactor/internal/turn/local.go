@@ -1,0 +1,221 @@
+package turn
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+)
+
+// maxLocalSteps ends a [Local] whose keys never come to rest.
+const maxLocalSteps = 1_000_000
+
+// Local runs kinds on the caller's goroutine, with one partition each and without replicas. It
+// evaluates the same batches as a server. ringactor.Harness is its API.
+type Local struct {
+	kinds  map[string]*localKind
+	nowMs  int64
+	number uint64 // of the last request
+}
+
+type localKind struct {
+	Partition
+	state  replica.State
+	caller Caller
+}
+
+// NewLocal returns kinds without keys, whose clock is at a time. It reads Group.Kind, Handler,
+// IDRetention and Settings of each partition.
+func NewLocal(now time.Time, kinds []Partition) *Local {
+	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli()}
+	runner := localRunner{rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
+	for _, p := range kinds {
+		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
+		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}}
+	}
+	return l
+}
+
+type localDirectory struct{ l *Local }
+
+func (d localDirectory) Kind(name string) keymap.Kind {
+	if d.l.kinds[name] == nil {
+		return keymap.Kind{}
+	}
+	return keymap.Kind{ID: 1, Partitions: 1}
+}
+
+func (d localDirectory) Absent(name string, _ uint64) bool { return d.l.kinds[name] == nil }
+
+func (localDirectory) Partition(string, uint32) keymap.Partition { return keymap.Partition{} }
+
+func (localDirectory) Index() uint64 { return 0 }
+
+type localRunner struct{ random *rand.Rand }
+
+func (r localRunner) RandomNumber() uint64 { return r.random.Uint64() }
+
+func (r localRunner) NewActivityID() string {
+	return fmt.Sprintf("%016x%016x", r.random.Uint64(), r.random.Uint64())
+}
+
+func (localRunner) BeginTurn(*Request)                 {}
+func (localRunner) TimeIsUp() bool                     { return false }
+func (localRunner) DescribeLoad(*protocol.Stats)       {}
+func (localRunner) ErrorOf(*reminders.Reminder) string { return "" }
+
+// Now returns the time of the clock.
+func (l *Local) Now() time.Time { return time.UnixMilli(l.nowMs) }
+
+// commit evaluates one batch of a kind, and applies its entry.
+func (l *Local) commit(k *localKind, fill func(*Batch)) {
+	b := NewBatch(&k.Partition, Start{State: k.state, TimeMs: l.nowMs, Clock: &entry.Clock{ElapsedMs: l.nowMs, WallMs: l.nowMs}, Level: math.MaxUint32})
+	b.Entry.Id = k.state.Last + 1
+	b.DropOldEvents()
+	fill(b)
+	k.state, _ = k.state.Apply(0, b.Entry) // it was made for this state
+}
+
+// Request evaluates a request, but nothing that follows from it. An empty key means the runtime's.
+func (l *Local) Request(kind, key string, message *anypb.Any, id []byte) *protocol.Reply {
+	k := l.kinds[kind]
+	q := &protocol.Request{Key: key, Message: message, Id: id}
+	switch {
+	case k == nil:
+		return &protocol.Reply{Failed: protocol.Failedf(partition.CodeNotFound, "there is no durable kind %q, the request had no effect", kind)}
+	case key != "" && (len(message.GetValue()) > protocol.MaxMessage || len(id) > protocol.MaxRequestID):
+		return &protocol.Reply{Failed: protocol.TooLong(q)}
+	}
+	if len(id) > 0 {
+		l.commit(k, func(*Batch) {}) // it forgets the ids that are too old
+	}
+	l.number++
+	k.caller.Answered = l.number - 1
+	k.caller.Passives.Forget(k.caller.Answered)
+	var reply *protocol.Reply
+	l.commit(k, func(b *Batch) {
+		reply = b.evaluate(&Request{Caller: &k.caller, Number: l.number, Key: key, Message: message, ID: id, OfRuntime: protocol.IsOfRuntime(key, message)})
+	})
+	return reply
+}
+
+// Advance moves the clock by d, and does all that is due until then, each at its time. Activities
+// run one after the other, with ctx. It returns an error if the keys don't come to rest.
+func (l *Local) Advance(ctx context.Context, d time.Duration) error {
+	end := l.nowMs + max(d, 0).Milliseconds()
+	for range maxLocalSteps {
+		at, step := l.next(ctx)
+		if at > end {
+			l.nowMs = end
+			return nil
+		}
+		l.nowMs = max(l.nowMs, at)
+		step()
+	}
+	return fmt.Errorf("the keys have not come to rest after %d turns, at %v", maxLocalSteps, l.Now().UTC())
+}
+
+// next returns the step that is due first. Messages come before all that is due at the same time.
+func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
+	atMs = math.MaxInt64
+	offer := func(k *localKind, due int64, fill func(*Batch)) {
+		if due < atMs {
+			atMs, step = due, func() { l.commit(k, fill) }
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(l.kinds)) {
+		k := l.kinds[name]
+		tx := k.state.Tx()
+		for it := range messages.Outgoing(tx, 0) {
+			if l.canSend(k, it) {
+				return math.MinInt64, func() { l.send(k, it) }
+			}
+			break
+		}
+		if it := firstDue(tx, messages.InboxLane); it != nil {
+			offer(k, it.GetDueMs(), func(b *Batch) { b.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })
+		}
+		for lane := range messages.ActivityLanes(tx) {
+			it := firstDue(tx, lane)
+			offer(k, it.GetDueMs(), func(b *Batch) { b.Conclude(&Request{}, it, RunActivity(ctx, &k.Settings, it)) })
+		}
+		for _, relative := range [...]bool{false, true} {
+			if r := reminders.Next(tx, relative); r != nil {
+				offer(k, r.GetId().GetDueMs(), func(b *Batch) { b.remind(&Request{Key: r.GetKey(), Reminder: r.GetId()}) })
+			}
+		}
+	}
+	return atMs, step
+}
+
+func firstDue(tx *store.Tx, lane string) *messages.Pending {
+	for number := range messages.Scheduled(tx, lane) {
+		return messages.Get(tx, number)
+	}
+	return nil
+}
+
+// canSend reports whether a message will leave the outbox.
+func (l *Local) canSend(from *localKind, it *messages.Pending) bool {
+	if to := l.kinds[it.GetOtherKind()]; to != nil {
+		return messages.HasRoom(to.state.Tx(), messages.Inbox)
+	}
+	return messages.HasRoom(from.state.Tx(), messages.Inbox) && messages.HasRoom(from.state.Tx(), messages.DeadLetters)
+}
+
+func (l *Local) send(from *localKind, it *messages.Pending) {
+	to := l.kinds[it.GetOtherKind()]
+	if to == nil {
+		l.commit(from, func(b *Batch) { b.GiveUp(it.GetOtherKind(), localDirectory{l}) })
+		return
+	}
+	delivery := &messages.Deliver{Kind: from.Group.Kind, Epoch: epochs.Present(from.state.Tx()), Messages: []*messages.Pending{it}}
+	l.commit(to, func(b *Batch) { b.deliver(&Request{}, delivery) })
+	l.commit(from, func(b *Batch) { b.Change(entry.Remove(it.GetNumber())) })
+}
+
+// Stuck describes the dead letters, and the messages, activities and reminders that have failed.
+func (l *Local) Stuck() (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(l.kinds)) {
+		state := l.kinds[name].state
+		for it := range messages.Kept(state.Tx(), 0) {
+			what := map[messages.Place]string{messages.Inbox: "message", messages.Activities: "activity", messages.DeadLetters: "dead letter"}[it.GetPlace()]
+			if it.GetError() != "" {
+				lines = append(lines, fmt.Sprintf("%s %q: %s %s: %s", name, it.GetKey(), what, it.GetMessage().MessageName(), it.GetError()))
+			}
+		}
+		for r := range reminders.From(state.Tx(), nil) {
+			if r.GetFailures() > 0 {
+				lines = append(lines, fmt.Sprintf("%s %q: reminder %s has failed %d times", name, r.GetKey(), r.GetMessage().MessageName(), r.GetFailures()))
+			}
+		}
+	}
+	return lines
+}
+
+// Serve answers a request of the runtime.
+func (l *Local) Serve(kind string, request proto.Message) (proto.Message, error) {
+	reply := l.Request(kind, "", consensus.Pack(request), nil)
+	if reply.GetFailed() != nil {
+		return nil, reply.GetFailed().AsError()
+	}
+	return consensus.Unpack(reply.GetMessage())
+}

@@ -1,0 +1,132 @@
+package turn
+
+import (
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
+)
+
+// These are an operator's ways to retry or drop what is stuck.
+
+func (b *Batch) resolve(m *protocol.Resolve) error {
+	it := messages.Get(b.tx, m.GetNumber())
+	switch {
+	case it == nil || !b.base.Share.Owns(it.GetKey()):
+		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("the partition has nothing pending with the number %d: it may have ended", m.GetNumber())}
+	case it.GetPlace() == messages.Outbox:
+		return protocol.Invalid("message %d is on its way, and may have arrived: it is sent again until kind %q confirms it or is deleted", it.GetNumber(), it.GetOtherKind())
+	case m.GetDrop():
+		b.drop(it)
+		return nil
+	}
+	return b.retry(it)
+}
+
+// drop removes a pending record. A key that waits for it gets a Failure.
+func (b *Batch) drop(it *messages.Pending) {
+	const text = "an operator has dropped it"
+	failure := failureOf(it.GetMessage(), messages.ReasonDropped, text)
+	if it.GetPlace() == messages.Inbox {
+		b.dequeue(it)
+	} else {
+		b.Change(entry.Remove(it.GetNumber()))
+	}
+	switch {
+	case it.GetPlace() == messages.Activities:
+		b.enqueue(resultOf(it, failure))
+	case it.GetCall():
+		b.answerCall(it, failure)
+	}
+}
+
+// retry makes a pending record due at once. A dead letter goes after the messages between its keys.
+func (b *Batch) retry(it *messages.Pending) error {
+	switch {
+	case it.GetWaits():
+		return protocol.Invalid("message %d waits for message %d: retry or drop that one", it.GetNumber(), messages.FirstInInbox(b.tx, it).GetNumber())
+	case it.GetPlace() != messages.DeadLetters:
+		b.Change(entry.Put(it.Rescheduled(b.nowMs())))
+	case it.GetKey() == "":
+		return protocol.Invalid("dead letter %d only reports a gap: drop it", it.GetNumber())
+	case it.GetOutgoing():
+		b.Change(entry.Remove(it.GetNumber()))
+		b.post(it.Moved(messages.Outbox))
+	case !b.hasRoom(messages.Inbox) && b.hasRoom(messages.DeadLetters): // if both are full, one must move
+		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: "the partition's inbox is full: retry or drop its messages first"}
+	default:
+		b.Change(entry.Remove(it.GetNumber()))
+		b.enqueue(it.Moved(messages.Inbox))
+	}
+	return nil
+}
+
+func (b *Batch) resolveSelected(r *Request, m *protocol.ResolvePending) (*protocol.ResolvedPending, error) {
+	from, asked := m.GetFrom(), m.GetSelection()
+	next := &protocol.Bookmark{LastPending: from.GetLastPending(), LastReminder: from.GetLastReminder()}
+	if from.GetAfter() == nil {
+		next.LastPending, next.LastReminder = epochs.Last.Get(b.base.Tx()), reminders.Last.Get(b.base.Tx())
+	}
+	selection := &protocol.Selection{Key: asked.GetKey(), Place: asked.GetPlace(), Type: asked.GetType(), Stuck: true}
+	out := &protocol.ResolvedPending{}
+	var err error
+	var more bool
+	next.After, more = b.view().EachSelected(selection, from.GetAfter(), func(p views.Waiting) bool {
+		if p.Pending.GetNumber() > next.LastPending || p.Reminder.GetId().GetNumber() > next.LastReminder || !b.canResolve(p, m.GetDrop()) {
+			return true
+		}
+		if out.Count == views.MaxPageKeys || out.Count > 0 && b.leavesRest(r) {
+			return false
+		}
+		if p.Pending != nil {
+			err = b.resolve(&protocol.Resolve{Number: p.Pending.GetNumber(), Drop: m.GetDrop()})
+		} else {
+			err = b.resolveReminder(p.Ref(), m.GetDrop())
+		}
+		if err == nil {
+			out.Count++
+		}
+		return err == nil
+	})
+	if more {
+		out.Next = next
+	}
+	if out.Count > 0 {
+		return out, nil // the next page meets the error again
+	}
+	return out, err
+}
+
+// canResolve reports whether something is still there, and is of a sort that can be retried or
+// dropped.
+func (b *Batch) canResolve(p views.Waiting, drop bool) bool {
+	if p.Pending == nil {
+		return b.earlierReminder(p.Reminder.GetId()) != nil
+	}
+	it := messages.Get(b.tx, p.Pending.GetNumber())
+	return it != nil && it.GetPlace() != messages.Outbox && (drop || !it.GetWaits() && it.GetKey() != "")
+}
+
+// resolveReminder removes a reminder, or makes one that has failed due at once.
+func (b *Batch) resolveReminder(ref *protocol.Ref, drop bool) error {
+	r := b.earlierReminder(views.ReminderID(ref))
+	switch {
+	case r == nil || !b.base.Share.Owns(r.GetKey()):
+		return &partition.Error{Code: partition.CodeNotFound, Message: "there is no such reminder: it has ended, or has a new id after another attempt; select it by its key"}
+	case !drop && r.GetFailures() == 0:
+		return protocol.Invalid("the reminder has not failed, and waits for its time")
+	}
+	b.removeReminders(r.GetId())
+	if !drop {
+		again := b.newReminder(r.GetKey(), r.GetMessage(), b.Entry.TimeMs, true)
+		again.Failures = r.GetFailures()
+		reminders.Inherit(again, r)
+		b.addReminder(again)
+	}
+	return nil
+}

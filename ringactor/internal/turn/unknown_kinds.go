@@ -1,0 +1,79 @@
+package turn
+
+import (
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+)
+
+// A message to a kind that this node doesn't know is not sent until an entry has bound it to the
+// kind's id. Binding and giving up exclude each other in the log, so no deposed leader delivers what
+// its successor has reported as failed.
+
+// Bind gives the outgoing messages to a kind that was unknown its id. They get new numbers, so they
+// are sent like new ones. It reports whether none is left.
+func (b *Batch) Bind(kind string, id uint64) bool {
+	for it := range messages.Outgoing(b.tx, 0) {
+		if b.Full() || !messages.HasUnbound(b.tx, kind) {
+			break
+		}
+		if it.GetKindId() == 0 && it.GetOtherKind() == kind {
+			bound := it.Moved(messages.Outbox)
+			bound.KindId = id
+			b.Change(entry.Remove(it.GetNumber()))
+			if b.base.Share.Owns(it.GetKey()) { // else the other half does
+				b.addOutgoing(bound)
+			}
+		}
+	}
+	return !messages.HasUnbound(b.tx, kind)
+}
+
+// GiveUp ends the outgoing messages to a kind that doesn't exist. It reports whether none is left.
+func (b *Batch) GiveUp(kind string, directory keymap.Directory) bool {
+	text := fmt.Sprintf("there is no durable kind %q", kind)
+	for it := range messages.Outgoing(b.tx, 0) {
+		if it.GetOtherKind() == kind && (!directory.Absent(kind, it.GetKindId()) || !b.failOutgoing(it, text)) {
+			return false
+		}
+	}
+	return true
+}
+
+// GiveUpDeleted ends the outgoing messages to a kind that was deleted before the one with this id was
+// created. It reports whether none is left.
+func (b *Batch) GiveUpDeleted(kind string, id uint64) bool {
+	text := fmt.Sprintf("kind %q was deleted and created again", kind)
+	for it := range messages.Outgoing(b.tx, 0) {
+		if it.GetOtherKind() == kind && it.IsForDeleted(id) && !b.failOutgoing(it, text) {
+			return false
+		}
+	}
+	return true
+}
+
+// failOutgoing ends a message whose receiver doesn't exist, with a Failure or as a dead letter. It
+// returns false, and changes nothing, if there is no room for that.
+func (b *Batch) failOutgoing(it *messages.Pending, text string) bool {
+	ended := it.Moved(messages.DeadLetters)
+	ended.Outgoing, ended.Error = true, messages.ReasonNoSuchKind+": "+text
+	if it.GetCall() {
+		ended = it.Moved(messages.Inbox)
+		ended.Message, ended.Call = failureOf(it.GetMessage(), messages.ReasonNoSuchKind, text), false
+	}
+	own := b.base.Share.Owns(it.GetKey())
+	if b.Full() || own && !b.hasRoom(ended.GetPlace()) {
+		return false
+	}
+	b.Change(entry.Remove(it.GetNumber()))
+	switch {
+	case !own: // the other half of a split reports it
+	case it.GetCall():
+		b.enqueue(ended)
+	default:
+		b.add(ended)
+	}
+	return true
+}

@@ -1,0 +1,89 @@
+// Package views is what operators and scans see of one durable partition: pages of keys, states,
+// items, pending work and exports. Nothing here changes a state.
+//
+// The leader converts to and from JSON, because only its program is sure to have the app's types.
+package views
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+)
+
+const (
+	// MaxPageKeys is the most entries of a page.
+	MaxPageKeys = 1024
+	// shownPageBytes is the size after which a page for operators gets no further entry. Converting it
+	// takes about a time slice of the leader.
+	shownPageBytes = 128 << 10
+)
+
+// Partition is a state with all that is needed to show it.
+type Partition struct {
+	State     *replica.State
+	Settings  *settings.Settings
+	Directory keymap.Directory
+	Low       *lowered.Limits
+	// TimeMs is the present Unix time, and ElapsedMs the same moment on the partition's own clock.
+	TimeMs, ElapsedMs int64
+	Leader            Leader
+}
+
+// Leader has what is observed during a term, and is no part of the state.
+type Leader interface {
+	// DescribeLoad adds what the leader has done lately.
+	DescribeLoad(stats *protocol.Stats)
+	// ErrorOf returns why the handler has last failed on a reminder, "" if that is unknown.
+	ErrorOf(r *reminders.Reminder) string
+}
+
+func (v *Partition) tx() *store.Tx { return v.State.Tx() }
+
+// Answer answers a request that changes nothing. Both results are nil for any other request.
+func (v *Partition) Answer(request proto.Message) (proto.Message, *partition.Failed) {
+	switch m := request.(type) {
+	case *protocol.ReadKeys:
+		return v.readKeys(m), nil
+	case *protocol.ListKeys:
+		return v.listKeys(m), nil
+	case *protocol.ShowState:
+		if state := keystates.Get(v.tx(), m.GetKey()); len(state) > 0 {
+			return v.showState(state), nil
+		}
+		return &protocol.Payload{}, nil
+	case *protocol.ShowCollections:
+		return v.showCollections(m.GetKey()), nil
+	case *protocol.ReadCollection:
+		return v.readCollection(m)
+	case *protocol.ListPending:
+		return v.listPending(m), nil
+	case *protocol.ExportKeys:
+		return v.exportKeys(m), nil
+	case *protocol.GetStats:
+		return v.stats(), nil
+	}
+	return nil, nil
+}
+
+func pageLimit(asked uint32) int { return int(min(max(asked, 1), MaxPageKeys)) }
+
+func (v *Partition) stats() *protocol.Stats {
+	tx := v.tx()
+	stats := &protocol.Stats{Keys: uint64(keystates.Table.Len(tx)), Bytes: uint64(tx.Bytes()), StoredItems: uint64(items.Table.Len(tx))}
+	for _, place := range messages.Places {
+		stats.Pending = append(stats.Pending, uint64(messages.UsageOf(tx, place).Count))
+	}
+	stats.Pending = append(stats.Pending, uint64(reminders.Table.Len(tx)))
+	v.Leader.DescribeLoad(stats)
+	return stats
+}
