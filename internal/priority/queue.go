@@ -9,7 +9,7 @@ import "container/heap"
 // Slot is embedded in the elements of a [Queue]. An element can be in one queue at a time.
 type Slot struct{ index int }
 
-func (s *Slot) slot() *Slot { return s }
+func (s *Slot) slot() *Slot { return s } //nolint:unused // it is called through the constraint Element
 
 // An Element is a pointer to a struct that embeds [Slot].
 type Element[T any] interface {
