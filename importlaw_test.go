@@ -133,6 +133,7 @@ var laws = []law{
 	{"ringactor/internal/views", allow([]string{"actors/partition", "internal/lowered"}, sorts, belowSorts, ring("entry", "protocol", "replica", "settings"), protobuf), nil, "a view changes nothing"},
 	{"ringactor/internal/turn", allow([]string{"actors", "actors/consensus", "actors/partition", "internal/backoff", "internal/lowered", "internal/stored"}, sorts, belowSorts, ring("entry", "footprint", "protocol", "replica", "settings", "split", "views"), protobuf, zap), nil, "turns are evaluated without actors, timers and messages"},
 	{"ringactor/internal/leader", allow([]string{"actors", "actors/consensus", "actors/partition", "internal/backoff", "internal/lowered", "internal/stored"}, sorts, belowSorts, ring("entry", "protocol", "replica", "split", "turn", "views"), protoactor, protobuf, zap), nil, "the server of a partition knows neither placement nor the metadata"},
+	{"ringactor/internal/fixture", allow([]string{"actors", "actors/consensus", "actors/partition", "internal/checkpoint/...", "internal/stored", "raftactor/logstore", "pgregory.net/rapid"}, sorts, belowSorts, ring("entry", "protocol", "replica"), protobuf), nil, "it is test code, and lies below turns and splits so that their tests can import it"},
 	{"ringactor/internal/table", []string{"internal/stored", "ringactor/internal/records", "ringactor/internal/tree"}, nil, "a table reads checkpoints through their vocabulary"},
 	{"ringactor/internal/records", allow(protobuf, xxhash), nil, "snapshots of sorted records know no state"},
 	{"ringactor/internal/watch", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol"}, protoactor, protobuf, xxhash), nil, "the hub reaches partitions through messages"},
@@ -184,16 +185,23 @@ var laws = []law{
 var testsOf = map[string][]string{
 	// They cut the power of a whole replica.
 	"raftactor/logstore":   {"internal/checkpoint", "internal/checkpoint/statefile", "internal/stored", "raftactor", "raftactor/snapshots", "raftactor/ticker", "ringactor/durable"},
-	"raftactor":            {"internal/snapshotpb"},                                                        // they lose messages of transfers
-	"ringactor/durable":    {"internal/checkpoint", "internal/checkpoint/statefile", "raftactor/logstore"}, // they keep states in real files
-	"node/internal/survey": {"node"},                                                                       // they survey whole clusters
-	"node/coord":           {"node"},                                                                       // its example runs an app
-	"testkit/world":        {"actors/live"},                                                                // their tasks wait in it
-	"ringactor/observer":   {"node"},                                                                       // they observe whole clusters that the test kit simulates
+	"raftactor":            {"internal/snapshotpb"}, // they lose messages of transfers
+	"node/internal/survey": {"node"},                // they survey whole clusters
+	"node/coord":           {"node"},                // its example runs an app
+	"testkit/world":        {"actors/live"},         // their tasks wait in it
+	"ringactor/observer":   {"node"},                // they observe whole clusters that the test kit simulates
 
 	"node/internal/keyhistory":      {"node/events"},                       // its example fills a real log
 	"ringactor/internal/footprint":  {"ringactor/internal/gateway/testpb"}, // it has a field of every sort
 	"internal/checkpoint/statefile": {"golang.org/x/sys/unix"},             // they look at the cache of the system
+
+	// They share a handler, plain tables and machines on real state files.
+	"ringactor/durable":          ring("fixture"),
+	"ringactor/internal/entry":   ring("fixture"),
+	"ringactor/internal/leader":  ring("fixture", "settings"),
+	"ringactor/internal/replica": append(ring("fixture", "protocol"), "internal/checkpoint", "raftactor/logstore"),
+	"ringactor/internal/split":   ring("fixture", "replica"),
+	"ringactor/internal/turn":    ring("fixture"),
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.

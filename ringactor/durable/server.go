@@ -47,7 +47,7 @@ func Props(cfg Config) *actor.Props {
 	return actor.PropsFromProducer(func() actor.Actor {
 		return leader.New(leader.Config{
 			Partition: cfg.partition(), Replica: &cfg.Replica.inner, Cluster: cmp.Or(cfg.Replica.cluster.Load(), &leader.Cluster{}),
-			MaxOpen: cmp.Or(cfg.MaxOpen, 8192), MaxOpenBytes: cmp.Or(cfg.MaxOpenBytes, 64<<20),
+			MaxOpen: cfg.MaxOpen, MaxOpenBytes: cfg.MaxOpenBytes,
 		})
 	}, actors.Named(actors.DurablePrefix+cfg.Group.Name()))
 }

@@ -27,6 +27,7 @@ var exempt = []string{
 	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
 	"internal/boltfile/**", "internal/filesystem/**", "internal/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
 	"raftactor/logstore/storetest/**",                                                                                        // tests stores that do real I/O
+	"ringactor/internal/fixture/**",                                                                                          // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/gateway/**", "ringactor/internal/inspect/**", "internal/sse/**", "internal/origin/**", // run on the goroutines of an HTTP server
 	"testkit/await/**",                                                            // tests of goroutines wait with it

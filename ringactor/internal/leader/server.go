@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -69,7 +70,10 @@ func New(cfg Config) actor.Actor {
 	s := &server{shared: shared{p: cfg.Partition, replica: cfg.Replica, cluster: cfg.Cluster, name: cfg.Partition.Group.Name()}}
 	c := &s.shared
 	c.owner = s
-	s.routers = routers{shared: c, waiting: &s.waiting, load: &s.load, maxOpen: cfg.MaxOpen, maxBytes: cfg.MaxOpenBytes, byNode: map[uint64]*router{}, searches: map[uint64]*actor.PID{}}
+	s.routers = routers{
+		shared: c, waiting: &s.waiting, load: &s.load, byNode: map[uint64]*router{}, searches: map[uint64]*actor.PID{},
+		maxOpen: cmp.Or(cfg.MaxOpen, 8192), maxBytes: cmp.Or(cfg.MaxOpenBytes, 64<<20),
+	}
 	s.waiting = waiting{shared: c}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,

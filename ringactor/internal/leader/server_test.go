@@ -1,4 +1,4 @@
-package durable
+package leader
 
 import (
 	"cmp"
@@ -14,21 +14,20 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
 var one = wrapperspb.Int64(1)
 
-func wantCode(t *testing.T, r *Reply, want partition.Code) {
-	t.Helper()
-	if r == nil || r.GetFailed().GetCode() != want {
-		t.Errorf("got %.200v, want %v", r, want)
-	}
-}
-
 // with returns add, except that a BoolValue runs f.
-func with(f func(*Turn) (proto.Message, error)) Config {
-	return Config{Handler: func(t *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+func with(f func(*turn.Turn) (proto.Message, error)) options {
+	return options{Handler: func(t *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 		if _, special := m.(*wrapperspb.BoolValue); !special {
 			return add(t, state, m)
 		}
@@ -40,27 +39,27 @@ func with(f func(*Turn) (proto.Message, error)) Config {
 var special = wrapperspb.Bool(true)
 
 func TestIDOutlastsManyOthers(t *testing.T) {
-	s := newSolo(t, Config{Handler: add})
-	s.replica.SetFeatureLevel(2)
+	s := newSolo(t, options{Handler: add})
+	s.replica.Level.Store(2)
 	s.expect("a", "payment-1", 1, 1)
 	for range 100 {
 		s.addWithIDs(1000)
 	}
-	wantCode(t, s.addWithIDs(1000), partition.CodeBusy)
+	fixture.WantCode(t, s.addWithIDs(1000), partition.CodeBusy)
 	s.expect("a", "payment-1", 1, 1)
-	s.replica.SetFeatureLevel(3)
-	answerOf(t, s.addWithIDs(2000))
+	s.replica.Level.Store(3)
+	fixture.AnswerOf(t, s.addWithIDs(2000))
 	s.expect("a", "payment-1", 1, 1)
 }
 
 func TestIDIsKeptForItsTimeWhateverTheClockSays(t *testing.T) {
 	for _, retention := range []time.Duration{0, time.Second, 2 * time.Hour} {
-		s := newSolo(t, Config{Handler: add, IDRetention: retention})
+		s := newSolo(t, options{Handler: add, IDRetention: retention})
 		s.expect("a", "x", 1, 1)
 		s.host.JumpClock(24 * time.Hour)
 		s.expect("b", "", 1, 1)
 		s.host.JumpClock(-24 * time.Hour)
-		s.RunFor(cmp.Or(retention, IDRetention) - 300*ms)
+		s.RunFor(cmp.Or(retention, requestids.Retention) - 300*ms)
 		s.expect("b", "", 1, 2)
 		s.expect("a", "x", 1, 1)
 		s.RunFor(3 * renewInterval)
@@ -69,15 +68,15 @@ func TestIDIsKeptForItsTimeWhateverTheClockSays(t *testing.T) {
 }
 
 func TestIDWithAnotherTypeIsRefused(t *testing.T) {
-	s := newSolo(t, Config{Handler: add})
-	wantCode(t, s.run(s.request("a", "x", one), s.request("a", "x", special)), partition.CodeInvalid)
-	wantCode(t, s.run(s.request("a", "x", special)), partition.CodeInvalid)
+	s := newSolo(t, options{Handler: add})
+	fixture.WantCode(t, s.run(s.request("a", "x", one), s.request("a", "x", special)), partition.CodeInvalid)
+	fixture.WantCode(t, s.run(s.request("a", "x", special)), partition.CodeInvalid)
 	s.expect("a", "x", 1, 1)
 }
 
 func TestNoRefusalWhileAnEarlierEvaluationCanCommit(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		s := newSolo(t, Config{Handler: func(t *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+		s := newSolo(t, options{Handler: func(t *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 			if t.Time().After(sim.Epoch.Add(5 * time.Second)) {
 				return nil, nil, errors.New("closed")
 			}
@@ -96,7 +95,7 @@ func TestNoRefusalWhileAnEarlierEvaluationCanCommit(t *testing.T) {
 		s.RunFor(7 * time.Second)
 		s.commit()
 		s.RunFor(time.Second)
-		if got := answerOf(t, s.replies[1]); got != 1 || s.replica.State().Len() != 1 {
+		if got := fixture.AnswerOf(t, s.replies[1]); got != 1 || keystates.Table.Len(s.replica.State().Tx()) != 1 {
 			t.Errorf("restart %v: the answer is %d, want the stored bid", restart, got)
 		}
 	}
@@ -104,34 +103,34 @@ func TestNoRefusalWhileAnEarlierEvaluationCanCommit(t *testing.T) {
 
 func TestLargeReadsAreNotRepeatedBehindAWrite(t *testing.T) {
 	calls := 0
-	s := newSolo(t, with(func(*Turn) (proto.Message, error) {
+	s := newSolo(t, with(func(*turn.Turn) (proto.Message, error) {
 		calls++
 		return wrapperspb.Bytes(make([]byte, 100_000)), nil
 	}))
-	var requests []*Request
+	var requests []*protocol.Request
 	for range 50 {
 		requests = append(requests, s.request("a", "", special))
 	}
 	for range 2 { // without a write they are answered again
-		wantCode(t, s.run(requests...), 0)
+		fixture.WantCode(t, s.run(requests...), 0)
 		s.answered = 0
 	}
 	s.expect("a", "", 1, 1)
 	s.answered, calls = 0, 0
-	wantCode(t, s.run(requests...), partition.CodeUnavailable)
-	if wantCode(t, s.replies[1], 0); calls != 0 {
+	fixture.WantCode(t, s.run(requests...), partition.CodeUnavailable)
+	if fixture.WantCode(t, s.replies[1], 0); calls != 0 {
 		t.Errorf("%d reads ran behind the write", calls)
 	}
 }
 
 func TestBusyRequestDoesNotRunBehindALaterOne(t *testing.T) {
-	s := newSolo(t, Config{Handler: add, MaxOpen: 1})
+	s := newSolo(t, options{Handler: add, MaxOpen: 1})
 	first, refused := s.request("a", "", one), s.request("a", "", one)
-	wantCode(t, s.run(first, refused), partition.CodeBusy)
+	fixture.WantCode(t, s.run(first, refused), partition.CodeBusy)
 	s.answered = 0
 	s.expect("a", "", 1, 2)
 	s.answered = 0
-	wantCode(t, s.run(refused), partition.CodeBusy)
+	fixture.WantCode(t, s.run(refused), partition.CodeBusy)
 }
 
 func TestBadValuesStayWithTheirRequest(t *testing.T) {
@@ -154,7 +153,7 @@ func TestBadValuesStayWithTheirRequest(t *testing.T) {
 		"panic":      {key: "panic", want: partition.CodePanicked},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSolo(t, with(func(t *Turn) (proto.Message, error) {
+			s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {
 				if t.Key() == "panic" {
 					panic(bad)
 				}
@@ -163,31 +162,31 @@ func TestBadValuesStayWithTheirRequest(t *testing.T) {
 				}
 				return c.answer, c.err
 			}))
-			answerOf(t, s.run(s.request(cmp.Or(c.key, "a"), "", special), s.request("a", bad, one)))
-			wantCode(t, s.replies[1], c.want)
-			reread(t, s.replica.State())
+			fixture.AnswerOf(t, s.run(s.request(cmp.Or(c.key, "a"), "", special), s.request("a", bad, one)))
+			fixture.WantCode(t, s.replies[1], c.want)
+			fixture.Reread(t, *s.replica.State())
 		})
 	}
 }
 
 func TestLargestTurnWithAnID(t *testing.T) {
-	s := newSolo(t, Config{Handler: func(*Turn, []byte, proto.Message) ([]byte, proto.Message, error) {
-		return make([]byte, MaxState), wrapperspb.Bytes(make([]byte, MaxMessage-4)), nil
+	s := newSolo(t, options{Handler: func(*turn.Turn, []byte, proto.Message) ([]byte, proto.Message, error) {
+		return make([]byte, protocol.MaxState), wrapperspb.Bytes(make([]byte, protocol.MaxMessage-4)), nil
 	}})
 	for range 2 {
-		r := s.run(s.request(strings.Repeat("k", MaxKey), strings.Repeat("i", MaxRequestID), one))
-		if got := len(r.GetMessage().GetValue()); got != MaxMessage {
+		r := s.run(s.request(strings.Repeat("k", protocol.MaxKey), strings.Repeat("i", protocol.MaxRequestID), one))
+		if got := len(r.GetMessage().GetValue()); got != protocol.MaxMessage {
 			t.Errorf("the answer has %d bytes: %v", got, r.GetFailed())
 		}
 	}
-	reread(t, s.replica.State())
+	fixture.Reread(t, *s.replica.State())
 }
 
 // Around the limit, either the server or the group finds that a turn is too large.
 func TestTurnsAroundTheLargestEntry(t *testing.T) {
 	outcomes := map[partition.Code]bool{}
-	for size := MaxMessage - 160; size < MaxMessage-40; size += 20 {
-		s := newSolo(t, with(func(t *Turn) (proto.Message, error) {
+	for size := protocol.MaxMessage - 160; size < protocol.MaxMessage-40; size += 20 {
+		s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {
 			if t.Key() == "reminded" && t.Time().Before(sim.Epoch.Add(time.Second)) {
 				t.After(time.Second, special)
 				return nil, nil
@@ -210,7 +209,7 @@ func TestTurnsAroundTheLargestEntry(t *testing.T) {
 func TestOverloadedKeyLeavesTimeForOthers(t *testing.T) {
 	var s *solo
 	var waited time.Duration
-	s = newSolo(t, with(func(t *Turn) (proto.Message, error) {
+	s = newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {
 		if t.Key() == "other" {
 			waited = s.worked
 		} else {
@@ -220,7 +219,7 @@ func TestOverloadedKeyLeavesTimeForOthers(t *testing.T) {
 		return nil, nil
 	}))
 	s.expect("a", "", 1, 1)
-	requests := make([]*Request, 9000)
+	requests := make([]*protocol.Request, 9000)
 	for i := range requests {
 		requests[i] = s.request("hot", "", special)
 		requests[i].TimeoutMs = 1000
@@ -228,16 +227,16 @@ func TestOverloadedKeyLeavesTimeForOthers(t *testing.T) {
 	s.send(requests...)
 	s.send(s.request("other", "", special))
 	s.RunFor(5 * time.Second)
-	wantCode(t, s.replies[s.number], 0)
-	wantCode(t, s.replies[3000], partition.CodeUnavailable)
-	wantCode(t, s.replies[9000], partition.CodeBusy)
+	fixture.WantCode(t, s.replies[s.number], 0)
+	fixture.WantCode(t, s.replies[3000], partition.CodeUnavailable)
+	fixture.WantCode(t, s.replies[9000], partition.CodeBusy)
 	if waited > 40*ms || s.worked < 800*ms || s.worked > time.Second {
 		t.Errorf("the hot key ran for %v, and for %v before the other one", s.worked, waited)
 	}
 }
 
 func TestFailingRemindersAreLoggedRarely(t *testing.T) {
-	s := newSolo(t, with(func(t *Turn) (proto.Message, error) {
+	s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {
 		for range 5000 {
 			t.After(0, wrapperspb.String("fail"))
 		}
@@ -248,20 +247,12 @@ func TestFailingRemindersAreLoggedRarely(t *testing.T) {
 	if s.RunFor(29 * time.Second); s.logs.Len() != 2 {
 		t.Errorf("%d log lines, want one for the failures and one for the panics", s.logs.Len())
 	}
-	if got := reread(t, s.replica.State()).failing; got != 5001 {
+	if got := reminders.Failing.Get(fixture.Reread(t, *s.replica.State()).Tx()); got != 5001 {
 		t.Errorf("%d reminders count as failing", got)
 	}
 	s.run(s.request("a", "", wrapperspb.String("cancel")), s.request("a", "", wrapperspb.String("remind")))
-	if state := s.replica.State(); state.Reminders() != 1 {
-		t.Errorf("%d reminders wait, want the one that was set after the cancel", state.Reminders())
-	}
-}
-
-func TestReminderBefore1970CanBeCancelled(t *testing.T) {
-	p := newPartitionState(t)
-	p.state.putReminder(&Reminder{Id: &ReminderID{DueMs: time.Time{}.UnixMilli(), Number: 1}, Key: "a"})
-	if p.run(p.request(1, "a", wrapperspb.String("delete"))); p.state.Reminders() != 0 {
-		t.Error("the reminder of a deleted key waits")
+	if state := s.replica.State(); reminders.Table.Len(state.Tx()) != 1 {
+		t.Errorf("%d reminders wait, want the one that was set after the cancel", reminders.Table.Len(state.Tx()))
 	}
 }
 
@@ -269,7 +260,7 @@ func TestTimeOfAReminderIsNotBeforeItsDeadline(t *testing.T) {
 	const delay = time.Second + 500*time.Microsecond
 	for _, jump := range []time.Duration{0, -700 * ms, -5 * time.Second} {
 		var times []time.Time
-		s := newSolo(t, with(func(t *Turn) (proto.Message, error) {
+		s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {
 			if times = append(times, t.Time()); len(times) == 1 {
 				t.After(delay, special)
 			}
@@ -284,10 +275,10 @@ func TestTimeOfAReminderIsNotBeforeItsDeadline(t *testing.T) {
 }
 
 func TestTimeDoesNotGoBackBehindARead(t *testing.T) {
-	s := newSolo(t, with(func(t *Turn) (proto.Message, error) { return wrapperspb.Int64(t.Time().UnixMilli()), nil }))
-	first := answerOf(t, s.run(s.request("a", "", special)))
+	s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) { return wrapperspb.Int64(t.Time().UnixMilli()), nil }))
+	first := fixture.AnswerOf(t, s.run(s.request("a", "", special)))
 	s.host.JumpClock(-time.Minute)
-	if second := answerOf(t, s.run(s.request("a", "", special))); second < first || s.replica.State().Last() != 0 {
-		t.Errorf("the reads were at %d and %d, and the last entry is %x", first, second, s.replica.State().Last())
+	if second := fixture.AnswerOf(t, s.run(s.request("a", "", special))); second < first || s.replica.State().Last != 0 {
+		t.Errorf("the reads were at %d and %d, and the last entry is %x", first, second, s.replica.State().Last)
 	}
 }

@@ -1,4 +1,4 @@
-package durable
+package leader
 
 import (
 	"fmt"
@@ -15,6 +15,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -27,9 +30,9 @@ type cluster struct {
 	*sim.World
 	t       testing.TB
 	random  *rand.Rand
-	nodes   []*replica
+	nodes   []*testNode
 	term    uint64
-	leader  *replica // of the latest term
+	leader  *testNode // of the latest term
 	log     []logged
 	commit  int
 	begin   int  // length of the log when the present leader was elected; all of it is committed before the leader answers reads
@@ -47,21 +50,22 @@ type cluster struct {
 type logged struct {
 	term    uint64
 	command proto.Message
-	from    *replica
+	from    *testNode
 	answer  func(error)
 }
 
-// replica is a node with a replica of the group, a server and a router with clients.
-type replica struct {
+// testNode is a node with a replica of the group, a server and a router with clients.
+type testNode struct {
 	*sim.Host
 	c       *cluster
 	id      uint64
 	system  *actors.System
+	replica *replica.Replica
 	machine consensus.Machine
 	applied int
 	// The term and leader that the node knows, which may be outdated.
 	term        uint64
-	leader      *replica
+	leader      *testNode
 	subscribers []*actor.PID
 	waiting     []func() bool // linearizable requests; each reports whether it is done
 	group       *actor.PID
@@ -72,7 +76,7 @@ func newCluster(t testing.TB, seed uint64) *cluster {
 	c := &cluster{World: sim.New(sim.Config{Seed: seed}), t: t, answers: map[int64]bool{}}
 	c.random = c.SeededRand("faults")
 	for i := range 3 {
-		c.nodes = append(c.nodes, &replica{Host: c.NewHost(), c: c, id: uint64(i + 1)})
+		c.nodes = append(c.nodes, &testNode{Host: c.NewHost(), c: c, id: uint64(i + 1)})
 	}
 	for _, n := range c.nodes {
 		n.start()
@@ -80,23 +84,23 @@ func newCluster(t testing.TB, seed uint64) *cluster {
 	return c
 }
 
-func (n *replica) address() string { return fmt.Sprintf("n%d:1", n.id) }
+func (n *testNode) address() string { return fmt.Sprintf("n%d:1", n.id) }
 
-func (n *replica) peer() *consensus.Peer {
+func (n *testNode) peer() *consensus.Peer {
 	if n == nil {
 		return nil
 	}
 	return &consensus.Peer{NodeId: n.id, Address: n.address()}
 }
 
-func (n *replica) start() {
+func (n *testNode) start() {
 	n.starts++
 	n.system = n.Boot()
 	n.system.ProcessRegistry.Address = n.address()
 	life := n.Life()
 	n.system.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) { return &link{n, life}, true })
-	state := &Replica{}
-	n.machine, n.applied, n.term, n.leader, n.subscribers, n.waiting = state.NewMachine(), 0, 0, nil, nil, nil
+	n.replica = &replica.Replica{}
+	n.machine, n.applied, n.term, n.leader, n.subscribers, n.waiting = n.replica.NewMachine(nil), 0, 0, nil, nil, nil
 	spawn := func(p *actor.Props) *actor.PID {
 		pid, err := n.system.Root.SpawnNamed(p, "x")
 		if err != nil {
@@ -105,7 +109,7 @@ func (n *replica) start() {
 		return pid
 	}
 	n.group = spawn(actor.PropsFromFunc(n.serveGroup, actors.Named(actors.RaftName(testGroup.Name()))))
-	spawn(Props(Config{Group: testGroup, Replica: state, Handler: add}))
+	spawn(options{Handler: add}.props(n.replica))
 	spawn(actor.PropsFromProducer(func() actor.Actor { return &testRouter{n: n, target: n.id} }, actors.Named("router")))
 	n.learn()
 	n.c.After(time.Duration(n.c.random.IntN(20))*ms, func() { n.apply(life) })
@@ -113,7 +117,7 @@ func (n *replica) start() {
 
 // link carries messages to other nodes, in order, and loses some.
 type link struct {
-	n    *replica
+	n    *testNode
 	life int
 }
 
@@ -123,7 +127,7 @@ func (l *link) SendUserMessage(pid *actor.PID, message any) {
 	if !c.calm && c.random.IntN(50) == 0 {
 		return
 	}
-	i := slices.IndexFunc(c.nodes, func(n *replica) bool { return n.address() == pid.Address })
+	i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.address() == pid.Address })
 	to := c.nodes[i]
 	life := to.Life()
 	c.After(2*ms, func() {
@@ -133,17 +137,19 @@ func (l *link) SendUserMessage(pid *actor.PID, message any) {
 		}
 	})
 }
-func (l *link) SendSystemMessage(*actor.PID, any) {}
-func (l *link) Stop(*actor.PID)                   {}
 
-func (n *replica) publish() {
+func (l *link) SendSystemMessage(*actor.PID, any) {}
+
+func (l *link) Stop(*actor.PID) {}
+
+func (n *testNode) publish() {
 	for _, pid := range n.subscribers {
 		n.system.Root.Send(pid, &consensus.LeaderChanged{Group: testGroup.Name(), Term: n.term, Leader: n.leader.peer()})
 	}
 }
 
 // learn tells a node the present term and leader.
-func (n *replica) learn() {
+func (n *testNode) learn() {
 	if n.term != n.c.term {
 		n.term, n.leader = n.c.term, n.c.leader
 		n.publish()
@@ -151,7 +157,7 @@ func (n *replica) learn() {
 }
 
 // elect makes a node the leader of a new term. Entries that are not committed may be lost.
-func (c *cluster) elect(n *replica) {
+func (c *cluster) elect(n *testNode) {
 	if c.random.IntN(2) == 0 {
 		for _, e := range c.log[c.commit:] {
 			e.answer(consensus.ErrUnknownOutcome)
@@ -172,7 +178,7 @@ func (c *cluster) elect(n *replica) {
 }
 
 // serveGroup is the group's actor.
-func (n *replica) serveGroup(ctx actor.Context) {
+func (n *testNode) serveGroup(ctx actor.Context) {
 	from, life := ctx.Sender(), n.Life()
 	respond := func(m any) {
 		if n.Up() && n.Life() == life {
@@ -221,7 +227,7 @@ func (n *replica) serveGroup(ctx actor.Context) {
 			index := max(n.c.commit, n.c.begin)
 			n.await(func() bool { return n.applied >= index }, func() {
 				if _, query := m.(*consensus.Query); query {
-					respond(&consensus.Answer{Result: consensus.Pack(&Info{})})
+					respond(&consensus.Answer{Result: consensus.Pack(&replica.Info{})})
 				} else {
 					respond(&consensus.ReadIndexed{Index: uint64(index)})
 				}
@@ -230,11 +236,11 @@ func (n *replica) serveGroup(ctx actor.Context) {
 	}
 }
 
-func (n *replica) whenLeaderKnown(f func()) {
+func (n *testNode) whenLeaderKnown(f func()) {
 	n.await(func() bool { return n.term == n.c.term && n.leader != nil }, f)
 }
 
-func (n *replica) await(condition func() bool, f func()) {
+func (n *testNode) await(condition func() bool, f func()) {
 	life := n.Life()
 	if !n.Up() {
 		return
@@ -257,7 +263,7 @@ func (c *cluster) committed(index int) {
 }
 
 // apply applies what is committed, a little later on each node.
-func (n *replica) apply(life int) {
+func (n *testNode) apply(life int) {
 	if n.Life() != life || !n.Up() {
 		return
 	}
@@ -274,14 +280,14 @@ func (n *replica) apply(life int) {
 
 // testRouter sends requests of three clients to the leader, as the protocol says.
 type testRouter struct {
-	n                *replica
+	n                *testNode
 	env              actors.Env
 	target           uint64 // the node that leads, as far as it is known
 	term             uint64
 	stream, position uint64
 	number, answered uint64
-	open             []*Request
-	clients          map[uint64]func(*Reply)
+	open             []*protocol.Request
+	clients          map[uint64]func(*protocol.Reply)
 	progress         time.Duration
 }
 
@@ -290,7 +296,7 @@ type check struct{}
 func (r *testRouter) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
-		r.env, r.clients, r.stream = actors.EnvOf(ctx), map[uint64]func(*Reply){}, 1
+		r.env, r.clients, r.stream = actors.EnvOf(ctx), map[uint64]func(*protocol.Reply){}, 1
 		for range 3 {
 			r.next(ctx)
 		}
@@ -301,7 +307,7 @@ func (r *testRouter) Receive(ctx actor.Context) {
 			r.again(ctx)
 		}
 		r.env.After(100*ms, ctx.Self(), &check{})
-	case *Replies, *Redirect:
+	case *protocol.Replies, *protocol.Redirect:
 		r.handle(ctx, m)
 	case *actors.Inbound:
 		r.handle(ctx, m.Message)
@@ -310,7 +316,7 @@ func (r *testRouter) Receive(ctx actor.Context) {
 
 func (r *testRouter) handle(ctx actor.Context, message any) {
 	switch m := message.(type) {
-	case *Redirect:
+	case *protocol.Redirect:
 		if m.GetStream() == r.stream && m.GetTerm() >= r.term {
 			r.term = m.GetTerm()
 			if m.GetLeader() != nil {
@@ -318,13 +324,13 @@ func (r *testRouter) handle(ctx actor.Context, message any) {
 				r.again(ctx)
 			}
 		}
-	case *Replies:
+	case *protocol.Replies:
 		if m.GetStream() != r.stream || m.GetIncarnation() != r.n.starts {
 			return
 		}
 		r.progress = r.env.Boot()
 		for _, reply := range m.GetReplies() {
-			i := slices.IndexFunc(r.open, func(q *Request) bool { return q.GetNumber() == reply.GetNumber() })
+			i := slices.IndexFunc(r.open, func(q *protocol.Request) bool { return q.GetNumber() == reply.GetNumber() })
 			if i < 0 {
 				r.n.c.t.Errorf("request %d was answered twice in a stream", reply.GetNumber())
 				return
@@ -347,13 +353,13 @@ func (r *testRouter) again(ctx actor.Context) {
 	r.send(ctx, r.open)
 }
 
-func (r *testRouter) send(ctx actor.Context, requests []*Request) {
+func (r *testRouter) send(ctx actor.Context, requests []*protocol.Request) {
 	if len(requests) == 0 {
 		return
 	}
 	r.position++
 	ctx.Request(actor.NewPID(fmt.Sprintf("n%d:1", r.target), actors.DurablePrefix+testGroup.Name()),
-		&Requests{Incarnation: r.n.starts, Term: r.term, Stream: r.stream, Position: r.position, Answered: r.answered, Requests: slices.Clone(requests)})
+		&protocol.Requests{Incarnation: r.n.starts, Term: r.term, Stream: r.stream, Position: r.position, Answered: r.answered, Requests: slices.Clone(requests)})
 }
 
 // next sends another request of a client: it adds 1 to a sum, or reads it.
@@ -367,10 +373,10 @@ func (r *testRouter) next(ctx actor.Context) {
 	c.started += int(amount)
 	c.unanswered++
 	before := c.highest
-	q := &Request{Number: r.number, Key: "k", Message: pack(c.t, wrapperspb.Int64(amount))}
-	r.clients[r.number] = func(reply *Reply) {
+	q := &protocol.Request{Number: r.number, Key: "k", Message: consensus.Pack(wrapperspb.Int64(amount))}
+	r.clients[r.number] = func(reply *protocol.Reply) {
 		c.unanswered--
-		got := answerOf(c.t, reply)
+		got := fixture.AnswerOf(c.t, reply)
 		if got < before+amount || got > int64(c.started) {
 			c.Fail("linearizable", "a request that adds %d was answered with %d: %d had been answered before it began, %d requests that add have begun", amount, got, before, c.started)
 		}
@@ -383,7 +389,7 @@ func (r *testRouter) next(ctx actor.Context) {
 		c.highest = max(c.highest, got)
 	}
 	r.open = append(r.open, q)
-	r.send(ctx, []*Request{q})
+	r.send(ctx, []*protocol.Request{q})
 }
 
 func TestRequestsTakeEffectOnceUnderFaults(t *testing.T) {

@@ -1,4 +1,4 @@
-package durable
+package leader
 
 import (
 	"testing"

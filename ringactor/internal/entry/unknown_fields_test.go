@@ -1,4 +1,4 @@
-package durable
+package entry_test
 
 import (
 	"testing"
@@ -7,17 +7,23 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
 // The test follows the descriptors, so it fails if a new field of an entry is not checked.
 func TestUnknownFieldsAreFoundInEveryPartOfAnEntry(t *testing.T) {
-	entry := &Entry{}
+	e := &entry.Entry{}
 	var visit func(path string, m protoreflect.Message)
 	visit = func(path string, m protoreflect.Message) {
-		if m.SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1)); !consensus.HasUnknownFields(entry) {
+		if c, ok := m.Interface().(*store.Change); ok {
+			c.Table = fixture.Notes.DeleteOf("").GetTable() // any other table is unknown
+		}
+		if m.SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1)); !consensus.HasUnknownFields(e) {
 			t.Errorf("an unknown field of %s is not found", path)
 		}
-		if m.SetUnknown(nil); consensus.HasUnknownFields(entry) {
+		if m.SetUnknown(nil); consensus.HasUnknownFields(e) {
 			t.Fatalf("%s counts as unknown", path)
 		}
 		for i := range m.Descriptor().Fields().Len() {
@@ -30,5 +36,5 @@ func TestUnknownFieldsAreFoundInEveryPartOfAnEntry(t *testing.T) {
 			}
 		}
 	}
-	visit("entry", entry.ProtoReflect())
+	visit("entry", e.ProtoReflect())
 }

@@ -1,6 +1,7 @@
-package durable
+package leader
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 	"time"
@@ -13,8 +14,32 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
+
+var add turn.Handler = fixture.Add[*turn.Turn]
+
+// options is what tests choose of a server. The rest has its default.
+type options struct {
+	Handler               turn.Handler
+	Settings              settings.Settings
+	IDRetention           time.Duration
+	MaxOpen, MaxOpenBytes int
+}
+
+func (o options) props(r *replica.Replica) *actor.Props {
+	p := turn.Partition{Group: testGroup, Handler: o.Handler, Settings: o.Settings.WithDefaults(), IDRetention: cmp.Or(o.IDRetention, requestids.Retention)}
+	return actor.PropsFromProducer(func() actor.Actor {
+		return New(Config{Partition: p, Replica: r, Cluster: &Cluster{}, MaxOpen: o.MaxOpen, MaxOpenBytes: o.MaxOpenBytes})
+	}, actors.Named(actors.DurablePrefix+testGroup.Name()))
+}
 
 // solo runs one server in virtual time, with a group that has no other replica. The test is its
 // router.
@@ -24,7 +49,7 @@ type solo struct {
 	host    *sim.Host
 	system  *actors.System
 	logs    *observer.ObservedLogs
-	replica *Replica
+	replica *replica.Replica
 	machine consensus.Machine
 	server  *actor.PID
 	router  *actor.PID
@@ -37,7 +62,7 @@ type solo struct {
 	number   uint64
 	answered uint64
 	position uint64
-	replies  map[uint64]*Reply
+	replies  map[uint64]*protocol.Reply
 }
 
 // workedEnv lets time pass within a turn.
@@ -48,16 +73,15 @@ type workedEnv struct {
 
 func (e workedEnv) Boot() time.Duration { return e.Env.Boot() + *e.worked }
 
-func newSolo(t testing.TB, cfg Config) *solo {
-	s := &solo{World: sim.New(sim.Config{Seed: 1}), t: t, replica: &Replica{}, replies: map[uint64]*Reply{}}
+func newSolo(t testing.TB, cfg options) *solo {
+	s := &solo{World: sim.New(sim.Config{Seed: 1}), t: t, replica: &replica.Replica{}, replies: map[uint64]*protocol.Reply{}}
 	core, logs := observer.New(zap.InfoLevel)
 	s.host, s.logs = s.NewHost(), logs
 	s.system = s.host.Boot(actors.WithLogger(zap.New(core)))
-	s.machine = s.replica.NewMachine()
-	s.replica.SetFeatureLevel(levelClock)
-	cfg.Group, cfg.Replica = testGroup, s.replica
+	s.machine = s.replica.NewMachine(nil)
+	s.replica.Level.Store(entry.LevelClock)
 	s.system.Root.Spawn(actor.PropsFromFunc(s.serveGroup, actors.Named(actors.RaftName(testGroup.Name()))))
-	s.server = s.system.Root.Spawn(Props(cfg).Configure(actor.WithReceiverMiddleware(func(next actor.ReceiverFunc) actor.ReceiverFunc {
+	s.server = s.system.Root.Spawn(cfg.props(s.replica).Configure(actor.WithReceiverMiddleware(func(next actor.ReceiverFunc) actor.ReceiverFunc {
 		return func(ctx actor.ReceiverContext, m *actor.MessageEnvelope) {
 			next(ctx, m)
 			if _, started := m.Message.(*actor.Started); started {
@@ -72,7 +96,7 @@ func newSolo(t testing.TB, cfg Config) *solo {
 }
 
 func (s *solo) collect(ctx actor.Context) {
-	if m, ok := ctx.Message().(*Replies); ok {
+	if m, ok := ctx.Message().(*protocol.Replies); ok {
 		if frame, err := proto.Marshal(m); err != nil || len(frame) > 4<<20 {
 			s.t.Errorf("answers of %d bytes can't be sent: %v", len(frame), err)
 		}
@@ -91,7 +115,7 @@ func (s *solo) serveGroup(ctx actor.Context) {
 	case *consensus.GetStatus:
 		ctx.Respond(&consensus.Status{Voters: []*consensus.Peer{self}})
 	case *consensus.Query:
-		ctx.Respond(&consensus.Answer{Result: consensus.Pack(&Info{})})
+		ctx.Respond(&consensus.Answer{Result: consensus.Pack(&replica.Info{})})
 	case *consensus.ReadIndex:
 		if s.deposed {
 			ctx.Send(s.server, &consensus.LeaderChanged{Term: 2, Leader: &consensus.Peer{NodeId: 2}})
@@ -126,19 +150,19 @@ func (s *solo) commit() {
 	s.held, s.stalled = nil, false
 }
 
-func (s *solo) request(key, id string, m proto.Message) *Request {
+func (s *solo) request(key, id string, m proto.Message) *protocol.Request {
 	s.number++
-	return &Request{Number: s.number, Key: key, Id: []byte(id), Message: consensus.Pack(m)}
+	return &protocol.Request{Number: s.number, Key: key, Id: []byte(id), Message: consensus.Pack(m)}
 }
 
-func (s *solo) send(requests ...*Request) {
+func (s *solo) send(requests ...*protocol.Request) {
 	s.position++
-	m := &Requests{Incarnation: 1, Term: 1, Stream: 1, Position: s.position, Answered: s.answered, Requests: requests}
+	m := &protocol.Requests{Incarnation: 1, Term: 1, Stream: 1, Position: s.position, Answered: s.answered, Requests: requests}
 	s.system.Root.RequestWithCustomSender(s.server, m, s.router)
 }
 
 // run sends requests, confirms their answers, and returns the last one.
-func (s *solo) run(requests ...*Request) *Reply {
+func (s *solo) run(requests ...*protocol.Request) *protocol.Reply {
 	s.t.Helper()
 	clear(s.replies)
 	s.send(requests...)
@@ -152,24 +176,23 @@ func (s *solo) run(requests ...*Request) *Reply {
 // expect adds to the sum of a key and checks the answer.
 func (s *solo) expect(key, id string, n, want int64) {
 	s.t.Helper()
-	if got := answerOf(s.t, s.run(s.request(key, id, wrapperspb.Int64(n)))); got != want {
+	if got := fixture.AnswerOf(s.t, s.run(s.request(key, id, wrapperspb.Int64(n)))); got != want {
 		s.t.Errorf("adding %d to %q with id %q: got %d, want %d", n, key, id, got, want)
 	}
 }
 
 // addWithIDs sends requests with new ids of the length of a UUID, and returns the last answer.
-func (s *solo) addWithIDs(n int) *Reply {
-	requests := make([]*Request, n)
+func (s *solo) addWithIDs(n int) *protocol.Reply {
+	requests := make([]*protocol.Request, n)
 	for i := range requests {
 		requests[i] = s.request(fmt.Sprint("user-", i), fmt.Sprintf("%036x", s.number), wrapperspb.Int64(1))
 	}
 	return s.run(requests...)
 }
 
-// BenchmarkServer measures batches of 16 requests, without Raft and the network.
 // A server that was busy finds the new leader and the read index in its mailbox together.
 func TestDeposedLeaderAnswersNoRead(t *testing.T) {
-	s := newSolo(t, Config{Handler: add})
+	s := newSolo(t, options{Handler: add})
 	s.expect("k", "", 1, 1)
 	s.expect("k", "", 0, 1)
 	clear(s.replies)
@@ -180,11 +203,12 @@ func TestDeposedLeaderAnswersNoRead(t *testing.T) {
 	}
 }
 
+// BenchmarkServer measures batches of 16 requests, without Raft and the network.
 func BenchmarkServer(b *testing.B) {
 	for amount, name := range []string{"reads", "writes"} {
 		b.Run(name, func(b *testing.B) {
-			s := newSolo(b, Config{Handler: add})
-			requests := make([]*Request, 16)
+			s := newSolo(b, options{Handler: add})
+			requests := make([]*protocol.Request, 16)
 			for b.Loop() {
 				for i := range requests {
 					requests[i] = s.request(fmt.Sprint(s.number%1000), "", wrapperspb.Int64(int64(amount)))

@@ -1,4 +1,4 @@
-package durable
+package replica_test
 
 import (
 	"bytes"
@@ -7,10 +7,14 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 )
 
 // manyKeys is the size of the state in TestSnapshotOfManyKeysUnderLoad: a million keys take ten seconds of processor time.
-var manyKeys = flag.Int("durable.keys", 100_000, "keys of the state in TestSnapshotOfManyKeysUnderLoad, a multiple of 10,000")
+var manyKeys = flag.Int("replica.keys", 100_000, "keys of the state in TestSnapshotOfManyKeysUnderLoad, a multiple of 10,000")
 
 // busyWriter applies an entry after each piece of a snapshot that is written.
 type busyWriter struct {
@@ -27,12 +31,12 @@ func (w *busyWriter) Write(p []byte) (int, error) {
 func TestSnapshotOfManyKeysUnderLoad(t *testing.T) {
 	const perEntry = 10_000
 	keys := *manyKeys
-	m := (&Replica{}).NewMachine().(*machine)
+	m := fixture.InMemory(t)
 	last := uint64(0)
 	apply := func(first, count int, state string) {
-		e := &Entry{Base: last, Id: last + 1, Term: 1}
+		e := &entry.Entry{Base: last, Id: last + 1, Term: 1}
 		for i := range count {
-			e.Keys = append(e.Keys, &Key{Key: strconv.Itoa(first + i), State: []byte(state)})
+			e.Keys = append(e.Keys, &keystates.Key{Key: strconv.Itoa(first + i), State: []byte(state)})
 		}
 		if _, err := m.Apply(consensus.Entry{Index: last + 1, Term: 1, Command: e}); err != nil {
 			t.Fatal(err)
@@ -55,14 +59,14 @@ func TestSnapshotOfManyKeysUnderLoad(t *testing.T) {
 	if _, err := snapshot.WriteTo(out); err != nil {
 		t.Fatal(err)
 	}
-	restored, err := ReadState(&out.Buffer)
+	restored, err := replica.ReadState(&out.Buffer)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if restored.Digest() != digest || restored.keys.Len() != keys {
-		t.Errorf("the snapshot has %d keys and another state than at its beginning", restored.keys.Len())
+	if restored.Digest() != digest || keystates.Table.Len(restored.Tx()) != keys {
+		t.Errorf("the snapshot has %d keys and another state than at its beginning", keystates.Table.Len(restored.Tx()))
 	}
-	if changed == 0 || string(m.state.Get("0")) != "after" {
+	if changed == 0 || string(keystates.Get(m.State().Tx(), "0")) != "after" {
 		t.Errorf("%d changes were made meanwhile", changed)
 	}
 }

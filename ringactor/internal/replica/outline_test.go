@@ -1,4 +1,4 @@
-package durable
+package replica_test
 
 import (
 	"bytes"
@@ -13,14 +13,22 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/effects"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
 // FuzzOutline gives a snapshot and a log to an outline and to the real machine. The outline reads
 // less, so it may accept what the machine refuses. On all else they must agree.
 func FuzzOutline(f *testing.F) {
 	files, err := filepath.Glob("testdata/snapshot-v*.bin")
-	if err != nil || len(files) < snapshotVersionNewest {
+	if err != nil || len(files) < replica.SnapshotNewest {
 		f.Fatalf("the golden snapshots are %q: %v", files, err)
 	}
 	for _, file := range files {
@@ -28,16 +36,16 @@ func FuzzOutline(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		state, err := ReadState(bytes.NewReader(snapshot))
+		state, err := replica.ReadState(bytes.NewReader(snapshot))
 		if err != nil {
 			f.Fatal(err)
 		}
-		state, _ = state.applyHold(&Hold{Id: 1})
+		state, _ = state.ApplyHold(&holds.Hold{Id: 1})
 		var held bytes.Buffer
 		if _, err := state.WriteTo(&held); err != nil {
 			f.Fatal(err)
 		}
-		for _, seed := range [][]byte{snapshot, held.Bytes(), state.head()} {
+		for _, seed := range [][]byte{snapshot, held.Bytes(), state.Head()} {
 			f.Add(seed, sampleLog(f))
 		}
 	}
@@ -52,8 +60,8 @@ func FuzzOutline(f *testing.F) {
 		o.compare(t, "the snapshot", 0, outlineErr)
 
 		fromHead := newOutlined()
-		fromHead.machine.state = o.machine.state
-		fromHead.compare(t, "the head of its checkpoint", 0, fromHead.outline.Restore(bytes.NewReader(o.machine.state.head())))
+		fromHead.machine.SetState(*o.machine.State())
+		fromHead.compare(t, "the head of its checkpoint", 0, fromHead.outline.Restore(bytes.NewReader(o.machine.State().Head())))
 
 		for i, command := range commandsOf(log) {
 			o.apply(t, uint64(i+1), command)
@@ -71,22 +79,23 @@ func withChecksum(snapshot []byte) []byte {
 // sampleLog has holds, which end in both ways, the steps of a split, and a stale entry.
 func sampleLog(f *testing.F) (log []byte) {
 	for _, command := range []proto.Message{
-		&Hold{Id: 1, Step: Hold_STEP_RENEW},
-		&Entry{Id: 11, TimeMs: 5000, Keys: []*Key{{Key: "k", State: []byte{8, 1}}}},
-		&Hold{Id: 2},
-		&Entry{Id: 12, Effects: []*effects.Change{effects.EndHold(2)}},
-		&Hold{Id: 2, Step: Hold_STEP_RENEW},
-		&Hold{Id: 1, Step: Hold_STEP_END},
-		&Entry{Id: 13, Share: &effects.Share{Attempt: 1, SealedFor: 7}},
-		&Entry{Id: 14, Base: 11, Share: &effects.Share{Attempt: 2}},
-		&Entry{Id: 15, Share: &effects.Share{Modulus: 2, Sweeps: true}, Parts: []*Entry{{Keys: []*Key{{Key: "k"}}}}},
+		&holds.Hold{Id: 1, Step: holds.Hold_STEP_RENEW},
+		&entry.Entry{Id: 11, TimeMs: 5000, Keys: []*keystates.Key{{Key: "k", State: []byte{8, 1}}}},
+		&entry.Entry{Id: 16, Records: []*store.Change{fixture.Put(fixture.Notes, "k", "text")}},
+		&holds.Hold{Id: 2},
+		&entry.Entry{Id: 12, Effects: []*entry.Change{entry.EndHold(2)}},
+		&holds.Hold{Id: 2, Step: holds.Hold_STEP_RENEW},
+		&holds.Hold{Id: 1, Step: holds.Hold_STEP_END},
+		&entry.Entry{Id: 13, Share: &keymap.Share{Attempt: 1, SealedFor: 7}},
+		&entry.Entry{Id: 14, Base: 11, Share: &keymap.Share{Attempt: 2}},
+		&entry.Entry{Id: 15, Share: &keymap.Share{Modulus: 2, Sweeps: true}, Parts: []*entry.Entry{{Keys: []*keystates.Key{{Key: "k"}}}}},
 	} {
 		encoded, err := proto.Marshal(command)
 		if err != nil {
 			f.Fatal(err)
 		}
 		header := byte(len(encoded)) << 1
-		if _, isHold := command.(*Hold); isHold {
+		if _, isHold := command.(*holds.Hold); isHold {
 			header |= 1
 		}
 		log = append(append(log, header), encoded...)
@@ -98,12 +107,12 @@ func sampleLog(f *testing.F) (log []byte) {
 // twice its length, plus 1 for a Hold.
 func commandsOf(log []byte) (commands []proto.Message) {
 	for len(log) > 0 {
-		var command proto.Message = &Entry{}
+		var command proto.Message = &entry.Entry{}
 		if log[0]&1 != 0 {
-			command = &Hold{}
+			command = &holds.Hold{}
 		}
 		end := min(1+int(log[0]>>1), len(log))
-		if proto.Unmarshal(log[1:end], command) == nil && Check(command) == nil {
+		if proto.Unmarshal(log[1:end], command) == nil && replica.Check(command) == nil {
 			commands = append(commands, command)
 		}
 		log = log[end:]
@@ -113,19 +122,19 @@ func commandsOf(log []byte) (commands []proto.Message) {
 
 // outlined is an outline with what it has last noted, and the machine that it should follow.
 type outlined struct {
-	machine *machine
+	machine *replica.Machine
 	outline consensus.Machine
 
 	index  uint64
-	state  State
+	share  replica.ShareView
 	timeMs int64
 	used   bool
 }
 
 func newOutlined() *outlined {
-	o := &outlined{machine: &machine{replica: &Replica{}}}
-	o.outline = o.machine.Outline(func(index uint64, s State, timeMs int64, used bool) {
-		o.index, o.state, o.timeMs, o.used = index, s, timeMs, used
+	o := &outlined{machine: replica.NewMachine()}
+	o.outline = o.machine.Outline(func(index uint64, share replica.ShareView, timeMs int64, used bool) {
+		o.index, o.share, o.timeMs, o.used = index, share, timeMs, used
 	})
 	return o
 }
@@ -134,9 +143,9 @@ func newOutlined() *outlined {
 func (o *outlined) apply(t *testing.T, index uint64, command proto.Message) {
 	t.Helper()
 	command = proto.Clone(command)
-	entry, isEntry := command.(*Entry)
-	if isEntry && entry.GetBase() == 0 {
-		entry.Base = o.machine.state.last
+	results, isEntry := command.(*entry.Entry)
+	if isEntry && results.GetBase() == 0 {
+		results.Base = o.machine.State().Last
 	}
 	e, noted := consensus.Entry{Index: index, Command: command}, o.index
 	want, wantErr := o.machine.Apply(e)
@@ -153,19 +162,20 @@ func (o *outlined) apply(t *testing.T, index uint64, command proto.Message) {
 
 func (o *outlined) compare(t *testing.T, after string, index uint64, err error) {
 	t.Helper()
-	got, want := o.state, o.machine.state
+	got, want := replica.StateOfOutline(o.outline), o.machine.State()
+	share, _ := o.share.(*keymap.Share)
 	if err != nil || o.index != index {
 		t.Fatalf("after %s the outline is at index %d, want %d: %v", after, o.index, index, err)
 	}
-	if got.last != want.last || o.timeMs != want.timeMs || !proto.Equal(got.share, want.share) {
-		t.Fatalf("after %s the outline has entry %x, time %d and share %v, want %x, %d and %v", after, got.last, o.timeMs, got.share, want.last, want.timeMs, want.share)
+	if got.Last != want.Last || o.timeMs != want.TimeMs || !proto.Equal(share, want.Share) || (o.share == nil) != (want.Share == nil) {
+		t.Fatalf("after %s the outline has entry %x, time %d and share %v, want %x, %d and %v", after, got.Last, o.timeMs, share, want.Last, want.TimeMs, want.Share)
 	}
-	if !got.effectState().SameHolds(want.effectState()) {
-		t.Fatalf("after %s the outline has the holds %v, want %v", after, slices.Collect(got.effectState().Holds()), slices.Collect(want.effectState().Holds()))
+	if !holds.Same(got.Tx(), want.Tx()) {
+		t.Fatalf("after %s the outline has the holds %v, want %v", after, slices.Collect(holds.All(got.Tx())), slices.Collect(holds.All(want.Tx())))
 	}
 	// After entries, used stays true when the records are deleted. Parts come only with a share.
-	has := want.keys.Len()+want.reminders.Len() > 0 || want.collections.Totals() != nil
-	if index == 0 && o.used != has || has && !o.used && want.share == nil {
+	has := keystates.Table.Len(want.Tx())+reminders.Table.Len(want.Tx()) > 0 || items.TotalsOf(want.Tx()) != nil || want.Tx().Totals() != nil
+	if index == 0 && o.used != has || has && !o.used && want.Share == nil {
 		t.Fatalf("after %s the outline says used = %v, and the machine has records: %v", after, o.used, has)
 	}
 }
