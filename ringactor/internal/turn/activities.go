@@ -63,7 +63,7 @@ func isRefusal(err error) bool {
 func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) {
 	it := messages.Get(b.tx, attempted.GetNumber())
 	if it.GetPlace() != messages.Activities || !b.base.Share.Owns(it.GetKey()) {
-		return // an earlier evaluation has taken changes, an operator has dropped it, or its key has moved
+		return // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
 	}
 	message := orEmpty(o.Result)
 	switch attempts := b.p.Settings.Activity(it.GetMessage()).Attempts; {

@@ -11,9 +11,9 @@ import (
 const maxPassiveBytes = 256 << 10
 
 // answerLost stands for an answer above maxPassiveBytes.
-var answerLost = &partition.Failed{Code: partition.CodeUnavailable, Message: "the request had no changes, and its answer was lost: try again"}
+var answerLost = &partition.Failed{Code: partition.CodeUnavailable, Message: "the request had no effect, and its answer was lost: try again"}
 
-// Passives are the answers to a router's requests that had no changes, until the router confirms
+// Passives are the answers to a router's requests that had no effect, until the router confirms
 // them. It may send such a request again, which must not run after a later one of its key: it
 // could have an effect then. So the entry with the later one's effect stores these answers, too.
 type Passives struct {
@@ -97,7 +97,7 @@ func (ps *Passives) Forget(upTo uint64) {
 	}
 }
 
-// passiveAnswer returns the earlier answer to a request without an changes, or nil if the request
+// passiveAnswer returns the earlier answer to a request without an effect, or nil if the request
 // is to be evaluated.
 func (b *Batch) passiveAnswer(r *Request) *protocol.Reply {
 	p := r.Caller.Passives.byNumber[r.Number]
