@@ -46,7 +46,7 @@ func TestHunt(t *testing.T) {
 	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
-	t.Run("handovers", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryHandovers}) })
+	t.Run("fills", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryFills}) })
 	t.Run("room", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyRoom}) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
 	t.Run("outages", func(t *testing.T) { testkit.Run(t, outagesHunt()) })

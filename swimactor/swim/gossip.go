@@ -72,7 +72,7 @@ func (g *gossiper) refutations(told []Update) []Update {
 		u := &told[i]
 		m, known := g.core.byID[u.ID]
 		if known && (u.State == Suspect || u.State == Dead) && m.state == Alive && len(better) < suspicionsPerPingMax &&
-			compareEpoch(u.Generation, u.Incarnation, m.rec.Generation, m.rec.Incarnation) < 0 {
+			compareVersion(u.Generation, u.Incarnation, m.rec.Generation, m.rec.Incarnation) < 0 {
 			better = append(better, newUpdate(m, true))
 		}
 	}

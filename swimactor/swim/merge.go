@@ -39,7 +39,7 @@ func (c *Core) apply(now time.Duration, from Peer, u *Update, how source) bool {
 	if u.Record != nil && u.Record.DirectoryID != m.rec.DirectoryID {
 		return c.conflicts.resolve(now, from, m, u)
 	}
-	switch order := compareEpoch(u.Generation, u.Incarnation, m.rec.Generation, m.rec.Incarnation); {
+	switch order := compareVersion(u.Generation, u.Incarnation, m.rec.Generation, m.rec.Incarnation); {
 	case order < 0:
 		return false
 	case order > 0 && u.Record == nil:

@@ -54,7 +54,7 @@ type Record struct {
 	ID            uint64 // node id, never 0
 	DirectoryID   string // id of the data directory behind the node id
 	Name          string
-	Generation    uint64 // boot epoch; a restarted process has a higher one
+	Generation    uint64 // of the process; a restarted process has a higher one
 	Incarnation   uint64 // within a generation; raised by its owner only
 	Address       string // main address, host:port; what peers send to
 	GossipAddress string // where the gossip endpoint listens, if elsewhere
@@ -127,9 +127,9 @@ func ValidateTags(tags map[string]string) error {
 	return nil
 }
 
-// compareEpoch compares two updates about one member by generation, then by
+// compareVersion compares two updates about one member by generation, then by
 // incarnation. The result is negative if a is older than b.
-func compareEpoch(aGeneration, aIncarnation, bGeneration, bIncarnation uint64) int {
+func compareVersion(aGeneration, aIncarnation, bGeneration, bIncarnation uint64) int {
 	switch {
 	case aGeneration < bGeneration:
 		return -1

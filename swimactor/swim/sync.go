@@ -191,7 +191,7 @@ func (s *syncer) onSyncSummary(to Peer, msg *SyncSummary) {
 			}
 			continue
 		}
-		order := compareEpoch(e.Generation, e.Incarnation, m.rec.Generation, m.rec.Incarnation)
+		order := compareVersion(e.Generation, e.Incarnation, m.rec.Generation, m.rec.Incarnation)
 		switch {
 		case order > 0 || order == 0 && e.State > m.state:
 			wants = append(wants, e.ID)

@@ -83,7 +83,7 @@ type route struct {
 	done      []outgoing       // confirmed, and still in the outbox
 }
 
-// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log. A route is its own timer.
 func (*route) IgnoreDeadLetterLogging() {}
 
 // outgoing names a message in the outbox. The messages themselves may not fit in memory.

@@ -21,7 +21,7 @@ type TopicKind struct {
 	Sort              uint8
 	Partitions        uint32
 	ReplicationFactor uint32
-	Props             func(partition uint32, epoch uint64) *actor.Props
+	Props             func(partition uint32, leaderEpoch uint64) *actor.Props
 }
 
 // PartitionActorID returns the id of the actor of a topic's partition.
@@ -58,9 +58,9 @@ type partitionActors struct {
 }
 
 type partitionActor struct {
-	pid      *actor.PID
-	epoch    uint64
-	stopping bool
+	pid         *actor.PID
+	leaderEpoch uint64
+	stopping    bool
 }
 
 func (a *partitionActors) onTick(ctx actor.Context) {
@@ -121,8 +121,8 @@ func (a *partitionActors) sync(ctx actor.Context) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(a.running)) {
-		epoch, ok := wanted[id]
-		if running := a.running[id]; (!ok || epoch != running.epoch) && !running.stopping {
+		leaderEpoch, ok := wanted[id]
+		if running := a.running[id]; (!ok || leaderEpoch != running.leaderEpoch) && !running.stopping {
 			running.stopping = true
 			ctx.Stop(running.pid)
 		}
@@ -139,7 +139,7 @@ func (a *partitionActors) start(ctx actor.Context, id string, k TopicKind, p *me
 		a.m.log.Error("starting a partition actor failed, retrying", zap.String("actor", id), zap.Error(err))
 		return
 	}
-	a.running[id] = &partitionActor{pid: pid, epoch: p.LeaderEpoch}
+	a.running[id] = &partitionActor{pid: pid, leaderEpoch: p.LeaderEpoch}
 }
 
 // spawnPartitionActor recovers from panics, because it calls the application's code.

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
 )
 
-// isFill reports whether a request is an split.Fill.
+// isFill reports whether a request is a split.Fill.
 func isFill(r *Request) bool {
 	return r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Fill"
 }

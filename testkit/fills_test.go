@@ -24,49 +24,49 @@ import (
 )
 
 const (
-	handoverOnce   = "handovers: each request takes effect once"
-	handoverEvents = "handovers: an old cursor gets each event once"
-	handoverExport = "handovers: an export has each key once"
-	handoverHold   = "handovers: a split waits for a hold"
-	handoverEnds   = "handovers: a split finishes"
+	fillOnce   = "fills: each request takes effect once"
+	fillEvents = "fills: an old cursor gets each event once"
+	fillExport = "fills: an export has each key once"
+	fillHold   = "fills: a split waits for a hold"
+	fillEnds   = "fills: a split finishes"
 )
 
 const (
-	// handoverKeys is more than fit into the first page of an export.
-	handoverKeys = 80
+	// fillKeys is more than fit into the first page of an export.
+	fillKeys = 80
 	// The first busyKeys get requests for busyFor after each step of a split.
 	busyKeys = 16
 	busyFor  = 5 * time.Millisecond
 )
 
-// TestHandovers splits one partition three times, each time with a fault at the worst moment. Keys
+// TestFills splits one partition three times, each time with a fault at the worst moment. Keys
 // are busy during each split, while an export and a watcher pause from before the first one until
 // after the last.
-func TestHandovers(t *testing.T) {
+func TestFills(t *testing.T) {
 	t.Parallel()
-	Run(t, Scenario{Vary: VaryHandovers, Parallel: true})
+	Run(t, Scenario{Vary: VaryFills, Parallel: true})
 }
 
-// handovers is a world in which each key counts its requests, and publishes each count.
-type handovers struct {
+// fills is a world in which each key counts its requests, and publishes each count.
+type fills struct {
 	*World
 	rand *rand.Rand
 	kind ringactor.Kind
 
-	counts    [handoverKeys]int64 // the last answers
-	open      [handoverKeys]bool
+	counts    [fillKeys]int64 // the last answers
+	open      [fillKeys]bool
 	busyUntil time.Duration
 }
 
-// VaryHandovers draws the order of the faults, and the nodes that they hit.
-func VaryHandovers(r *rand.Rand, s *Scenario) {
+// VaryFills draws the order of the faults, and the nodes that they hit.
+func VaryFills(r *rand.Rand, s *Scenario) {
 	kind := ringactor.Durable("counter", func(t *ringactor.Turn, count *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		count.Value++
 		t.Publish(wrapperspb.Int64(count.GetValue()))
 		return count, nil
 	}, ringactor.Partitions(1))
 	*s = Scenario{Nodes: 4, For: time.Millisecond, Kinds: []ringactor.Kind{kind}, Setup: func(w *World) {
-		h := &handovers{World: w, rand: r, kind: kind}
+		h := &fills{World: w, rand: r, kind: kind}
 		h.start()
 		h.countAll()
 		checkEvents, checkExport := h.beginWatch(), h.beginExport()
@@ -82,7 +82,7 @@ func VaryHandovers(r *rand.Rand, s *Scenario) {
 	}}
 }
 
-func (h *handovers) start() {
+func (h *fills) start() {
 	h.load.Limits = &lowered.Limits{lowered.PageKeys: 1}
 	for _, n := range h.Nodes() { // a node reads the limits when it starts
 		n.Crash(KeepPageCache)
@@ -100,13 +100,13 @@ func (h *handovers) start() {
 }
 
 // count sends a request to a key unless it has an open one. Each key has its own node for that.
-func (h *handovers) count(key int) {
+func (h *fills) count(key int) {
 	if h.open[key] {
 		return
 	}
 	n, pid := h.Nodes()[key%len(h.Nodes())], h.kind.PID(strconv.Itoa(key))
 	process, ok := n.System().ProcessRegistry.Get(pid)
-	if h.Require(handoverOnce, ok, "node %d doesn't know the kind", n.ID()); !ok {
+	if h.Require(fillOnce, ok, "node %d doesn't know the kind", n.ID()); !ok {
 		return
 	}
 	h.open[key] = true
@@ -114,23 +114,23 @@ func (h *handovers) count(key int) {
 		got, err := partition.Reply[*wrapperspb.Int64Value](res, err)
 		h.open[key] = false
 		h.counts[key]++
-		h.Require(handoverOnce, err == nil && got.GetValue() == h.counts[key], "key %d answers its request %d with %d, error %v", key, h.counts[key], got.GetValue(), err)
+		h.Require(fillOnce, err == nil && got.GetValue() == h.counts[key], "key %d answers its request %d with %d, error %v", key, h.counts[key], got.GetValue(), err)
 		if h.Now() < h.busyUntil {
 			h.After(0, func() { h.count(key) })
 		}
 	})
 }
 
-func (h *handovers) countAll() {
+func (h *fills) countAll() {
 	h.awaitAnswers()
-	for key := range handoverKeys {
+	for key := range fillKeys {
 		h.count(key)
 	}
 	h.awaitAnswers()
 }
 
-func (h *handovers) awaitAnswers() {
-	h.Await(handoverOnce, 3*time.Minute, func(View) error {
+func (h *fills) awaitAnswers() {
+	h.Await(fillOnce, 3*time.Minute, func(View) error {
 		if h.Now() < h.busyUntil || slices.Contains(h.open[:], true) {
 			return errors.New("requests are open")
 		}
@@ -138,12 +138,12 @@ func (h *handovers) awaitAnswers() {
 	})
 }
 
-func (h *handovers) partitions() []*metadata.KindPartition {
+func (h *fills) partitions() []*metadata.KindPartition {
 	return slices.Collect(h.View().Table().KindPartitionsOf(h.kind.Name))
 }
 
-func (h *handovers) awaitPartitions(want int) {
-	h.Await(handoverEnds, 2*time.Minute, func(v View) error {
+func (h *fills) awaitPartitions(want int) {
+	h.Await(fillEnds, 2*time.Minute, func(v View) error {
 		if all := h.partitions(); len(all) != want || slices.ContainsFunc(all, (*metadata.KindPartition).GetFilling) {
 			return fmt.Errorf("the kind has %d partitions, want %d with their keys", len(all), want)
 		}
@@ -152,12 +152,12 @@ func (h *handovers) awaitPartitions(want int) {
 	h.RunFor(time.Second) // the parent sweeps
 }
 
-func (h *handovers) parentGroup() string {
+func (h *fills) parentGroup() string {
 	return h.View().Table().Kind(h.kind.Name).Group(h.partitions()[0]).Name()
 }
 
 // leaderOf returns the leader of a group, or any node during an election.
-func (h *handovers) leaderOf(group string) *Node {
+func (h *fills) leaderOf(group string) *Node {
 	if replica, _ := h.observed.group(group).Leader(); replica != 0 {
 		return h.NodeOf(replica)
 	}
@@ -165,15 +165,15 @@ func (h *handovers) leaderOf(group string) *Node {
 }
 
 // propose returns when a group has applied a command.
-func (h *handovers) propose(group string, command proto.Message) {
-	h.try(handoverEnds, func() error { // the balancer may be moving replicas
+func (h *fills) propose(group string, command proto.Message) {
+	h.try(fillEnds, func() error { // the balancer may be moving replicas
 		_, err := consensus.Reply[*consensus.Proposed](h.leaderOf(group).Ask(actors.RaftName(group), consensus.NewPropose(command), 10*time.Second))
 		return err
 	})
 }
 
 // split splits partition 0, and calls meanwhile once the split has begun.
-func (h *handovers) split(meanwhile func()) {
+func (h *fills) split(meanwhile func()) {
 	before, kind := h.partitions(), h.View().Table().Kind(h.kind.Name)
 	h.propose(actors.GroupMeta, &metadata.BeginSplit{Kind: kind.GetName(), Id: kind.GetId(), Child: kind.Child(before[0]), Reason: "test"})
 	meanwhile()
@@ -181,7 +181,7 @@ func (h *handovers) split(meanwhile func()) {
 }
 
 // splitWithFault calls fault with the node that is about to propose the first entry that aim accepts.
-func (h *handovers) splitWithFault(aim func(*durable.Entry) bool, fault func(at *Node)) {
+func (h *fills) splitWithFault(aim func(*durable.Entry) bool, fault func(at *Node)) {
 	struck := false
 	h.On(Match{Message: (*consensus.Propose)(nil)}, func(e Event) {
 		if entry, ok := commandOf(e.Message.(*consensus.Propose)).(*durable.Entry); ok && !struck && aim(entry) {
@@ -190,13 +190,13 @@ func (h *handovers) splitWithFault(aim func(*durable.Entry) bool, fault func(at 
 		}
 	})
 	h.split(func() {})
-	h.Require(handoverEnds, struck, "the split has skipped the step for its fault")
+	h.Require(fillEnds, struck, "the split has skipped the step for its fault")
 }
 
 // splitWithLateAnswers keeps the parent's answers from one node until the keys have moved. Its
 // router then sends the requests to the child, which must know that they have had their effect.
 // That node must still hear the metadata, and the split must not need it.
-func (h *handovers) splitWithLateAnswers() {
+func (h *fills) splitWithLateAnswers() {
 	parent := h.leaderOf(h.parentGroup())
 	for _, n := range h.NodesWithout(parent) {
 		if h.leaderOf(actors.GroupMeta) == parent { // only a voter takes over
@@ -212,7 +212,7 @@ func (h *handovers) splitWithLateAnswers() {
 }
 
 // splitWithLostFill cuts off the child's leader just before it stores the last records.
-func (h *handovers) splitWithLostFill() {
+func (h *fills) splitWithLostFill() {
 	endsCopy := func(e *durable.Entry) bool { return e.GetShare().GetFilledBy() != 0 && e.GetShare().GetModulus() != 0 }
 	h.splitWithFault(endsCopy, func(child *Node) {
 		for _, other := range h.NodesWithout(child) {
@@ -223,7 +223,7 @@ func (h *handovers) splitWithLostFill() {
 
 // splitUnderHold holds the parent as a slow backup does. The backup may already have copied the empty
 // child, so the keys must stay in the parent until the hold ends.
-func (h *handovers) splitUnderHold() {
+func (h *fills) splitUnderHold() {
 	group := h.parentGroup()
 	hold := func(step durable.Hold_Step) {
 		h.propose(group, &durable.Hold{Id: 1, ClusterId: h.Node(1).disk.ClusterID(), Group: group, Step: step})
@@ -231,13 +231,13 @@ func (h *handovers) splitUnderHold() {
 	hold(durable.Hold_STEP_BEGIN)
 	h.split(func() {
 		h.RunFor(3 * time.Second)
-		h.Require(handoverHold, slices.ContainsFunc(h.partitions(), (*metadata.KindPartition).GetFilling), "the keys have moved while the parent was held")
+		h.Require(fillHold, slices.ContainsFunc(h.partitions(), (*metadata.KindPartition).GetFilling), "the keys have moved while the parent was held")
 		hold(durable.Hold_STEP_END)
 	})
 }
 
 // task runs blocking code on some node, and fails the seed unless that succeeds.
-func (h *handovers) task(invariant string, f func(context.Context, *node.Node) error) {
+func (h *fills) task(invariant string, f func(context.Context, *node.Node) error) {
 	result := errors.New("it still waits")
 	h.anyNode(h.rand).Go("reader", func(ctx context.Context, n *node.Node) error {
 		err := f(ctx, n)
@@ -249,10 +249,10 @@ func (h *handovers) task(invariant string, f func(context.Context, *node.Node) e
 }
 
 // beginWatch takes a cursor. check reads all events since then.
-func (h *handovers) beginWatch() (check func()) {
+func (h *fills) beginWatch() (check func()) {
 	var cursor ringactor.Cursor
 	seen := h.counts
-	h.task(handoverEvents, func(ctx context.Context, n *node.Node) (err error) {
+	h.task(fillEvents, func(ctx context.Context, n *node.Node) (err error) {
 		cursor, err = ringactor.CurrentCursor(ctx, n, h.kind)
 		return err
 	})
@@ -271,11 +271,11 @@ func (h *handovers) beginWatch() (check func()) {
 		}
 		return nil
 	}
-	return func() { h.task(handoverEvents, watch) }
+	return func() { h.task(fillEvents, watch) }
 }
 
 // beginExport reads the first page of an export. check reads the others.
-func (h *handovers) beginExport() (check func()) {
+func (h *fills) beginExport() (check func()) {
 	cursor, seen := "", map[string]bool{}
 	nextPage := func(ctx context.Context, n *node.Node) error {
 		kind, err := ringactor.Inspect(ctx, n, h.kind.Name)
@@ -295,12 +295,12 @@ func (h *handovers) beginExport() (check func()) {
 		cursor = page.Next
 		return nil
 	}
-	h.task(handoverExport, nextPage)
-	h.Require(handoverExport, cursor != "", "the first page has all %d keys, so no split falls into the export", len(seen))
+	h.task(fillExport, nextPage)
+	h.Require(fillExport, cursor != "", "the first page has all %d keys, so no split falls into the export", len(seen))
 	return func() {
 		for cursor != "" && h.Failure() == nil && !h.Stopped() {
-			h.task(handoverExport, nextPage)
+			h.task(fillExport, nextPage)
 		}
-		h.Require(handoverExport, len(seen) == handoverKeys, "it has %d of %d keys", len(seen), handoverKeys)
+		h.Require(fillExport, len(seen) == fillKeys, "it has %d of %d keys", len(seen), fillKeys)
 	}
 }
