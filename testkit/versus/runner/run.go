@@ -99,7 +99,9 @@ func row(suite string, c Case, system string, samples []Sample) Row {
 		r.P99 = &p99
 	}
 	r.CPU = median(column(samples, func(s Sample) float64 { return 1000 * milliseconds(s.CPU) }))
-	r.MemoryMB = slices.Max(column(samples, func(s Sample) float64 { return s.MemoryMB }))
+	for _, s := range samples {
+		r.Memory = r.Max(s.Memory)
+	}
 	return r
 }
 

@@ -38,7 +38,7 @@ type Case struct {
 	Measure map[string]Measure // by system; a system that is not in it can't do the case
 	Limits  []Limit
 	Slow    bool // left out with Quick, unless it is asked for by name
-	// MemoryMB is the limit for Sample.MemoryMB of the first system; zero if there is none.
+	// MemoryMB is the limit for the own memory of the first system; zero if there is none.
 	MemoryMB float64
 }
 
@@ -66,7 +66,7 @@ type Sample struct {
 	Value    float64
 	P50, P99 time.Duration // zero where the case has none
 	CPU      time.Duration // processor time of all processes for one operation; zero if it isn't measured
-	MemoryMB float64       // the peak of the largest server; zero if it isn't measured
+	Memory   Memory        // of the servers; zero if it isn't measured
 }
 
 // Row is the figure of one system in one case, in the form that -o json prints.
@@ -79,8 +79,7 @@ type Row struct {
 	P50    *float64 `json:"p50_ms"` // null where the case has none
 	P99    *float64 `json:"p99_ms"`
 	CPU    float64  `json:"cpu_us,omitempty"` // for one operation
-	// MemoryMB is the highest of all rounds.
-	MemoryMB float64 `json:"memory_mb,omitempty"`
+	Memory          // the highest of all rounds
 
 	Low, High float64 `json:"-"` // of the rounds' values
 }

@@ -71,6 +71,7 @@ type bench struct {
 // deployment is the servers of a system and their client.
 type deployment struct {
 	servers     []int // their processes
+	watched     []int // those whose memory is measured
 	stopServers func()
 	client      *runner.Process
 }
@@ -90,19 +91,10 @@ func (b *bench) measure(ctx context.Context, r runner.Round) (sample runner.Samp
 			return sample, err
 		}
 	}
-	d := b.running[r.System]
-	if r.Case != loadCase {
-		if sample, err = d.run(round{Case: r.Case, For: r.For}); err != nil {
-			return sample, err
-		}
+	if r.Case == loadCase {
+		return sample, nil
 	}
-	if r.System == rivven {
-		for _, server := range d.servers {
-			peak, _ := runner.PeakMB(server) // only Linux tells
-			sample.MemoryMB = max(sample.MemoryMB, peak)
-		}
-	}
-	return sample, nil
+	return b.running[r.System].run(round{Case: r.Case, For: r.For})
 }
 
 // start starts a system without keys.
@@ -114,8 +106,11 @@ func (b *bench) start(ctx context.Context, r runner.Round) (err error) {
 			return err
 		}
 		d.servers, d.stopServers, j.Database = cluster.Processes(), cluster.Stop, cluster.URL
-	} else if d.servers, d.stopServers, err = startNodes(ctx, r, &j); err != nil {
-		return err
+	} else {
+		if d.servers, d.stopServers, err = startNodes(ctx, r, &j); err != nil {
+			return err
+		}
+		d.watched = d.servers
 	}
 	b.running[r.System], j.Servers = d, d.servers
 	if d.client, err = startProcess(ctx, r, j); err != nil {
@@ -151,12 +146,17 @@ func (d *deployment) run(r round) (sample runner.Sample, err error) {
 	if err != nil {
 		return sample, err
 	}
-	answer, err := d.client.Ask(string(request))
+	var answer string
+	memory := runner.WatchMemory(d.watched, func() {
+		answer, err = d.client.Ask(string(request))
+		d.settle()
+	})
 	if err != nil {
 		return sample, fmt.Errorf("client: %w", err)
 	}
-	d.settle()
-	return sample, json.Unmarshal([]byte(answer), &sample)
+	err = json.Unmarshal([]byte(answer), &sample)
+	sample.Memory = memory
+	return sample, err
 }
 
 // settle waits for the work that the servers have put off, which would slow the next round down.

@@ -40,7 +40,7 @@ func TestEveryCaseIsMeasured(t *testing.T) {
 				if err != nil || sample.Value <= 0 {
 					t.Fatalf("%s: %+v, %v", c.Name, sample, err)
 				}
-				if runtime.GOOS == "linux" && (sample.CPU <= 0 || system == rivven && sample.MemoryMB <= 0) {
+				if runtime.GOOS == "linux" && (sample.CPU <= 0 || system == rivven && sample.Memory.OwnMB <= 0) {
 					t.Errorf("%s: the processor time or the memory is missing: %+v", c.Name, sample)
 				}
 			}
