@@ -46,6 +46,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	t.Run("pages", func(t *testing.T) { testKeysAndPendingInPages(t, shop) })
 	t.Run("items", func(t *testing.T) { testItemsInPages(t, shop) })
 	t.Run("export", func(t *testing.T) { testExportRoundTrips(t, shop) })
+	t.Run("keys without a state", func(t *testing.T) { testExportHasKeysWithoutAState(t, shop) })
 	t.Run("import", func(t *testing.T) { testImportSaysHowFarItGot(t, shop) })
 
 	shop.Do("o/1", "note x", "line l", "charge", "hourly x", "send refuse", "send fail", "send note y")
@@ -271,6 +272,35 @@ func testExportRoundTrips(t *testing.T, shop *shoptest.Shop) {
 		}
 		if _, got := export(other); !slices.Equal(got, want) {
 			t.Errorf("after %+v the copy has\n%.300q\nwant\n%.300q", c.options, got, want)
+		}
+	}
+}
+
+func testExportHasKeysWithoutAState(t *testing.T, shop *shoptest.Shop) {
+	parts := []string{
+		`,"state":{"type":"google.protobuf.Struct","value":{"a":1}}`,
+		`,"reminders":[{"due":"2999-01-31T09:00:00Z","message":{"type":"google.protobuf.StringValue","value":"x"}}]`,
+		`,"collections":[{"name":"tags","type":"google.protobuf.StringValue","items":[{"name":"t","value":"x"}]}]`,
+	}
+	var lines []string
+	for i := range 70 { // every combination of the parts, in both partitions
+		line := fmt.Sprintf(`{"key":"w/%02d"`, i)
+		for bit, part := range parts {
+			if (i%7+1)>>bit&1 == 1 {
+				line += part
+			}
+		}
+		lines = append(lines, line+"}\n")
+	}
+	kind := shop.Admin.Durable("copy")
+	if _, err := kind.Import(t.Context(), strings.NewReader(strings.Join(lines, "")), client.ImportOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for prefix, want := range map[string][]string{"w/": lines, "w/3": lines[30:40], "w/68": lines[68:69]} {
+		var b strings.Builder
+		_, err := kind.Export(t.Context(), &b, prefix)
+		if got := slices.Sorted(strings.Lines(b.String())); err != nil || !slices.Equal(got, want) {
+			t.Errorf("prefix %s: %v\n%q\nwant\n%q", prefix, err, got, want)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 )
@@ -20,8 +19,8 @@ const (
 
 func (v *Partition) exportKeys(m *protocol.ExportKeys) *protocol.ExportPage {
 	page, size, from := &protocol.ExportPage{}, 0, m.GetFrom()
-	add := func(from *protocol.Bookmark) {
-		record, next := v.recordOf(from)
+	add := func(from *protocol.Bookmark, state []byte) {
+		record, next := v.recordOf(from, state)
 		if record.State != nil || len(record.Reminders)+len(record.Collections) > 0 {
 			page.Records = append(page.Records, record)
 		}
@@ -29,14 +28,14 @@ func (v *Partition) exportKeys(m *protocol.ExportKeys) *protocol.ExportPage {
 		page.Next = cmp.Or(next, &protocol.Bookmark{Key: from.GetKey()})
 	}
 	if from.GetAfter() != nil && v.State.Share.Owns(from.GetKey()) {
-		add(from)
+		add(from, nil)
 		return page
 	}
-	for key := range v.usedKeys(m.GetPrefix(), from.GetKey()) {
+	for key, state := range v.usedKeys(m.GetPrefix(), from.GetKey()) {
 		if len(page.Records) == v.Low.Int(lowered.PageKeys, MaxPageKeys) || size > shownPageBytes {
 			return page
 		}
-		add(&protocol.Bookmark{Key: key})
+		add(&protocol.Bookmark{Key: key}, state)
 		if page.Next.After != nil {
 			return page
 		}
@@ -45,16 +44,16 @@ func (v *Partition) exportKeys(m *protocol.ExportKeys) *protocol.ExportPage {
 	return page
 }
 
-// recordOf returns the first record of a bookmark's key, or the one that continues there. next is
-// where the key continues, and nil if nothing is left of it.
-func (v *Partition) recordOf(from *protocol.Bookmark) (record *protocol.KeyRecord, next *protocol.Bookmark) {
+// recordOf returns the first record of a bookmark's key, which has the state, or the one that
+// continues there. next is where the key continues, and nil if nothing is left of it.
+func (v *Partition) recordOf(from *protocol.Bookmark, state []byte) (record *protocol.KeyRecord, next *protocol.Bookmark) {
 	key, after := from.GetKey(), from.GetAfter()
 	record, rest := &protocol.KeyRecord{Key: key, Continues: after != nil}, &protocol.Ref{}
 	if from.GetCollection() != "" {
 		return record, v.exportItems(record, 0, from)
 	}
 	size := 0
-	if state := keystates.Get(v.tx(), key); len(state) > 0 && after == nil {
+	if len(state) > 0 {
 		record.State = exactly(v.showState(state))
 		size = max(record.State.SizeVT(), len(state))
 	}

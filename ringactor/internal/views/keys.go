@@ -39,36 +39,52 @@ func (v *Partition) readKeys(m *protocol.ReadKeys) *protocol.KeyPage {
 	return page
 }
 
-// usedKeys iterates in order over the keys that have a state, items or reminders.
-func (v *Partition) usedKeys(prefix, after string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for from := max(prefix, after+"\x00"); ; {
-			next := ""
-			for key := range keystates.From(v.tx(), from) {
-				next = key
-				break
+// usedKeys iterates in order over the keys that have a state, items or reminders, with their states.
+func (v *Partition) usedKeys(prefix, after string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		from := max(prefix, after+"\x00")
+		other := v.nextWithItemsOrReminders(from)
+		visit := func(key string, state []byte) bool {
+			if key == other {
+				other = v.nextWithItemsOrReminders(key + "\x00")
 			}
-			for _, k := range [...]string{reminders.NextKey(v.tx(), from), items.NextKey(v.tx(), from)} {
-				if k != "" && (next == "" || k < next) {
-					next = k
+			return strings.HasPrefix(key, prefix) && (!v.State.Share.Owns(key) || yield(key, state))
+		}
+		for key, state := range keystates.From(v.tx(), from) {
+			for other != "" && other < key {
+				if !visit(other, nil) {
+					return
 				}
 			}
-			if next == "" || !strings.HasPrefix(next, prefix) || v.State.Share.Owns(next) && !yield(next) {
+			if !visit(key, state) {
 				return
 			}
-			from = next + "\x00"
+		}
+		for other != "" {
+			if !visit(other, nil) {
+				return
+			}
 		}
 	}
 }
 
+// nextWithItemsOrReminders returns the first such key that is not below from, and "" if there is none.
+func (v *Partition) nextWithItemsOrReminders(from string) string {
+	withItems, withReminders := items.NextKey(v.tx(), from), reminders.NextKey(v.tx(), from)
+	if withItems == "" || withReminders == "" {
+		return withItems + withReminders
+	}
+	return min(withItems, withReminders)
+}
+
 func (v *Partition) listKeys(m *protocol.ListKeys) *protocol.KeyList {
 	list, size := &protocol.KeyList{}, 0
-	for key := range v.usedKeys(m.GetPrefix(), m.GetAfter()) {
+	for key, state := range v.usedKeys(m.GetPrefix(), m.GetAfter()) {
 		if len(list.Keys) >= pageLimit(m.GetLimit()) || size > shownPageBytes {
 			list.More = true
 			break
 		}
-		listed := &protocol.KeySize{Key: key, Bytes: uint32(len(keystates.Get(v.tx(), key)))}
+		listed := &protocol.KeySize{Key: key, Bytes: uint32(len(state))}
 		for _, c := range items.Of(v.tx(), key) {
 			listed.Items += c.GetCount()
 		}
