@@ -202,6 +202,9 @@ var testsOf = map[string][]string{
 	"ringactor/internal/replica": append(ring("fixture", "protocol"), "internal/checkpoint", "raftactor/logstore"),
 	"ringactor/internal/split":   ring("fixture", "replica"),
 	"ringactor/internal/turn":    ring("fixture"),
+
+	// A new table is followed through whole clusters.
+	"ringactor/internal/store": append(ring("entry", "fixture", "keystates", "protocol", "turn"), "actors", "actors/consensus", "actors/partition", "node", "ringactor", "ringactor/metadata"),
 }
 
 // testOnly is what tests import beside their package's row: testing libraries and the public test kit.
