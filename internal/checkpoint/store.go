@@ -69,6 +69,9 @@ func New(disk Disk, export stored.Exporter, m actors.Metrics) *Store {
 	return s
 }
 
+// Disk returns the disk that New was given.
+func (s *Store) Disk() Disk { return s.disk }
+
 // A Holder is the snapshot files of a node that has a store beside them.
 type Holder interface{ Checkpoints() *Store }
 

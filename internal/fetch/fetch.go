@@ -1,8 +1,6 @@
 package fetch
 
 import (
-	"iter"
-
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
@@ -18,7 +16,7 @@ type Read func()
 type Machine interface {
 	// ColdReads returns those reads of a command that would now wait for the disk. It doesn't wait for
 	// the disk itself. Earlier commands may still be unapplied, so the result is only a good guess.
-	ColdReads(command proto.Message) iter.Seq[Read]
+	ColdReads(command proto.Message) []Read
 }
 
 // A Pool runs reads in children of the actor that owns it, in the order in which they were added.

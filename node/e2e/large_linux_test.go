@@ -23,7 +23,10 @@ import (
 	"time"
 )
 
-var largeKeys = flag.String("e2e.keys", "500000,5000000", "the sizes at which BenchmarkLargeState measures")
+var (
+	largeKeys    = flag.String("e2e.keys", "500000,5000000", "the sizes at which BenchmarkLargeState measures")
+	largeProgram = flag.String("e2e.large", "", "a build of internal/large to measure, such as that of another commit")
+)
 
 const (
 	largeValueBytes = 1024
@@ -43,7 +46,12 @@ type largeCluster struct {
 var timers = regexp.MustCompile(`.*_ms: .*\n`)
 
 // largeJob is the body of the app's routes.
-type largeJob struct{ First, Keys, Count, Callers int }
+type largeJob struct {
+	First, Keys, Count, Callers int
+
+	ReadDelay time.Duration
+	node      int // the index of the member that runs the job
+}
 
 func (c *largeCluster) start(m *member) {
 	m.app = true
@@ -51,10 +59,10 @@ func (c *largeCluster) start(m *member) {
 	m.runProgram(c.app, nil, append([]string{"-config", m.config, "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1])}, c.flags...)...)
 }
 
-// try runs a job on node 1, and returns the median, the 99th percentile and the maximum of its requests' times.
+// try runs a job, and returns the median, the 99th percentile and the maximum of its requests' times.
 func (c *largeCluster) try(ctx context.Context, route string, j largeJob) (times [3]time.Duration, err error) {
 	body, _ := json.Marshal(j)
-	request, _ := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/%s", c.ports[0], route), bytes.NewReader(body))
+	request, _ := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/%s", c.ports[j.node], route), bytes.NewReader(body))
 	res, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return times, err
@@ -238,9 +246,11 @@ func (c *largeCluster) measure(b *testing.B, filled, keys int) {
 
 func startLarge(b *testing.B, flags ...string) *largeCluster {
 	c := &largeCluster{cluster: newCluster(b, 3), ports: freePorts(b, 3), flags: flags}
-	c.app = filepath.Join(c.dir, "large")
-	if _, err := stdoutOf("go", "build", "-o", c.app, "github.com/hupe1980/rivven-cluster/node/e2e/internal/large"); err != nil {
-		b.Fatal(err)
+	if c.app = *largeProgram; c.app == "" {
+		c.app = filepath.Join(c.dir, "large")
+		if _, err := stdoutOf("go", "build", "-o", c.app, "github.com/hupe1980/rivven-cluster/node/e2e/internal/large"); err != nil {
+			b.Fatal(err)
+		}
 	}
 	for _, m := range c.members {
 		c.start(m)

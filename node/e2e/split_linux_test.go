@@ -23,6 +23,7 @@ func BenchmarkSplit(b *testing.B) {
 	measure := func(name string, goesOn func() bool) {
 		const round = 500 // requests
 		var longest []time.Duration
+		_, cpu := c.cost()
 		began := time.Now()
 		memory, disk := c.peaks(func() {
 			for goesOn() {
@@ -33,6 +34,8 @@ func BenchmarkSplit(b *testing.B) {
 		took := time.Since(began)
 		b.Logf("%s: %.0f s with %.0f updates a second, at most %.0f MB of memory and %.2f times the stored bytes on a node",
 			name, took.Seconds(), float64(round*len(longest))/took.Seconds(), memory/1e6, disk/float64(keys*largeValueBytes))
+		_, cpuAfter := c.cost()
+		b.Logf("%s: %d updates and %.1f s of processor time on all nodes", name, round*len(longest), (cpuAfter-cpu)/1e6)
 		b.Logf("%s: the longest of %d requests takes %v in the median, and the longest of all %v", name, round, longest[len(longest)/2], longest[len(longest)-1])
 	}
 	until := time.Now().Add(30 * time.Second)
@@ -51,6 +54,7 @@ func BenchmarkSplit(b *testing.B) {
 	for _, m := range c.members {
 		b.Logf("node %d: %q", m.id, splitPauses.FindAllString(m.log.tail(1<<30), -1))
 	}
+	finished := time.Now()
 	c.until("the parents have dropped the other keys", largeLimit, func(ctx context.Context) error {
 		stats, err := api.Durable("value").Stats(ctx)
 		if err == nil && stats.Keys != uint64(keys) {
@@ -58,6 +62,7 @@ func BenchmarkSplit(b *testing.B) {
 		}
 		return err
 	})
+	b.Logf("without load, the last moved keys are deleted %.1f s later", time.Since(finished).Seconds())
 	c.do("read", largeJob{Keys: keys, Count: 20_000, Callers: 64})
 	c.noPanics()
 }

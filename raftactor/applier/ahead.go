@@ -82,7 +82,7 @@ func (h *ahead) add(ctx actor.Context, machine fetch.Machine, command proto.Mess
 	}
 	ended := func() { u.missing-- }
 	_ = stored.Catch(func() { // applying the entry meets the fault again
-		for read := range machine.ColdReads(command) {
+		for _, read := range machine.ColdReads(command) {
 			u.reads, u.missing = u.reads+1, u.missing+1
 			h.pool.Add(ctx, read, ended)
 		}

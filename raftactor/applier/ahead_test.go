@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"slices"
 	"strings"
 	"testing"
@@ -42,18 +41,17 @@ func keysOf(command proto.Message) []string {
 	return strings.Fields(command.(*wrapperspb.StringValue).GetValue())
 }
 
-func (m *coldMachine) ColdReads(command proto.Message) iter.Seq[fetch.Read] {
-	return func(yield func(fetch.Read) bool) {
-		for _, key := range keysOf(command) {
-			yield(func() {
-				if key == "damaged" {
-					panic(&stored.Fault{Err: errors.New("damaged")})
-				}
-				m.warm[key], m.fetched = true, m.fetched+1
-				m.mostAhead = max(m.mostAhead, m.fetched-m.used)
-			})
-		}
+func (m *coldMachine) ColdReads(command proto.Message) (reads []fetch.Read) {
+	for _, key := range keysOf(command) {
+		reads = append(reads, func() {
+			if key == "damaged" {
+				panic(&stored.Fault{Err: errors.New("damaged")})
+			}
+			m.warm[key], m.fetched = true, m.fetched+1
+			m.mostAhead = max(m.mostAhead, m.fetched-m.used)
+		})
 	}
+	return reads
 }
 
 func (m *coldMachine) Apply(e consensus.Entry) (proto.Message, error) {

@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
@@ -29,11 +31,18 @@ const (
 	tempSuffix = ".tmp"
 )
 
+// maxReaders is how many pages a node reads into its cache at the same time. Each read blocks a thread,
+// and a process with 10,000 threads is ended.
+const maxReaders = 256
+
 // Disk is the [checkpoint.Disk] of a directory, which only one process may use.
 type Disk struct {
 	dir    string
 	cache  *cache
 	synced func(path string)
+
+	readers   chan struct{} // has an element for each page that is being read into the cache
+	readDelay atomic.Int64  // see DelayReads
 
 	mu      sync.Mutex
 	numbers map[string]uint64 // of the groups' files
@@ -45,7 +54,7 @@ var _ checkpoint.Disk = (*Disk)(nil)
 // crash has left, and the files of all groups but the given ones. cacheBytes bounds the pages that
 // are kept in memory.
 func OpenDisk(dir string, groups []string, cacheBytes uint64, m actors.Metrics) (*Disk, error) {
-	d := &Disk{dir: dir, cache: newCache(cacheBytes, m), numbers: map[string]uint64{}, synced: func(string) {}}
+	d := &Disk{dir: dir, cache: newCache(cacheBytes, m), numbers: map[string]uint64{}, synced: func(string) {}, readers: make(chan struct{}, maxReaders)}
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("open the state files: %w", err)
@@ -138,6 +147,10 @@ func (d *Disk) Remove(group string) error {
 // ObserveSyncs lets f see each file and directory that was just synced, so that a simulation knows
 // what a power failure leaves. It must be called before the disk is used.
 func (d *Disk) ObserveSyncs(f func(path string)) { d.synced = f }
+
+// DelayReads makes each page that the cache lacks take a time to read, as if the system had not cached it
+// either. It is for measurements, and may be called at any time.
+func (d *Disk) DelayReads(delay time.Duration) { d.readDelay.Store(int64(delay)) }
 
 func (d *Disk) syncDir(dir string) error {
 	err := filesystem.SyncDir(dir)

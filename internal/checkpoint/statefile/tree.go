@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"sync/atomic"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/boltfile"
 	"github.com/hupe1980/rivven-cluster/internal/filesystem"
@@ -101,7 +102,7 @@ func (t *tree) page(id uint64, how access) (boltfile.Page, error) {
 	if t.pin != nil {
 		how.from = t.pin
 	}
-	page, err := t.commit.Load(how.from, id)
+	page, err := t.load(id, how)
 	if err == nil && page.Leaf() {
 		err = checkRecords(page)
 	}
@@ -109,6 +110,24 @@ func (t *tree) page(id uint64, how access) (boltfile.Page, error) {
 		cache.add(t.file, id, page)
 	}
 	return page, err
+}
+
+// load reads a page from the file. Pages for the cache are what any number of partitions fetch in
+// parallel, so the disk limits those reads.
+func (t *tree) load(id uint64, how access) (boltfile.Page, error) {
+	if !how.keep {
+		return t.commit.Load(how.from, id)
+	}
+	disk := t.file.disk
+	delay := disk.readDelay.Load()
+	if _, probes := how.from.(cachedOnly); !probes {
+		disk.readers <- struct{}{}
+		defer func() { <-disk.readers }()
+		time.Sleep(time.Duration(delay))
+	} else if delay > 0 {
+		return nil, errCold
+	}
+	return t.commit.Load(how.from, id)
 }
 
 func (t *tree) top(how access) (boltfile.Page, error) {

@@ -82,6 +82,21 @@ func (x *Change) ApplyTo(tx *store.Tx) {
 	}
 }
 
+// Prefetch adds the reads of the change, as far as it names its records.
+func (x *Change) Prefetch(p *store.Prefetch) {
+	switch c := x.GetChange().(type) {
+	case *Change_Put:
+		messages.TableOf(c.Put).PrefetchPut(p, c.Put)
+	case *Change_Remove:
+		messages.OutboxTable.PrefetchDelete(p, epochs.KeyOfNumber(c.Remove))
+		messages.KeptTable.PrefetchDelete(p, epochs.KeyOfNumber(c.Remove))
+	case *Change_Publish:
+		events.Table.PrefetchPut(p, c.Publish)
+	case *Change_RemoveEvent:
+		events.Table.PrefetchDelete(p, epochs.KeyOfNumber(c.RemoveEvent))
+	}
+}
+
 // Valid reports whether a leader could have made the change.
 func (x *Change) Valid() bool {
 	switch c := x.GetChange().(type) {

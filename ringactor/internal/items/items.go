@@ -187,6 +187,31 @@ func apply(tx *store.Tx, change *Change) {
 	Collections.Put(tx, c)
 }
 
+// Prefetch adds the reads of a change. Its items can be found only through their collection. If that is
+// on the disk, each read begins with it, so that the items are still read in parallel.
+func Prefetch(p *store.Prefetch, change *Change) {
+	collections, at := Collections.Rows(p.Tx), table.Prefix(change.GetKey()).With(change.GetCollection())
+	prefetchItems := func(p *store.Prefetch, writes []*Write) {
+		c := Collections.Get(p.Tx, at)
+		if c == nil || change.GetClear() { // the items get a new id
+			return
+		}
+		for _, w := range writes {
+			p.Row(Table.Rows(p.Tx), prefixOfID(c.GetId()).With(string(w.GetName())))
+		}
+	}
+	switch {
+	case collections.Warm(at):
+		prefetchItems(p, change.GetWrites())
+	case change.GetClear():
+		p.Row(collections, at)
+	default:
+		for one := range slices.Chunk(change.GetWrites(), 1) {
+			p.Later(func(then *store.Prefetch) { prefetchItems(then, one) })
+		}
+	}
+}
+
 // freeID needs no counter, because each collection has an item, also a cleared one. So nothing
 // stays in a state whose items are all gone.
 func freeID(tx *store.Tx) uint64 {

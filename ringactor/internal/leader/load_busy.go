@@ -3,8 +3,6 @@ package leader
 import (
 	"slices"
 	"time"
-
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 )
 
 // busyWindows is how many times between two renewals the controller's figures cover.
@@ -44,13 +42,13 @@ func (l *load) endWindow() {
 	if !l.serving || now-m.since < renewInterval/2 {
 		return
 	}
-	splitting := !l.isOpen() || l.course().Child != 0 || l.head.Share.GetSweeps() || l.head.Share != nil && items.Clearing(l.head.Tx())
+	splitting := !l.isOpen() || l.course().Child != 0 || l.head.Share.GetSweeps()
 	if splitting { // its own work counts, too
 		m.windows = nil
 	}
 	m.windows = append(m.windows[max(len(m.windows)+1-busyWindows, 0):], uint32(min(1000*m.time/(now-m.since), 1000))) //nolint:gosec // bounded
 	load := Load{
-		Group: l.name, Bytes: uint64(l.head.Bytes()), HotKey: m.key != "" && m.lead > m.turns/5, Splitting: splitting, Modulus: l.head.Share.GetModulus(),
+		Group: l.name, Bytes: uint64(max(l.head.Bytes()-l.replica.GivenAway(), 0)), HotKey: m.key != "" && m.lead > m.turns/5, Splitting: splitting, Modulus: l.head.Share.GetModulus(),
 	}
 	for _, busy := range m.windows {
 		load.Busy += busy

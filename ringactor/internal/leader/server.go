@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fetch"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
@@ -74,7 +75,7 @@ func New(cfg Config) actor.Actor {
 		shared: c, waiting: &s.waiting, load: &s.load, byNode: map[uint64]*router{}, searches: map[uint64]*actor.PID{},
 		maxOpen: cmp.Or(cfg.MaxOpen, 8192), maxBytes: cmp.Or(cfg.MaxOpenBytes, 64<<20),
 	}
-	s.waiting = waiting{shared: c}
+	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
 		load: &s.load, findings: &s.findings, watcher: &s.watcher,
@@ -148,10 +149,9 @@ func (s *server) dispatch(ctx actor.Context) {
 		if requests, ok := m.Message.(*protocol.Requests); ok && m.Peer != nil {
 			s.receive(ctx, m.Peer.NodeID, requests)
 		}
-	case *fetched:
-		if s.waiting.onFetched(ctx, m) {
-			s.pipeline.flush(ctx)
-		}
+	case *fetch.Done:
+		s.waiting.pool.Finish(ctx, m)
+		s.pipeline.flush(ctx)
 	case *gathered:
 		s.pipeline.onGathered(ctx)
 	case *resume:

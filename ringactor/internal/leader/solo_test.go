@@ -52,6 +52,7 @@ type solo struct {
 	replica *replica.Replica
 	machine consensus.Machine
 	server  *actor.PID
+	actor   *server // behind that PID
 	router  *actor.PID
 
 	stalled bool          // proposals don't commit, while reads work
@@ -85,7 +86,8 @@ func newSolo(t testing.TB, cfg options) *solo {
 		return func(ctx actor.ReceiverContext, m *actor.MessageEnvelope) {
 			next(ctx, m)
 			if _, started := m.Message.(*actor.Started); started {
-				ctx.Actor().(*server).env = workedEnv{s.system.Env(), &s.worked}
+				s.actor = ctx.Actor().(*server)
+				s.actor.env = workedEnv{s.system.Env(), &s.worked}
 			}
 		}
 	})))

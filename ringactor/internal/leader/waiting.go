@@ -5,8 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/lowered"
-	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/internal/fetch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
@@ -29,25 +28,15 @@ type request struct {
 }
 
 // waiting has the requests that are not evaluated yet. It parks a key whose records are on the disk
-// while a child of the server reads them, so that the other keys are served meanwhile. The children
-// only fill the caches: the turn reads the records again.
+// while a pool fetches them, so that the other keys are served meanwhile.
 type waiting struct {
 	*shared
 	queue
 	order uint64 // of the last request
 
-	cold     []*keyQueue // parked keys that wait for a child
-	fetchers int
+	cold []*keyQueue // parked keys that the pool doesn't have yet
+	pool fetch.Pool
 }
-
-// fetched is the message of a child.
-type fetched struct {
-	owner *waiting
-	key   *keyQueue
-}
-
-// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
-func (*fetched) IgnoreDeadLetterLogging() {}
 
 // enqueue queues a request, and parks its key if its turn would wait for the disk.
 func (w *waiting) enqueue(r *request) {
@@ -68,35 +57,22 @@ func (w *waiting) queueJob(key string, run func(*turn.Batch, *turn.Request), don
 	w.push(&request{Request: turn.Request{Key: key, Job: run}, done: func(*protocol.Reply) { done() }, order: w.order})
 }
 
-// fetch starts children for the parked keys.
+// fetch starts the reads of the keys that were parked since the last call.
 func (w *waiting) fetch(ctx actor.Context) {
-	for ; len(w.cold) > 0 && w.fetchers < w.p.Low.Int(lowered.Fetchers, fetchersMax); w.cold = w.cold[1:] {
-		k := w.cold[0]
-		if !k.parked {
-			continue
+	if len(w.cold) == 0 {
+		return
+	}
+	tx := new(*w.head.Tx())
+	for _, k := range w.cold {
+		if k.parked {
+			key, id := k.first.Key, k.first.ID
+			w.pool.Add(ctx, func() { tx.Fetch(key, id) }, func() { w.unpark(k) })
 		}
-		w.fetchers++
-		state, key, id := w.head, k.first.Key, k.first.ID
-		ctx.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
-			if _, ok := ctx.Message().(*actor.Started); !ok {
-				return
-			}
-			_ = stored.Catch(func() { state.Tx().Fetch(key, id) }) // the turn meets the fault again
-			ctx.Send(ctx.Parent(), &fetched{w, k})
-			ctx.Stop(ctx.Self())
-		}))
 	}
+	w.cold = nil
 }
 
-// onFetched lets a key take turns. It reports false for a child of the actor before a restart.
-func (w *waiting) onFetched(ctx actor.Context, m *fetched) bool {
-	if m.owner != w {
-		return false
-	}
-	w.fetchers--
-	w.unpark(m.key)
-	w.fetch(ctx)
-	return true
+func (w *waiting) endTerm() {
+	w.queue, w.cold = queue{}, nil
+	w.pool.Clear()
 }
-
-func (w *waiting) endTerm() { w.queue, w.cold = queue{}, nil }

@@ -126,6 +126,19 @@ func Cancel(tx *store.Tx, key string) {
 	}
 }
 
+// PrefetchCancel adds the reads of Cancel. A key's reminders may fill many pages of the index, so the
+// search for them counts as cold.
+func PrefetchCancel(p *store.Prefetch, key string) {
+	if Table.Len(p.Tx) == 0 {
+		return
+	}
+	p.Later(func(then *store.Prefetch) {
+		for id := range OfKey(then.Tx, key, nil) {
+			Table.PrefetchDelete(then, keyOf(id))
+		}
+	})
+}
+
 // WallMs returns the time that a reminder was set for, in Unix milliseconds.
 func WallMs(r *Reminder) int64 {
 	if r.GetId().GetRelative() {

@@ -61,6 +61,7 @@ func (m *machine) publish(s State) {
 
 func (m *machine) store(s State) {
 	m.givenAway = m.givenAwayIn(&s)
+	m.replica.givenAway.Store(m.givenAway)
 	m.state = s
 	m.replica.state.Store(&s)
 }

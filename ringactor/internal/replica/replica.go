@@ -25,6 +25,7 @@ type Replica struct {
 	budget    atomic.Pointer[consensus.Budget] // nil if the node has none
 	env       atomic.Pointer[actors.Env]       // nil until a server has started
 	appliedAt atomic.Int64
+	givenAway atomic.Int64
 }
 
 var empty = &State{}
@@ -42,6 +43,10 @@ func (r *Replica) Budget() consensus.Budget {
 
 // AppliedAt returns a time of Env.Boot that is not before the last entry was applied.
 func (r *Replica) AppliedAt() time.Duration { return time.Duration(r.appliedAt.Load()) }
+
+// GivenAway estimates the bytes of the state that a split has moved to another partition. The items among
+// them are removed only after the split has ended, and must not cause the next one meanwhile.
+func (r *Replica) GivenAway() int64 { return r.givenAway.Load() }
 
 // Attach is called by a server that starts.
 func (r *Replica) Attach(env actors.Env) {

@@ -110,8 +110,9 @@ type Declaration struct {
 	// load adds an encoded record. It reports false if that is of another table with the same kind.
 	load func(tx *Tx, encoded []byte) (bool, error)
 	// check returns why an encoded record can't be stored.
-	check  func(encoded []byte) error
-	remove func(tx *Tx, position string)
+	check    func(encoded []byte) error
+	remove   func(tx *Tx, position string)
+	prefetch func(*Prefetch, *Change)
 }
 
 // These bound what can be declared. A Tx has a slot for each, so raising them makes it larger.

@@ -74,7 +74,7 @@ func Declare[T any, R pointer[T]](spec Spec[R]) *Table[R] {
 	}
 	d.position = func(encoded []byte) string { return t.key(t.Decode(encoded)) }
 	d.load = loader(t.empty, takes, func(tx *Tx, r R) { t.Put(tx, r) })
-	d.check = t.checkEncoded
+	d.check, d.prefetch = t.checkEncoded, t.prefetchChange
 	d.remove = func(tx *Tx, at string) { t.Delete(tx, at) }
 	return t
 }

@@ -26,6 +26,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint/statefile"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -81,6 +83,8 @@ type job struct {
 	Keys    int
 	Count   int
 	Callers int
+
+	ReadDelay time.Duration
 }
 
 // A request is number i of a job. It returns an error for a wrong answer, too.
@@ -110,6 +114,10 @@ var routes = map[string]request{
 	"append": func(ctx context.Context, n *node.Node, j job, _ int) error { // Keys is the number of lines
 		_, err := ringactor.Request[*wrapperspb.UInt64Value](ctx, n, logs, "log", wrapperspb.Int64(int64(j.Keys)))
 		return err
+	},
+	"delay": func(_ context.Context, n *node.Node, j job, _ int) error {
+		checkpoint.Of(n.Store().Files).Disk().(*statefile.Disk).DelayReads(j.ReadDelay)
+		return nil
 	},
 	"update": toRandomKey(func() proto.Message { return wrapperspb.UInt64(rand.Uint64()) }),
 	"read":   toRandomKey(func() proto.Message { return &emptypb.Empty{} }),
