@@ -123,7 +123,7 @@ func (o *Outbox) enqueue(it wire.Item) enqueueResult {
 	return queued
 }
 
-// Attach lets a connection read the queue. An earlier connection gets nothing more.
+// Attach lets a connection read the queue. An earlier connection gets no further message.
 func (o *Outbox) Attach(encoder *wire.Encoder) transport.Outbox {
 	o.readMu.Lock()
 	defer o.readMu.Unlock()
@@ -223,13 +223,13 @@ func (d *outboxReader) Bind(wake func()) {
 }
 
 // Fill appends whole frames to dst until it has about 32 KiB or the queue is empty. A datagram is always a single frame.
+//
+// A reader that is detached still gets the rest of a message that it has begun to send in chunks. That
+// message has left the queue, so the next connection can't send it.
 func (d *outboxReader) Fill(dst []byte) []byte {
 	o := d.outbox
 	o.readMu.Lock()
 	defer o.readMu.Unlock()
-	if o.current != d {
-		return dst
-	}
 	start, freed, sent := len(dst), 0, 0
 	datagram := o.class == actors.Datagram
 	for len(dst)-start < fillBytes {
@@ -237,7 +237,7 @@ func (d *outboxReader) Fill(dst []byte) []byte {
 			dst = d.encoder.AppendChunk(dst)
 			continue
 		}
-		if o.batch.empty() && !o.swap() {
+		if o.current != d || o.batch.empty() && !o.swap() {
 			break
 		}
 		it := o.batch.pop()
