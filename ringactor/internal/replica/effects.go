@@ -3,6 +3,7 @@ package replica
 import (
 	"iter"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
@@ -10,7 +11,7 @@ import (
 )
 
 // Effects is what durable.State.Effects returns: the messages, activities, events and holds of a state
-// for code that can't import their packages. Each method stands for the function that it calls.
+// for programs that can't import their packages. The methods have their released names.
 type Effects store.Tx
 
 func (e *Effects) tx() *store.Tx { return (*store.Tx)(e) }
@@ -49,3 +50,43 @@ func (e *Effects) Events(key string, after uint64) iter.Seq[*events.Event] {
 
 // HoldCount returns the number of holds.
 func (e *Effects) HoldCount() int { return holds.Table.Len(e.tx()) }
+
+// Holds iterates over the holds.
+func (e *Effects) Holds() iter.Seq[*holds.Active] { return holds.All(e.tx()) }
+
+// Hold returns one of them.
+func (e *Effects) Hold(id uint64) *holds.Active { return holds.Get(e.tx(), id) }
+
+// SameHolds compares them with those of another state.
+func (e *Effects) SameHolds(other *Effects) bool { return holds.Same(e.tx(), other.tx()) }
+
+// Last returns the highest number so far.
+func (e *Effects) Last() uint64 { return epochs.Last.Get(e.tx()) }
+
+// Epoch returns the present epoch.
+func (e *Effects) Epoch() *epochs.Epoch { return epochs.Present(e.tx()) }
+
+// EpochByID returns an epoch.
+func (e *Effects) EpochByID(id uint64) *epochs.Epoch { return epochs.ByID(e.tx(), id) }
+
+// Memory estimates the bytes of all these records.
+func (e *Effects) Memory() int64 { return e.tx().Sum(store.Effects).Bytes }
+
+// EventBytes estimates those of the events.
+func (e *Effects) EventBytes() int64 { return int64(events.Bytes.Get(e.tx())) }
+
+// HasUnbound reports whether the outbox has messages to a kind that lack its id.
+func (e *Effects) HasUnbound(kind string) bool { return messages.HasUnbound(e.tx(), kind) }
+
+// FirstInInbox returns the oldest message between the same keys.
+func (e *Effects) FirstInInbox(it *messages.Pending) *messages.Pending {
+	return messages.FirstInInbox(e.tx(), it)
+}
+
+// Scheduled iterates over the records of a lane that are due.
+func (e *Effects) Scheduled(lane string) iter.Seq2[uint64, int64] {
+	return messages.Scheduled(e.tx(), lane)
+}
+
+// ActivityLanes iterates over the lanes that have activities.
+func (e *Effects) ActivityLanes() iter.Seq[string] { return messages.ActivityLanes(e.tx()) }
