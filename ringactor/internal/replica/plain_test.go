@@ -121,3 +121,17 @@ func TestTheLargestPlainRecordIsRestored(t *testing.T) {
 		t.Error("the snapshot of its checkpoint has another state")
 	}
 }
+
+// A record whose fields all have their defaults is encoded as no bytes, and has an empty position.
+func TestAnEmptyPlainRecordIsKept(t *testing.T) {
+	d := fixture.OnDisk(t, fixture.MemoryDir(t))
+	defer d.Store.Close()
+	for want, c := range []*store.Change{fixture.Copied.DeleteOf(""), fixture.Put(fixture.Copied, "", "")} {
+		d.Commit(records.Decode(records.Encode(next(d, fixture.Put(fixture.Copied, "", "before"), c)), &entry.Entry{}))
+		d.Write(d.Prepare())
+		d.Install(d.Exported())
+		if tx := d.State().Tx(); fixture.Copied.Len(tx) != want || (fixture.Copied.Get(tx, "") != nil) != (want == 1) {
+			t.Errorf("after %v the table has %q", c, fixture.NotesIn(tx, fixture.Copied))
+		}
+	}
+}

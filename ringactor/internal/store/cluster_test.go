@@ -66,7 +66,9 @@ func play(t *testing.T, s testkit.Scenario, script func(*cluster)) {
 		c.change(400)
 		script(c)
 	}
-	testkit.Run(t, s)
+	if err := testkit.Find(s, 2); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (c *cluster) must(what string, err error) { c.Require(what, err == nil, "%v", err) }
@@ -212,8 +214,16 @@ func surviveASplit(c *cluster) {
 	c.must("the split is asked for", err)
 	child := func() *metadata.KindPartition { return c.View().Table().KindPartition(tagged.Name, 1) }
 	c.RunUntil(func() bool { return child() != nil }, time.Minute)
-	for until := c.Now() + time.Minute; child().GetFilling() && c.Now() < until && c.Failure() == nil; {
-		c.change(1)
+	early := "a" // the copy passes this key first, so it misses its later changes
+	for keymap.PartitionOf(early, 2) != 1 {
+		early += "a"
+	}
+	for i, until := 0, c.Now()+time.Minute; child().GetFilling() && c.Now() < until && c.Failure() == nil; i++ {
+		c.must("a tag is added", c.send(early, fmt.Sprint("+", i)))
+		if i%2 == 1 {
+			c.must("a tag is deleted", c.send(early, fmt.Sprint("-", i-1)))
+			c.change(1)
+		}
 	}
 	c.Require("tags change while they are copied", deletesPassedOn > 0, "the child was told of no deletion")
 	c.settle()
