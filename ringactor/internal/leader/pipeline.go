@@ -206,7 +206,7 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 		b.Entry.Id = p.random.Uint64()
 	}
 	b.Entry.Term = p.term
-	next, err := p.head.Apply(p.term, b.Entry)
+	next, err := b.After()
 	if err != nil { // can't happen: the entry was made for this state
 		p.log.Error("an entry does not fit its own state", zap.Error(err))
 		p.restart(ctx, err, retryDelay)

@@ -62,6 +62,13 @@ func (tx *Tx) Join(fork *Tx) {
 	tx.journal = own
 }
 
+// Result returns the records of a fork, as a Tx that is no fork.
+func (tx *Tx) Result() Tx {
+	result := *tx
+	result.journal = nil
+	return result
+}
+
 // Changes returns what an entry needs to repeat a fork's changes of plain tables.
 func (tx *Tx) Changes() []*Change {
 	if tx == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
@@ -113,6 +114,24 @@ func (b *Batch) Full() bool {
 
 // Changes reports whether the entry has an effect. Otherwise all requests were reads.
 func (b *Batch) Changes() bool { return entry.Changes(b.Entry) }
+
+// After returns the state after the entry, once that has its id and its term.
+//
+// It continues from the batch's own changes, because making them again would cost a leader a quarter
+// more time. Only items and parts are applied differently from how a batch writes them.
+func (b *Batch) After() (replica.State, error) {
+	e, state := b.Entry, b.base
+	if len(e.Items)+len(e.Parts) > 0 {
+		return state.Apply(e.Term, e)
+	}
+	*state.Tx() = b.tx.Result()
+	last := reminders.Last.Get(b.base.Tx()) // without those that were added and taken out again
+	if n := len(e.Added); n > 0 {
+		last = e.Added[n-1].GetId().GetNumber()
+	}
+	reminders.Last.Set(state.Tx(), last)
+	return state.Apply(e.Term, &entry.Entry{Id: e.Id, Base: e.Base, Term: e.Term, TimeMs: e.TimeMs, Clock: e.Clock, Share: e.Share, Closed: e.Closed, Answered: e.Answered})
+}
 
 // nowMs returns the partition's elapsed time, by which messages and activities are due.
 func (b *Batch) nowMs() int64 { return b.Entry.Clock.GetElapsedMs() }

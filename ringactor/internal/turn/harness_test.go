@@ -80,6 +80,7 @@ func (p *partitionState) run(requests ...*Request) []*protocol.Reply {
 		if err != nil {
 			p.t.Fatal(err)
 		}
+		sameAfter(p.t, b, next)
 		p.state = next
 	}
 	return replies

@@ -91,7 +91,7 @@ func (l *Local) commit(k *localKind, fill func(*Batch)) {
 	b.Entry.Id = k.state.Last + 1
 	b.DropOldEvents()
 	fill(b)
-	k.state, _ = k.state.Apply(0, b.Entry) // it was made for this state
+	k.state, _ = b.After() // it was made for this state
 }
 
 // Request evaluates a request, but nothing that follows from it. An empty key means the runtime's.
