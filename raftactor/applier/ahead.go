@@ -12,7 +12,7 @@ import (
 
 const (
 	// fetchWidth is more than a leader has, so that a follower with an equal disk catches up.
-	fetchWidth = 64
+	fetchWidth = 128
 	// The applier looks at no further entry while it has so many entries or reads ahead. The pages
 	// must still be in a cache when their entry is applied.
 	aheadEntries = 256

@@ -96,6 +96,13 @@ func (q *queue) countOf(key string) int {
 
 // putBack queues requests again, in the order of their arrival.
 func (q *queue) putBack(requests []*request) {
+	for _, r := range q.takeAll(requests) {
+		q.push(r)
+	}
+}
+
+// takeAll empties the queue. It returns its requests and some others, in the order of their arrival.
+func (q *queue) takeAll(requests []*request) []*request {
 	for _, key := range slices.Sorted(maps.Keys(q.byKey)) {
 		q.unpark(q.byKey[key])
 	}
@@ -103,9 +110,7 @@ func (q *queue) putBack(requests []*request) {
 		requests = append(requests, q.pop())
 	}
 	slices.SortFunc(requests, func(a, b *request) int { return cmp.Compare(a.order, b.order) })
-	for _, r := range requests {
-		q.push(r)
-	}
+	return requests
 }
 
 // expired reports whether the answer to the key's next request would come too late. It leaves time

@@ -47,6 +47,7 @@ func (s *server) begin(ctx actor.Context) {
 		if s.replica.Unsettled.Load() == s.term {
 			s.entryNeeded = true
 		}
+		s.waiting.begin(ctx)
 		s.advance(ctx)
 	})
 }

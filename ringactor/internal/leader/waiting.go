@@ -11,7 +11,7 @@ import (
 )
 
 // fetchersMax is how many keys of a partition are read from the disk at the same time.
-const fetchersMax = 16
+const fetchersMax = 64
 
 // request is a turn.Request from its arrival until its answer.
 type request struct {
@@ -42,12 +42,25 @@ type waiting struct {
 func (w *waiting) enqueue(r *request) {
 	w.order++
 	r.order = w.order
-	cold := w.serving && !r.OfRuntime && w.countOf(r.Key) == 0 && !w.head.Tx().Warm(r.Key, r.ID)
+	w.addOrPark(r)
+}
+
+func (w *waiting) addOrPark(r *request) {
+	cold := w.serving && !r.OfRuntime && r.Job == nil && w.countOf(r.Key) == 0 && !w.head.Tx().Warm(r.Key, r.ID)
 	k := w.add(r, cold)
 	if cold {
 		w.metrics.fetches.Add(1)
 		w.cold = append(w.cold, k)
 	}
+}
+
+// begin parks the cold keys among those that have waited for the server to have a state. After a
+// failover these are all open requests, and their turns would read one record after the other.
+func (w *waiting) begin(ctx actor.Context) {
+	for _, r := range w.takeAll(nil) {
+		w.addOrPark(r)
+	}
+	w.fetch(ctx)
 }
 
 // queueJob queues work of the server itself. It waits with the requests of its key, and like them it
