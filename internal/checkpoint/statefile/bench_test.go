@@ -57,6 +57,27 @@ func BenchmarkFill(b *testing.B) {
 	perRecord(b, benchRecords)
 }
 
+// BenchmarkSweep deletes a random half of the records in order, as a split does.
+func BenchmarkSweep(b *testing.B) {
+	half := slices.Sorted(slices.Values(rand.New(rand.NewPCG(1, 1)).Perm(benchRecords)[:benchRecords/2]))
+	for b.Loop() {
+		b.StopTimer()
+		f := filledFile(b)
+		b.StartTimer()
+		for part := range slices.Chunk(half, 4*benchCheckpoint) {
+			check(b, f.Write(func(yield func(stored.Change) bool) {
+				for _, i := range part {
+					if !yield(stored.Change{Key: benchKey(i), Deleted: true}) {
+						return
+					}
+				}
+			}, nil))
+		}
+		check(b, f.Close())
+	}
+	perRecord(b, len(half))
+}
+
 func BenchmarkFilled(b *testing.B) {
 	f, r := filledFile(b), rand.New(rand.NewPCG(1, 1))
 	defer func() { check(b, f.Close()) }()

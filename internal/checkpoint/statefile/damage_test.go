@@ -191,6 +191,28 @@ func TestDamagedNeighbourIsNotMerged(t *testing.T) {
 }
 
 // A disk that drops a write and reports it as synced leaves a valid page. Only the sums show that.
+// Deletions from a further leaf of the same branch take a shorter way.
+func TestDamagedNeighbourOfALaterLeafIsNotMerged(t *testing.T) {
+	for _, side := range []int{-1, 1} {
+		f := newFile(t, quickDir(t)).(*file)
+		fillFile(t, f, 20_000, 0)
+		if f.tree.height != 2 {
+			t.Fatalf("the tree has the height %d", f.tree.height)
+		}
+		const earlier, leaf = 2, 6
+		branch, err := f.tree.child(f.tree.root, 0, 1, access{from: f.data})
+		check(t, err)
+		image, err := os.ReadFile(f.path)
+		check(t, err)
+		image[branch.Child(leaf+side)*boltfile.PageSize+boltfile.PageSize/2]++
+		check(t, os.WriteFile(f.path, image, 0o600))
+		if err := writeKeys(f, true, []string{string(branch.Key(earlier)), string(branch.Key(leaf))}); err == nil {
+			t.Errorf("side %d: the neighbour is damaged, and the write succeeds", side)
+		}
+		check(t, f.Close())
+	}
+}
+
 func TestScrubFindsALostWrite(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 6))
 	f := newFile(t, quickDir(t))

@@ -17,6 +17,10 @@ type neighbours struct {
 	tree *tree
 	root boltfile.Page
 	seen map[uint64]place // by id
+
+	// The leaf that was read last. Where many keys are deleted, it is the next one to lose a record.
+	leafID uint64
+	leaf   boltfile.Page
 }
 
 // place is where a page was found.
@@ -24,6 +28,20 @@ type place struct {
 	height int
 	first  string
 	branch boltfile.Page // nil for a leaf
+}
+
+// verifyInner is verify for a leaf that has both neighbours in its own branch, which was verified before.
+func (n *neighbours) verifyInner(branch boltfile.Page, i int, leaf boltfile.Page) error {
+	parent := place{height: 1, branch: branch}
+	if err := n.checkChild(parent, i); err != nil {
+		return err
+	}
+	n.seen[branch.Child(i)] = place{first: string(leaf.Key(0))}
+	_, err := n.child(parent, i-1)
+	if err == nil {
+		_, err = n.child(parent, i+1)
+	}
+	return err
 }
 
 // verify reads the pages on both sides of those that lead to a key. A branch may be merged again
@@ -84,11 +102,21 @@ func (n *neighbours) child(parent place, i int) (place, error) {
 		return place{}, err
 	}
 	p := place{height: parent.height - 1, first: string(page.Key(0))}
-	if !page.Leaf() {
+	if page.Leaf() {
+		n.leafID, n.leaf = id, page
+	} else {
 		p.branch = page
 	}
 	n.seen[id] = p
 	return p, nil
+}
+
+// read returns a child of a branch from the file, unless it is the leaf that was just read from there.
+func (n *neighbours) read(branch boltfile.Page, i, height int) (boltfile.Page, error) {
+	if n.leaf != nil && n.leafID == branch.Child(i) {
+		return n.leaf, n.checkChild(place{height: height + 1, branch: branch}, i)
+	}
+	return n.tree.child(branch, i, height, access{from: n.tree.file.data, again: true})
 }
 
 // checkChild returns an error if a child is the root, or was seen at another place.

@@ -151,7 +151,7 @@ func (f *file) Write(changes stored.Changes, head []byte) error {
 		if err != nil {
 			return err
 		}
-		path := verifiedPath{tree: f.tree, root: root, beside: neighbours{f.tree, root, map[uint64]place{}}}
+		path := verifiedPath{tree: f.tree, root: root, beside: neighbours{tree: f.tree, root: root, seen: map[uint64]place{}}}
 		for c := range changes {
 			difference, err := path.change(records, c)
 			if err != nil {
@@ -182,7 +182,8 @@ type verifiedPath struct {
 	pages [maxHeight]boltfile.Page
 
 	beside neighbours
-	shrunk uint64 // the last leaf whose neighbours were verified
+	shrunk [2]uint64 // the last leaf whose neighbours were verified, and its branch
+	slot   int       // of the path's leaf in its branch
 }
 
 // find returns the stored value of a key, nil if it has none.
@@ -194,13 +195,13 @@ func (p *verifiedPath) find(key string) ([]byte, error) {
 			i--
 		}
 		if id := page.Child(i); p.ids[height] != id || id == 0 {
-			child, err := p.tree.child(page, i, height, access{from: p.tree.file.data, again: true})
+			child, err := p.beside.read(page, i, height)
 			if err != nil {
 				return nil, err
 			}
 			p.ids[height], p.pages[height] = id, child
 		}
-		page = p.pages[height]
+		page, p.slot = p.pages[height], i
 	}
 	switch i := page.Search(key); {
 	case i == page.Len(): // it belongs here only if the next leaf begins above it
@@ -228,9 +229,8 @@ func (p *verifiedPath) change(records *bbolt.Bucket, c stored.Change) (differenc
 	if old != nil {
 		difference = difference.minus(ofRecord(key, old))
 	}
-	if c.Deleted && old != nil && p.shrunk != p.ids[0] {
-		p.shrunk = p.ids[0]
-		if err := p.beside.verify(c.Key); err != nil {
+	if c.Deleted && old != nil {
+		if err := p.verifyNeighbours(c.Key); err != nil {
 			return difference, err
 		}
 	}
@@ -239,4 +239,18 @@ func (p *verifiedPath) change(records *bbolt.Bucket, c stored.Change) (differenc
 	}
 	value := seal(key, c.Value)
 	return difference.plus(ofRecord(key, value)), records.Put(key, value)
+}
+
+// verifyNeighbours is called before the path's leaf loses a key. The sweep of a split deletes from one
+// leaf after the other, and the branches above them need to be verified only once.
+func (p *verifiedPath) verifyNeighbours(key string) error {
+	before, branch := p.shrunk, p.pages[1] // nil below the root of a low tree
+	p.shrunk = [2]uint64(p.ids[:2])
+	switch {
+	case before[0] == p.ids[0]:
+		return nil
+	case branch != nil && before[1] == p.ids[1] && p.slot > 0 && p.slot+1 < branch.Len():
+		return p.beside.verifyInner(branch, p.slot, p.pages[0])
+	}
+	return p.beside.verify(key)
 }
