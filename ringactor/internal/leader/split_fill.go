@@ -185,7 +185,7 @@ func (s *splits) onFilled(f *filler, res any, sentAt time.Duration) {
 		f.Confirm()
 		f.pause, f.confirmedAt, f.mayClose = 0, now, true
 		if f.MayRest() {
-			f.sendAt = s.afterRest(sentAt)
+			f.sendAt = s.afterRest(sentAt, copyRest)
 		}
 	}
 }

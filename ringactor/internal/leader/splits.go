@@ -17,10 +17,12 @@ const (
 	finishTimeout = 2 * time.Second
 	finishPause   = 100 * time.Millisecond
 
-	// While a partition has requests, a copy or a sweep rests after each step, restFactor times as
-	// long as that took, and at most maxRest.
-	restFactor = 2
-	maxRest    = 200 * time.Millisecond
+	// While a partition has requests, a copy or a sweep rests after each step, a multiple of the time that
+	// the step took, and at most maxRest. Requests wait for the step of a sweep, which is in the same log,
+	// but not for that of a copy.
+	copyRest  = 1
+	sweepRest = 2
+	maxRest   = 200 * time.Millisecond
 	// servingFor is for how long a request makes them rest.
 	servingFor = time.Second
 )
@@ -165,12 +167,12 @@ func (s *splits) tend(ctx actor.Context) {
 }
 
 // afterRest returns when the next step may begin after one that has ended now.
-func (s *splits) afterRest(began time.Duration) time.Duration {
+func (s *splits) afterRest(began time.Duration, factor int) time.Duration {
 	now := s.env.Boot()
 	if now >= s.restsUntil {
 		return now
 	}
-	return now + min(restFactor*(now-began), maxRest)
+	return now + min(time.Duration(factor)*(now-began), maxRest)
 }
 
 // reportEnding lets the metadata end the split. The server learns the outcome from the directory.
@@ -195,7 +197,7 @@ func (s *splits) queueSweep(ctx actor.Context) {
 	var next split.Sweep
 	s.sweeping = true
 	s.waiting.queueJob("", func(b *turn.Batch, _ *turn.Request) { next = b.Sweep(s.swept) }, func() {
-		s.sweeping, s.swept, s.sweepAt = false, next, s.afterRest(began)
+		s.sweeping, s.swept, s.sweepAt = false, next, s.afterRest(began, sweepRest)
 		s.stall.progressAt = s.env.Boot()
 	})
 }

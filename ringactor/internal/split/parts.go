@@ -23,6 +23,7 @@ const partBytes = 256 << 10
 type parts struct {
 	all     []*entry.Entry
 	size    int               // of the last one
+	bytes   int               // of all
 	written *items.Collection // that of the last write
 }
 
@@ -32,6 +33,7 @@ func (p *parts) with(size int) *entry.Entry {
 		p.all, p.size = append(p.all, &entry.Entry{}), 0
 	}
 	p.size += size + entry.RecordBytes
+	p.bytes += size + entry.RecordBytes
 	return p.all[len(p.all)-1]
 }
 

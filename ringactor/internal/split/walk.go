@@ -11,10 +11,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
 )
 
-// A step of a walk ends when it has looked at so many records, or bytes.
+// A step of a walk ends when it has looked at so many records or bytes, or when its parts have
+// stepPartsBytes. These then fit into one Fill, or into an entry beside the turns of a batch.
 const (
-	stepRecords = 2048
-	stepBytes   = 512 << 10
+	stepRecords    = 2048
+	stepBytes      = 4 << 20
+	stepPartsBytes = fillBytes * 7 / 8
 )
 
 // stage is one table in a walk, with the way in which parts carry its records.
@@ -57,26 +59,32 @@ type walk struct {
 	size      int // of the last step, in records
 	left      int // in this step
 	bytesLeft int
+	parts     *parts // of this step
 	low       *lowered.Limits
 }
 
 func (w *walk) ended() bool { return w.stage == len(stages()) }
 
-// step calls visit for the stages until it is used up. Steps grow from one record, so that the
-// small states of simulations are interrupted like large ones.
-func (w *walk) step(visit func(stage)) {
+// step calls visit for the stages until it is used up, and returns the parts. Steps grow from one
+// record, so that the small states of simulations are interrupted like large ones.
+func (w *walk) step(visit func(*parts, stage)) []*entry.Entry {
+	p := &parts{}
 	w.size = min(max(2*w.size, 1), w.low.Int(lowered.StepRecords, stepRecords))
-	w.left, w.bytesLeft = w.size, stepBytes
+	w.left, w.bytesLeft, w.parts = w.size, stepBytes, p
 	for !w.ended() {
-		visit(stages()[w.stage])
+		visit(p, stages()[w.stage])
 		if w.isUsedUp() {
-			return
+			break
 		}
-		*w = walk{stage: w.stage + 1, size: w.size, left: w.left, bytesLeft: w.bytesLeft, low: w.low}
+		*w = walk{stage: w.stage + 1, size: w.size, left: w.left, bytesLeft: w.bytesLeft, parts: p, low: w.low}
 	}
+	w.parts = nil
+	return p.all
 }
 
-func (w *walk) isUsedUp() bool { return w.left <= 0 || w.bytesLeft <= 0 }
+func (w *walk) isUsedUp() bool {
+	return w.left <= 0 || w.bytesLeft <= 0 || w.parts.bytes >= stepPartsBytes
+}
 
 // count notes a record that was looked at, and reports whether the step goes on.
 func (w *walk) count(size int) bool {
@@ -98,36 +106,32 @@ func (w *walk) rows(rows *table.Table, visit func(at string, encoded []byte)) {
 
 // copyStep returns the next records that a child gets.
 func (w *walk) copyStep(tx *store.Tx, child *keymap.Share) []*entry.Entry {
-	var p parts
-	w.step(func(s stage) {
+	return w.step(func(p *parts, s stage) {
 		if s.copyAll != nil {
-			s.copyAll(w, &p, tx, child)
+			s.copyAll(w, p, tx, child)
 			return
 		}
 		w.rows(s.table.Rows(tx), func(at string, encoded []byte) {
 			if s.table.GoesTo(child, at, encoded) {
-				s.put(&p, encoded)
+				s.put(p, encoded)
 			}
 		})
 	})
-	return p.all
 }
 
 // sweepStep returns the next removals of records that a partition with a share doesn't keep.
 func (w *walk) sweepStep(tx *store.Tx, share *keymap.Share) []*entry.Entry {
-	var p parts
-	w.step(func(s stage) {
+	return w.step(func(p *parts, s stage) {
 		switch {
 		case s.table.KeepsAll(share):
 		case s.dropAll != nil:
-			s.dropAll(w, &p, tx, share)
+			s.dropAll(w, p, tx, share)
 		default:
 			w.rows(s.table.Rows(tx), func(at string, encoded []byte) {
 				if !s.table.Keeps(share, at, encoded) {
-					s.drop(&p, at, encoded)
+					s.drop(p, at, encoded)
 				}
 			})
 		}
 	})
-	return p.all
 }

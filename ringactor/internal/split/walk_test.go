@@ -22,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
 // withParts returns a state after parts, at the time of another state.
@@ -122,5 +123,33 @@ func TestEachPartFitsARequest(t *testing.T) {
 	}
 	if got := items.CollectionOf(child.Tx(), "a", fixture.Lines.Name).GetCount(); got != 6 {
 		t.Errorf("the child has %d items, want 6", got)
+	}
+}
+
+func TestStepsAreLargeAndFitIntoOneMessage(t *testing.T) {
+	const keys = 4096
+	half := &keymap.Share{Modulus: 2}
+	for _, c := range []struct {
+		name         string
+		key, state   int // bytes
+		copy, sweeps int // steps
+	}{{"large states", 8, 1024, 5, 3}, {"long keys", 1000, 1, 5, 5}} {
+		e := &entry.Entry{Id: 1}
+		for i := range keys {
+			e.Keys = append(e.Keys, &keystates.Key{Key: fmt.Sprintf("%0*d", c.key, i), State: make([]byte, c.state)})
+		}
+		state, err := replica.State{}.Apply(0, e)
+		fixture.Must(t, err)
+		steps := func(step func(*walk, *store.Tx, *keymap.Share) []*entry.Entry) (count int) {
+			for w := (walk{size: stepRecords}); !w.ended(); count++ {
+				if size := (&entry.Entry{Parts: step(&w, state.Tx(), half)}).SizeVT(); size > fillBytes {
+					t.Errorf("%s: a step has %d bytes", c.name, size)
+				}
+			}
+			return count
+		}
+		if copies, sweeps := steps((*walk).copyStep), steps((*walk).sweepStep); copies != c.copy || sweeps != c.sweeps {
+			t.Errorf("%s: the copy has %d steps and the sweep %d, want %d and %d", c.name, copies, sweeps, c.copy, c.sweeps)
+		}
 	}
 }
