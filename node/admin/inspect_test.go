@@ -352,4 +352,9 @@ func testImportSaysHowFarItGot(t *testing.T, shop *shoptest.Shop) {
 	if done, err := overwrite(value, value, value); err != nil || done.Imported != 3 || changed() != 3 {
 		t.Errorf("%d keys have changed: %+v, %v", changed(), done, err)
 	}
+	// These are short as JSON and too large for one entry, so the leader only checks them at first.
+	grows := `{"zeros":[0` + strings.Repeat(",0", 50_000) + `]}`
+	if done, err := overwrite(grows, grows, grows); err != nil || done.Imported != 3 || changed() != 0 {
+		t.Errorf("%d keys are as before: %+v, %v", changed(), done, err)
+	}
 }
