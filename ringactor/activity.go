@@ -16,7 +16,7 @@ import (
 // of Turn.Run. Its fields are those of [durable.Failure]:
 //
 //	Message proto.Message   what was given to Call or Run
-//	Reason  string          that of [Refuse]; or outbox_full, no_such_kind, attempts, dropped
+//	Reason  string          that of [Refuse]; or outbox_full, no_such_kind, attempts, bad_result, dropped
 //	Text    string          for people
 type Failure = durable.Failure
 
@@ -33,7 +33,8 @@ type Failure = durable.Failure
 // other service as the idempotency key. ctx ends after a minute, and when the node stops leading.
 //
 // After an error or a panic it runs again within a second, then within two, and so on up to a
-// minute. An error of [Refuse] ends the attempts, and the key receives a *[Failure].
+// minute. An error of [Refuse] or with a [RefusalReason] ends the attempts, and the key receives a
+// *[Failure]. So does a result that is larger than 1 MiB or can't be encoded.
 //
 // A later Activity for the same type In replaces an earlier one, so a test can give a kind a fake.
 func Activity[In, Out proto.Message](run func(ctx context.Context, id string, message In) (Out, error), options ...ActivityOption) KindOption {
@@ -77,7 +78,7 @@ func MaxAttempts(n int) ActivityOption {
 }
 
 // Concurrency sets how many calls of an activity run at the same time for each partition: up to
-// 4,096, by default 16.
+// 4,096, by default 16. A free place goes to the key that has the fewest calls running.
 func Concurrency(n int) ActivityOption {
 	return ActivityOption{func(a *settings.Activity) { a.Concurrency = n }}
 }

@@ -1,10 +1,8 @@
 package ringactor
 
 import (
-	"errors"
-
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // The errors of requests, for errors.Is. After all but the first, the request had no effect.
@@ -54,17 +52,4 @@ type Failed = partition.Failed
 
 // RefusalReason returns the reason that was given to [Refuse], or "" if err is no such refusal.
 // err may be wrapped, and may come from a request or from a handler that a test calls.
-func RefusalReason(err error) string {
-	if failure, ok := errors.AsType[*Error](err); ok {
-		// Other failures have reasons too, but not the app's. An Error without a code reaches the
-		// caller as a refusal.
-		if failure.Code == partition.CodeRefused || failure.Code == partition.CodeUnspecified {
-			return failure.Reason
-		}
-		return ""
-	}
-	if refusal, ok := errors.AsType[*consensus.Refusal](err); ok {
-		return refusal.Reason
-	}
-	return ""
-}
+func RefusalReason(err error) string { return protocol.RefusalReason(err) }

@@ -25,6 +25,7 @@ const (
 	ReasonNoSuchKind = "no_such_kind"
 	ReasonAttempts   = "attempts"
 	ReasonDropped    = "dropped"
+	ReasonBadResult  = "bad_result"
 )
 
 // Usage counts the records of one place.

@@ -49,6 +49,22 @@ func FailedFrom(key string, err error) *partition.Failed {
 	return Failedf(partition.CodeRefused, "key %q: %v", key, err)
 }
 
+// RefusalReason is ringactor.RefusalReason.
+func RefusalReason(err error) string {
+	if failure, ok := errors.AsType[*partition.Error](err); ok {
+		// Other failures have reasons too, but not the app's. An Error without a code reaches the
+		// caller as a refusal.
+		if failure.Code == partition.CodeRefused || failure.Code == partition.CodeUnspecified {
+			return failure.Reason
+		}
+		return ""
+	}
+	if refusal, ok := errors.AsType[*consensus.Refusal](err); ok {
+		return refusal.Reason
+	}
+	return ""
+}
+
 // Failedf is NewFailed without a reason.
 func Failedf(code partition.Code, format string, args ...any) *partition.Failed {
 	return NewFailed(code, "", fmt.Sprintf(format, args...))

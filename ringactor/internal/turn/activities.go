@@ -20,7 +20,7 @@ import (
 type Outcome struct {
 	Result *anypb.Any
 	Failed *partition.Failed
-	Final  bool   // the activity has refused
+	Final  bool   // another attempt would end in the same way
 	Stack  string // if it has panicked
 }
 
@@ -46,16 +46,18 @@ func RunActivity(ctx context.Context, s *settings.Settings, it *messages.Pending
 	}
 	if result != nil {
 		if o.Result, err = encodeMessage("the result", result); err != nil {
-			o.Failed = protocol.FailedFrom(it.GetKey(), err)
+			// The work is done, so it must not be repeated.
+			o.Failed, o.Final = protocol.NewFailed(partition.CodeInvalid, messages.ReasonBadResult, err.Error()), true
 		}
 	}
 	return o
 }
 
-// isRefusal reports whether an error is that of ringactor.Refuse.
+// isRefusal reports whether an error is that of ringactor.Refuse, or of a request that was refused with a
+// reason. A request that has met a plain error of its handler has none.
 func isRefusal(err error) bool {
 	var refusal *consensus.Refusal
-	return errors.As(err, &refusal)
+	return errors.As(err, &refusal) || protocol.RefusalReason(err) != ""
 }
 
 // Conclude records the outcome of an attempt. The entry that removes the activity also has the

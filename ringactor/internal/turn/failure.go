@@ -21,6 +21,7 @@ type Failure struct {
 	//	outbox_full    the receiver's partition had too many messages on their way
 	//	no_such_kind   the kind doesn't exist; if it was deleted, it may have received the message
 	//	attempts       the activity has used up its attempts, which may have had effects
+	//	bad_result     the activity has succeeded, but its result is too large or can't be encoded
 	//	dropped        an operator has dropped it; an activity may have had effects
 	Reason string
 	// Text is for people.
