@@ -134,6 +134,7 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	if e.answer, err = consensus.TryPack(answer); err != nil {
 		return e, fmt.Errorf("the answer can't be encoded: %w", err)
 	}
+	turn.settle()
 	e.cancelled, e.names = turn.cancelled, turn.names
 	if err = b.checkTurn(turn); err != nil {
 		return e, err

@@ -28,6 +28,7 @@ type Turn struct {
 	sent       []Message
 	started    []proto.Message
 	published  []proto.Message
+	given      given
 	senderKind string
 	senderKey  string
 	fault      string // why the turn fails, whatever the handler returns

@@ -16,9 +16,10 @@ type Message struct {
 //
 // If the receiver refuses it, or the kind doesn't exist, it becomes a dead letter, which operators
 // see. After any other error of the receiver it is tried again, and holds up the later messages
-// between the two keys. A message has at most 1 MiB, and is encoded when the handler returns.
+// between the two keys. A message has at most 1 MiB, and is encoded when the handler returns. If
+// you give the same message to a turn more than once, each use has the value that it had at that call.
 func (t *Turn) Send(kind, key string, message proto.Message) {
-	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: message})
+	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: t.given.add(message)})
 }
 
 // Call is like [Turn.Send], but exactly one message comes back to this key: the receiver's answer,
@@ -26,7 +27,7 @@ func (t *Turn) Send(kind, key string, message proto.Message) {
 // If this key refuses that message, or an outbox is at its hard limit, an operator may have to
 // retry a dead letter first.
 func (t *Turn) Call(kind, key string, message proto.Message) {
-	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: message, Call: true})
+	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: t.given.add(message), Call: true})
 }
 
 // Sender returns the key that has sent the message of this turn, or whose answer or failure it is.
@@ -36,16 +37,25 @@ func (t *Turn) Sender() (kind, key string) { return t.senderKind, t.senderKey }
 // Run starts the kind's activity for the type of message, once the turn is committed. The activity
 // runs at least once. Exactly one message comes back to this key: its result, which is an
 // *emptypb.Empty if it returned nil, or a *[Failure].
-func (t *Turn) Run(message proto.Message) { t.started = append(t.started, message) }
+func (t *Turn) Run(message proto.Message) { t.started = append(t.started, t.given.add(message)) }
 
 // Publish adds an event to those of the key. Watchers see it once the turn is committed.
-func (t *Turn) Publish(event proto.Message) { t.published = append(t.published, event) }
+func (t *Turn) Publish(event proto.Message) { t.published = append(t.published, t.given.add(event)) }
 
 // Sent returns the messages that the handler has sent in this turn.
-func (t *Turn) Sent() []Message { return t.sent }
+func (t *Turn) Sent() []Message {
+	t.settle()
+	return t.sent
+}
 
 // Started returns the messages that the handler has given to [Turn.Run] in this turn.
-func (t *Turn) Started() []proto.Message { return t.started }
+func (t *Turn) Started() []proto.Message {
+	t.settle()
+	return t.started
+}
 
 // Published returns the events that the handler has published in this turn.
-func (t *Turn) Published() []proto.Message { return t.published }
+func (t *Turn) Published() []proto.Message {
+	t.settle()
+	return t.published
+}

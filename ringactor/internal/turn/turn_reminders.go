@@ -33,7 +33,7 @@ func (t *Turn) At(at time.Time, message proto.Message) { t.remind(at, message, f
 
 func (t *Turn) remind(at time.Time, message proto.Message, relative bool) {
 	t.relative = append(t.relative, relative)
-	t.reminders = append(t.reminders, Reminder{At: at, Message: message})
+	t.reminders = append(t.reminders, Reminder{At: at, Message: t.given.add(message)})
 }
 
 // CancelReminders cancels all reminders of the key that have not been delivered, also those that this turn has set so far.
@@ -43,7 +43,10 @@ func (t *Turn) CancelReminders() {
 }
 
 // Reminders returns the reminders that the handler has set in this turn.
-func (t *Turn) Reminders() []Reminder { return t.reminders }
+func (t *Turn) Reminders() []Reminder {
+	t.settle()
+	return t.reminders
+}
 
 // Remind is [Turn.After] for a reminder with a name, which has 1 to 256 bytes of UTF-8. It replaces
 // the key's reminder of that name.
@@ -99,5 +102,6 @@ func (t *Turn) Cancel(name string) {
 
 func (t *Turn) remindNamed(r Reminder, relative bool) {
 	t.Cancel(r.Name)
+	r.Message = t.given.add(r.Message)
 	t.reminders, t.relative = append(t.reminders, r), append(t.relative, relative)
 }

@@ -1,0 +1,70 @@
+package turn
+
+import (
+	"reflect"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// given remembers the messages that a handler has given to its turn, with their values at that time.
+//
+// A message is encoded when the handler returns, and programs may rely on that. But a handler that
+// publishes its state, changes it and publishes it again means two values. So a message that is given
+// more than once has the value of each call.
+type given struct {
+	first   map[proto.Message]firstValue
+	repeats bool
+	copied  int // bytes
+}
+
+type firstValue struct {
+	copy     proto.Message
+	repeated bool
+}
+
+// add returns what the turn is to keep for a message.
+func (g *given) add(m proto.Message) proto.Message {
+	// The first check keeps a loop from using up the memory. The turn is too large in any case.
+	if g.copied > maxTurnBytes || !hasIdentity(m) {
+		return m
+	}
+	value := proto.Clone(m)
+	g.copied += proto.Size(value)
+	if first, ok := g.first[m]; ok {
+		g.first[m], g.repeats = firstValue{first.copy, true}, true
+		return value
+	}
+	if g.first == nil {
+		g.first = map[proto.Message]firstValue{}
+	}
+	g.first[m] = firstValue{copy: value}
+	return m
+}
+
+// hasIdentity reports whether a message is a pointer, as all generated ones are. Others may not work
+// as the key of a map.
+func hasIdentity(m proto.Message) bool { return reflect.ValueOf(m).Kind() == reflect.Pointer }
+
+// settle gives the first use of each repeated message the value that it had then.
+func (t *Turn) settle() {
+	if !t.given.repeats {
+		return
+	}
+	restore := func(m *proto.Message) {
+		if hasIdentity(*m) && t.given.first[*m].repeated {
+			*m = t.given.first[*m].copy
+		}
+	}
+	for i := range t.sent {
+		restore(&t.sent[i].Message)
+	}
+	for i := range t.started {
+		restore(&t.started[i])
+	}
+	for i := range t.published {
+		restore(&t.published[i])
+	}
+	for i := range t.reminders {
+		restore(&t.reminders[i].Message)
+	}
+}
