@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -26,12 +27,15 @@ import (
 //
 // A request returns when all messages and activities that follow from it are done, except for those
 // that fail: they are tried again as the clock advances. Activities run one after the other on the
-// caller's goroutine, without a timeout, and must not call the harness. A watch ends after the last
-// event so far. It has no faults, actors or machine kinds; package testkit has. Safe for concurrent
-// use.
+// caller's goroutine, without a timeout. An activity may call the harness, but from another goroutine
+// only with its own context. The activities that follow from such a call run after it has returned.
+//
+// A watch ends after the last event so far. The harness has no faults, actors or machine kinds;
+// package testkit has. Safe for concurrent use.
 type Harness struct {
 	t      TestingT
-	mu     sync.Mutex
+	driver sync.Mutex // held by the call that runs activities
+	mu     sync.Mutex // guards local, and is released while an activity runs
 	local  *durable.Local
 	system func() *actor.ActorSystem
 }
@@ -77,14 +81,28 @@ func (h *Harness) Now() time.Time {
 // time.
 func (h *Harness) Advance(d time.Duration) {
 	h.t.Helper()
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	defer h.drive(h.t.Context())()
 	h.advance(d)
+}
+
+// drive waits until the other calls and their activities are done, unless the caller is one of those
+// activities.
+func (h *Harness) drive(ctx context.Context) (release func()) {
+	if turn.IsFromActivity(ctx, &h.mu) {
+		h.mu.Lock()
+		return h.mu.Unlock
+	}
+	h.driver.Lock()
+	h.mu.Lock()
+	return func() {
+		h.mu.Unlock()
+		h.driver.Unlock()
+	}
 }
 
 func (h *Harness) advance(d time.Duration) {
 	h.t.Helper()
-	if err := h.local.Advance(h.t.Context(), d); err != nil {
+	if err := h.local.Advance(turn.WithLock(h.t.Context(), &h.mu), d); err != nil {
 		h.t.Errorf("the harness gave up: %v", err)
 	}
 }
@@ -104,8 +122,7 @@ func (h *Harness) request(ctx context.Context, kind, key string, message proto.M
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", ErrUnavailable, kind, key, err)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	defer h.drive(ctx)()
 	defer h.advance(0)
 	return router.RequestLocal(h.local, kind, key, message, options...)
 }

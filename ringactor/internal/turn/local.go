@@ -34,6 +34,8 @@ type Local struct {
 	kinds  map[string]*localKind
 	nowMs  int64
 	number uint64 // of the last request
+	// inActivity keeps an activity that calls back from starting further ones.
+	inActivity bool
 }
 
 type localKind struct {
@@ -124,7 +126,7 @@ func (l *Local) Advance(ctx context.Context, d time.Duration) error {
 	for range maxLocalSteps {
 		at, step := l.next(ctx)
 		if at > end {
-			l.nowMs = end
+			l.nowMs = max(l.nowMs, end) // an activity may have moved the clock
 			return nil
 		}
 		l.nowMs = max(l.nowMs, at)
@@ -154,8 +156,9 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			offer(k, it.GetDueMs(), func(b *Batch) { b.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })
 		}
 		for lane := range messages.ActivityLanes(tx) {
-			it := firstDue(tx, lane)
-			offer(k, it.GetDueMs(), func(b *Batch) { b.Conclude(&Request{}, it, RunActivity(ctx, &k.Settings, it)) })
+			if it := firstDue(tx, lane); it.GetDueMs() < atMs && !l.inActivity {
+				atMs, step = it.GetDueMs(), func() { l.runActivity(ctx, k, it) }
+			}
 		}
 		for _, relative := range [...]bool{false, true} {
 			if r := reminders.Next(tx, relative); r != nil {

@@ -1,0 +1,54 @@
+package turn
+
+import (
+	"context"
+	"runtime"
+	"strings"
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+)
+
+// An activity may call the harness that runs it. The functions here let the harness allow that, and
+// still make all other callers wait.
+
+type lockKey struct{}
+
+// WithLock returns a context for [Local.Advance] with the lock that its caller holds. Advance releases
+// the lock while an activity runs.
+func WithLock(ctx context.Context, held sync.Locker) context.Context {
+	return context.WithValue(ctx, lockKey{}, held)
+}
+
+// IsFromActivity reports whether a call comes from an activity that was run with the lock: it has the
+// activity's context, or is on the goroutine of an activity.
+func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
+	if ctx.Value(lockKey{}) == lock {
+		return true
+	}
+	var callers [1024]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if strings.HasSuffix(frame.Function, "/turn.RunActivity") {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pending) {
+	outcome := l.attempt(ctx, k, it)
+	l.commit(k, func(b *Batch) { b.Conclude(&Request{}, it, outcome) })
+}
+
+func (l *Local) attempt(ctx context.Context, k *localKind, it *messages.Pending) Outcome {
+	l.inActivity = true
+	defer func() { l.inActivity = false }()
+	if held, ok := ctx.Value(lockKey{}).(sync.Locker); ok {
+		held.Unlock()
+		defer held.Lock()
+	}
+	return RunActivity(ctx, &k.Settings, it)
+}
