@@ -1555,6 +1555,7 @@ components:
                   - activities_failing
                   - dead_letters
                   - split_stuck
+                  - activities_waiting
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}

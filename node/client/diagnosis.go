@@ -57,6 +57,7 @@ const (
 	CauseActivitiesFailing  Cause = "activities_failing"  // 35: activities of a durable kind keep failing
 	CauseDeadLetters        Cause = "dead_letters"        // 36: a durable kind has dead letters
 	CauseSplitStuck         Cause = "split_stuck"         // 37: a split has no room, or makes no progress
+	CauseActivitiesWaiting  Cause = "activities_waiting"  // 38: activities have waited for long because of their limit
 )
 
 const firstCauseExitCode = 10
@@ -69,7 +70,7 @@ var Causes = []Cause{
 	CauseStateBudget, CauseLogBudget,
 	CauseHandlerBlocked, CauseRemindersFailing,
 	CauseMessagesFailing, CauseOutboxStuck, CauseActivitiesFailing, CauseDeadLetters,
-	CauseSplitStuck,
+	CauseSplitStuck, CauseActivitiesWaiting,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

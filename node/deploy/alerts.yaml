@@ -207,6 +207,15 @@ groups:
           description: They are tried again, and their keys wait for the results.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenactivitiesfailing
 
+      - alert: RivvenActivitiesWaiting
+        expr: max by (job) (rivven_health_findings{cause="activities_waiting"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Activities wait for long
+          description: More are started than their Concurrency lets finish.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenactivitieswaiting
+
       - alert: RivvenDeadLetters
         expr: max by (job) (rivven_health_findings{cause="dead_letters"}) > 0
         for: 10m

@@ -363,6 +363,20 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenActivitiesFailing",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenActivitiesWaiting
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="activities_waiting"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenActivitiesWaiting",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenDeadLetters
     interval: 1m
     input_series:

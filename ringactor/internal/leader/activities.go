@@ -12,12 +12,16 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
+
+// scannedAtOnce bounds the records that one step of a leader reads to find its activities.
+const scannedAtOnce = 4096
 
 // activities runs the activities of a partition. An attempt leaves no trace in the state until its
 // outcome does, so the next leader simply starts all that are there. That is why each runs at least once.
@@ -29,15 +33,16 @@ type activities struct {
 
 	// open has the attempts by the number of their activity, until their outcome is committed.
 	open map[uint64]*attempt
-	// running counts the functions that have not returned, by lane. It outlives a term.
-	running map[string]int
+	// lanes has a lane for each type of message. It outlives a term, as the functions that run may.
+	lanes   map[string]*lane
+	scanned uint64 // the last number that it has seen in the state
 }
 
 // attempt is one call of an activity.
 type attempt struct {
 	owner    *activities
 	activity *messages.Pending
-	lane     string
+	lane     *lane
 	cancel   func()
 	began    time.Time
 	// overdue is the time of Env.Boot at which the function should have returned for long.
@@ -62,32 +67,77 @@ type traceCarrier interface {
 // start starts those that are due, as far as their limits allow. It reads the state that
 // is applied, because an entry in flight may have no effect.
 func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
-	for lane := range messages.ActivityLanes(applied) {
-		limit := x.p.Settings.Activity(&anypb.Any{TypeUrl: lane}).Concurrency
-		for number, dueMs := range messages.Scheduled(applied, lane) {
-			if x.running[lane] >= limit {
-				break
+	x.scan(ctx, applied)
+	if len(x.lanes) == 0 {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
+		l := x.lanes[name]
+		l.promote(nowMs)
+		for s := l.next(); s != nil; s = l.next() {
+			// If it is open or has got another time, it is scheduled again once that is committed.
+			it := messages.Get(applied, s.number)
+			if it != nil && it.GetDueMs() == s.dueMs && x.open[s.number] == nil && x.head.Share.Owns(s.key) {
+				x.startAttempt(ctx, l, it)
 			}
-			if wait := dueMs - nowMs; wait > 0 {
-				x.wakeIn(ctx, time.Duration(wait)*time.Millisecond)
-				break
-			}
-			if x.open[number] != nil {
-				continue
-			}
-			if it := messages.Get(applied, number); x.head.Share.Owns(it.GetKey()) {
-				x.startAttempt(ctx, lane, it)
-			}
+		}
+		if l.later.Len() > 0 {
+			x.wakeIn(ctx, time.Duration(l.later.First().dueMs-nowMs)*time.Millisecond)
+		}
+		if l.isEmpty() {
+			delete(x.lanes, name)
 		}
 	}
 }
 
-func (x *activities) startAttempt(ctx actor.Context, lane string, it *messages.Pending) {
+// scan schedules the activities that were committed since its last call. A new leader reads a long
+// backlog in steps, and serves requests in between.
+func (x *activities) scan(ctx actor.Context, applied *store.Tx) {
+	last, left := epochs.Last.Get(applied), scannedAtOnce
+	if last > x.scanned && messages.UsageOf(applied, messages.Activities).Count > 0 {
+		for it := range messages.Kept(applied, x.scanned) {
+			if left == 0 {
+				x.wakeIn(ctx, 0)
+				return
+			}
+			x.scanned, left = it.GetNumber(), left-1
+			x.schedule(it)
+		}
+	}
+	x.scanned = last
+}
+
+// schedule adds a record to its lane, if it is an activity.
+func (x *activities) schedule(it *messages.Pending) {
+	if it.GetPlace() != messages.Activities {
+		return
+	}
+	name := it.GetMessage().GetTypeUrl()
+	if x.lanes[name] == nil {
+		x.lanes[name] = &lane{limit: x.p.Settings.Activity(it.GetMessage()).Concurrency, keys: map[string]*laneKey{}}
+	}
+	x.lanes[name].later.Push(&scheduled{key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
+}
+
+// reschedule is called when an entry is committed that may have given an activity another time.
+func (x *activities) reschedule(number uint64) {
+	x.schedule(messages.Get(x.replica.State().Tx(), number))
+}
+
+// forget makes the next call of start read all activities again.
+func (x *activities) forget() {
+	x.scanned = 0
+	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
+		x.lanes[name].forget()
+	}
+}
+
+func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending) {
 	kind := &x.p.Settings
 	timeout := kind.Activity(it.GetMessage()).Timeout
-	a := &attempt{owner: x, activity: it, lane: lane, began: x.env.Now(), overdue: x.env.Boot() + min(timeout, 1<<60) + renewInterval}
+	a := &attempt{owner: x, activity: it, lane: l, began: x.env.Now(), overdue: x.env.Boot() + min(timeout, 1<<60) + renewInterval}
 	x.open[it.GetNumber()] = a
-	x.running[lane]++
+	l.count(it.GetKey(), 1)
 	root, self := ctx.ActorSystem().Root, ctx.Self()
 	carrier, traces := actors.Of(ctx).Tracer().(traceCarrier)
 	a.cancel = actors.Go(ctx, timeout, func(ctx context.Context) {
@@ -104,10 +154,7 @@ func (x *activities) onEnded(ctx actor.Context, m *attemptEnded) {
 	if m.owner != x { // this actor has restarted
 		return
 	}
-	x.running[m.lane]--
-	if x.running[m.lane] == 0 {
-		delete(x.running, m.lane)
-	}
+	m.lane.count(m.activity.GetKey(), -1)
 	x.endAttempt(ctx, m.attempt, m.outcome)
 	x.advance(ctx)
 }
@@ -122,7 +169,10 @@ func (x *activities) endAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
 	x.noteAttempt(ctx, a, o)
 	x.waiting.queueJob(a.activity.GetKey(),
 		func(b *turn.Batch, r *turn.Request) { b.Conclude(r, a.activity, o) },
-		func() { delete(x.open, a.activity.GetNumber()) })
+		func() {
+			delete(x.open, a.activity.GetNumber())
+			x.reschedule(a.activity.GetNumber())
+		})
 }
 
 func (x *activities) noteAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
@@ -160,6 +210,7 @@ func (x *activities) endTerm() {
 		a.cancel()
 	}
 	clear(x.open)
+	x.findings.queued = queuedWork{}
 }
 
 // abandonOthers does the same for the attempts whose keys have moved to another partition.
@@ -170,6 +221,27 @@ func (x *activities) abandonOthers(share *keymap.Share) {
 			delete(x.open, a.activity.GetNumber())
 		}
 	}
+}
+
+// longestQueued returns the activity that has been due for longest without an attempt, if that is for
+// longer than activityPatience.
+func (x *activities) longestQueued(nowMs int64) (found queuedWork) {
+	applied, beforeMs := x.replica.State().Tx(), nowMs-activityPatience.Milliseconds()
+	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
+		l := x.lanes[name]
+		if l.running < l.limit {
+			continue
+		}
+		for number, dueMs := range messages.Scheduled(applied, name) {
+			if dueMs >= beforeMs {
+				break
+			}
+			if x.open[number] == nil {
+				found, beforeMs = queuedWork{(&anypb.Any{TypeUrl: name}).MessageName(), l.limit}, dueMs
+			}
+		}
+	}
+	return found
 }
 
 func (x *activities) sorted() []*attempt {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
@@ -20,12 +21,16 @@ const (
 	causeMessagesFailing   = "messages_failing"
 	causeOutboxStuck       = "outbox_stuck"
 	causeActivitiesFailing = "activities_failing"
+	causeActivitiesWaiting = "activities_waiting"
 	causeDeadLetters       = "dead_letters"
 )
 
 // lastingFailures is after how many failures in a row a message or an activity is reported. They take
 // up to half a minute.
 const lastingFailures = 6
+
+// activityPatience is for how long an activity may wait for its turn before that is reported.
+const activityPatience = 5 * time.Minute
 
 // findings tells operators of work that fails or is stuck: in the status, in metrics and in the log.
 type findings struct {
@@ -39,8 +44,9 @@ type findings struct {
 
 	oldest      uint64        // the number of the first message in the outbox
 	oldestSince time.Duration // on Env.Boot
+	queued      queuedWork    // set by the server before each review
 
-	reported [5]bool                   // for each finding, whether the status has it
+	reported [6]bool                   // for each finding, whether the status has it
 	counted  [len(messages.Places)]int // this partition's share of the gauges of pending records
 }
 
@@ -59,6 +65,7 @@ func (f *findings) review(ctx actor.Context) {
 		found.messages.problem(causeMessagesFailing, kind, messages.Inbox, "the handler keeps failing on messages", "deploy a handler that accepts them"),
 		f.outboxProblem(tx),
 		found.activities.problem(causeActivitiesFailing, kind, messages.Activities, "activities keep failing", "repair what they call"),
+		f.queued.problem(kind),
 		deadLetterProblem(kind, messages.UsageOf(tx, messages.DeadLetters).Count, found.gaps),
 	} {
 		problem.Group = f.name
@@ -128,6 +135,21 @@ func (l lasting) problem(cause, kind string, place messages.Place, what, remedy 
 		p.Message = fmt.Sprintf("%s (%d): the oldest, a %.200s, has failed %d times", what, l.count, l.first.GetMessage().MessageName(), l.first.GetFailures())
 		p.NextStep = fmt.Sprintf(`see the errors with "rivven-node kinds pending %s --stuck --place %s"; %s, or give one up with "rivven-node kinds drop %[1]s ID"`,
 			kind, place.Name(), remedy)
+	}
+	return p
+}
+
+// queuedWork names an activity that has waited for long because of a limit. The zero value names none.
+type queuedWork struct {
+	message     protoreflect.FullName
+	concurrency int
+}
+
+func (q queuedWork) problem(kind string) actors.Problem {
+	p := actors.Problem{Cause: causeActivitiesWaiting}
+	if q.concurrency > 0 {
+		p.Message = fmt.Sprintf("an activity for a %.200s has waited for over %.0f minutes, because its Concurrency is %d", q.message, activityPatience.Minutes(), q.concurrency)
+		p.NextStep = fmt.Sprintf(`see the backlog with "rivven-node kinds pending %s --place activities"; find out why the attempts are slow, or raise the Concurrency`, kind)
 	}
 	return p
 }

@@ -28,15 +28,16 @@ const timeSlice = 10 * time.Millisecond
 // then neither have those after it, because each names its base.
 type pipeline struct {
 	*shared
-	routers  *routers
-	waiting  *waiting
-	clock    *clock
-	courier  *courier
-	expiry   *expiry
-	splits   *splits
-	load     *load
-	findings *findings
-	watcher  *watcher
+	routers    *routers
+	waiting    *waiting
+	clock      *clock
+	courier    *courier
+	expiry     *expiry
+	splits     *splits
+	activities *activities
+	load       *load
+	findings   *findings
+	watcher    *watcher
 
 	reads       reads
 	gathering   gathering
@@ -248,6 +249,9 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 		done.applied = true
 		for _, c := range done.Entry.GetItems() {
 			p.metrics.itemWrites.Add(uint64(len(c.GetWrites())))
+		}
+		for _, number := range done.Retried {
+			p.activities.reschedule(number)
 		}
 		p.answer(ctx, done)
 	}

@@ -78,13 +78,13 @@ func New(cfg Config) actor.Actor {
 	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
-		load: &s.load, findings: &s.findings, watcher: &s.watcher,
+		activities: &s.activities, load: &s.load, findings: &s.findings, watcher: &s.watcher,
 	}
 	s.clock = clock{shared: c}
 	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
 	s.courier = courier{shared: c}
 	s.inbox = inbox{shared: c, waiting: &s.waiting, queued: map[uint64]bool{}}
-	s.activities = activities{shared: c, waiting: &s.waiting, load: &s.load, findings: &s.findings, open: map[uint64]*attempt{}, running: map[string]int{}}
+	s.activities = activities{shared: c, waiting: &s.waiting, load: &s.load, findings: &s.findings, open: map[uint64]*attempt{}, lanes: map[string]*lane{}}
 	s.expiry = expiry{shared: c, clock: &s.clock, routers: &s.routers}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
 	s.load = load{shared: c}
@@ -195,6 +195,9 @@ func (s *server) renew(ctx actor.Context) {
 	s.subscribe(ctx)
 	s.expiry.findUnusedSessions()
 	s.clock.recheck(ctx)
+	if s.serving {
+		s.findings.queued = s.activities.longestQueued(s.clock.now().elapsedMs)
+	}
 	s.findings.review(ctx)
 	s.splits.stall.review(ctx)
 	s.activities.check(ctx)

@@ -75,6 +75,7 @@ func (s *server) forgetInFlight() {
 	s.reminders.alarm.Stop()
 	s.wakeAlarm.Stop()
 	s.courier.forget()
+	s.activities.forget()
 	s.splits.filler = nil
 	s.clock.polling = false
 }

@@ -78,6 +78,8 @@ type Batch struct {
 	// the entry is committed.
 	Handled   []Handled
 	Published int
+	// Retried has the numbers of the records that an operator has made due.
+	Retried []uint64
 
 	p         *Partition
 	base      replica.State

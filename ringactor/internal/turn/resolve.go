@@ -52,6 +52,7 @@ func (b *Batch) retry(it *messages.Pending) error {
 		return protocol.Invalid("message %d waits for message %d: retry or drop that one", it.GetNumber(), messages.FirstInInbox(b.tx, it).GetNumber())
 	case it.GetPlace() != messages.DeadLetters:
 		b.Change(entry.Put(it.Rescheduled(b.nowMs())))
+		b.Retried = append(b.Retried, it.GetNumber())
 	case it.GetKey() == "":
 		return protocol.Invalid("dead letter %d only reports a gap: drop it", it.GetNumber())
 	case it.GetOutgoing():

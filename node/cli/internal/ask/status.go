@@ -73,6 +73,7 @@ var causeTexts = map[client.Cause]string{
 	client.CauseActivitiesFailing:  "activities of a durable kind keep failing",
 	client.CauseDeadLetters:        "a durable kind has dead letters",
 	client.CauseSplitStuck:         "a split has no room, or makes no progress",
+	client.CauseActivitiesWaiting:  "activities have waited for long because of their limit",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }
