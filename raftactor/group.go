@@ -124,11 +124,9 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.flushSent = false
 		g.flush(ctx)
 	case *appendsDue:
-		g.appendsAlarm.Stop()
-		g.scheduleFlush(ctx)
+		g.flushAtAlarm(ctx, &g.appendsAlarm)
 	case *batchDue:
-		g.proposals.batchAlarm.Stop()
-		g.scheduleFlush(ctx)
+		g.flushAtAlarm(ctx, &g.proposals.batchAlarm)
 	case *budgetDue:
 		g.budgetDue(ctx)
 	case *storeChanged:
@@ -193,6 +191,11 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 			g.quiescence.memberChanged(ctx, m)
 		}
 	}
+}
+
+func (g *group) flushAtAlarm(ctx actor.Context, alarm *actors.Alarm) {
+	alarm.Stop()
+	g.scheduleFlush(ctx)
 }
 
 func (g *group) budgetDue(ctx actor.Context) {

@@ -56,9 +56,18 @@ func backlogsHunt() testkit.Scenario {
 			shown, left := time.Duration(w.statusOn(slow.ID()).GetApplyLagMs())*time.Millisecond, backlog(slow)
 			w.Require("backlog: the status shows it", left > 10*time.Second && shown > left/4 && shown < 4*left, "it shows %v of %v", shown, left)
 
+			cut := r.IntN(2) == 0
+			if cut { // only the slow follower gets the last entry, so no other can win
+				w.Net().Cut(leader.ID(), fast.ID())
+				answered(w.World, send(w.World, leader, kind, "k", wrapperspb.Int64(101)))
+			}
 			leader.Crash(testkit.KeepPageCache)
-			took = write()
-			w.Require("backlog: a failover doesn't wait for it", took < 6*time.Second, "the first answer took %v", took)
+			first := send(w.World, fast, kind, "k", wrapperspb.Int64(102))
+			w.RunFor(6 * time.Second)
+			w.Require("backlog: a failover doesn't wait for it", first.done && first.err == nil, "after 6 s the first request is %+v", first)
+			if cut {
+				w.Net().EndCut(leader.ID(), fast.ID())
+			}
 			w.SetApplyTimes(nil)
 			leader.Restart()
 			w.Eventually("all replicas agree", time.Minute, testkit.SameIndexes)
