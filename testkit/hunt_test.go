@@ -41,6 +41,7 @@ func TestHunt(t *testing.T) {
 	t.Run("liar", func(t *testing.T) { testkit.Run(t, liarHunt()) })
 	t.Run("elections", func(t *testing.T) { testkit.Run(t, electionsHunt()) })
 	t.Run("durable", func(t *testing.T) { testkit.Run(t, durableHunt()) })
+	t.Run("timeouts", func(t *testing.T) { testkit.Run(t, timeoutsHunt()) })
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
@@ -492,6 +493,21 @@ func durableHunt() testkit.Scenario {
 		},
 		Limits:   node.Limits{Raft: func(c *raftactor.Config) { c.MaxPending = 2 }},
 		Workload: testkit.Workload{Sums: 20, Keys: 6, Rate: 200},
+	}
+}
+
+// timeoutsHunt cuts a node off for longer than its router waits, while it has requests on their way.
+func timeoutsHunt() testkit.Scenario {
+	return testkit.Scenario{
+		For: 20 * time.Second, Net: lossy, Workload: testkit.Workload{Sums: 20, Keys: 6, Rate: 200},
+		Setup: func(w *testkit.World) {
+			alone := w.Node(1 + w.Rand("timeouts").IntN(3))
+			w.After(8*time.Second, func() {
+				for _, other := range w.NodesWithout(alone) {
+					w.Net().CutFor(other.ID(), alone.ID(), 12*time.Second) // its requests still arrive
+				}
+			})
+		},
 	}
 }
 
