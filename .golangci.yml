@@ -297,6 +297,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/stopping$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -315,6 +316,7 @@ linters:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/origin$
             - github.com/hupe1980/rivven-cluster/internal/sse$
+            - github.com/hupe1980/rivven-cluster/internal/stopping$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/footprint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/partition$

@@ -2,9 +2,11 @@ package ringactor
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/stopping"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
@@ -42,7 +44,8 @@ func Since(c Cursor) WatchOption { return WatchOption{c} }
 //	for e, err := range ringactor.Watch(ctx, n, orders, "o-1") {
 //
 // An error ends it: that of ctx, [ErrCursorLost] if events would be missing, or [ErrUnavailable] if
-// the node stops. An actor sends [NextEvents] instead.
+// the node stops or has had no answer from a partition for 12 seconds. After that one, watch again
+// since the last event's cursor, on another node if you can. An actor sends [NextEvents] instead.
 func Watch(ctx context.Context, n Node, k Kind, key string, options ...WatchOption) iter.Seq2[Event, error] {
 	return follow(ctx, n, k, key, false, options)
 }
@@ -58,13 +61,9 @@ func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, optio
 		for _, option := range options {
 			next.After = option.after
 		}
-		for {
-			page, err := nextEvents(ctx, n, k, key, next)
+		for page, err := range pages(ctx, n, k, key, next, untilServerStops) {
 			if err != nil {
 				yield(Event{}, err)
-				return
-			}
-			if _, ends := n.(*Harness); ends && len(page.Events) == 0 {
 				return
 			}
 			for _, e := range page.Events {
@@ -72,16 +71,50 @@ func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, optio
 					return
 				}
 			}
+		}
+	}
+}
+
+// pageWaiter waits for one page of events on a running node.
+type pageWaiter func(ctx context.Context, n Node, kind, key string, next NextEvents) (*Events, error)
+
+// pages yields one page after the other, until an error occurs or a harness has no more events.
+func pages(ctx context.Context, n Node, k Kind, key string, next NextEvents, wait pageWaiter) iter.Seq2[*Events, error] {
+	return func(yield func(*Events, error) bool) {
+		h, isHarness := n.(*Harness)
+		for {
+			var page *Events
+			var err error
+			if isHarness {
+				page, err = h.nextEvents(k.Name, key, next)
+			} else {
+				page, err = wait(ctx, n, k.Name, key, next)
+			}
+			if err == nil && isHarness && len(page.Events) == 0 {
+				return
+			}
+			if !yield(page, err) || err != nil {
+				return
+			}
 			next.After = page.Cursor
 		}
 	}
 }
 
-func nextEvents(ctx context.Context, n Node, k Kind, key string, next NextEvents) (*Events, error) {
-	if h, ok := n.(*Harness); ok {
-		return h.nextEvents(k.Name, key, next)
+// untilServerStops gives up if ctx is of an HTTP request whose server stops. The node only stops
+// after that server, which would wait for the watch.
+func untilServerStops(ctx context.Context, n Node, kind, key string, next NextEvents) (*Events, error) {
+	request := stopping.Of(ctx)
+	if request == nil {
+		return reach.NextEvents(ctx, n.System(), kind, key, next)
 	}
-	return reach.NextEvents(ctx, n.System(), k.Name, key, next)
+	ctx, cancel := request.UntilStop(ctx)
+	defer cancel()
+	page, err := reach.NextEvents(ctx, n.System(), kind, key, next)
+	if request.Server.Err() != nil {
+		return nil, fmt.Errorf("%w: the node is stopping: watch from your last cursor on another one", ErrUnavailable)
+	}
+	return page, err
 }
 
 // CurrentCursor returns the position behind all events that a kind has published. To follow states
@@ -102,7 +135,7 @@ func CurrentCursor(ctx context.Context, n Node, k Kind) (Cursor, error) {
 }
 
 // NextEvents is how an actor watches. It sends this to [Kind.PID], and receives *[Events] once
-// there are any, or a *[Failed]. Then it asks again with the cursor of these.
+// there are any, or a *[Failed] with an error of [Watch]. Then it asks again with the latest cursor.
 //
 //	ctx.Request(orders.PID("o-1"), &ringactor.NextEvents{After: cursor})
 //

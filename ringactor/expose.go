@@ -13,6 +13,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -96,10 +98,7 @@ func (k Kind) forGateway(n Node) gateway.Kind {
 			return Request[proto.Message](ctx, n, k, key, message, WithRequestID(id))
 		},
 		Watch: func(ctx context.Context, key, cursor string) iter.Seq2[gateway.Event, error] {
-			if key == "" {
-				return eventsForGateway(WatchKind(ctx, n, k, Since(Cursor(cursor))))
-			}
-			return eventsForGateway(Watch(ctx, n, k, key, Since(Cursor(cursor))))
+			return eventsForGateway(ctx, n, k, key, Cursor(cursor))
 		},
 		CurrentCursor: func(ctx context.Context) (string, error) {
 			cursor, err := CurrentCursor(ctx, n, k)
@@ -108,13 +107,32 @@ func (k Kind) forGateway(n Node) gateway.Kind {
 	}
 }
 
-func eventsForGateway(events iter.Seq2[Event, error]) iter.Seq2[gateway.Event, error] {
+// eventsForGateway yields the events of a key, or of all keys if key is empty, and also the cursor
+// whenever that has moved past the events of other keys.
+func eventsForGateway(ctx context.Context, n Node, k Kind, key string, last Cursor) iter.Seq2[gateway.Event, error] {
+	wait := func(ctx context.Context, n Node, kind, key string, next NextEvents) (*Events, error) {
+		return reach.NextEvents(ctx, n.System(), kind, key, watch.NextOrProgress(next))
+	}
 	return func(yield func(gateway.Event, error) bool) {
-		for e, err := range events {
-			cursor := func() string { return string(e.Cursor()) }
-			if !yield(gateway.Event{Key: e.Key, Sequence: e.Sequence, Time: e.Time, Message: e.Message, Cursor: cursor}, err) {
+		for page, err := range pages(ctx, n, k, key, NextEvents{After: last, AllKeys: key == ""}, wait) {
+			if err != nil {
+				yield(gateway.Event{}, err)
 				return
 			}
+			for _, e := range page.Events {
+				cursor := func() string { return string(e.Cursor()) }
+				if !yield(gateway.Event{Key: e.Key, Sequence: e.Sequence, Time: e.Time, Message: e.Message, Cursor: cursor}, nil) {
+					return
+				}
+			}
+			idle := len(page.Events) == 0
+			if !idle {
+				last = page.Events[len(page.Events)-1].Cursor()
+			}
+			if page.Cursor != last && !yield(gateway.Event{Cursor: func() string { return string(page.Cursor) }, Idle: idle}, nil) {
+				return
+			}
+			last = page.Cursor
 		}
 	}
 }

@@ -22,16 +22,19 @@ const (
 //
 // When the program stops, requests in flight finish before the node is drained. Each request has a
 // span, which continues the trace in its traceparent header. A client has 10 s to send its headers,
-// and an idle connection is closed after two minutes. The streams of ringactor.Handler end when the
-// program stops. For TLS, other limits or endless responses of your own, run your own http.Server
-// on Node.Listener.
+// and an idle connection is closed after two minutes. For TLS or other limits, run your own
+// http.Server on Node.Listener.
+//
+// Streams end as soon as the program begins to stop. A response counts as a stream once it is
+// flushed without a Content-Length, and its request's context is then cancelled. A ringactor.Watch
+// with the context of any request ends with ErrUnavailable, so a long poll can answer.
 func HTTP(handler func(n *Node) http.Handler) func(context.Context, *Node) error {
 	return func(ctx context.Context, n *Node) error {
 		if n.Listener == nil {
 			return errors.New(`cli.HTTP has no address: set App.Listen, for example to ":8080"`)
 		}
 		server := &http.Server{
-			Handler:           traced(n.Traces, handler(n)),
+			Handler:           endingStreams(ctx, traced(n.Traces, handler(n))),
 			ReadHeaderTimeout: httpHeaderTimeout,
 			IdleTimeout:       httpIdleTimeout,
 			ErrorLog:          slog.NewLogLogger(n.Log.Handler(), slog.LevelWarn),

@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"regexp"
 	"testing"
@@ -32,6 +33,42 @@ func TestStreamsDontKeepAnAppFromStopping(t *testing.T) {
 	out, stop := startApp(t, app, runAlone(t, "--drain-timeout", "2m")...)
 	out.await(t, "in flight")
 	if exit := stop(); exit != 0 || !regexp.MustCompile(`by_client\W+false`).MatchString(out.String()) {
+		t.Fatalf("exit %d\n%s", exit, out)
+	}
+}
+
+func TestAnAppsOwnStreamsEndWhenItStops(t *testing.T) {
+	kind := counters(1)
+	app := cli.App{Kinds: []ringactor.Kind{kind}, Listen: "127.0.0.1:0"}
+	app.Serve = func(ctx context.Context, n *cli.Node) error {
+		mux := http.NewServeMux()
+		mux.HandleFunc("GET /stream", func(w http.ResponseWriter, r *http.Request) {
+			w.(http.Flusher).Flush()
+			n.Log.Info("stream is open")
+			<-r.Context().Done()
+		})
+		mux.HandleFunc("GET /late", func(w http.ResponseWriter, r *http.Request) {
+			n.Log.Info("late is open")
+			<-ctx.Done()
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		})
+		mux.HandleFunc("GET /poll", func(_ http.ResponseWriter, r *http.Request) {
+			n.Log.Info("poll is open")
+			for _, err := range ringactor.Watch(r.Context(), n, kind, "quiet") {
+				n.Log.Info("poll ended", "unavailable", errors.Is(err, ringactor.ErrUnavailable))
+			}
+		})
+		for _, path := range []string{"/stream", "/late", "/poll"} {
+			go fetchText(n.Listener.Addr().String() + path)
+		}
+		return cli.HTTP(func(*cli.Node) http.Handler { return mux })(ctx, n)
+	}
+	out, stop := startApp(t, app, runAlone(t, "--drain-timeout", "1m")...)
+	for _, name := range []string{"stream", "late", "poll"} {
+		out.await(t, name+" is open")
+	}
+	if exit := stop(); exit != 0 || !regexp.MustCompile(`poll ended.*unavailable\W+true`).MatchString(out.String()) {
 		t.Fatalf("exit %d\n%s", exit, out)
 	}
 }

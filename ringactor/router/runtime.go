@@ -23,12 +23,18 @@ func forRouter(kind, key string, content any) (any, *partition.Failed) {
 		q.content, failure = encode(kind, m.Request)
 		return q, failure
 	case *watch.Next:
-		if m.AllKeys {
-			return &watch.Pull{Kind: kind, After: m.After}, nil
-		}
-		return &watch.Pull{Kind: kind, Key: key, After: m.After}, checkKey(kind, key)
+		return newPull(kind, key, *m, false)
+	case *watch.NextOrProgress:
+		return newPull(kind, key, watch.Next(*m), true)
 	}
 	return newCall(kind, key, content)
+}
+
+func newPull(kind, key string, m watch.Next, progress bool) (*watch.Pull, *partition.Failed) {
+	if m.AllKeys {
+		return &watch.Pull{Kind: kind, After: m.After, Progress: progress}, nil
+	}
+	return &watch.Pull{Kind: kind, Key: key, After: m.After, Progress: progress}, checkKey(kind, key)
 }
 
 // acceptOfRuntime answers a request of the runtime that needs no partition, or can't have the one

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -33,7 +34,16 @@ func (u *user) talk(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
+// listen resumes when the node ends the watch, as a browser does.
 func (u *user) listen(ctx context.Context, n *node.Node) error {
+	for {
+		if err := u.watch(ctx, n); !errors.Is(err, ringactor.ErrUnavailable) || testkit.Sleep(ctx, time.Second) != nil {
+			return err
+		}
+	}
+}
+
+func (u *user) watch(ctx context.Context, n *node.Node) error {
 	for e, err := range ringactor.Watch(ctx, n, rooms, "lobby", ringactor.Since(u.cursor)) {
 		if err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/sse"
+	"github.com/hupe1980/rivven-cluster/internal/stopping"
 )
 
 const (
@@ -44,6 +45,9 @@ func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, ke
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(h.serverContext(r), cancel)()
+	if request := stopping.Of(ctx); request != nil {
+		request.EndsItself.Store(true)
+	}
 	s := &stream{out: sse.NewWriter(ctx, w), exposed: k.Exposed}
 	defer s.out.Close()
 
@@ -123,27 +127,29 @@ func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Dura
 	idle := time.NewTimer(delay)
 	defer idle.Stop()
 	for {
-		var frame sse.Frame
+		frame := sse.Frame{Comment: "keep-alive"}
 		select {
 		case <-ctx.Done():
 			return ended
 		case <-idle.C:
-			frame = sse.Frame{Comment: "keep-alive"}
 		case next, open := <-events:
 			switch {
 			case !open || ctx.Err() != nil:
 				return ended
 			case next.err != nil:
 				return failureOf(next.err)
+			case next.event.Idle:
+				s.unsent = next.event.Cursor
 			case next.event.Message == nil || !s.exposed.hasEvent(next.event.Message.ProtoReflect().Type()):
 				s.unsent = next.event.Cursor
 				continue
+			default:
+				var f *failure
+				if frame, f = frameOf(next.event); f != nil {
+					return f
+				}
+				s.unsent = nil
 			}
-			var f *failure
-			if frame, f = frameOf(next.event); f != nil {
-				return f
-			}
-			s.unsent = nil
 		}
 		if !s.send(frame) {
 			return nil

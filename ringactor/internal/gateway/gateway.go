@@ -45,13 +45,15 @@ const (
 	Other                // none
 )
 
-// Event is an event that a key has published.
+// Event is an event that a key has published. Without a message it only moves the cursor.
 type Event struct {
 	Key      string
 	Sequence uint64
 	Time     time.Time
 	Message  proto.Message
 	Cursor   func() string
+	// Idle means that the watch has had no event for a while, so the client gets the cursor at once.
+	Idle bool
 }
 
 const (

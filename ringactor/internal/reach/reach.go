@@ -118,7 +118,7 @@ func ask[T, M any](ctx context.Context, k Kind, key string, message *M) (none T,
 }
 
 // NextEvents waits for the next page of events of a key, or of all keys.
-func NextEvents(ctx context.Context, as *actor.ActorSystem, kind, key string, next watch.Next) (*watch.Page, error) {
+func NextEvents[M watch.Next | watch.NextOrProgress](ctx context.Context, as *actor.ActorSystem, kind, key string, next M) (*watch.Page, error) {
 	page, err := ask[*watch.Page](ctx, Kind{Name: kind, system: as}, key, &next)
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -16,6 +16,9 @@ import (
 const (
 	// pollInterval bounds the delay of an event whose notice is lost, as at a change of leader.
 	pollInterval = time.Second
+	// maxSilence is after how many poll intervals without an answer a feed ends its watchers. That
+	// outlasts a failover. It counts timers, not time, so a pause of the process counts only once.
+	maxSilence = 12
 	// feedIdleTime is for how long a feed outlives its last watcher.
 	feedIdleTime = 5 * time.Second
 	// feedBytes bounds the memory of the events that a feed keeps for watchers between two pages.
@@ -40,6 +43,7 @@ type feed struct {
 	polling   bool
 	again     bool // there may be events that the poll in flight misses
 	failing   bool // the last poll has failed
+	silence   int  // poll intervals since the last answer, or since the watchers were ended
 	idleSince time.Duration
 }
 
@@ -86,8 +90,26 @@ func (h *hub) onFeedTimer(ctx actor.Context, f *feed) {
 		delete(f.kind.feeds, f.index)
 		return
 	}
+	if f.silence++; f.silence >= maxSilence {
+		h.endWatchers(ctx, f)
+	}
 	f.timer.Set(ctx, h.env.Boot()+pollInterval, f)
 	h.poll(ctx, f)
+}
+
+// endWatchers ends those that wait for a silent feed. Watchers that come later wait for the next
+// round. So a client that resumes at once doesn't spin, and still gets the events of other partitions.
+func (h *hub) endWatchers(ctx actor.Context, f *feed) {
+	f.silence = 0
+	waiting := slices.Clone(f.parked)
+	for _, key := range slices.Sorted(maps.Keys(f.seated)) {
+		waiting = append(waiting, f.seated[key]...)
+	}
+	for _, w := range waiting {
+		if !w.done {
+			h.endStale(ctx, w)
+		}
+	}
 }
 
 // poll reads the new events of a partition, and asks it for a notice of the next one.
@@ -106,6 +128,7 @@ func (h *hub) poll(ctx actor.Context, f *feed) {
 		if f.failing = page == nil && !lost; f.failing {
 			return // the timer tries again
 		}
+		f.silence = 0
 		var woken []*watcher
 		if lost {
 			woken = f.restart()

@@ -19,9 +19,12 @@ import (
 const (
 	// maxWait is after how long a watcher gets a page without events. One that has gone away is
 	// forgotten then.
-	maxWait     = 30 * time.Second
-	maxWatchers = 100_000
-	readTimeout = 2 * time.Second
+	maxWait = 30 * time.Second
+	// progressInterval is how often a watcher that asks for it learns that its cursor has moved
+	// past the events of other keys. It divides maxWait.
+	progressInterval = 5 * time.Second
+	maxWatchers      = 100_000
+	readTimeout      = 2 * time.Second
 )
 
 // Props returns the props of a node's hub.
@@ -40,6 +43,7 @@ type hub struct {
 
 	waiting actors.Gauge
 	refused actors.Counter
+	stale   actors.Counter
 }
 
 // kind has the feeds of a kind. Its timer delivers the kind itself.
@@ -58,7 +62,11 @@ type watcher struct {
 	key     string // empty for the whole kind
 	sender  *actor.PID
 	timer   actors.Timer
+	period  time.Duration // of the timer
+	waited  time.Duration
+	after   Cursor // that it came with
 	at      position
+	heard   bool    // a partition has confirmed its position
 	reading bool    // from a partition
 	seats   []*feed // where it waits for new events
 	parked  []*feed // that it needs to hear from before it reads again
@@ -72,6 +80,7 @@ func (h *hub) Receive(ctx actor.Context) {
 		h.env, h.rand = sys.Env(), sys.Env().Rand("watch")
 		h.waiting = sys.Metrics().Gauge("rivven_router_watchers", "Watchers on this node that wait for events.")
 		h.refused = sys.Metrics().Counter("rivven_router_watchers_refused_total", "Watchers that were refused because too many waited.")
+		h.stale = sys.Metrics().Counter("rivven_router_watchers_stale_total", "Watchers that were ended because this node could not confirm that they were up to date.")
 	case *actor.Stopping, *actor.Restarting:
 		h.failAll(ctx, nil, &partition.Failed{Code: partition.CodeUnavailable, Message: "the node is stopping: watch from your last cursor on another one"})
 	case *Pull:
@@ -81,10 +90,7 @@ func (h *hub) Receive(ctx actor.Context) {
 			h.poll(ctx, k.feeds[m.Partition])
 		}
 	case *watcher:
-		if !m.done {
-			m.stand()
-			h.answer(ctx, m, &Page{Cursor: m.at.cursor()})
-		}
+		h.onWatcherTimer(ctx, m)
 	case *kind:
 		h.describe(ctx, m)
 	case *feed:
@@ -116,8 +122,11 @@ func (h *hub) accept(ctx actor.Context, m *Pull) {
 		h.describe(ctx, k)
 	}
 	h.lastID++
-	w := &watcher{id: h.lastID, kind: k, key: m.Key, sender: ctx.Sender(), at: at}
-	w.timer = h.env.After(maxWait, ctx.Self(), w)
+	w := &watcher{id: h.lastID, kind: k, key: m.Key, sender: ctx.Sender(), period: maxWait, after: m.After, at: at}
+	if m.Progress {
+		w.period = progressInterval
+	}
+	w.timer = h.env.After(w.period, ctx.Self(), w)
 	h.watchers[w.id] = w
 	h.waiting.Set(float64(len(h.watchers)))
 	if k.info.ID == 0 {
@@ -127,8 +136,31 @@ func (h *hub) accept(ctx actor.Context, m *Pull) {
 	h.serve(ctx, w)
 }
 
+func (h *hub) onWatcherTimer(ctx actor.Context, w *watcher) {
+	if w.done {
+		return
+	}
+	w.waited += w.period
+	w.advance()
+	switch cursor, last := w.at.cursor(), w.waited >= maxWait; {
+	case w.heard && (last || cursor != w.after):
+		h.answer(ctx, w, &Page{Cursor: cursor})
+	case last: // it has had no feed that could end it, as on a node that doesn't know the kind's partitions
+		h.endStale(ctx, w)
+	default:
+		w.timer = h.env.After(w.period, ctx.Self(), w)
+	}
+}
+
+// endStale ends a watcher that may be missing events, so that its client resumes on another node.
+func (h *hub) endStale(ctx actor.Context, w *watcher) {
+	h.stale.Add(1)
+	h.answer(ctx, w, &partition.Failed{Code: partition.CodeUnavailable,
+		Message: fmt.Sprintf("this node can't confirm that it has the latest events of kind %q: watch again from your last cursor, on another node if you can", w.kind.name)})
+}
+
 func (h *hub) describe(ctx actor.Context, k *kind) {
-	actors.Ask(ctx, k.pid, &protocol.ToPartition{}, maxWait, func(res any, _ error) {
+	actors.Ask(ctx, k.pid, &protocol.ToPartition{Timeout: maxWait}, maxWait+readTimeout, func(res any, _ error) {
 		info, ok := res.(*keymap.Kind)
 		if !ok {
 			failed, _ := res.(*partition.Failed)
@@ -143,7 +175,7 @@ func (h *hub) describe(ctx actor.Context, k *kind) {
 	})
 }
 
-// dropKind forgets a kind that is gone, or not there. Without a final reason its watchers ask again.
+// dropKind forgets a kind that is gone, or not there. Without a final reason its watchers are stale.
 func (h *hub) dropKind(ctx actor.Context, k *kind, why *partition.Failed) {
 	if h.kinds[k.name] != k {
 		return
@@ -156,8 +188,7 @@ func (h *hub) dropKind(ctx actor.Context, k *kind, why *partition.Failed) {
 	h.failAll(ctx, k, why)
 }
 
-// failAll answers the watchers of a kind, or of all if that is nil: with a failure, or else with an
-// empty page.
+// failAll answers the watchers of a kind, or of all if that is nil: with a failure, or else as stale.
 func (h *hub) failAll(ctx actor.Context, k *kind, why *partition.Failed) {
 	for _, id := range slices.Sorted(maps.Keys(h.watchers)) {
 		switch w := h.watchers[id]; {
@@ -165,7 +196,7 @@ func (h *hub) failAll(ctx actor.Context, k *kind, why *partition.Failed) {
 		case why != nil:
 			h.answer(ctx, w, why)
 		default:
-			h.answer(ctx, w, &Page{Cursor: w.at.cursor()})
+			h.endStale(ctx, w)
 		}
 	}
 }
@@ -214,7 +245,7 @@ func (h *hub) serve(ctx actor.Context, w *watcher) {
 				h.answer(ctx, w, newPage(w.at, f.index, events, f.end))
 				return
 			}
-			w.at = w.at.with(placeOf(f.index, f.end))
+			w.at, w.heard = w.at.with(placeOf(f.index, f.end)), true
 			caughtUp = append(caughtUp, f)
 		case slices.Contains(w.parked, f):
 		case f.failing:
@@ -244,7 +275,7 @@ func (h *hub) read(ctx actor.Context, w *watcher, f *feed, after *events.Positio
 			h.answer(ctx, w, failed)
 			return
 		case page != nil:
-			w.at = w.at.with(placeOf(f.index, page.GetEnd()))
+			w.at, w.heard = w.at.with(placeOf(f.index, page.GetEnd())), true
 		}
 		if f = h.feed(ctx, w.kind, f.index); !f.covers(w.at.in(f.index)) {
 			w.park(f)
@@ -274,10 +305,17 @@ func (h *hub) ask(ctx actor.Context, f *feed, read *events.ReadEvents, then func
 	})
 }
 
-// stand takes a watcher from its seats. While it had them, it has missed no event of these feeds.
-func (w *watcher) stand() {
+// advance moves a watcher to the ends of the feeds where it has seats. It has missed none of their events.
+func (w *watcher) advance() {
 	for _, f := range w.seats {
 		w.at = w.at.with(placeOf(f.index, f.end))
+	}
+}
+
+// stand takes a watcher from its seats.
+func (w *watcher) stand() {
+	w.advance()
+	for _, f := range w.seats {
 		if f.seated[w.key] = without(f.seated[w.key], w); len(f.seated[w.key]) == 0 {
 			delete(f.seated, w.key)
 		}

@@ -34,6 +34,9 @@ type Next struct {
 	AllKeys bool
 }
 
+// NextOrProgress is a Next that is also answered when only the cursor has moved. Local message.
+type NextOrProgress Next
+
 // Page is ringactor.Events. Local message.
 type Page struct {
 	Events []Event
@@ -45,6 +48,8 @@ type Pull struct {
 	Kind  string
 	Key   string
 	After Cursor
+	// Progress asks for an empty page within progressInterval if the cursor has moved.
+	Progress bool
 }
 
 // Published tells the hub that a partition has new events. Local message.
