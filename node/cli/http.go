@@ -25,9 +25,9 @@ const (
 // and an idle connection is closed after two minutes. For TLS or other limits, run your own
 // http.Server on Node.Listener.
 //
-// Streams end as soon as the program begins to stop. A response counts as a stream once it is
-// flushed without a Content-Length, and its request's context is then cancelled. A ringactor.Watch
-// with the context of any request ends with ErrUnavailable, so a long poll can answer.
+// Streams don't keep the program from stopping. If a response was flushed without a Content-Length,
+// its request's context is cancelled: at once for server-sent events, and after 10 s for others. A
+// ringactor.Watch with the context of any request ends with ErrUnavailable, so a long poll can answer.
 func HTTP(handler func(n *Node) http.Handler) func(context.Context, *Node) error {
 	return func(ctx context.Context, n *Node) error {
 		if n.Listener == nil {

@@ -4,12 +4,17 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/sse"
 	"github.com/hupe1980/rivven-cluster/internal/stopping"
 )
+
+// downloadGrace is for how long a stream that is not one of server-sent events may go on. It may be
+// a download that ends by itself.
+const downloadGrace = 10 * time.Second
 
 // endingStreams cancels the requests whose responses are streams once server has ended.
 func endingStreams(server context.Context, next http.Handler) http.Handler {
@@ -57,15 +62,19 @@ func (s *streamDetector) Flush() { _ = s.FlushError() }
 func (s *streamDetector) FlushError() error {
 	s.first.Do(func() {
 		if s.Header().Get("Content-Length") == "" && !s.request.EndsItself.Load() {
-			s.unwatch = context.AfterFunc(s.request.Server, s.end)
+			grace := downloadGrace
+			if strings.HasPrefix(s.Header().Get("Content-Type"), "text/event-stream") {
+				grace = 0
+			}
+			s.unwatch = context.AfterFunc(s.request.Server, func() { s.endAfter(grace) })
 		}
 	})
 	return s.http1Writer.FlushError()
 }
 
-func (s *streamDetector) end() {
-	_ = s.SetWriteDeadline(time.Now().Add(sse.LastWriteTimeout)) // for a client that takes no data
-	s.cancel()
+func (s *streamDetector) endAfter(grace time.Duration) {
+	_ = s.SetWriteDeadline(time.Now().Add(grace + sse.LastWriteTimeout)) // for a client that takes no data
+	time.AfterFunc(grace, s.cancel)
 }
 
 func (s *streamDetector) close() {

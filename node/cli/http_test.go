@@ -42,14 +42,25 @@ func TestAnAppsOwnStreamsEndWhenItStops(t *testing.T) {
 	app := cli.App{Kinds: []ringactor.Kind{kind}, Listen: "127.0.0.1:0"}
 	app.Serve = func(ctx context.Context, n *cli.Node) error {
 		mux := http.NewServeMux()
+		streamEnded := make(chan struct{})
 		mux.HandleFunc("GET /stream", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "text/event-stream")
 			w.(http.Flusher).Flush()
 			n.Log.Info("stream is open")
+			<-r.Context().Done()
+			close(streamEnded)
+		})
+		mux.HandleFunc("GET /download", func(w http.ResponseWriter, r *http.Request) {
+			w.(http.Flusher).Flush()
+			n.Log.Info("download is open")
+			<-streamEnded
+			n.Log.Info("download goes on", "cancelled", r.Context().Err() != nil)
 			<-r.Context().Done()
 		})
 		mux.HandleFunc("GET /late", func(w http.ResponseWriter, r *http.Request) {
 			n.Log.Info("late is open")
 			<-ctx.Done()
+			w.Header().Set("Content-Type", "text/event-stream")
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		})
@@ -59,16 +70,18 @@ func TestAnAppsOwnStreamsEndWhenItStops(t *testing.T) {
 				n.Log.Info("poll ended", "unavailable", errors.Is(err, ringactor.ErrUnavailable))
 			}
 		})
-		for _, path := range []string{"/stream", "/late", "/poll"} {
+		for _, path := range []string{"/stream", "/download", "/late", "/poll"} {
 			go fetchText(n.Listener.Addr().String() + path)
 		}
 		return cli.HTTP(func(*cli.Node) http.Handler { return mux })(ctx, n)
 	}
 	out, stop := startApp(t, app, runAlone(t, "--drain-timeout", "1m")...)
-	for _, name := range []string{"stream", "late", "poll"} {
+	for _, name := range []string{"stream", "download", "late", "poll"} {
 		out.await(t, name+" is open")
 	}
-	if exit := stop(); exit != 0 || !regexp.MustCompile(`poll ended.*unavailable\W+true`).MatchString(out.String()) {
+	exit := stop()
+	logged := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(out.String()) }
+	if exit != 0 || !logged(`poll ended.*unavailable\W+true`) || !logged(`download goes on.*cancelled\W+false`) {
 		t.Fatalf("exit %d\n%s", exit, out)
 	}
 }
