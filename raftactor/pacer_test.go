@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -130,4 +131,22 @@ func TestOnlyCompleteLogWinsDespiteItsBacklogAndHandsOver(t *testing.T) {
 			t.Errorf("%d writes: the last write has become %q", writes, got)
 		}
 	}
+}
+
+func TestBudgetForLogsBoundsTheBacklogOfAMinority(t *testing.T) {
+	const logBytes = 16 << 10
+	w := cluster(t, 76, 3, patient, func(c *Config) { c.Store.Budget = NewBudget(c.NodeID, logBytes, 0, actors.NoMetrics) })
+	leader, slow := w.leader(), w.followers()[0]
+	slow.applyTime = slowApply
+	var most uint64
+	for range 2000 { // about ten times the budget
+		leader.set("k", "v")
+		w.run(30 * time.Millisecond)
+		most = max(most, slow.status().GetLogBytes())
+	}
+	if most < logBytes/2 || most > 2*logBytes {
+		t.Errorf("the slow follower's log has had %d bytes, and its budget is %d", most, logBytes)
+	}
+	slow.applyTime = 0
+	w.agree(w.nodes...)
 }
