@@ -186,10 +186,15 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	case *consensus.TakeSnapshot:
 		g.serve(ctx, r, func() { g.snapshots.request(ctx, r) })
 
-	default: // events of the membership actor
-		if g.peers.Update(m) {
-			g.quiescence.memberChanged(ctx, m)
-		}
+	default:
+		g.handleMemberEvent(ctx, r)
+	}
+}
+
+// handleMemberEvent takes the events of the membership actor, and ignores any other message.
+func (g *group) handleMemberEvent(ctx actor.Context, r request) {
+	if g.peers.Update(r.message) {
+		g.quiescence.memberChanged(ctx, r.message)
 	}
 }
 
