@@ -7,9 +7,26 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
+
+// awaitJoined waits until a node has the event that another one is a member.
+func awaitJoined(ctx context.Context, t *testing.T, n *node.Node, other uint64) {
+	t.Helper()
+	c, err := client.New(client.Config{Addresses: []string{n.AdminAddress()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for e, err := range c.Events(ctx, client.EventOptions{Tail: 100}) {
+		if err == nil && e.Type == client.EventMemberJoined && e.Node == other {
+			return
+		}
+	}
+	t.Fatalf("node %d has not joined", other)
+}
 
 // A client sees a node die and a new leader, and every change of a key, while the nodes that it is connected to stop one after the other.
 func TestEventsAndChangesOfARunningCluster(t *testing.T) {
@@ -26,6 +43,7 @@ func TestEventsAndChangesOfARunningCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer watching.Close()
+	awaitJoined(ctx, t, f.nodes[0], 2) // a node doesn't report that one has left which it never knew
 	until(t, "a write", 10*time.Second, func() error { return put(f.nodes[0], "counter", "0") })
 
 	changes := make(chan client.ConfigEvent, 100)
