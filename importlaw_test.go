@@ -199,7 +199,7 @@ var testsOf = map[string][]string{
 	// They share a handler, plain tables and machines on real state files.
 	"ringactor/durable":          ring("fixture"),
 	"ringactor/internal/entry":   ring("fixture"),
-	"ringactor/internal/leader":  ring("fixture", "settings"),
+	"ringactor/internal/leader":  append(ring("fixture", "settings"), "actors/live"), // their activities wait in it
 	"ringactor/internal/replica": append(ring("fixture", "protocol"), "internal/checkpoint", "raftactor/logstore"),
 	"ringactor/internal/split":   ring("fixture", "replica"),
 	"ringactor/internal/turn":    ring("fixture"),
