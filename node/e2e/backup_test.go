@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,12 +14,22 @@ import (
 func TestBackupDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	c := newAppCluster(t, 5)
-	next, first := c.programs, c.members[0]
+	next := c.programs
 	c.programs = releases[slices.IndexFunc(releases, func(r release) bool { return r.level == metadata.LevelKinds })].build(t)
 	c.start(c.members...)
-	c.wait(first, 5)
+	c.wait(c.members[0], 5)
 	c.store(batch{"before", metadata.LevelKinds})
-	c.command(first, "backup", "save", "old.backup")
+	// If two nodes join late, the other three have all partitions for a while.
+	at := slices.IndexFunc(c.members, func(m *member) bool {
+		file := fmt.Sprintf("old-%d.backup", slices.Index(c.members, m))
+		c.command(m, "backup", "save", file)
+		out, _ := c.try(m, "backup", "inspect", file)
+		return !strings.Contains(string(out), "has every partition")
+	})
+	if at < 0 {
+		t.Fatal("all five nodes have every partition")
+	}
+	first, others := c.members[at], slices.Delete(slices.Clone(c.members), at, at+1)
 	c.programs = next
 	says := func(succeeds bool, text string, args ...string) {
 		t.Helper()
@@ -33,12 +44,12 @@ func TestBackupDuringAnUpgrade(t *testing.T) {
 		c.start(m)
 		c.ready(m)
 	}
-	says(true, "the backup lacks", "backup", "inspect", "old.backup")
+	says(true, "the backup lacks", "backup", "inspect", fmt.Sprintf("old-%d.backup", at))
 	says(false, "sends only its own", "backup", "save", "new.backup")
 	upgrade(first)
 	says(false, "can't send its groups to another node: upgrade it", "backup", "save", "new.backup")
-	upgrade(c.members[1])
-	upgrade(c.members[2])
+	upgrade(others[0])
+	upgrade(others[1])
 	says(true, "has every partition", "backup", "save", "new.backup")
 	c.noPanics()
 }
