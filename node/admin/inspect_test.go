@@ -21,6 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // inspections has a request for each route that looks into a kind.
@@ -353,8 +354,14 @@ func testImportSaysHowFarItGot(t *testing.T, shop *shoptest.Shop) {
 		t.Errorf("%d keys have changed: %+v, %v", changed(), done, err)
 	}
 	// These are short as JSON and too large for one entry, so the leader only checks them at first.
-	grows := `{"zeros":[0` + strings.Repeat(",0", 50_000) + `]}`
-	if done, err := overwrite(grows, grows, grows); err != nil || done.Imported != 3 || changed() != 0 {
-		t.Errorf("%d keys are as before: %+v, %v", changed(), done, err)
-	}
+	t.Run("growing", func(t *testing.T) {
+		await.Long(t) // with the race detector, so many values can take longer than a request may
+		grows := `{"zeros":[0` + strings.Repeat(",0", 50_000) + `]}`
+		if done, err := overwrite(grows, grows, grows); err != nil || done.Imported != 3 {
+			t.Fatalf("%+v, %v", done, err)
+		}
+		if n := changed(); n != 0 {
+			t.Errorf("%d keys are as before", n)
+		}
+	})
 }
