@@ -2,11 +2,15 @@ package replica
 
 import (
 	"iter"
+	"slices"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
@@ -90,3 +94,41 @@ func (e *Effects) Scheduled(lane string) iter.Seq2[uint64, int64] {
 
 // ActivityLanes iterates over the lanes that have activities.
 func (e *Effects) ActivityLanes() iter.Seq[string] { return messages.ActivityLanes(e.tx()) }
+
+// Counters returns the counters and the digest of these records, nil if there never were any.
+func (e *Effects) Counters() *entry.Counters { return (&State{tables: store.Tx(*e)}).counters() }
+
+// Digest is a hash of these records, 0 if there never were any.
+func (e *Effects) Digest() uint64 {
+	if c := e.Counters(); c != nil {
+		return records.Hash(kindCounters, c)
+	}
+	return 0
+}
+
+// Confirmed returns the last position that a partition of a kind has confirmed, or nil.
+func (e *Effects) Confirmed(kind string, kindID uint64, partition uint32) (last *messages.Stream) {
+	for x := range messages.Streams.From(e.tx(), "") {
+		if x.GetKind() == kind && x.GetKindId() == kindID && x.GetPartition() == partition && x.GetNumber() > last.GetNumber() {
+			last = x
+		}
+	}
+	return last
+}
+
+// ReadEvents returns a page of events.
+func (e *Effects) ReadEvents(q *events.ReadEvents, share *keymap.Share) (*events.EventPage, error) {
+	return events.Read(e.tx(), q, share)
+}
+
+// History iterates over the changes that would give another state these epochs, streams and counters.
+func (e *Effects) History() iter.Seq[*entry.Change] {
+	var all []*entry.Change
+	for x := range epochs.All(e.tx()) {
+		all = append(all, entry.Begin(x))
+	}
+	for x := range messages.Streams.From(e.tx(), "") {
+		all = append(all, entry.Advance(x))
+	}
+	return slices.Values(append(all, entry.Inherit(e.tx())))
+}
