@@ -39,6 +39,17 @@ func Inherit(parent *store.Tx) *Change {
 	return &Change{Change: &Change_Inherit{Inherit: CountersOf(parent)}}
 }
 
+// History returns the changes that give a child the epochs, the positions and the counters of its parent.
+func History(parent *store.Tx) (all []*Change) {
+	for e := range epochs.All(parent) {
+		all = append(all, Begin(e))
+	}
+	for x := range messages.Streams.From(parent, "") {
+		all = append(all, Advance(x))
+	}
+	return append(all, Inherit(parent))
+}
+
 // Forget returns the change that removes all epochs and streams, and sets the counters to 0.
 func Forget() *Change { return &Change{Change: &Change_Forget{Forget: true}} }
 

@@ -122,13 +122,4 @@ func (e *Effects) ReadEvents(q *events.ReadEvents, share *keymap.Share) (*events
 }
 
 // History iterates over the changes that would give another state these epochs, streams and counters.
-func (e *Effects) History() iter.Seq[*entry.Change] {
-	var all []*entry.Change
-	for x := range epochs.All(e.tx()) {
-		all = append(all, entry.Begin(x))
-	}
-	for x := range messages.Streams.From(e.tx(), "") {
-		all = append(all, entry.Advance(x))
-	}
-	return slices.Values(append(all, entry.Inherit(e.tx())))
-}
+func (e *Effects) History() iter.Seq[*entry.Change] { return slices.Values(entry.History(e.tx())) }

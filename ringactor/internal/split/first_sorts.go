@@ -111,13 +111,9 @@ func closeSessions(_ *walk, p *parts, tx *store.Tx, _ *keymap.Share) {
 // parent. So it takes no message again, and can continue the parent's cursors.
 func historyOf(parent *store.Tx) []*entry.Entry {
 	var p parts
-	for e := range epochs.All(parent) {
-		p.addEffect(entry.Begin(e))
+	for _, c := range entry.History(parent) {
+		p.addEffect(c)
 	}
-	for x := range messages.Streams.From(parent, "") {
-		p.addEffect(entry.Advance(x))
-	}
-	p.addEffect(entry.Inherit(parent))
 	return p.all
 }
 
