@@ -25,7 +25,7 @@ var bundleAPI = []struct{ file, path string }{
 }
 
 // getBundle answers with a tar.gz of this node's state. What can't be read is described in its place, so that the bundle of a node in trouble is as
-// complete as possible. Bundles are passed on, so they have no secrets and no users' data, whoever asks.
+// complete as possible. Bundles are passed on, so they have no secrets and no users' data, even for an admin.
 func (s supportHandlers) getBundle(w http.ResponseWriter, r *http.Request) error {
 	var b bytes.Buffer
 	packed := gzip.NewWriter(&b)

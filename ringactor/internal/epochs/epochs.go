@@ -2,7 +2,7 @@
 //
 // One counter gives out all these numbers. A restore or a repair goes back in time, and a split makes
 // two partitions of one, so the same number could be given out twice. Each of them therefore begins an
-// epoch with a random id, and whoever remembers a number remembers its epoch with it.
+// epoch with a random id, and a number is always stored together with its epoch.
 package epochs
 
 import (

@@ -39,7 +39,7 @@ func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*protoco
 	}
 }
 
-// pageReader reads in the background. A request that nobody waits for ends at its timeout.
+// pageReader reads in the background. An abandoned request ends at its timeout.
 func (k Kind) pageReader(ctx context.Context) PageReader {
 	return func(index uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
 		return live.Ahead(k.system, func() (*protocol.KeyPage, error) { return Read[*protocol.KeyPage](ctx, k, index, m) })

@@ -28,7 +28,7 @@ import (
 )
 
 // tagged is a kind that stores nothing but tags. Any other message than a command is answered with
-// all that the partition has in the table and in its index, whoever owns it.
+// all that the partition has in the table and in its index, for all keys.
 var tagged = ringactor.Durable("tagged", func(t *ringactor.Turn, _ *wrapperspb.BoolValue, m proto.Message) (proto.Message, error) {
 	if command, ok := m.(*wrapperspb.StringValue); ok {
 		handleTag(t, command.GetValue())
