@@ -31,6 +31,7 @@ type group struct {
 	waitingForStart  []request         // received while the replica starts
 	confirmedMembers []*consensus.Peer // from the last ConfirmMembers
 	appendsAlarm     actors.Alarm
+	heartbeatsAlarm  actors.Alarm
 	notMember        string // why this replica waits to be added, although it is an initial voter
 
 	clock      raftClock
@@ -125,6 +126,8 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.flush(ctx)
 	case *appendsDue:
 		g.flushAtAlarm(ctx, &g.appendsAlarm)
+	case *heartbeatsDue:
+		g.flushAtAlarm(ctx, &g.heartbeatsAlarm)
 	case *batchDue:
 		g.flushAtAlarm(ctx, &g.proposals.batchAlarm)
 	case *budgetDue:

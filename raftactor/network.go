@@ -1,7 +1,6 @@
 package raftactor
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -62,8 +61,8 @@ func (n *network) send(ctx actor.Context, out []outbox.Message) {
 // noteSent remembers what the guard, elections and the answers to clients need to know about sent messages.
 func (n *network) noteSent(m *raftpb.Message) {
 	switch {
-	case m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) == 8:
-		n.view.ReadsSent = max(n.view.ReadsSent, binary.LittleEndian.Uint64(m.GetContext()))
+	case m.GetType() == raftpb.MsgHeartbeat:
+		n.view.ReadsSent = max(n.view.ReadsSent, readPosition(m))
 	case m.GetType() == raftpb.MsgPreVoteResp && m.GetReject():
 		n.neededUntil = n.ticks + uint64(neededTimeouts*n.cfg.electionTicks())
 	case m.GetType() == raftpb.MsgReadIndexResp:

@@ -24,6 +24,7 @@ type reads struct {
 	*groupState
 	queue readindex.Queue[applier.Query] // without a Query, only the index is wanted
 
+	quorum         readQuorum
 	leading        bool
 	currentTerm    bool              // this leader has committed an entry of its term, so its commit index is up to date
 	earlyPeerReads []*raftpb.Message // of followers, until then
@@ -136,6 +137,7 @@ func (rs *reads) leaderChanged() { rs.queue.RequestAgain() }
 
 func (rs *reads) roleChanged(leading bool) {
 	rs.leading, rs.currentTerm, rs.earlyPeerReads, rs.peerReads = leading, false, nil, 0
+	rs.quorum = readQuorum{period: rs.cfg.tick()}
 }
 
 // committedInTerm serves the reads that waited for the leader's first commit in its term.

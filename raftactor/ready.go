@@ -85,6 +85,7 @@ func (g *group) flush(ctx actor.Context) {
 	g.reads.requestIndex()
 	g.handleReady(ctx)
 	g.sendDueAppends(ctx)
+	g.sendDueHeartbeats(ctx)
 	if g.phase == running {
 		g.measureBacklog()
 		g.pacer.release(ctx)
@@ -114,6 +115,20 @@ func (g *group) sendDueAppends(ctx actor.Context) {
 // releaseAppends sends the appends that are held back.
 func (g *group) releaseAppends(ctx actor.Context) {
 	g.network.send(ctx, g.network.withInstances(g.appends.Release()))
+}
+
+// heartbeatsDue is appendsDue for the heartbeats that confirm reads.
+type heartbeatsDue struct{}
+
+// sendDueHeartbeats sends the heartbeats that are held back if their deadline is over, or waits for it.
+func (g *group) sendDueHeartbeats(ctx actor.Context) {
+	switch deadline, ok := g.reads.quorum.deadline(); {
+	case !ok || g.phase != running:
+	case deadline <= g.env.Boot():
+		g.network.send(ctx, g.network.withInstances(g.reads.quorum.release()))
+	default:
+		g.heartbeatsAlarm.Set(ctx, deadline, &heartbeatsDue{})
+	}
 }
 
 // stableVoters returns the voters, or none while there are two quorums.
@@ -158,7 +173,8 @@ func (g *group) handleReady(ctx actor.Context) {
 			others = append(others, votes...)
 		}
 		if g.view.Role == raft.StateLeader && len(others) > 0 {
-			others = g.appends.Filter(others, g.stableVoters(), g.env.Boot())
+			voters, now := g.stableVoters(), g.env.Boot()
+			others = g.reads.quorum.filter(g.appends.Filter(others, voters, now), voters, now)
 		}
 		g.network.send(ctx, g.network.withInstances(others))
 		if write != nil { // last, because the actor that gets a message last often runs first, and others wait for the disk

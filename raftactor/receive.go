@@ -173,6 +173,9 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 // entries with its own. Further ones would fill the queue of a slow link faster than it drains.
 func (g *group) stepHeartbeatResponse(m *raftpb.Message) {
 	from := m.GetFrom()
+	if m.GetTerm() == g.view.Term {
+		g.reads.quorum.note(m)
+	}
 	g.storage.OneEntry = g.probed[from]
 	g.step(m)
 	g.storage.OneEntry = false
