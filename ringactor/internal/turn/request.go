@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -38,6 +39,8 @@ type Request struct {
 	Delivered *reminders.Reminder // what Reminder names; nil if that is gone
 	Stack     string              // of the handler, if it has panicked
 	Final     bool                // the turn has failed, and its message is not to be tried again
+
+	unpacked proto.Message // the Message that serve has left to operate
 }
 
 // Caller is one process of a router, as a leader knows it during its term.

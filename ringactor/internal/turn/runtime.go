@@ -43,6 +43,7 @@ func (b *Batch) serve(r *Request) *protocol.Reply {
 	switch {
 	case reply.Failed != nil:
 	case answer == nil:
+		r.unpacked = request
 		return nil
 	default:
 		reply.Message = consensus.Pack(answer)
@@ -63,7 +64,8 @@ func (b *Batch) operate(r *Request) (*anypb.Any, *partition.Failed) {
 	if !b.fits(r) {
 		return nil, wrongModulus
 	}
-	request, _ := consensus.Unpack(r.Message) // serve has checked it
+	request := r.unpacked
+	r.unpacked = nil // the request stays in memory until it is answered
 	var answer proto.Message
 	var err error
 	switch m := request.(type) {
