@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 )
 
@@ -226,6 +227,9 @@ func answerOf(reply *durable.Reply) proto.Message {
 		return reply.GetFailed()
 	case reply.GetMessage() == nil:
 		return &emptypb.Empty{}
+	}
+	if page, ok := protocol.UnpackKeyPage(reply.GetMessage()); ok {
+		return page
 	}
 	answer, err := consensus.Unpack(reply.GetMessage())
 	if err != nil {

@@ -13,8 +13,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 )
 
-// maxKeyPageBytes bounds a page of a scan.
-const maxKeyPageBytes = 1 << 20
+// The limits of a page of a scan. A scan has one page of a partition on its way, so small pages would
+// leave it waiting for round trips.
+const (
+	maxScanKeys  = 4096
+	maxScanBytes = protocol.MaxRuntimeMessage
+)
 
 func (v *Partition) readKeys(m *protocol.ReadKeys) *protocol.KeyPage {
 	first := string(m.GetPrefix())
@@ -29,12 +33,13 @@ func (v *Partition) readKeys(m *protocol.ReadKeys) *protocol.KeyPage {
 		if !v.State.Share.Owns(key) {
 			continue
 		}
-		if len(page.Keys) == v.Low.Int(lowered.PageKeys, MaxPageKeys) || size > min(int(m.GetBytes()), maxKeyPageBytes) {
+		next := size + len(key) + len(state) + entry.RecordBytes
+		if len(page.Keys) == v.Low.Int(lowered.PageKeys, maxScanKeys) || size > int(m.GetBytes()) || size > 0 && next > maxScanBytes {
 			page.More = true
 			break
 		}
 		page.Keys = append(page.Keys, &protocol.KeyState{Key: key, State: state})
-		size += len(key) + len(state) + entry.RecordBytes
+		size = next
 	}
 	return page
 }
