@@ -30,13 +30,7 @@ func (s State) KindPartitions() iter.Seq[*KindPartition] { return values(s.kindP
 
 // KindPartitionsOf iterates over a kind's partitions in the order of their numbers.
 func (s State) KindPartitionsOf(kind string) iter.Seq[*KindPartition] {
-	return func(yield func(*KindPartition) bool) {
-		for k, p := range s.kindPartitions.From(partitionKey{kind, 0}) {
-			if k.topic != kind || !yield(p) {
-				return
-			}
-		}
-	}
+	return valuesWhile(s.kindPartitions.From(partitionKey{kind, 0}), func(k partitionKey) bool { return k.topic == kind })
 }
 
 // KindPartitionCount is the number of partitions of all kinds.
@@ -160,12 +154,17 @@ func (s *transition) currentKind(kind string, id uint64) (*Kind, error) {
 }
 
 func (s *transition) updateKind(c *UpdateKind) (proto.Message, error) {
-	old, err := s.currentKind(c.Name, c.Id)
+	return s.changeKind(c.Name, c.Id, func(k *Kind) { k.ReplicationFactor = c.ReplicationFactor })
+}
+
+// changeKind replaces a kind with a changed copy, if that is valid.
+func (s *transition) changeKind(kind string, id uint64, change func(*Kind)) (proto.Message, error) {
+	old, err := s.currentKind(kind, id)
 	if err != nil {
 		return nil, err
 	}
 	k := proto.CloneOf(old)
-	k.ReplicationFactor = c.ReplicationFactor
+	change(k)
 	if err := ValidKind(k); err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -15,47 +16,28 @@ type loader struct {
 	state draft
 	typ   byte
 	last  [2]string
+	count int // of the records of typ
 }
 
 func (l *loader) decode(typ byte, payload []byte) error {
-	var err error
-	switch typ {
-	case recordNode:
-		err = decodeInto(payload, &Node{}, l.addNode)
-	case recordTopic:
-		err = decodeInto(payload, &Topic{}, l.addTopic)
-	case recordPartition:
-		err = decodeInto(payload, &Partition{}, l.addPartition)
-	case recordConfig:
-		err = decodeInto(payload, &ConfigEntry{}, l.addConfig)
-	case recordKind:
-		err = decodeInto(payload, &Kind{}, l.addKind)
-	case recordKindPartition:
-		err = decodeInto(payload, &KindPartition{}, l.addKindPartition)
-	case recordCoordination:
-		err = decodeInto(payload, &Coordination{}, l.addCoordination)
-	case recordLease:
-		err = decodeInto(payload, &Lease{}, l.addLease)
-	case recordClaim:
-		err = decodeInto(payload, &Claim{}, l.addClaim)
-	default:
-		err = fmt.Errorf("the type is unknown")
+	for _, t := range tables {
+		if t.typ == typ {
+			return faultIn(typ, t.decode(l, payload))
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("%w: record of type %d: %w", ErrSnapshot, typ, err)
-	}
-	return nil
+	return faultIn(typ, errors.New("the type is unknown"))
 }
 
-func decodeInto[T proto.Message](payload []byte, m T, add func(T) error) error {
-	if err := proto.Unmarshal(payload, m); err != nil {
-		return err
+func faultIn(typ byte, err error) error {
+	if err == nil {
+		return nil
 	}
-	return add(m)
+	return fmt.Errorf("%w: record of type %d: %w", ErrSnapshot, typ, err)
 }
 
 // checkRecord checks that a record has no fields of a newer version and that its key is higher than the last one.
-func (l *loader) checkRecord(typ byte, m proto.Message, major, minor string) error {
+func (l *loader) checkRecord(typ byte, m orderedRecord) error {
+	major, minor := m.position()
 	switch {
 	case !m.ProtoReflect().IsValid():
 		return fmt.Errorf("the record is missing")
@@ -63,102 +45,74 @@ func (l *loader) checkRecord(typ byte, m proto.Message, major, minor string) err
 		return fmt.Errorf("%s has fields of a newer version", major)
 	case typ < l.typ, typ == l.typ && (major < l.last[0] || major == l.last[0] && minor <= l.last[1]):
 		return fmt.Errorf("%s is out of order", major)
+	case typ > l.typ:
+		l.count = 0
 	}
-	l.typ, l.last = typ, [2]string{major, minor}
+	l.typ, l.last, l.count = typ, [2]string{major, minor}, l.count+1
 	return nil
 }
 
-func (l *loader) addNode(n *Node) error {
-	if err := l.checkRecord(recordNode, n, fmt.Sprintf("%020d", n.GetNodeId()), ""); err != nil {
-		return err
-	}
+func (s *draft) loadNode(n *Node) error {
 	if err := checkNode(n); err != nil {
 		return err
 	}
-	if l.state.nodes.Len() >= MaxNodes {
-		return refuse(ReasonLimit, "more than %d nodes", MaxNodes)
-	}
-	l.state.putNode(n)
+	s.putNode(n)
 	return nil
 }
 
-func (l *loader) addTopic(t *Topic) error {
-	if err := l.checkRecord(recordTopic, t, t.GetName(), ""); err != nil {
-		return err
-	}
+func (s *draft) loadTopic(t *Topic) error {
 	if err := ValidTopicName(t.Name); err != nil {
 		return err
 	}
 	if err := checkTopic(t); err != nil {
 		return err
 	}
-	if l.state.topics.Len() >= MaxTopics {
-		return refuse(ReasonLimit, "more than %d topics", MaxTopics)
-	}
-	l.state.putTopic(t)
+	s.putTopic(t)
 	return nil
 }
 
-func (l *loader) addPartition(p *Partition) error {
-	if err := l.checkRecord(recordPartition, p, p.GetTopic(), fmt.Sprintf("%010d", p.GetPartition())); err != nil {
-		return err
-	}
-	t := l.state.topicRecord(p.Topic)
+func (s *draft) loadPartition(p *Partition) error {
+	t := s.topicRecord(p.Topic)
 	if t == nil || p.Partition >= t.Partitions {
 		return refuse(ReasonInvalid, "partition %s/%d does not belong to its topic", p.Topic, p.Partition)
 	}
 	if p.LeaderEpoch == 0 || p.PartitionEpoch < p.LeaderEpoch {
 		return refuse(ReasonInvalid, "partition %s/%d has leader epoch %d and partition epoch %d", p.Topic, p.Partition, p.LeaderEpoch, p.PartitionEpoch)
 	}
-	if err := l.state.checkReplicas(p.Topic, p.Partition, p.Replicas); err != nil {
+	if err := s.checkReplicas(p.Topic, p.Partition, p.Replicas); err != nil {
 		return err
 	}
 	if err := checkISR(p, p.Isr, p.Leader); err != nil {
 		return err
 	}
-	if l.state.partitions.Len() >= MaxPartitionsTotal {
-		return refuse(ReasonLimit, "more than %d partitions", MaxPartitionsTotal)
-	}
-	l.state.putPartition(p)
+	s.putPartition(p)
 	return nil
 }
 
-func (l *loader) addConfig(e *ConfigEntry) error {
-	if err := l.checkRecord(recordConfig, e, e.GetKey(), ""); err != nil {
-		return err
-	}
+func (s *draft) loadConfig(e *ConfigEntry) error {
 	if err := ValidConfigKey(e.Key); err != nil {
 		return err
 	}
-	if len(e.Value) > MaxConfigValue || e.Revision == 0 || l.state.config.Len() >= MaxConfigKeys {
-		return refuse(ReasonLimit, "config key %q has %d bytes at revision %d, or there are more than %d keys", e.Key, len(e.Value), e.Revision, MaxConfigKeys)
+	if len(e.Value) > MaxConfigValue || e.Revision == 0 {
+		return refuse(ReasonLimit, "config key %q has %d bytes at revision %d", e.Key, len(e.Value), e.Revision)
 	}
-	l.state.putConfig(e)
+	s.putConfig(e)
 	return nil
 }
 
-func (l *loader) addKind(k *Kind) error {
-	if err := l.checkRecord(recordKind, k, k.GetName(), ""); err != nil {
-		return err
-	}
+func (s *draft) loadKind(k *Kind) error {
 	if err := ValidKind(k); err != nil {
 		return err
 	}
 	if k.Id == 0 {
 		return refuse(ReasonInvalid, "kind %q has no id", k.Name)
 	}
-	if l.state.kinds.Len() >= MaxKinds {
-		return refuse(ReasonLimit, "more than %d kinds", MaxKinds)
-	}
-	l.state.putKind(k)
+	s.putKind(k)
 	return nil
 }
 
-func (l *loader) addKindPartition(p *KindPartition) error {
-	if err := l.checkRecord(recordKindPartition, p, p.GetKind(), fmt.Sprintf("%010d", p.GetPartition())); err != nil {
-		return err
-	}
-	k := l.state.Kind(p.Kind)
+func (s *draft) loadKindPartition(p *KindPartition) error {
+	k := s.Kind(p.Kind)
 	if k == nil || p.Partition >= k.Modulus(p) || p.Modulus != 0 && k.Type != KindDurable {
 		return refuse(ReasonInvalid, "partition %s/%d does not belong to its kind", p.Kind, p.Partition)
 	}
@@ -171,14 +125,19 @@ func (l *loader) addKindPartition(p *KindPartition) error {
 	if p.GroupId != 0 && p.GroupId <= k.Id {
 		return refuse(ReasonInvalid, "partition %s/%d has group id %d, which is not above the kind's id %d", p.Kind, p.Partition, p.GroupId, k.Id)
 	}
-	if err := l.state.checkKindReplicas(k, p.Partition, p.Replicas, MaxReplicationFactor); err != nil {
+	if err := s.checkKindReplicas(k, p.Partition, p.Replicas, MaxReplicationFactor); err != nil {
 		return err
 	}
-	if l.state.kindPartitions.Len() >= MaxKindPartitionsTotal {
-		return refuse(ReasonLimit, "more than %d partitions of kinds", MaxKindPartitionsTotal)
-	}
-	l.state.putKindPartition(p)
+	s.putKindPartition(p)
 	return nil
+}
+
+// finish returns the state, unless verify finds a fault.
+func (l *loader) finish(end *SnapshotEnd) (State, error) {
+	if err := l.verify(end); err != nil {
+		return State{}, err
+	}
+	return l.state.State, nil
 }
 
 // verify compares the state with the counts and the digest at the snapshot's end.

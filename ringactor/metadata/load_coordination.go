@@ -2,42 +2,29 @@ package metadata
 
 import "fmt"
 
-func (l *loader) addCoordination(c *Coordination) error {
-	if err := l.checkRecord(recordCoordination, c, "", ""); err != nil {
-		return err
-	}
+func (s *draft) loadCoordination(c *Coordination) error {
 	if err := checkText("cluster id", c.Cluster, true); err != nil {
 		return err
 	}
-	l.state.putCoordination(c)
+	s.putCoordination(c)
 	return nil
 }
 
-func (l *loader) addLease(x *Lease) error {
-	if err := l.checkRecord(recordLease, x, fmt.Sprintf("%020d", x.GetId()), ""); err != nil {
-		return err
-	}
+func (s *draft) loadLease(x *Lease) error {
 	if err := (&GrantLease{TtlMs: x.TtlMs, Name: x.Name, Owner: x.Owner}).validate(); err != nil {
 		return err
 	}
-	if x.Id == 0 || x.Id > l.state.Coordination().GetLast() || x.RemainingMs > x.TtlMs {
+	if x.Id == 0 || x.Id > s.Coordination().GetLast() || x.RemainingMs > x.TtlMs {
 		return refuse(ReasonInvalid, "lease %d was never granted, or has %d of %d ms left", x.Id, x.RemainingMs, x.TtlMs)
 	}
-	if l.state.leases.Len() >= MaxLeases {
-		return refuse(ReasonLimit, "more than %d leases", MaxLeases)
-	}
-	l.state.putLease(x)
+	s.putLease(x)
 	return nil
 }
 
-func (l *loader) addClaim(c *Claim) error {
-	if err := l.checkRecord(recordClaim, c, c.GetLock(), fmt.Sprintf("%020d", c.GetTicket())); err != nil {
-		return err
-	}
+func (s *draft) loadClaim(c *Claim) error {
 	if err := (&AcquireLock{Lock: c.Lock, Limit: c.Limit, Value: c.Value}).validate(); err != nil {
 		return err
 	}
-	s := &l.state
 	first, before := s.firstClaim(c.Lock), s.queueLength(c.Lock)
 	switch {
 	case s.Lease(c.Lease) == nil || s.claimOf(c.owned()) != nil:
@@ -46,8 +33,8 @@ func (l *loader) addClaim(c *Claim) error {
 		return refuse(ReasonInvalid, "lock %q has ticket %d with token %d, which were never given out", c.Lock, c.Ticket, c.Token)
 	case first != nil && first.Limit != c.Limit, (c.Token != 0) != (before < int(c.Limit)):
 		return refuse(ReasonInvalid, "the holders of lock %q are not the first %d of its queue", c.Lock, c.Limit)
-	case before >= MaxLockClaims || s.claims.Len() >= MaxClaims:
-		return refuse(ReasonLimit, "more than %d claims, or more than %d of lock %q", MaxClaims, MaxLockClaims, c.Lock)
+	case before >= MaxLockClaims:
+		return refuse(ReasonLimit, "more than %d claims of lock %q", MaxLockClaims, c.Lock)
 	}
 	s.addClaim(c)
 	return nil

@@ -31,13 +31,7 @@ func (s State) Claim(lock string, ticket uint64) *Claim {
 
 // Claims iterates over the queue of a lock, which begins with its holders.
 func (s State) Claims(lock string) iter.Seq[*Claim] {
-	return func(yield func(*Claim) bool) {
-		for k, c := range s.claims.From(claimKey{lock: lock}) {
-			if k.lock != lock || !yield(c) {
-				return
-			}
-		}
-	}
+	return valuesWhile(s.claims.From(claimKey{lock: lock}), func(k claimKey) bool { return k.lock == lock })
 }
 
 // ClaimCount is the number of holders and waiters of all locks.

@@ -27,11 +27,7 @@ func (s State) Query(request proto.Message) (proto.Message, error) {
 	case *ListKinds:
 		return s.listKinds(q), nil
 	case *ListNodes:
-		list := &NodeList{}
-		for n := range s.Nodes() {
-			list.Nodes = append(list.Nodes, n)
-		}
-		return list, nil
+		return &NodeList{Nodes: slices.Collect(s.Nodes())}, nil
 	case *GetConfig:
 		e := s.Config(q.Key)
 		if e == nil {
@@ -128,22 +124,8 @@ func (s State) listConfig(q *ListConfig) *ConfigList {
 
 func (s State) export() *Export {
 	e := &Export{Digest: s.Digest(), EpochFloor: s.epochFloor}
-	for n := range s.Nodes() {
-		e.Nodes = append(e.Nodes, n)
+	for _, t := range tables {
+		t.export(s, e)
 	}
-	for _, t := range s.topics.All() {
-		e.Topics = append(e.Topics, t)
-	}
-	for _, p := range s.partitions.All() {
-		e.Partitions = append(e.Partitions, p)
-	}
-	for _, c := range s.config.All() {
-		e.Config = append(e.Config, c)
-	}
-	e.Kinds = slices.Collect(s.Kinds())
-	e.KindPartitions = slices.Collect(s.KindPartitions())
-	e.Coordination = slices.Collect(values(s.coordination.All()))
-	e.Leases = slices.Collect(s.Leases())
-	e.Claims = slices.Collect(values(s.claims.All()))
 	return e
 }

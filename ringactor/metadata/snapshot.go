@@ -2,16 +2,13 @@ package metadata
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
+	"cmp"
 	"io"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 )
 
-// A snapshot has the format of package records. Its records are nodes, topics, partitions, config, kinds, partitions of kinds, the epoch, leases and claims, each sorted by key, and a SnapshotEnd with counts and digest.
+// A snapshot has the format of package records. It has the records of all tables, each sorted by key, and a SnapshotEnd with counts and digest.
 const (
 	snapshotMagic   = "RVMD"
 	snapshotVersion = 1
@@ -25,32 +22,8 @@ var ErrSnapshot = records.ErrInvalid
 // WriteTo writes the state as a snapshot. Equal states have equal snapshots.
 func (s State) WriteTo(w io.Writer) (int64, error) {
 	out := records.NewWriter(w, snapshotMagic, snapshotVersion)
-	for n := range s.Nodes() {
-		out.Write(recordNode, n)
-	}
-	for _, t := range s.topics.All() {
-		out.Write(recordTopic, t)
-	}
-	for _, p := range s.partitions.All() {
-		out.Write(recordPartition, p)
-	}
-	for _, c := range s.config.All() {
-		out.Write(recordConfig, c)
-	}
-	for k := range s.Kinds() {
-		out.Write(recordKind, k)
-	}
-	for p := range s.KindPartitions() {
-		out.Write(recordKindPartition, p)
-	}
-	if c := s.Coordination(); c != nil {
-		out.Write(recordCoordination, c)
-	}
-	for l := range s.Leases() {
-		out.Write(recordLease, l)
-	}
-	for _, c := range s.claims.All() {
-		out.Write(recordClaim, c)
+	for _, t := range tables {
+		t.write(s, out)
 	}
 	return out.Close(s.snapshotEnd())
 }
@@ -71,54 +44,24 @@ func ReadState(r io.Reader) (State, error) {
 		return State{}, err
 	}
 	var l loader
-	for {
-		typ, payload, err := in.Next()
-		if err != nil {
-			return State{}, err
-		}
-		if typ == records.KindEnd {
-			var end SnapshotEnd
-			if err := proto.Unmarshal(payload, &end); err != nil {
-				return State{}, fmt.Errorf("%w: the last record: %w", ErrSnapshot, err)
-			}
-			if err := l.verify(&end); err != nil {
-				return State{}, err
-			}
-			return l.state.State, nil
-		}
-		if err := l.decode(typ, payload); err != nil {
-			return State{}, err
-		}
+	end := &SnapshotEnd{}
+	if err := in.Each(end, l.decode); err != nil {
+		return State{}, err
 	}
+	return l.finish(end)
 }
 
 // StateFrom returns the state in an Export, with the same checks as [ReadState].
 func StateFrom(e *Export) (State, error) {
 	var l loader
-	err := errors.Join(
-		addAll(&l, recordNode, e.GetNodes(), (*loader).addNode), addAll(&l, recordTopic, e.GetTopics(), (*loader).addTopic),
-		addAll(&l, recordPartition, e.GetPartitions(), (*loader).addPartition), addAll(&l, recordConfig, e.GetConfig(), (*loader).addConfig),
-		addAll(&l, recordKind, e.GetKinds(), (*loader).addKind), addAll(&l, recordKindPartition, e.GetKindPartitions(), (*loader).addKindPartition),
-		addAll(&l, recordCoordination, e.GetCoordination(), (*loader).addCoordination),
-		addAll(&l, recordLease, e.GetLeases(), (*loader).addLease), addAll(&l, recordClaim, e.GetClaims(), (*loader).addClaim))
-	if err != nil {
-		return State{}, err
+	for _, t := range tables {
+		if err := t.load(&l, cmp.Or(e, &Export{})); err != nil {
+			return State{}, faultIn(t.typ, err)
+		}
 	}
 	end := l.state.snapshotEnd()
 	end.Digest, end.EpochFloor = e.GetDigest(), e.GetEpochFloor()
-	if err := l.verify(end); err != nil {
-		return State{}, err
-	}
-	return l.state.State, nil
-}
-
-func addAll[T any](l *loader, typ byte, list []T, add func(*loader, T) error) error {
-	for _, r := range list {
-		if err := add(l, r); err != nil {
-			return fmt.Errorf("%w: record of type %d: %w", ErrSnapshot, typ, err)
-		}
-	}
-	return nil
+	return l.finish(end)
 }
 
 // Equal reports whether two states hold the same records.

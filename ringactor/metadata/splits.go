@@ -52,22 +52,10 @@ func validSplits(k *Kind) error {
 }
 
 func (s *transition) setKindSplits(c *SetKindSplits) (proto.Message, error) {
-	old, err := s.currentKind(c.Name, c.Id)
-	if err != nil {
-		return nil, err
-	}
-	k := proto.CloneOf(old)
-	if c.AutoSplit != nil {
-		k.AutoSplit = *c.AutoSplit
-	}
-	if c.MinPartitions != nil {
-		k.MinPartitions = *c.MinPartitions
-	}
-	if err := ValidKind(k); err != nil {
-		return nil, err
-	}
-	s.putKind(k)
-	return &KindChanged{Kind: s.kindView(k)}, nil
+	return s.changeKind(c.Name, c.Id, func(k *Kind) {
+		setIfGiven(&k.AutoSplit, c.AutoSplit)
+		setIfGiven(&k.MinPartitions, c.MinPartitions)
+	})
 }
 
 // anyKindPartition returns a partition of a kind, for a command to which moves don't matter.

@@ -149,13 +149,7 @@ func (s State) PartitionsOf(topic string) iter.Seq[*Partition] {
 }
 
 func (s State) partitionRecords(topic string) iter.Seq[*Partition] {
-	return func(yield func(*Partition) bool) {
-		for k, p := range s.partitions.From(partitionKey{topic, 0}) {
-			if k.topic != topic || !yield(p) {
-				return
-			}
-		}
-	}
+	return valuesWhile(s.partitions.From(partitionKey{topic, 0}), func(k partitionKey) bool { return k.topic == topic })
 }
 
 // PartitionCount is the number of all partitions, including those of incomplete topics.
@@ -203,12 +197,13 @@ func (s State) MinFeatureLevel() uint32 {
 }
 
 func values[K, V any](seq iter.Seq2[K, V]) iter.Seq[V] {
+	return valuesWhile(seq, func(K) bool { return true })
+}
+
+// valuesWhile ends before the first key that is not wanted.
+func valuesWhile[K, V any](seq iter.Seq2[K, V], wanted func(K) bool) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		for _, v := range seq {
-			if !yield(v) {
-				return
-			}
-		}
+		seq(func(k K, v V) bool { return wanted(k) && yield(v) })
 	}
 }
 

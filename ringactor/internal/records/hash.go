@@ -8,7 +8,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 )
 
 // Record is a message that a state contains. Records have no maps, so that equal records have equal
@@ -97,13 +96,4 @@ func Numbers(encoded []byte, numbers ...*uint64) (rest []byte, err error) {
 		encoded = encoded[n:]
 	}
 	return encoded, nil
-}
-
-// Load decodes the payload of a record into m, and gives that to put. Errors wrap [ErrInvalid].
-func Load[T proto.Message](payload []byte, m T, put func(T)) error {
-	if err := proto.Unmarshal(payload, m); err != nil {
-		return fmt.Errorf("%w: a record can't be decoded: %w", ErrInvalid, err)
-	}
-	put(m)
-	return nil
 }

@@ -119,6 +119,25 @@ func NewReader(r io.Reader, magic string, version uint32, maxRecord int) (*Reade
 	return in, nil
 }
 
+// Each visits all records but the last, and decodes that one into end. A payload is valid during its visit.
+func (in *Reader) Each(end proto.Message, visit func(kind byte, payload []byte) error) error {
+	for {
+		kind, payload, err := in.Next()
+		if err != nil {
+			return err
+		}
+		if kind == KindEnd {
+			if err := proto.Unmarshal(payload, end); err != nil {
+				return fmt.Errorf("%w: the last record can't be decoded: %w", ErrInvalid, err)
+			}
+			return nil
+		}
+		if err := visit(kind, payload); err != nil {
+			return err
+		}
+	}
+}
+
 // Next returns the next record. After the one of [KindEnd] it has checked the checksum, and that nothing follows. The payload is valid until the next call.
 func (in *Reader) Next() (kind byte, payload []byte, err error) {
 	if kind, err = in.ReadByte(); err != nil {

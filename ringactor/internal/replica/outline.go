@@ -67,7 +67,8 @@ func (o *outline) Restore(r io.Reader) error {
 		return err
 	}
 	var s State
-	end, err := each(in, func(kind byte, payload []byte) error {
+	end := &SnapshotEnd{}
+	err = in.Each(end, func(kind byte, payload []byte) error {
 		if kind != holds.Table.Kind() {
 			return nil
 		}

@@ -63,8 +63,8 @@ func readSnapshot(r io.Reader, added func(*State) error) (State, error) {
 // read gives all records of a snapshot or a head to load, and compares the result with the last one.
 func read(in *records.Reader, load func(s *State, kind byte, payload []byte) error) (State, error) {
 	var s State
-	end, err := each(in, func(kind byte, payload []byte) error { return load(&s, kind, payload) })
-	if err != nil {
+	end := &SnapshotEnd{}
+	if err := in.Each(end, func(kind byte, payload []byte) error { return load(&s, kind, payload) }); err != nil {
 		return State{}, err
 	}
 	tx, counters := &s.tables, end.GetEffects()
@@ -77,21 +77,4 @@ func read(in *records.Reader, load func(s *State, kind byte, payload []byte) err
 		return State{}, fmt.Errorf("%w: it has %v, its last record says %v", records.ErrInvalid, got, end)
 	}
 	return s, nil
-}
-
-// each visits all records but the last, and returns that.
-func each(in *records.Reader, visit func(kind byte, payload []byte) error) (*SnapshotEnd, error) {
-	for {
-		kind, payload, err := in.Next()
-		if err != nil {
-			return nil, err
-		}
-		if kind == records.KindEnd {
-			end := &SnapshotEnd{}
-			return end, records.Load(payload, end, func(*SnapshotEnd) {})
-		}
-		if err := visit(kind, payload); err != nil {
-			return nil, err
-		}
-	}
 }

@@ -185,16 +185,8 @@ func (b *node[K, V]) remove(k K) *node[K, V] {
 		return rebalance(b.key, b.value, b.left.remove(k), b.right)
 	case c > 0:
 		return rebalance(b.key, b.value, b.left, b.right.remove(k))
-	case b.left == nil:
-		return b.right
-	case b.right == nil:
-		return b.left
 	}
-	next := b.right
-	for next.left != nil {
-		next = next.left
-	}
-	return rebalance(next.key, next.value, b.left, b.right.remove(next.key))
+	return concat(b.left, b.right)
 }
 
 // split returns a tree with the entries below a key, and one with the others.
