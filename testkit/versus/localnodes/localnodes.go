@@ -37,8 +37,8 @@ func Configs(dir string, count int) ([]node.Config, error) {
 	}
 	var configs []node.Config
 	for i, address := range addresses {
-		home := filepath.Join(dir, fmt.Sprintf("node%d", i+1))
-		files := config.TLSFiles(filepath.Join(home, "ca.pem"), filepath.Join(home, "node.pem"), filepath.Join(home, "node.key"))
+		files := TLSFiles(dir, i+1)
+		home := filepath.Dir(files.CA)
 		certificate, err := ca.IssueNode(uint64(i+1), time.Now(), time.Hour, "127.0.0.1")
 		if err != nil {
 			return nil, err
@@ -59,6 +59,12 @@ func Configs(dir string, count int) ([]node.Config, error) {
 			TLS: files, Admin: config.Admin{Bind: config.AdminOff}, Gossip: config.Gossip{BindPort: config.AnyPort}})
 	}
 	return configs, nil
+}
+
+// TLSFiles returns the files that [Configs] writes for the node with an id.
+func TLSFiles(dir string, id int) config.TLS {
+	home := filepath.Join(dir, fmt.Sprintf("node%d", id))
+	return config.TLSFiles(filepath.Join(home, "ca.pem"), filepath.Join(home, "node.pem"), filepath.Join(home, "node.key"))
 }
 
 // NewSystem returns an actor system that logs nothing.

@@ -3,7 +3,6 @@ package raftsuite
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,12 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/etcd/server/v3/embed"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
@@ -100,43 +97,9 @@ func (m *member) start(ctx context.Context, system string) (cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rivvenMember{at: m.At, node: n}, n.WaitReady(ctx)
-}
-
-// rivvenMember uses the node's own group.
-type rivvenMember struct {
-	cluster // what failover doesn't need
-	at      int
-	node    *node.Node
-}
-
-func (m *rivvenMember) propose(ctx context.Context, _, _ int, value []byte) error {
-	_, err := consensus.Reply[*wrapperspb.UInt64Value](live.Ask(ctx, m.node.System(), m.node.Group(), consensus.NewPropose(&wrapperspb.BytesValue{Value: value})))
-	return err
-}
-
-func (m *rivvenMember) status() *consensus.Status {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	s, _ := consensus.Reply[*consensus.Status](live.Ask(ctx, m.node.System(), m.node.Group(), &consensus.GetStatus{}))
-	return s
-}
-
-func (m *rivvenMember) leader(int) int {
-	if m.status().GetRole() == consensus.RoleLeader {
-		return m.at
-	}
-	return -1
-}
-
-func (m *rivvenMember) applied(int) uint64 { return m.status().GetApplied() }
-
-func failovers(systems ...string) map[string]runner.Measure {
-	out := make(map[string]runner.Measure)
-	for _, name := range systems {
-		out[name] = failover
-	}
-	return out
+	c := &rivven{nodes: make([]*node.Node, 3), pids: make([][]*actor.PID, 3)}
+	c.nodes[m.At], c.pids[m.At] = n, []*actor.PID{n.Group()}
+	return c, n.WaitReady(ctx)
 }
 
 // failover kills or freezes the leader's process and waits for the next committed write, several
@@ -190,13 +153,10 @@ type trio struct {
 	processes [3]*runner.Process
 }
 
-func (f *trio) start(ctx context.Context, at int, again bool) error {
+func (f *trio) start(ctx context.Context, at int, again bool) (err error) {
 	m := f.plan
 	m.At, m.Again = at, again
-	text, err := json.Marshal(task{System: f.round.System, Case: f.round.Case, Member: &m})
-	if err == nil {
-		f.processes[at], err = runner.Start(ctx, f.round, string(text))
-	}
+	f.processes[at], err = runner.Start(ctx, f.round, runner.Job(task{System: f.round.System, Case: f.round.Case, Member: &m}))
 	return err
 }
 

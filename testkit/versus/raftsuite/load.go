@@ -1,7 +1,6 @@
 package raftsuite
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -58,23 +57,17 @@ func await(ctx context.Context, what string, ok func() bool) error {
 // ready waits until each group has a leader that commits.
 func ready(ctx context.Context, c cluster, groups int) ([]int, error) {
 	leaders := make([]int, groups)
-	errs := make([]error, groups)
-	var wait sync.WaitGroup
-	for group := range groups {
-		wait.Go(func() {
-			errs[group] = await(ctx, "a leader that commits", func() bool {
-				at := c.leader(group)
-				if at < 0 {
-					time.Sleep(10 * time.Millisecond) // hundreds of groups ask at once
-					return false
-				}
-				leaders[group] = at
-				return c.propose(ctx, at, group, value(valueBytes)) == nil
-			})
+	return leaders, runner.Together(groups, func(group int) error {
+		return await(ctx, "a leader that commits", func() bool {
+			at := c.leader(group)
+			if at < 0 {
+				time.Sleep(10 * time.Millisecond) // hundreds of groups ask at once
+				return false
+			}
+			leaders[group] = at
+			return c.propose(ctx, at, group, value(valueBytes)) == nil
 		})
-	}
-	wait.Wait()
-	return leaders, cmp.Or(errs...)
+	})
 }
 
 // newLeader returns the leader after a proposal that failed, as clients look for it.

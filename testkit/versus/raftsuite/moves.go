@@ -147,22 +147,15 @@ func fill(ctx context.Context, c cluster, leader int) error {
 	const bytes, size = 100_000_000, 16 << 10
 	var left atomic.Int64
 	left.Store(bytes / size)
-	var failed atomic.Pointer[error]
-	var wait sync.WaitGroup
-	for range 64 {
-		wait.Go(func() {
-			for left.Add(-1) >= 0 && failed.Load() == nil {
-				if err := proposeAtLeader(ctx, c, leader, value(size)); err != nil {
-					failed.Store(&err)
-				}
+	return runner.Together(64, func(int) error {
+		for left.Add(-1) >= 0 {
+			if err := proposeAtLeader(ctx, c, leader, value(size)); err != nil {
+				left.Store(0) // the others stop, too
+				return err
 			}
-		})
-	}
-	wait.Wait()
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	return nil
+		}
+		return nil
+	})
 }
 
 // proposeAtLeader follows a few changes of the leader, which short election timeouts cause under load.

@@ -92,8 +92,8 @@ func (c *rivven) status(at, group int) *consensus.Status {
 }
 
 func (c *rivven) leader(group int) int {
-	for at := range c.nodes {
-		if c.status(at, group).GetRole() == consensus.RoleLeader {
+	for at, n := range c.nodes { // the process of a member has only its own
+		if n != nil && c.status(at, group).GetRole() == consensus.RoleLeader {
 			return at
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 // Suite is the raft suite.
 func Suite() runner.Suite {
-	return runner.Suite{Name: "raft", Systems: systems(), Cases: cases(), Process: process}
+	return runner.Suite{Name: "raft", Systems: systems(), Cases: cases(), Process: runner.Jobs(process)}
 }
 
 const own, hashicorp, etcd, dragon, floor, oneGroup = "rivven", "hashicorp", "etcd", "dragonboat", "floor", "rivven-one-group"
@@ -45,19 +45,19 @@ func systems() []runner.System {
 
 func cases() []runner.Case {
 	peers := []string{own, hashicorp, etcd, dragon}
-	manyGroups := measures(own, dragon, oneGroup) // the others have one group in a process
+	manyGroups := runner.Each(measure, own, dragon, oneGroup) // the others have one group in a process
 	return []runner.Case{
-		{Name: "propose/1", Unit: "1/s", Measure: measures(peers...), Limits: atLeast(1)},
-		{Name: "propose/64", Unit: "1/s", Measure: measures(peers...), Limits: atLeast(1.2)},
-		{Name: "propose/1024", Unit: "1/s", Measure: measures(peers...), Limits: atLeast(1)},
+		{Name: "propose/1", Unit: "1/s", Measure: runner.Each(measure, peers...), Limits: atLeast(1)},
+		{Name: "propose/64", Unit: "1/s", Measure: runner.Each(measure, peers...), Limits: atLeast(1.2)},
+		{Name: "propose/1024", Unit: "1/s", Measure: runner.Each(measure, peers...), Limits: atLeast(1)},
 		{Name: "propose/1024/16groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8), Slow: true},
 		{Name: "propose/1024/64groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.8)},
 		{Name: "propose/1024/256groups", Unit: "1/s", Measure: manyGroups, Limits: groupLimits(0.5), Slow: true},
-		{Name: failoverAfterKill, Unit: "ms", Measure: failovers(peers...), Limits: append(atMost(1), runner.Limit{AtMost: 100})},
-		{Name: failoverAfterCut, Unit: "ms", Measure: failovers(append(peers, fastProfile)...)},
-		{Name: "transfer", Unit: "ms", Measure: measures(peers...), Limits: []runner.Limit{{AtMost: 50}}},
-		{Name: catchingUp, Unit: "s", Measure: measures(peers...)},
-		{Name: "fdatasync", Unit: "1/s", Measure: measures(floor)},
+		{Name: failoverAfterKill, Unit: "ms", Measure: runner.Each(failover, peers...), Limits: append(atMost(1), runner.Limit{AtMost: 100})},
+		{Name: failoverAfterCut, Unit: "ms", Measure: runner.Each(failover, append(peers, fastProfile)...)},
+		{Name: "transfer", Unit: "ms", Measure: runner.Each(measure, peers...), Limits: []runner.Limit{{AtMost: 50}}},
+		{Name: catchingUp, Unit: "s", Measure: runner.Each(measure, peers...)},
+		{Name: "fdatasync", Unit: "1/s", Measure: runner.Each(measure, floor)},
 	}
 }
 
@@ -74,14 +74,6 @@ func groupLimits(part float64) []runner.Limit {
 	return []runner.Limit{{Against: dragon, AtLeast: 1}, {Against: oneGroup, AtLeast: part}}
 }
 
-func measures(names ...string) map[string]runner.Measure {
-	out := make(map[string]runner.Measure)
-	for _, name := range names {
-		out[name] = measure
-	}
-	return out
-}
-
 // task is what a process is to measure.
 type task struct {
 	System string
@@ -91,32 +83,13 @@ type task struct {
 }
 
 // measure runs one sample in a fresh process.
-func measure(ctx context.Context, r runner.Round) (sample runner.Sample, err error) {
-	arg, err := json.Marshal(task{System: r.System, Case: r.Case, For: r.For})
-	if err != nil {
-		return sample, err
-	}
-	p, err := runner.Start(ctx, r, string(arg))
-	if err != nil {
-		return sample, err
-	}
-	line, err := p.Line()
-	if err == nil {
-		err = json.Unmarshal([]byte(line), &sample)
-	}
-	if closed := p.Close(); err == nil {
-		err = closed
-	}
-	return sample, err
+func measure(ctx context.Context, r runner.Round) (runner.Sample, error) {
+	return runner.SampleOf(runner.Start(ctx, r, runner.Job(task{System: r.System, Case: r.Case, For: r.For})))
 }
 
 // process measures and prints the sample.
-func process(ctx context.Context, args []string) error {
+func process(ctx context.Context, t task) error {
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // what protoactor logs by default
-	var t task
-	if err := json.Unmarshal([]byte(args[0]), &t); err != nil {
-		return fmt.Errorf("raft task: %w", err)
-	}
 	if t.Member != nil {
 		return t.Member.run(ctx, t.System)
 	}

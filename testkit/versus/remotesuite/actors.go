@@ -3,7 +3,6 @@ package remotesuite
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/remote"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 )
 
 const (
@@ -67,11 +67,10 @@ func (s *sink) Receive(ctx actor.Context) {
 }
 
 func startRemote(w work, node int) (*actor.ActorSystem, func(), error) {
-	silent := actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(slog.DiscardHandler) })
-	system := actor.NewActorSystem(silent)
+	system := localnodes.NewSystem()
 	if w.System == rivven {
-		r := remote.NewRemote(system, remote.Configure("127.0.0.1", 0,
-			remote.WithTLS(certs.FromFiles(caFile(w.Certificates), certFile(w.Certificates, node), certKeyFile(w.Certificates, node)))))
+		files := localnodes.TLSFiles(w.Certificates, node)
+		r := remote.NewRemote(system, remote.Configure("127.0.0.1", 0, remote.WithTLS(certs.FromFiles(files.CA, files.Cert, files.Key))))
 		r.DeliverAs(actors.Control, &wrapperspb.Int64Value{})
 		return system, func() { r.Shutdown(false) }, r.Start()
 	}

@@ -9,7 +9,6 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
@@ -46,14 +45,7 @@ type endpoint interface {
 	close()
 }
 
-func process(ctx context.Context, args []string) error {
-	var w work
-	if len(args) != 1 {
-		return fmt.Errorf("%d arguments for a process of the suite remote: want 1", len(args))
-	}
-	if err := json.Unmarshal([]byte(args[0]), &w); err != nil {
-		return err
-	}
+func process(ctx context.Context, w work) error {
 	if w.Role == "server" {
 		return serve(ctx, w)
 	}
@@ -73,7 +65,7 @@ func serve(ctx context.Context, w work) error {
 	}
 	fmt.Println(strings.Join(addresses, " "))
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		fmt.Println(cpuTime().Nanoseconds())
+		fmt.Println(runner.OwnCPU().Nanoseconds())
 	}
 	return nil
 }
@@ -182,11 +174,11 @@ func rate(d time.Duration, step int64, load func(stop <-chan struct{}, done func
 // begin and end tell the other side, and return CPU times.
 func begin() time.Duration {
 	fmt.Println("begin")
-	return cpuTime()
+	return runner.OwnCPU()
 }
 
 func end(since time.Duration) time.Duration {
-	used := cpuTime() - since
+	used := runner.OwnCPU() - since
 	fmt.Println("end")
 	return used
 }
@@ -243,12 +235,4 @@ func memory() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc + m.StackInuse
-}
-
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

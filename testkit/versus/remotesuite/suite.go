@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
@@ -32,7 +33,7 @@ const idlePeers = 16
 
 // Suite returns the suite "remote".
 func Suite() runner.Suite {
-	return runner.Suite{Name: "remote", Process: process, Cases: cases(), Systems: []runner.System{
+	return runner.Suite{Name: "remote", Process: runner.Jobs(process), Cases: cases(), Systems: []runner.System{
 		{Name: rivven, Modules: []string{modulePath, actorPath, quicModule},
 			Settings: "defaults; mutual TLS 1.3, ECDSA P-256; class Bulk in bulk, the ping's type as class Control in control-under-bulk"},
 		{Name: grpc, Modules: []string{actorPath, grpcModule},
@@ -47,27 +48,20 @@ func Suite() runner.Suite {
 }
 
 func cases() []runner.Case {
+	all := runner.Each(measure, rivven, grpc, grpcTLS, rawQUIC, rawTLS)
 	twice := []runner.Limit{{Against: grpc, AtLeast: 2}}
 	return []runner.Case{
-		{Name: "oneway/16B", Unit: "per second", Measure: all(), Limits: twice},
-		{Name: "oneway/256B", Unit: "per second", Measure: all(), Limits: twice},
-		{Name: "oneway/1KiB", Unit: "per second", Measure: all(), Limits: twice},
-		{Name: "oneway/64KiB", Unit: "per second", Measure: all()},
-		{Name: "rtt", Unit: "µs", Measure: all(), Limits: []runner.Limit{{Against: grpc, AtMost: 1.3}}},
-		{Name: "rtt/1024", Unit: "per second", Measure: all()},
-		{Name: "bulk", Unit: "MB/s", Measure: all(), Limits: []runner.Limit{{Against: rawQUIC, AtLeast: 0.8}}},
-		{Name: "control-under-bulk", Unit: "ms", Measure: all(), Limits: []runner.Limit{{Against: rawQUIC, AtMost: 2}}},
-		{Name: "idle-peer", Unit: "KB", Measure: all(), Limits: []runner.Limit{{AtMost: 512}}},
-		{Name: "cpu/16B", Unit: "µs", Measure: all()},
+		{Name: "oneway/16B", Unit: "per second", Measure: all, Limits: twice},
+		{Name: "oneway/256B", Unit: "per second", Measure: all, Limits: twice},
+		{Name: "oneway/1KiB", Unit: "per second", Measure: all, Limits: twice},
+		{Name: "oneway/64KiB", Unit: "per second", Measure: all},
+		{Name: "rtt", Unit: "µs", Measure: all, Limits: []runner.Limit{{Against: grpc, AtMost: 1.3}}},
+		{Name: "rtt/1024", Unit: "per second", Measure: all},
+		{Name: "bulk", Unit: "MB/s", Measure: all, Limits: []runner.Limit{{Against: rawQUIC, AtLeast: 0.8}}},
+		{Name: "control-under-bulk", Unit: "ms", Measure: all, Limits: []runner.Limit{{Against: rawQUIC, AtMost: 2}}},
+		{Name: "idle-peer", Unit: "KB", Measure: all, Limits: []runner.Limit{{AtMost: 512}}},
+		{Name: "cpu/16B", Unit: "µs", Measure: all},
 	}
-}
-
-func all() map[string]runner.Measure {
-	measures := make(map[string]runner.Measure)
-	for _, system := range []string{rivven, grpc, grpcTLS, rawQUIC, rawTLS} {
-		measures[system] = measure
-	}
-	return measures
 }
 
 // work is what a process is told to do.
@@ -97,7 +91,7 @@ func measure(ctx context.Context, r runner.Round) (runner.Sample, error) {
 		return runner.Sample{}, err
 	}
 	defer os.RemoveAll(folder) //nolint:errcheck // a folder of the system's own for such files
-	if err := writeCertificates(folder, 1+w.Peers); err != nil {
+	if _, err := localnodes.Configs(folder, 1+w.Peers); err != nil {
 		return runner.Sample{}, err
 	}
 	w.Certificates = folder
@@ -114,7 +108,7 @@ func measure(ctx context.Context, r runner.Round) (runner.Sample, error) {
 // pair runs a server and a client; it returns the client's result and the CPU time of the server meanwhile.
 func pair(ctx context.Context, r runner.Round, w work) (res result, cpu time.Duration, err error) {
 	w.Role = "server"
-	server, err := start(ctx, r, w)
+	server, err := runner.Start(ctx, r, runner.Job(w))
 	if err != nil {
 		return res, 0, err
 	}
@@ -124,7 +118,7 @@ func pair(ctx context.Context, r runner.Round, w work) (res result, cpu time.Dur
 		return res, 0, fmt.Errorf("server: %w", err)
 	}
 	w.Role, w.Addresses = "client", strings.Fields(line)
-	client, err := start(ctx, r, w)
+	client, err := runner.Start(ctx, r, runner.Job(w))
 	if err != nil {
 		return res, 0, err
 	}
@@ -146,12 +140,4 @@ func pair(ctx context.Context, r runner.Round, w work) (res result, cpu time.Dur
 		return res, 0, fmt.Errorf("client: %w", err)
 	}
 	return res, cpu, json.Unmarshal([]byte(line), &res)
-}
-
-func start(ctx context.Context, r runner.Round, w work) (*runner.Process, error) {
-	text, err := json.Marshal(w)
-	if err != nil {
-		return nil, err
-	}
-	return runner.Start(ctx, r, string(text))
 }

@@ -4,13 +4,15 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
 )
 
 // client starts a server and a client of a system in this process.
 func client(t *testing.T, system string, peers int) endpoint {
 	t.Helper()
 	w := work{System: system, Certificates: t.TempDir(), Peers: peers}
-	if err := writeCertificates(w.Certificates, 1+peers); err != nil {
+	if _, err := localnodes.Configs(w.Certificates, 1+peers); err != nil {
 		t.Fatal(err)
 	}
 	for n := range peers {

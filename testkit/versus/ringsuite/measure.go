@@ -4,20 +4,10 @@ import (
 	"context"
 	"fmt"
 	"runtime"
-	"syscall"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
-
-// processorTime returns the time that this process has used.
-func processorTime() time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		panic(err) // only for invalid arguments
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
 
 func keys(count int) []string {
 	list := make([]string, count)
@@ -35,13 +25,13 @@ func each(nodes int, unit time.Duration, do func(h hasher, key string)) runner.M
 			return runner.Sample{}, err
 		}
 		list := keys(1 << 14)
-		calls, start := 0, processorTime()
+		calls, start := 0, runner.OwnCPU()
 		for end := time.Now().Add(r.For); time.Now().Before(end) && ctx.Err() == nil; calls += len(list) {
 			for _, key := range list {
 				do(h, key)
 			}
 		}
-		return runner.Sample{Value: float64(processorTime()-start) / float64(unit) / float64(calls)}, ctx.Err()
+		return runner.Sample{Value: float64(runner.OwnCPU()-start) / float64(unit) / float64(calls)}, ctx.Err()
 	}
 }
 
@@ -81,13 +71,13 @@ func allocations(nodes int) runner.Measure {
 func addNode(nodes int) runner.Measure {
 	return with(nodes, func(_ string, h hasher) (float64, error) {
 		const added = 10
-		start := processorTime()
+		start := runner.OwnCPU()
 		for i := range added {
 			if err := h.add(nodeName(nodes + i)); err != nil {
 				return 0, err
 			}
 		}
-		return float64(processorTime()-start) / float64(time.Microsecond) / added, nil
+		return float64(runner.OwnCPU()-start) / float64(time.Microsecond) / added, nil
 	})
 }
 

@@ -55,9 +55,9 @@ func planTime(count, from, to int) runner.Measure {
 				return nil
 			}
 		}
-		start := processorTime()
+		start := runner.OwnCPU()
 		err := run()
-		return runner.Sample{Value: float64(processorTime()-start) / float64(time.Millisecond)}, err
+		return runner.Sample{Value: float64(runner.OwnCPU()-start) / float64(time.Millisecond)}, err
 	}
 }
 

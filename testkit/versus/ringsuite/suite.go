@@ -34,11 +34,7 @@ func cases() []runner.Case {
 	hashers := []string{own, boundedLoads, ketama, stathat}
 	var cases []runner.Case
 	add := func(name, unit string, measure runner.Measure, systems []string, limits ...runner.Limit) {
-		c := runner.Case{Name: name, Unit: unit, Measure: map[string]runner.Measure{}, Limits: limits}
-		for _, system := range systems {
-			c.Measure[system] = measure
-		}
-		cases = append(cases, c)
+		cases = append(cases, runner.Case{Name: name, Unit: unit, Measure: runner.Each(measure, systems...), Limits: limits})
 	}
 	for _, n := range []int{10, 100, 1000} {
 		at := fmt.Sprintf("/N=%d", n)

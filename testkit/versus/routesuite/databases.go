@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -105,17 +104,14 @@ func (d database) start(ctx context.Context) (address string, stop func(), err e
 func (d database) await(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for {
+	return runner.Until(ctx, func() error {
 		s, err := d.open(ctx, address)
 		if err == nil {
 			_, err = s.load(ctx, "")
 			s.close()
 		}
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		time.Sleep(probeInterval)
-	}
+		return err
+	})
 }
 
 type redisStore struct{ client *redis.Client }

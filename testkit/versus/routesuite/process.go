@@ -61,16 +61,9 @@ func (j job) start(ctx context.Context) (_ ask, err error) {
 	return startGrains(ctx, j)
 }
 
-func process(ctx context.Context, args []string) error {
-	if len(args) == 2 && args[0] == isolatedRound {
-		return runIsolated(ctx, args[1])
-	}
-	var j job
-	if len(args) != 1 {
-		return fmt.Errorf("%d arguments for a process of the suite route: want 1", len(args))
-	}
-	if err := json.Unmarshal([]byte(args[0]), &j); err != nil {
-		return err
+func process(ctx context.Context, j job) error {
+	if j.Isolated != nil {
+		return runIsolated(ctx, *j.Isolated)
 	}
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -147,16 +140,14 @@ func (j job) window() runner.Window {
 func key(i int) string { return fmt.Sprintf("key%d", i) }
 
 // firstAnswer repeats a request until the key answers for the first time.
-func firstAnswer(ctx context.Context, request ask, key string, message proto.Message) (int64, error) {
+func firstAnswer(ctx context.Context, request ask, key string, message proto.Message) (answer int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for {
-		answer, err := request(ctx, key, message)
-		if err == nil || ctx.Err() != nil {
-			return answer, err
-		}
-		time.Sleep(probeInterval)
-	}
+	err = runner.Until(ctx, func() (err error) {
+		answer, err = request(ctx, key, message)
+		return err
+	})
+	return answer, err
 }
 
 // outage ends the server of a key and measures until the key answers again. Requests are sent all the time, so the result

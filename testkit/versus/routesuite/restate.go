@@ -3,7 +3,6 @@ package routesuite
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -39,32 +38,15 @@ func describeRestate() (runner.System, bool) {
 	return system, true
 }
 
-// isolatedRound is the first argument of a process that measures a round.
-const isolatedRound = "round"
-
 // measureIsolated measures in a process that has only loopback, because Restate's server asks
 // GitHub for its latest release, also without telemetry.
-func measureIsolated(ctx context.Context, r runner.Round) (sample runner.Sample, err error) {
-	round, err := json.Marshal(r)
-	if err != nil {
-		return sample, err
-	}
-	p, err := runner.StartIsolated(ctx, r, isolatedRound, string(round))
-	if err != nil {
-		return sample, fmt.Errorf("starting a process in a network namespace: %w", err)
-	}
-	defer p.Close() //nolint:errcheck // it did its part
-	line, err := p.Line()
-	if err != nil {
-		return sample, err
-	}
-	return sample, json.Unmarshal([]byte(line), &sample)
+func measureIsolated(ctx context.Context, r runner.Round) (runner.Sample, error) {
+	return runner.SampleOf(runner.StartIsolated(ctx, r, runner.Job(job{Isolated: &r})))
 }
 
 // runIsolated is the process of measureIsolated.
-func runIsolated(ctx context.Context, round string) error {
-	var r runner.Round
-	if err := errors.Join(json.Unmarshal([]byte(round), &r), runner.StartLoopback()); err != nil {
+func runIsolated(ctx context.Context, r runner.Round) error {
+	if err := runner.StartLoopback(); err != nil {
 		return err
 	}
 	sample, err := measure(ctx, r)

@@ -2,7 +2,6 @@ package routesuite
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
@@ -91,7 +90,7 @@ func Suite() runner.Suite {
 		overHTTP[restateSystem] = measureIsolated
 	}
 	besideCluster := map[string]runner.Measure{rivven: measure, protoCluster: measure}
-	return runner.Suite{Name: "route", Process: process, Systems: systems, Cases: []runner.Case{
+	return runner.Suite{Name: "route", Process: runner.Jobs(process), Systems: systems, Cases: []runner.Case{
 		{Name: durable1, Unit: "µs", Measure: measures},
 		{Name: durable64, Unit: "per second", Measure: throughput,
 			Limits: []runner.Limit{{Against: grainRedis, AtLeast: 1.5}, {Against: grainPostgres, AtLeast: 3}}},
@@ -121,6 +120,9 @@ type job struct {
 	Spare        []string    // two more addresses for each server
 	Processes    []int       // of the servers, if the client can know their processor time
 	Dir          string      // that all processes share
+
+	// Isolated replaces all of the above for a process that runs a whole round in a network namespace.
+	Isolated *runner.Round
 
 	listener net.Listener // of a server in the cases http
 }
@@ -164,16 +166,7 @@ func measure(ctx context.Context, r runner.Round) (sample runner.Sample, err err
 	if jobs[servers].Database == "" { // PostgreSQL has processes that come and go
 		jobs[servers].Processes = ids
 	}
-	client, err := start(ctx, r, jobs[servers])
-	if err != nil {
-		return sample, err
-	}
-	defer client.Close() //nolint:errcheck // it did its part
-	line, err := client.Line()
-	if err != nil {
-		return sample, fmt.Errorf("client: %w", err)
-	}
-	return sample, json.Unmarshal([]byte(line), &sample)
+	return runner.SampleOf(runner.Start(ctx, r, runner.Job(jobs[servers])))
 }
 
 // startServers starts a process for each job, waits until all are ready, and returns their ids.
@@ -189,7 +182,7 @@ func startServers(ctx context.Context, r runner.Round, jobs []job) (ids []int, s
 		}
 	}
 	for _, j := range jobs {
-		p, err := start(ctx, r, j)
+		p, err := runner.Start(ctx, r, runner.Job(j))
 		if err != nil {
 			return nil, stop, err
 		}
@@ -227,12 +220,4 @@ func prepare(r runner.Round, dir string) ([]job, error) {
 		}
 	}
 	return jobs, nil
-}
-
-func start(ctx context.Context, r runner.Round, j job) (*runner.Process, error) {
-	text, err := json.Marshal(j)
-	if err != nil {
-		return nil, err
-	}
-	return runner.Start(ctx, r, string(text))
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -46,4 +47,13 @@ func CPUSeconds(process int) (float64, error) {
 		sum += nanoseconds / 1e9
 	}
 	return sum, nil
+}
+
+// OwnCPU returns the user and system time that this process has used.
+func OwnCPU() time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		panic(err) // only for invalid arguments
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

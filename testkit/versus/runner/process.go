@@ -70,7 +70,9 @@ func start(ctx context.Context, r Round, isolated bool, args []string) (*Process
 	if err != nil {
 		return nil, err
 	}
-	if err := p.cmd.Start(); err != nil {
+	if err := p.cmd.Start(); err != nil && isolated {
+		return nil, fmt.Errorf("running this program again in a network namespace, which needs root or user namespaces: %w", err)
+	} else if err != nil {
 		return nil, fmt.Errorf("running this program again: %w", err)
 	}
 	go func() {

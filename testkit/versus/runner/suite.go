@@ -52,6 +52,15 @@ type Limit struct {
 // Measure takes one sample. It stops by itself soon after r.For has passed.
 type Measure func(ctx context.Context, r Round) (Sample, error)
 
+// Each returns the [Case.Measure] for systems that are all measured in the same way.
+func Each(measure Measure, systems ...string) map[string]Measure {
+	all := make(map[string]Measure)
+	for _, system := range systems {
+		all[system] = measure
+	}
+	return all
+}
+
 // Round is what a measurement gets to know.
 type Round struct {
 	Suite, Case, System string

@@ -14,9 +14,11 @@ import (
 type Window struct {
 	Length    time.Duration
 	Processes []int // whose processor time counts
+	// Operations has what a call of each caller counts as. If it is nil, each call is one operation.
+	Operations []int
 }
 
-// Run lets callers make one call after the other. The value is the number of calls per second.
+// Run lets callers make one call after the other. The value is the number of operations per second.
 func (w Window) Run(callers int, call func(caller int) error) (Sample, error) {
 	begin := time.Now().Add(max(w.Length/3, 150*time.Millisecond)) // after a warm-up
 	end := begin.Add(w.Length)
@@ -49,8 +51,12 @@ func (w Window) Run(callers int, call func(caller int) error) (Sample, error) {
 	if err != nil {
 		return Sample{}, err
 	}
+	operations := len(all)
+	for i, n := range w.Operations {
+		operations += (n - 1) * len(took[i])
+	}
 	return Sample{
-		Value: float64(len(all)) / w.Length.Seconds(), CPU: <-used / time.Duration(len(all)),
+		Value: float64(operations) / w.Length.Seconds(), CPU: <-used / time.Duration(operations),
 		P50: Quantile(all, 0.5), P99: Quantile(all, 0.99),
 	}, nil
 }

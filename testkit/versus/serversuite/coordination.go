@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/coord"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 const (
@@ -34,45 +34,33 @@ type coordination interface {
 
 func transactions(c coordination, key string) request {
 	var revision uint64
-	return func(ctx context.Context) (_ int, err error) {
+	return func(ctx context.Context) (err error) {
 		revision, err = c.txn(ctx, key, key+"/copy", revision, make([]byte, valueBytes))
-		return 1, err
+		return err
 	}
 }
 
 func keepAlives(ctx context.Context, c coordination, count int) (request, error) {
 	leases := make([]uint64, count)
-	if err := inParallel(count, func(i int) (err error) {
+	if err := runner.Together(count, func(i int) (err error) {
 		leases[i], err = c.grant(ctx)
 		return err
 	}); err != nil {
 		return nil, err
 	}
-	renew, err := c.renewer(ctx, leases)
-	return func(ctx context.Context) (int, error) { return count, renew(ctx) }, err
-}
-
-func inParallel(count int, do func(i int) error) error {
-	errs := make([]error, count)
-	var running sync.WaitGroup
-	for i := range count {
-		running.Go(func() { errs[i] = do(i) })
-	}
-	running.Wait()
-	return errors.Join(errs...)
+	return c.renewer(ctx, leases)
 }
 
 // lastToken is that of the latest grant in this process.
 var lastToken atomic.Uint64
 
 func handOvers(ctx context.Context, c coordination) (request, error) {
-	once, err := c.contender(ctx, func(token uint64) error {
+	return c.contender(ctx, func(token uint64) error {
 		if last := lastToken.Swap(token); last >= token {
 			return fmt.Errorf("token %d follows token %d", token, last)
 		}
 		return nil
 	})
-	return func(ctx context.Context) (int, error) { return 1, once(ctx) }, err
 }
 
 type rivvenCoordination struct{ *client.Client }
@@ -91,7 +79,7 @@ func (c rivvenCoordination) grant(ctx context.Context) (uint64, error) {
 
 func (c rivvenCoordination) renewer(_ context.Context, leases []uint64) (func(context.Context) error, error) {
 	return func(ctx context.Context) error {
-		return inParallel(len(leases), func(i int) error {
+		return runner.Together(len(leases), func(i int) error {
 			_, err := c.Leases().KeepAlive(ctx, leases[i])
 			return err
 		})

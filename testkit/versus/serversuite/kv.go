@@ -10,11 +10,8 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -41,7 +38,7 @@ func KV() runner.Suite {
 		measures[consul] = measureKV
 	}
 	limits := []runner.Limit{{Against: etcd, AtLeast: 1}, {Against: consul, AtLeast: 1}}
-	return runner.Suite{Name: "kv", Systems: all, Process: process, Cases: []runner.Case{
+	return runner.Suite{Name: "kv", Systems: all, Process: runner.Jobs(process), Cases: []runner.Case{
 		{Name: "put/1", Unit: "1/s", Measure: measures, Limits: limits},
 		{Name: "put/64", Unit: "1/s", Measure: measures, Limits: limits},
 		{Name: "get/64", Unit: "1/s", Measure: measures, Limits: limits},
@@ -69,20 +66,7 @@ func measureKV(ctx context.Context, r runner.Round) (sample runner.Sample, err e
 	for _, c := range s.commands {
 		j.Servers = append(j.Servers, c.Process.Pid)
 	}
-	text, err := json.Marshal(j)
-	if err != nil {
-		return sample, err
-	}
-	clients, err := runner.Start(ctx, r, string(text))
-	if err != nil {
-		return sample, err
-	}
-	defer clients.Close() //nolint:errcheck // it did its part
-	line, err := clients.Line()
-	if err != nil {
-		return sample, err
-	}
-	return sample, json.Unmarshal([]byte(line), &sample)
+	return runner.SampleOf(runner.Start(ctx, r, runner.Job(j)))
 }
 
 // store is a client of one system.
@@ -144,11 +128,7 @@ func open(system string, addresses []string) (store, error) {
 }
 
 // process runs the clients and prints the sample.
-func process(ctx context.Context, args []string) error {
-	var j job
-	if err := json.Unmarshal([]byte(args[0]), &j); err != nil {
-		return err
-	}
+func process(ctx context.Context, j job) error {
 	operation, count, _ := strings.Cut(j.Case, "/")
 	size, err := strconv.Atoi(count)
 	if err != nil {
@@ -163,7 +143,7 @@ func process(ctx context.Context, args []string) error {
 		}
 		clients = append(clients, s)
 	}
-	requests := make([]request, callers)
+	requests, w := make([]request, callers), runner.Window{Length: j.For, Processes: append(j.Servers, os.Getpid())}
 	for caller := range callers {
 		s, key := clients[caller/callersPerClient], fmt.Sprintf("key%d", caller)
 		// Each key exists before the measurement.
@@ -171,6 +151,7 @@ func process(ctx context.Context, args []string) error {
 			return err
 		}
 		share := (size + caller) / callers // they add up to size
+		w.Operations = append(w.Operations, share)
 		if err := insist(ctx, func() (err error) {
 			requests[caller], err = s.prepare(ctx, operation, key, share)
 			return err
@@ -178,21 +159,21 @@ func process(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	sample, err := load(ctx, requests, j.For, append(j.Servers, os.Getpid()))
+	sample, err := w.Run(callers, func(caller int) error { return requests[caller](ctx) })
 	if err != nil {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(sample)
 }
 
-// request is what one caller repeats. It returns how many operations it has done.
-type request func(ctx context.Context) (int, error)
+// request is what a caller repeats.
+type request func(ctx context.Context) error
 
 // prepare returns the request of a caller that has a key of its own, and a share of the leases.
 func (s store) prepare(ctx context.Context, operation, key string, leases int) (request, error) {
 	switch operation {
 	case "get":
-		return func(ctx context.Context) (int, error) { return 1, s.get(ctx, key) }, nil
+		return func(ctx context.Context) error { return s.get(ctx, key) }, nil
 	case "txn":
 		return transactions(s.coordination, "txn/"+key), nil
 	case "keepalive":
@@ -200,56 +181,12 @@ func (s store) prepare(ctx context.Context, operation, key string, leases int) (
 	case "handover":
 		return handOvers(ctx, s.coordination)
 	}
-	return func(ctx context.Context) (int, error) { return 1, s.put(ctx, key, make([]byte, valueBytes)) }, nil
+	return func(ctx context.Context) error { return s.put(ctx, key, make([]byte, valueBytes)) }, nil
 }
 
 // insist repeats a request until the cluster answers for the first time.
 func insist(ctx context.Context, request func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	for {
-		if err := request(); err == nil || ctx.Err() != nil {
-			return err
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
-
-// load lets each caller send one request after the other, and counts the operations after a warm-up.
-// Where it can, it also measures the processor time of the processes.
-func load(ctx context.Context, requests []request, d time.Duration, processes []int) (runner.Sample, error) {
-	begin := time.Now().Add(max(d/3, 150*time.Millisecond))
-	end := begin.Add(d)
-	times, errs := make([][]time.Duration, len(requests)), make([]error, len(requests))
-	var operations atomic.Int64
-	var running sync.WaitGroup
-	for i, request := range requests {
-		running.Go(func() {
-			for sent := time.Now(); sent.Before(end); sent = time.Now() {
-				var done int
-				if done, errs[i] = request(ctx); errs[i] != nil {
-					return
-				}
-				if answered := time.Now(); answered.After(begin) && answered.Before(end) {
-					times[i] = append(times[i], answered.Sub(sent))
-					operations.Add(int64(done))
-				}
-			}
-		})
-	}
-	time.Sleep(time.Until(begin))
-	before := runner.CPU(processes)
-	time.Sleep(time.Until(end))
-	used := runner.CPU(processes) - before
-	running.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return runner.Sample{}, err
-		}
-	}
-	all := slices.Concat(times...)
-	return runner.Sample{
-		Value: float64(operations.Load()) / d.Seconds(), P50: runner.Quantile(all, 0.5), P99: runner.Quantile(all, 0.99),
-		CPU: used / time.Duration(max(operations.Load(), 1)),
-	}, nil
+	return runner.Until(ctx, request)
 }

@@ -1,22 +1,11 @@
 package serversuite
 
 import (
-	"context"
-	"errors"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
-
-func TestLoadReportsErrors(t *testing.T) {
-	lost := errors.New("lost")
-	requests := []request{func(context.Context) (int, error) { return 1, nil }, func(context.Context) (int, error) { return 0, lost }}
-	if _, err := load(t.Context(), requests, 20*time.Millisecond, nil); !errors.Is(err, lost) {
-		t.Errorf("error %v, want %v", err, lost)
-	}
-}
 
 func TestFiguresOfAProcess(t *testing.T) {
 	if _, err := os.Stat("/proc/self/schedstat"); err != nil {

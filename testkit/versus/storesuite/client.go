@@ -51,14 +51,7 @@ type store interface {
 	scan(ctx context.Context, visit func(key string, r record) error) error
 }
 
-func process(ctx context.Context, args []string) error {
-	if len(args) != 1 {
-		return fmt.Errorf("%d arguments for a process of the suite store: want 1", len(args))
-	}
-	var j job
-	if err := json.Unmarshal([]byte(args[0]), &j); err != nil {
-		return err
-	}
+func process(ctx context.Context, j job) error {
 	open := openRivven
 	if j.System == postgres {
 		open = openPostgres

@@ -80,7 +80,7 @@ func startNodes(ctx context.Context, r runner.Round, client *job) (ids []int, _ 
 	client.Node.Peers = client.Node.Peers[:servers]
 	for i, config := range configs[:servers] {
 		config.Peers, config.Admin.Bind = client.Node.Peers, client.Admin[i]
-		p, err := startProcess(ctx, r, job{System: rivven, IsServer: true, Node: config})
+		p, err := runner.Start(ctx, r, runner.Job(job{System: rivven, IsServer: true, Node: config}))
 		if err != nil {
 			return nil, nil, err
 		}

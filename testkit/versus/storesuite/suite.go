@@ -51,7 +51,7 @@ func suiteOf(keys int) runner.Suite {
 		return runner.Case{Name: name, Unit: "per second", Measure: measures, MemoryMB: memoryMB, Limits: []runner.Limit{{Against: postgres, AtLeast: atLeast}}}
 	}
 	return runner.Suite{
-		Name: "store", Process: process, Close: b.close, For: 5 * time.Second, QuickFor: 1500 * time.Millisecond,
+		Name: "store", Process: runner.Jobs(process), Close: b.close, For: 5 * time.Second, QuickFor: 1500 * time.Millisecond,
 		Systems: []runner.System{{
 			Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
 			Settings: "defaults: ringactor.Durable with 3 replicas and a cache of 64 MiB, mutual TLS 1.3 between nodes; " +
@@ -113,7 +113,7 @@ func (b *bench) start(ctx context.Context, r runner.Round) (err error) {
 		d.watched = d.servers
 	}
 	b.running[r.System], j.Servers = d, d.servers
-	if d.client, err = startProcess(ctx, r, j); err != nil {
+	if d.client, err = runner.Start(ctx, r, runner.Job(j)); err != nil {
 		return err
 	}
 	if _, err := d.client.Line(); err != nil {
@@ -169,12 +169,4 @@ func (d *deployment) settle() {
 		}
 	}
 	syscall.Sync()
-}
-
-func startProcess(ctx context.Context, r runner.Round, j job) (*runner.Process, error) {
-	text, err := json.Marshal(j)
-	if err != nil {
-		return nil, err
-	}
-	return runner.Start(ctx, r, string(text))
 }

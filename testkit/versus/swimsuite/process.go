@@ -28,16 +28,9 @@ const stillAlive = 20 * time.Second
 const gcPercent = 400
 
 // process does a job and doesn't return: testing.Main ends the program.
-func process(_ context.Context, args []string) error {
-	var j job
-	if len(args) != 1 {
-		return fmt.Errorf("swim: %d arguments, want the job", len(args))
-	}
-	if err := json.Unmarshal([]byte(args[0]), &j); err != nil {
-		return fmt.Errorf("swim job: %w", err)
-	}
+func process(_ context.Context, j job) error {
 	if j.Kind == kindSockets {
-		if err := ownNetwork(); err != nil {
+		if err := runner.StartLoopback(); err != nil {
 			return err
 		}
 		return reply(sockets(j))
@@ -70,11 +63,11 @@ func reply(m measures, err error) error {
 
 // do runs a job in a process of its own.
 func do(ctx context.Context, r runner.Round, j job) (measures, error) {
-	arg, err := json.Marshal(j)
-	if err != nil {
-		return nil, err
+	start := runner.Start
+	if j.Kind == kindSockets { // so that the kernel counts the datagrams of this job alone
+		start = runner.StartIsolated
 	}
-	p, err := runner.Start(ctx, r, string(arg))
+	p, err := start(ctx, r, runner.Job(j))
 	if err != nil {
 		return nil, err
 	}

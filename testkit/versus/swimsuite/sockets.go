@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -17,7 +17,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/remote/certs"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 // Times of a job on sockets. At rest is a cluster in which every member has probed every other once: ours has a datagram connection for each
@@ -76,9 +77,33 @@ type reading struct {
 }
 
 func takeReading() (reading, error) {
-	datagrams, err1 := datagramsSent()
-	cpu, err2 := cpuTime()
-	return reading{datagrams, cpu, time.Now()}, errors.Join(err1, err2)
+	datagrams, err := datagramsSent()
+	return reading{datagrams, runner.OwnCPU(), time.Now()}, err
+}
+
+// datagramsSent is the kernel's count of UDP datagrams, of this namespace.
+func datagramsSent() (uint64, error) {
+	b, err := os.ReadFile("/proc/self/net/snmp")
+	if err != nil {
+		return 0, err
+	}
+	var names []string
+	for line := range strings.Lines(string(b)) {
+		fields := strings.Fields(line)
+		if len(fields) == 0 || fields[0] != "Udp:" {
+			continue
+		}
+		if names == nil {
+			names = fields
+			continue
+		}
+		for i, n := range names {
+			if n == "OutDatagrams" && i < len(fields) {
+				return strconv.ParseUint(fields[i], 10, 64)
+			}
+		}
+	}
+	return 0, errors.New("/proc/self/net/snmp has no count of UDP datagrams")
 }
 
 // lists are memberlist nodes on their own transport.
@@ -130,19 +155,15 @@ func startNodes(ctx context.Context, count int) (cluster, error) {
 		return nil, err
 	}
 	c := &nodes{dir: dir}
-	ca, err := certs.NewCA("rivven", time.Now(), time.Hour)
+	configs, err := localnodes.Configs(dir, count)
 	if err != nil {
 		return nil, err
 	}
-	for i := range count {
-		tls, err := certify(ca, uint64(i)+1, filepath.Join(dir, name(i)))
-		if err != nil {
-			return nil, err
-		}
+	for i, cfg := range configs {
 		n, err := node.StartSwim(ctx, node.Config{
-			ID: uint64(i) + 1, NodeName: name(i), Bind: "127.0.0.1:" + strconv.Itoa(firstPort+i), DataDir: filepath.Join(dir, name(i)),
+			ID: cfg.ID, NodeName: name(i), Bind: "127.0.0.1:" + strconv.Itoa(firstPort+i), DataDir: cfg.DataDir,
 			Gossip: config.Gossip{BindPort: firstPort + i, KnownPeers: []string{"127.0.0.1:" + strconv.Itoa(firstPort)}},
-			TLS:    tls, Admin: config.Admin{Bind: config.AdminOff},
+			TLS:    cfg.TLS, Admin: config.Admin{Bind: config.AdminOff},
 		}, node.WithLogger(zap.NewNop()))
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("rivven node %d: %w", i, err), os.RemoveAll(dir))
@@ -150,23 +171,6 @@ func startNodes(ctx context.Context, count int) (cluster, error) {
 		c.all = append(c.all, n)
 	}
 	return c, nil
-}
-
-// certify writes a node's certificates.
-func certify(ca *certs.CA, id uint64, dir string) (config.TLS, error) {
-	cert, err := ca.IssueNode(id, time.Now(), time.Hour, "127.0.0.1")
-	if err != nil {
-		return config.TLS{}, err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return config.TLS{}, err
-	}
-	pem, key, err := certs.EncodeNode(cert)
-	if err != nil {
-		return config.TLS{}, err
-	}
-	files := config.TLSFiles(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "node.pem"), filepath.Join(dir, "node.key"))
-	return files, errors.Join(os.WriteFile(files.CA, ca.CertificatePEM(), 0o600), os.WriteFile(files.Cert, pem, 0o600), os.WriteFile(files.Key, key, 0o600))
 }
 
 func (c *nodes) sees(ctx context.Context) int {

@@ -23,7 +23,7 @@ func Suite() runner.Suite {
 			{Name: peerName, Modules: []string{"github.com/hashicorp/memberlist"}, Settings: "memberlist.DefaultLANConfig()"},
 		},
 		Cases:   m.cases(),
-		Process: process,
+		Process: runner.Jobs(process),
 	}
 }
 
