@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
@@ -100,35 +100,28 @@ func (c *cluster) withSelf(members []*membership.Member) []*membership.Member {
 func (c *cluster) askReplicas(ctx context.Context, members []*membership.Member, id string) map[uint64]*consensus.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	var (
-		mu      sync.Mutex
-		out     = make(map[uint64]*consensus.Status, len(members))
-		workers sync.WaitGroup
-		queue   = make(chan *membership.Member, len(members))
-	)
-	for _, m := range members {
-		if m.Up() {
-			queue <- m
+	up := slices.DeleteFunc(slices.Clone(members), func(m *membership.Member) bool { return !m.Up() })
+	out := make(map[uint64]*consensus.Status, len(up))
+	for i, status := range c.statuses(ctx, len(up), statusWorkers, func(i int) (*membership.Member, string) { return up[i], id }) {
+		if status != nil { // otherwise the member is reported with an unknown role
+			out[up[i].GetNodeId()] = status
 		}
 	}
-	close(queue)
-	for range min(len(queue), statusWorkers) {
-		workers.Go(func() {
-			for m := range queue {
-				pid := actor.NewPID(m.GetAddress(), id)
-				if m.GetNodeId() == c.cfg.Self.ID {
-					pid = actor.NewPID(c.cfg.PIDs.Meta.GetAddress(), id)
-				}
-				status, err := consensus.Reply[*consensus.Status](live.Ask(ctx, c.cfg.System, pid, &consensus.GetStatus{}))
-				if err != nil {
-					continue // the member is reported with an unknown role
-				}
-				mu.Lock()
-				out[m.GetNodeId()] = status
-				mu.Unlock()
-			}
-		})
-	}
-	workers.Wait()
+	return out
+}
+
+// statuses asks n replicas, up to limit at a time. replica returns the node and the actor's id of each. The status of one that doesn't
+// answer is nil.
+func (c *cluster) statuses(ctx context.Context, n, limit int, replica func(i int) (*membership.Member, string)) []*consensus.Status {
+	out := make([]*consensus.Status, n)
+	fanout.Wait(n, limit, func(i int) (err error) {
+		m, id := replica(i)
+		pid := actor.NewPID(m.GetAddress(), id)
+		if m.GetNodeId() == c.cfg.Self.ID {
+			pid = actor.NewPID(c.cfg.PIDs.Meta.GetAddress(), id)
+		}
+		out[i], err = consensus.Reply[*consensus.Status](live.Ask(ctx, c.cfg.System, pid, &consensus.GetStatus{}))
+		return err
+	})
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
@@ -111,23 +112,15 @@ func (s coordHandlers) hideForeign(ctx context.Context, allowed scope, ids []uin
 	if !allowed.limited {
 		return nil
 	}
-	var reads sync.WaitGroup
-	slots := make(chan struct{}, ownerReads)
-	faults := make([]error, len(ids))
+	var unsure []int // the indexes of the leases that are not known to be the caller's own
 	for i, id := range ids {
-		if owner, known := s.owners.of(id); known && owner == allowed.principal.Name {
-			continue
+		if owner, known := s.owners.of(id); !known || owner != allowed.principal.Name {
+			unsure = append(unsure, i)
 		}
-		slots <- struct{}{}
-		reads.Go(func() {
-			defer func() { <-slots }()
-			faults[i] = s.checkOwner(ctx, allowed, id)
-		})
 	}
-	reads.Wait()
-	for i, err := range faults {
+	for i, err := range fanout.Wait(len(unsure), ownerReads, func(i int) error { return s.checkOwner(ctx, allowed, ids[unsure[i]]) }) {
 		if errors.Is(err, coordapi.ErrLeaseEnded) {
-			ids[i] = 0
+			ids[unsure[i]] = 0
 		} else if err != nil {
 			return err
 		}

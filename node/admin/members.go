@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync"
 
-	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -159,33 +156,13 @@ func (s memberHandlers) countHoldings(ctx context.Context, o *overview, out *cli
 func (s memberHandlers) countLed(ctx context.Context, m *membership.Member, groups []string) int {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	address := m.GetAddress()
-	if m.GetNodeId() == s.cfg.Self.ID {
-		address = s.cfg.PIDs.Meta.GetAddress()
+	led := 0
+	for _, status := range s.cluster.statuses(ctx, len(groups), leaderWorkers, func(i int) (*membership.Member, string) { return m, groups[i] }) {
+		if status.GetRole() == consensus.RoleLeader {
+			led++
+		}
 	}
-	var workers sync.WaitGroup
-	queue := make(chan string, len(groups))
-	for _, group := range groups {
-		queue <- group
-	}
-	close(queue)
-	led := make([]int, min(len(groups), leaderWorkers))
-	for i := range led {
-		workers.Go(func() {
-			for group := range queue {
-				status, err := consensus.Reply[*consensus.Status](live.Ask(ctx, s.cfg.System, actor.NewPID(address, group), &consensus.GetStatus{}))
-				if err == nil && status.GetRole() == consensus.RoleLeader {
-					led[i]++
-				}
-			}
-		})
-	}
-	workers.Wait()
-	sum := 0
-	for _, n := range led {
-		sum += n
-	}
-	return sum
+	return led
 }
 
 // removeMember removes a node that has stopped from the metadata. It refuses a node that still has replicas, because their data could be

@@ -2,13 +2,13 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
@@ -116,25 +117,17 @@ func (s supportHandlers) measurePeers(ctx context.Context) ([]client.PeerPerform
 	if err != nil {
 		return nil, err
 	}
-	out := []client.PeerPerformance{}
-	for _, m := range members.GetMembers() {
-		if m.GetNodeId() != s.cfg.Self.ID && m.Up() {
-			out = append(out, client.PeerPerformance{Node: m.GetNodeId()})
-		}
-	}
-	var peers sync.WaitGroup
-	for i := range out {
-		at := slices.IndexFunc(members.GetMembers(), func(m *membership.Member) bool { return m.GetNodeId() == out[i].Node })
-		pid := actor.NewPID(members.GetMembers()[at].GetAddress(), s.cfg.PIDs.Meta.GetId())
-		peers.Go(func() {
-			times, _ := s.repeat(ctx, perfTrips, func(ctx context.Context) error { // a node that doesn't answer has no times
-				_, err := live.Ask(ctx, s.cfg.System, pid, &consensus.GetStatus{})
-				return err
-			})
-			out[i].Latencies = latencies(times)
+	peers := slices.DeleteFunc(members.GetMembers(), func(m *membership.Member) bool { return m.GetNodeId() == s.cfg.Self.ID || !m.Up() })
+	out := make([]client.PeerPerformance, len(peers))
+	fanout.Wait(len(peers), len(peers), func(i int) error { // a node that doesn't answer has no times
+		pid := actor.NewPID(peers[i].GetAddress(), s.cfg.PIDs.Meta.GetId())
+		times, err := s.repeat(ctx, perfTrips, func(ctx context.Context) error {
+			_, err := live.Ask(ctx, s.cfg.System, pid, &consensus.GetStatus{})
+			return err
 		})
-	}
-	peers.Wait()
+		out[i] = client.PeerPerformance{Node: peers[i].GetNodeId(), Latencies: latencies(times)}
+		return err
+	})
 	return out, nil
 }
 
@@ -142,21 +135,12 @@ func (s supportHandlers) measurePeers(ctx context.Context) ([]client.PeerPerform
 func (s supportHandlers) measureCommits(ctx context.Context, writers int) ([]time.Duration, time.Duration, error) {
 	began := time.Now()
 	results := make([][]time.Duration, writers)
-	failures := make([]error, writers)
-	var running sync.WaitGroup
-	for i := range writers {
-		running.Go(func() {
-			results[i], failures[i] = s.repeat(ctx, 1<<20, func(ctx context.Context) error {
-				_, err := backend.Propose[*metadata.Noop](ctx, s.backend, &metadata.Noop{})
-				return err
-			})
+	failures := fanout.Wait(writers, writers, func(i int) (err error) {
+		results[i], err = s.repeat(ctx, 1<<20, func(ctx context.Context) error {
+			_, err := backend.Propose[*metadata.Noop](ctx, s.backend, &metadata.Noop{})
+			return err
 		})
-	}
-	running.Wait()
-	for _, err := range failures {
-		if err != nil {
-			return nil, 0, err
-		}
-	}
-	return slices.Concat(results...), time.Since(began), nil
+		return err
+	})
+	return slices.Concat(results...), time.Since(began), cmp.Or(failures...)
 }

@@ -29,7 +29,7 @@ var exempt = []string{
 	"raftactor/logstore/storetest/**",                                                                                        // tests stores that do real I/O
 	"ringactor/internal/fixture/**",                                                                                          // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
-	"ringactor/internal/gateway/**", "ringactor/internal/inspect/**", "internal/sse/**", "internal/origin/**", "internal/stopping/**", // run on the goroutines of an HTTP server
+	"ringactor/internal/gateway/**", "ringactor/internal/inspect/**", "internal/sse/**", "internal/origin/**", "internal/stopping/**", "internal/fanout/wait.go", // run on the goroutines of an HTTP server
 	"testkit/await/**",                                                            // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
 	"node/coord/context.go", // a context has a channel; it waits for none

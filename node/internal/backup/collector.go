@@ -187,21 +187,3 @@ func (c *collector) stalled() bool { return c.env.Boot()-c.progressAt >= c.timeo
 func (c *collector) after(ctx actor.Context, d time.Duration, run func()) {
 	c.env.After(d, ctx.Self(), &step{run})
 }
-
-// forEach starts do for each item, for at most limit at a time, and calls then when all are done.
-func forEach[T any](items []T, limit int, do func(item T, done func()), then func()) {
-	workers := max(min(len(items), limit), 1)
-	var next func()
-	next = func() {
-		if len(items) > 0 {
-			item := items[0]
-			items = items[1:]
-			do(item, next)
-		} else if workers--; workers == 0 {
-			then()
-		}
-	}
-	for range workers {
-		next()
-	}
-}

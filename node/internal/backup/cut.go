@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
@@ -62,7 +63,7 @@ func (c *collector) makeCut(ctx actor.Context) {
 	}
 	c.endCut(ctx)
 	nodes := c.sortedNodes()
-	forEach(groups, holdsMax, func(g *group, done func()) { c.probe(ctx, g, nodes, done) }, func() {
+	fanout.Each(groups, holdsMax, func(g *group, done func()) { c.probe(ctx, g, nodes, done) }, func() {
 		silent := slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return g.probe != nil })
 		if len(silent) > 0 || !slices.ContainsFunc(groups, func(g *group) bool { return g.probe.messages }) {
 			c.prepareGroups(ctx, silent) // messages don't wait for a partition that is down
@@ -113,7 +114,7 @@ func (c *collector) beginHolds(ctx actor.Context) {
 	cut := c.cut
 	var failed []*group
 	c.after(ctx, renewInterval, func() { c.renewCut(ctx, cut) })
-	forEach(cut.groups, holdsMax, func(g *group, done func()) {
+	fanout.Each(cut.groups, holdsMax, func(g *group, done func()) {
 		g.source, g.heldVia = nil, g.probe.via
 		c.hold(ctx, g, durable.Hold_STEP_BEGIN, func(err error) {
 			if g.err = err; err != nil {
@@ -146,7 +147,7 @@ func (c *collector) beginHolds(ctx actor.Context) {
 func (c *collector) takeCopies(ctx actor.Context) {
 	nodes := c.sortedNodes()
 	var failed []*group
-	forEach(c.cut.groups, snapshotsMax, func(g *group, done func()) {
+	fanout.Each(c.cut.groups, snapshotsMax, func(g *group, done func()) {
 		first := g.index == 0
 		c.tryNodes(g, holders(g, nodes), func(s *freshSnapshot) {
 			then := s.then

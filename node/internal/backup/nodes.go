@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 
@@ -57,7 +58,7 @@ func (c *collector) sortedNodes() []*node {
 // survey asks all nodes which groups they store. The metadata don't say that: they lack the groups
 // of apps, and the replicas that a partition is moving away from.
 func (c *collector) survey(ctx actor.Context, then func()) {
-	forEach(c.sortedNodes(), surveysMax, func(n *node, done func()) { c.list(ctx, n, nil, done) }, then)
+	fanout.Each(c.sortedNodes(), surveysMax, func(n *node, done func()) { c.list(ctx, n, nil, done) }, then)
 }
 
 func (c *collector) list(ctx actor.Context, n *node, groups []string, done func()) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -145,7 +146,7 @@ func (c *collector) prepareGroups(ctx actor.Context, failed []*group) {
 		}
 	}
 	nodes := c.sortedNodes()
-	forEach(open, snapshotsMax, func(g *group, done func()) {
+	fanout.Each(open, snapshotsMax, func(g *group, done func()) {
 		first := g.index == 0
 		c.findSource(ctx, g, holders(g, nodes), func() {
 			if first && g.source != nil {

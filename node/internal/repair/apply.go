@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -95,15 +96,7 @@ func (r *repairer) apply(ctx actor.Context, m *Apply, done func()) {
 // forEach calls do for the steps without a problem, and then done.
 func (m *Apply) forEach(do func(*step, func(error)), done func()) {
 	left := slices.DeleteFunc(slices.Clone(m.Run.steps), func(s *step) bool { return s.out.Problem != "" })
-	finished := after(workers, done)
-	var next func()
-	next = func() {
-		if len(left) == 0 {
-			finished()
-			return
-		}
-		s := left[0]
-		left = left[1:]
+	fanout.Each(left, workers, func(s *step, next func()) {
 		then := func(err error) {
 			if err != nil {
 				s.out.Problem = err.Error()
@@ -115,10 +108,7 @@ func (m *Apply) forEach(do func(*step, func(error)), done func()) {
 		} else {
 			do(s, then)
 		}
-	}
-	for range workers {
-		next()
-	}
+	}, done)
 }
 
 // catchUp splits lost partitions in the metadata if their sources are split already.

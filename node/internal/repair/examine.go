@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -57,10 +58,9 @@ func (r *repairer) examineCopies(ctx actor.Context, p *Plan, group string, done 
 			}
 		}
 	}
-	finished := after(len(byNode), done)
-	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+	fanout.Each(slices.Sorted(maps.Keys(byNode)), len(byNode), func(node uint64, finished func()) {
 		r.examineEach(ctx, p, r.pidOf(ctx, p.State.Node(node)), byNode[node], finished)
-	}
+	}, done)
 }
 
 func (r *repairer) examineEach(ctx actor.Context, p *Plan, node *actor.PID, copies []*Copy, done func()) {

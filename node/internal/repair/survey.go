@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -104,9 +105,8 @@ func (r *repairer) surveyTwice(ctx actor.Context, state metadata.State, lost []u
 // survey asks nodes for all their pages.
 func (r *repairer) survey(ctx actor.Context, nodes []*metadata.Node, lost []uint64, done func(*survey)) {
 	s := &survey{replicas: map[uint64]uint64{}, holders: map[string][]Holder{}, examines: map[uint64]bool{}}
-	finished := after(len(nodes), func() { done(s) })
-	var ask func(n *metadata.Node, copies []*Copy)
-	ask = func(n *metadata.Node, copies []*Copy) {
+	var ask func(n *metadata.Node, copies []*Copy, finished func())
+	ask = func(n *metadata.Node, copies []*Copy, finished func()) {
 		request, timeout := &ListCopies{}, askTimeout
 		if len(copies) > 0 {
 			request.After = copies[len(copies)-1].GetGroup()
@@ -120,7 +120,7 @@ func (r *repairer) survey(ctx actor.Context, nodes []*metadata.Node, lost []uint
 			case !ok || len(copies) > 10*metadata.MaxKindPartitionsTotal:
 				s.silent = append(s.silent, n.GetNodeId())
 			case list.GetMore() && len(list.GetCopies()) > 0:
-				ask(n, copies)
+				ask(n, copies, finished)
 				return
 			default:
 				s.replicas[n.GetNodeId()], s.examines[n.GetNodeId()] = list.GetReplica(), list.GetExamines()
@@ -131,21 +131,7 @@ func (r *repairer) survey(ctx actor.Context, nodes []*metadata.Node, lost []uint
 			finished()
 		})
 	}
-	for _, n := range nodes {
-		ask(n, nil)
-	}
-}
-
-// after returns a function whose nth call calls done. If n is 0, it calls done at once.
-func after(n int, done func()) func() {
-	if n == 0 {
-		done()
-	}
-	return func() {
-		if n--; n == 0 {
-			done()
-		}
-	}
+	fanout.Each(nodes, len(nodes), func(n *metadata.Node, finished func()) { ask(n, nil, finished) }, func() { done(s) })
 }
 
 // listCopies describes a page of this node's groups. It doesn't unquiesce them.
@@ -160,12 +146,11 @@ func (r *repairer) listCopies(ctx actor.Context, last string, done func(*CopyLis
 		}
 		list.Copies = append(list.Copies, r.stored(group))
 	}
-	finished := after(len(list.Copies), func() { done(list) })
-	for _, c := range list.Copies {
+	fanout.Each(list.Copies, pageCopies, func(c *Copy, finished func()) {
 		name := actors.RaftName(c.Group)
 		if _, runs := ctx.ActorSystem().ProcessRegistry.GetLocal(name); !runs {
 			finished()
-			continue
+			return
 		}
 		actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(name), &consensus.GetStatus{}, statusTimeout, func(res any, _ error) {
 			status, _ := res.(*consensus.Status)
@@ -173,7 +158,7 @@ func (r *repairer) listCopies(ctx actor.Context, last string, done func(*CopyLis
 			c.Unreadable = c.Halted != "" && !r.isReadable(c.Group)
 			finished()
 		})
-	}
+	}, func() { done(list) })
 }
 
 // stored describes a group as the store has it.

@@ -14,35 +14,9 @@ const (
 	statusTimeout = time.Second
 	// servingTimeout is how long the server of a partition may take. A slower one is busy with handlers.
 	servingTimeout = 200 * time.Millisecond
-	// window is the number of requests that forEach keeps open.
+	// window is the number of requests that a survey keeps open.
 	window = 64
 )
-
-// forEach calls do for all items, at most window at a time, and then calls then. do calls done
-// once, in this turn or in a later one.
-func forEach[T any](items []T, do func(item T, done func()), then func()) {
-	open, starting := 0, false
-	var fill func()
-	done := func() {
-		if open--; !starting {
-			fill()
-		}
-	}
-	fill = func() {
-		starting = true
-		for open < window && len(items) > 0 {
-			item := items[0]
-			items = items[1:]
-			open++
-			do(item, done)
-		}
-		starting = false
-		if open == 0 {
-			then()
-		}
-	}
-	fill()
-}
 
 // ask is actors.Ask without the log message for a local actor that doesn't run.
 func ask(ctx actor.Context, pid *actor.PID, msg any, timeout time.Duration, then func(any, error)) {

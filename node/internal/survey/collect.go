@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/remote"
@@ -89,7 +90,7 @@ func (c *collection) pid(n *node, id string) *actor.PID {
 
 // eachNode is forEach for the nodes that match.
 func (c *collection) eachNode(matches func(*node) bool, do func(*node, func()), then func()) {
-	forEach(slices.DeleteFunc(slices.Clone(c.view.nodes), func(n *node) bool { return !matches(n) }), do, then)
+	fanout.Each(slices.DeleteFunc(slices.Clone(c.view.nodes), func(n *node) bool { return !matches(n) }), window, do, then)
 }
 
 func (c *collection) readMembers(next func()) {
@@ -288,7 +289,7 @@ func (c *collection) askOldNodes(next func()) {
 				}
 			}
 		}
-		forEach(groups, func(group string, done func()) { c.askReplica(sightingOf(n, &Replica{Group: group}), done) }, func() {
+		fanout.Each(groups, window, func(group string, done func()) { c.askReplica(sightingOf(n, &Replica{Group: group}), done) }, func() {
 			n.reported = !c.late()
 			done()
 		})
@@ -325,7 +326,7 @@ func (c *collection) judgeAndRecheck(next func()) {
 	}
 	again = slices.DeleteFunc(again, func(s sighting) bool { return s.Id == 0 })
 	c.after(recheckPause, func() {
-		forEach(again, c.askReplica, func() {
+		fanout.Each(again, window, c.askReplica, func() {
 			c.view.judge()
 			next()
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 )
 
@@ -115,7 +116,7 @@ func isAppGroup(name string) bool {
 // describe asks this node's replicas of the groups, and keeps their order.
 func describe(ctx actor.Context, groups []hosting.Group, then func([]*Replica)) {
 	out := make([]*Replica, 0, len(groups))
-	forEach(groups, func(g hosting.Group, done func()) {
+	fanout.Each(groups, window, func(g hosting.Group, done func()) {
 		i := len(out)
 		out = append(out, nil)
 		askStatus(ctx, ctx.ActorSystem().NewLocalPID(actors.RaftName(g.Name)), func(st *consensus.Status, err error) {

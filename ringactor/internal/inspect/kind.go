@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
@@ -161,20 +161,7 @@ func (k Kind) each(ask func(i int, index uint32) error) []error {
 }
 
 // together calls ask for 0 to n-1, several at once, and returns their errors.
-func together(n int, ask func(i int) error) []error {
-	faults := make([]error, n)
-	slots := make(chan struct{}, atOnce)
-	var all sync.WaitGroup
-	for i := range n {
-		slots <- struct{}{}
-		all.Go(func() {
-			faults[i] = ask(i)
-			<-slots
-		})
-	}
-	all.Wait()
-	return faults
-}
+func together(n int, ask func(i int) error) []error { return fanout.Wait(n, atOnce, ask) }
 
 func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -15,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/clientsession"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -64,13 +64,11 @@ func QueryAt[T proto.Message](ctx context.Context, c *Client, request proto.Mess
 
 // QueryAll sends linearizable queries at the same time, so that they share a round of the group.
 func QueryAll[T proto.Message](ctx context.Context, c *Client, requests []proto.Message) ([]T, []error) {
-	results, faults := make([]T, len(requests)), make([]error, len(requests))
-	var running sync.WaitGroup
-	for i, request := range requests {
-		running.Go(func() { results[i], faults[i] = Query[T](ctx, c, request, false) })
-	}
-	running.Wait()
-	return results, faults
+	results := make([]T, len(requests))
+	return results, fanout.Wait(len(requests), len(requests), func(i int) (err error) {
+		results[i], err = Query[T](ctx, c, requests[i], false)
+		return err
+	})
 }
 
 // Propose writes to the metadata. Unless the error is ErrUnknownOutcome, a failed write had no effect.
