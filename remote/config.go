@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"strconv"
 	"time"
 
@@ -264,12 +263,12 @@ func (c *Config) validate() error {
 	if c.transport != nil && c.identity == nil {
 		errs = append(errs, errors.New("WithTransport needs WithIdentity: there is no certificate to take the node id from"))
 	}
-	if c.advertise == "" && c.transport == nil && unspecified(c.Host) {
+	if c.advertise == "" && c.transport == nil && actors.UnspecifiedHost(c.Host) {
 		errs = append(errs, fmt.Errorf("%s is not an address that peers can dial: set one with WithAdvertise", c.Address()))
 	}
 	for _, address := range []string{c.advertise, c.advertiseGoss} {
 		host, port, err := net.SplitHostPort(address)
-		if address != "" && (err != nil || port != "0" && delivery.CheckAddress(address) != nil || unspecified(host)) {
+		if address != "" && (err != nil || port != "0" && delivery.CheckAddress(address) != nil || actors.UnspecifiedHost(host)) {
 			errs = append(errs, fmt.Errorf("advertised address %s: set host:port that peers can dial", shorten.Quote(address)))
 		}
 	}
@@ -282,14 +281,6 @@ func (c *Config) validate() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func unspecified(host string) bool {
-	if host == "" {
-		return true
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsUnspecified()
 }
 
 // delivery returns the limits for the queues and what else is kept for each peer.

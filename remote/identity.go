@@ -75,7 +75,7 @@ func (c *core) advertise(cfg *Config, bound transport.Endpoints) {
 	self := *c.Self.Load()
 	self.Address = advertised(cfg.advertise, bound.Main)
 	gossipDefault := bound.Gossip
-	if host, _, err := net.SplitHostPort(bound.Gossip); cfg.advertise != "" || err == nil && unspecified(host) {
+	if host, _, err := net.SplitHostPort(bound.Gossip); cfg.advertise != "" || err == nil && actors.UnspecifiedHost(host) {
 		gossipDefault = withPortOf(self.Address, bound.Gossip)
 	}
 	self.GossipAddress = advertised(cfg.advertiseGoss, gossipDefault)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
@@ -24,17 +23,13 @@ func afterOf(r *http.Request) string {
 
 // getEvents streams what this node has seen happen.
 func (s eventHandlers) getEvents(w http.ResponseWriter, r *http.Request) error {
-	var tail uint64
-	if text := r.URL.Query().Get("tail"); text != "" {
-		var err error
-		if tail, err = strconv.ParseUint(text, 10, 31); err != nil {
-			return invalid("parameter tail is %.50q, want a number", text)
-		}
+	tail, err := number(r, "tail")
+	if err != nil {
+		return err
 	}
 	history := s.cfg.History
-	position, complete := history.Tail(tail), false
+	position, complete := history.Tail(uint64(tail)), false
 	if after := afterOf(r); after != "" {
-		var err error
 		if position, complete, err = history.Resume(after); err != nil {
 			return invalid("%v", err)
 		}

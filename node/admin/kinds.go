@@ -78,16 +78,21 @@ func kindStatusOf(k *metadata.KindView) client.KindStatus {
 	return out
 }
 
-func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
+// namedKind reads the kind that the path names.
+func (s kindHandlers) namedKind(r *http.Request, stale bool) (*metadata.KindView, error) {
 	name := r.PathValue("name")
 	if err := metadata.ValidKindName(name); err != nil {
-		return err
+		return nil, err
 	}
+	return backend.Query[*metadata.KindView](r.Context(), s.backend, &metadata.GetKind{Name: name}, stale)
+}
+
+func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
 	stale, err := flag(r, "stale")
 	if err != nil {
 		return err
 	}
-	k, err := backend.Query[*metadata.KindView](r.Context(), s.backend, &metadata.GetKind{Name: name}, stale)
+	k, err := s.namedKind(r, stale)
 	if err != nil {
 		return err
 	}
@@ -95,7 +100,7 @@ func (s kindHandlers) getKind(w http.ResponseWriter, r *http.Request) error {
 	if o.err != nil {
 		return o.err
 	}
-	groups := o.view.Partitions(name)
+	groups := o.view.Partitions(k.GetKind().GetName())
 	out := client.Kind{KindStatus: kindStatusOf(k), PartitionList: make([]client.KindPartition, len(groups))}
 	out.Groups, out.SplitProblem = survey.Count(groups), o.view.SplitProblem(k)
 	for i, g := range groups {
@@ -141,14 +146,11 @@ func (s kindHandlers) plan(r *http.Request, request *partition.GetPlan) (*partit
 
 // deleteKind deletes a kind that no node runs any more. Otherwise it would be created again at once.
 func (s kindHandlers) deleteKind(w http.ResponseWriter, r *http.Request) error {
-	name := r.PathValue("name")
-	if err := metadata.ValidKindName(name); err != nil {
-		return err
-	}
-	k, err := backend.Query[*metadata.KindView](r.Context(), s.backend, &metadata.GetKind{Name: name}, false)
+	k, err := s.namedKind(r, false)
 	if err != nil {
 		return err
 	}
+	name := k.GetKind().GetName()
 	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
 	if err != nil {
 		return err

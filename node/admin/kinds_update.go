@@ -26,11 +26,7 @@ const (
 
 // kindToChange returns the kind of a request, if all nodes know the commands that change it.
 func (s kindHandlers) kindToChange(r *http.Request) (*metadata.KindView, error) {
-	name := r.PathValue("name")
-	if err := metadata.ValidKindName(name); err != nil {
-		return nil, err
-	}
-	k, err := backend.Query[*metadata.KindView](r.Context(), s.backend, &metadata.GetKind{Name: name}, false)
+	k, err := s.namedKind(r, false)
 	if err != nil {
 		return nil, err
 	}

@@ -149,12 +149,7 @@ type ListOptions struct {
 }
 
 func (o ListOptions) query() url.Values {
-	query := url.Values{}
-	for name, value := range map[string]string{"prefix": o.Prefix, "after": o.After} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
+	query := valuesOf(map[string]string{"prefix": o.Prefix, "after": o.After})
 	if o.Limit != 0 {
 		query.Set("limit", strconv.Itoa(o.Limit))
 	}
@@ -177,15 +172,15 @@ func segment(name string) string {
 }
 
 func get[T any](ctx context.Context, c *Client, path string, query url.Values) (*T, error) {
-	out := new(T)
-	if err := c.do(ctx, call{method: http.MethodGet, path: path, query: query}, out); err != nil {
-		return nil, err
-	}
-	return out, nil
+	return answerTo[T](ctx, c, call{method: http.MethodGet, path: path, query: query})
 }
 
 func send[T any](ctx context.Context, c *Client, r call) (*T, error) {
 	r.write = true
+	return answerTo[T](ctx, c, r)
+}
+
+func answerTo[T any](ctx context.Context, c *Client, r call) (*T, error) {
 	out := new(T)
 	if err := c.do(ctx, r, out); err != nil {
 		return nil, err

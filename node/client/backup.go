@@ -53,21 +53,13 @@ func trailerError(res *http.Response) error {
 // download copies the body of an answer to w, from the first node that answers. Only ctx limits the time, because a node may have to prepare the
 // answer.
 func (n *nodes) download(ctx context.Context, path string, w io.Writer) error {
-	transport := n.transport.Clone()
-	transport.ResponseHeaderTimeout = 0
-	defer transport.CloseIdleConnections()
-	withoutTimeout := &http.Client{Transport: transport, CheckRedirect: n.http.CheckRedirect}
 	var last *Error
 	for _, base := range n.bases {
-		target := base.Scheme + "://" + base.Host + path
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
+		req, err := n.newRequest(ctx, base, call{method: http.MethodGet, path: path}, nil)
 		if err != nil {
 			return &Error{Code: CodeInvalid, Message: err.Error(), Cause: err}
 		}
-		if n.token != "" {
-			req.Header.Set("Authorization", "Bearer "+n.token)
-		}
-		res, err := withoutTimeout.Do(req)
+		res, err := n.calls.Do(req)
 		if err != nil {
 			if last == nil || last.Status == 0 { // the answer of another node says more
 				last = lost(call{}, false, 0, err)
@@ -78,7 +70,7 @@ func (n *nodes) download(ctx context.Context, path string, w io.Writer) error {
 			_, err := io.Copy(w, res.Body)
 			_ = res.Body.Close() // read to its end or given up
 			if err != nil {
-				return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: the answer was cut off: %v", target, err), Cause: err}
+				return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: the answer was cut off: %v", req.URL, err), Cause: err}
 			}
 			return trailerError(res)
 		}
@@ -89,7 +81,7 @@ func (n *nodes) download(ctx context.Context, path string, w io.Writer) error {
 			continue
 		}
 		if last = (call{}).classifyError(res, answer, nil); last == nil {
-			last = &Error{Code: CodeInvalid, Message: fmt.Sprintf("%s answered %s, which is none of this API", target, res.Status), Status: res.StatusCode}
+			last = &Error{Code: CodeInvalid, Message: fmt.Sprintf("%s answered %s, which is none of this API", req.URL, res.Status), Status: res.StatusCode}
 		}
 	}
 	return last

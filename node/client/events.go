@@ -145,13 +145,8 @@ type WatchOptions struct {
 // WatchConfig returns the changes of configuration keys in their order, until ctx ends. It continues after a lost connection like
 // Events, and misses no change without saying so. After a restore of the cluster it sends a ConfigReset.
 func (c *Client) WatchConfig(ctx context.Context, o WatchOptions) iter.Seq2[ConfigEvent, error] {
-	s := subscription{path: "/v1/watch", query: url.Values{}, recorded: o.Recorded, interrupted: o.Interrupted}
-	if o.Key != "" {
-		s.query.Set("key", o.Key)
-	}
-	if o.Prefix != "" {
-		s.query.Set("prefix", o.Prefix)
-	}
+	query := valuesOf(map[string]string{"key": o.Key, "prefix": o.Prefix})
+	s := subscription{path: "/v1/watch", query: query, recorded: o.Recorded, interrupted: o.Interrupted}
 	if o.After != 0 {
 		s.after = strconv.FormatUint(o.After, 10)
 		if o.Cluster != "" {

@@ -68,11 +68,7 @@ type SetAsideCopy struct {
 
 // PlanRepair returns what [Client.ApplyRepair] would do now. Only ctx limits the time.
 func (c *Client) PlanRepair(ctx context.Context, o RepairOptions) (*Repair, error) {
-	out := &Repair{}
-	if err := c.do(ctx, o.call("/v1/repair/plan"), out); err != nil {
-		return nil, err
-	}
-	return out, nil
+	return answerTo[Repair](ctx, c, o.call("/v1/repair/plan"))
 }
 
 // ApplyRepair gives each partition that has lost its quorum a new group. Acknowledged writes may

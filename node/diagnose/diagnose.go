@@ -229,8 +229,8 @@ func checkVersions(f Facts) []client.Finding {
 			}
 		}
 		slices.Sort(behind)
-		return one(client.CauseVersionSkew, behind, fmt.Sprintf("upgrade %s", nodeList(behind)),
-			"%s can't apply the commands of feature level %d yet, so the cluster uses level %d", nodeList(behind), newest, oldest)
+		return one(client.CauseVersionSkew, behind, fmt.Sprintf("upgrade %s", plural.Nodes(behind)),
+			"%s can't apply the commands of feature level %d yet, so the cluster uses level %d", plural.Nodes(behind), newest, oldest)
 	}
 	if len(versions) < 2 {
 		return nil
@@ -241,21 +241,10 @@ func checkVersions(f Facts) []client.Finding {
 		if len(ids) == 1 {
 			verb = "runs"
 		}
-		parts = append(parts, fmt.Sprintf("%s %s %s", nodeList(ids), verb, version))
+		parts = append(parts, fmt.Sprintf("%s %s %s", plural.Nodes(ids), verb, version))
 	}
 	slices.Sort(parts)
 	return one(client.CauseVersionSkew, nil, "finish the upgrade, so that all nodes run the same version", "the nodes run different versions: %s", strings.Join(parts, ", "))
 }
 
 func partitionCount(n int) string { return plural.Of(n, "partition") }
-
-func nodeList(ids []uint64) string {
-	if len(ids) == 1 {
-		return fmt.Sprintf("node %d", ids[0])
-	}
-	text := make([]string, len(ids))
-	for i, id := range ids {
-		text[i] = fmt.Sprint(id)
-	}
-	return "nodes " + strings.Join(text, ", ")
-}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 func resetStep(node uint64) string {
@@ -24,7 +25,7 @@ func checkLeftBehind(f Facts) []client.Finding {
 	}
 	step := "if the cluster was restored or recovered there, " + resetStep(f.Self) + "; a recovery from this node would make a second cluster"
 	return one(client.CauseLostQuorum, []uint64{f.Self}, step,
-		"node %d has no quorum, and is refused because another cluster now runs on %s", f.Self, nodeList(moved))
+		"node %d has no quorum, and is refused because another cluster now runs on %s", f.Self, plural.Nodes(moved))
 }
 
 // inOtherCluster describes a node with another cluster id. The ids don't say which cluster is the

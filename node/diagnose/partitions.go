@@ -43,12 +43,12 @@ func checkPartitions(f Facts) []client.Finding {
 	missing = slices.Compact(missing)
 	step := "wait for the partition controller; \"rivven-node partitions explain " + first.Name + "\" shows the replicas"
 	if len(missing) > 0 {
-		step = "start " + nodeList(missing)
+		step = "start " + plural.Nodes(missing)
 	}
 	if first.Kind {
 		step += `; if the data there is gone for good, see "rivven-node repair plan --help"`
 	}
-	return one(client.CausePartitionDown, missing, step, "%s can't be used because too few nodes with a replica run, such as %s on %s", partitionCount(count), partitionName(first), nodeList(first.Replicas))
+	return one(client.CausePartitionDown, missing, step, "%s can't be used because too few nodes with a replica run, such as %s on %s", partitionCount(count), partitionName(first), plural.Nodes(first.Replicas))
 }
 
 // checkMoves finds topics and kinds whose replicas should be created or moved, while there are too few nodes that can take them.
@@ -78,7 +78,7 @@ func checkMoves(f Facts) []client.Finding {
 		leaving = slices.Compact(leaving)
 		step := fmt.Sprintf(`add a node%s, or end the drain with "rivven-node members undrain %d"`, orFewerReplicas(p, able[p.Name]), leaving[0])
 		out = one(client.CauseMoveBlocked, leaving, step, "%s can't leave %s: %s needs %s for its replicas, and has %d",
-			partitionCount(len(held)), nodeList(leaving), p.Name, plural.Of(p.Factor, "node"), able[p.Name])
+			partitionCount(len(held)), plural.Nodes(leaving), p.Name, plural.Of(p.Factor, "node"), able[p.Name])
 	}
 	if len(short) > 0 {
 		p := short[0]

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -76,8 +76,7 @@ func (p *Plan) Unused(group string, node uint64) (Holder, error) {
 func newPlan(state metadata.State, s *survey, lost []uint64) *Plan {
 	p := &Plan{State: state, survey: s, copies: map[*metadata.KindPartition][]Holder{}, examined: map[*Copy]*Examined{}}
 	if missing := slices.DeleteFunc(slices.Sorted(slices.Values(s.silent)), func(id uint64) bool { return slices.Contains(lost, id) }); len(missing) > 0 {
-		ids := strings.ReplaceAll(strings.Trim(fmt.Sprint(missing), "[]"), " ", ",")
-		p.Err = fmt.Errorf("%w: no answer from node %s, which may have newer data: start or upgrade it, or if its data is gone, name it with --lost", ErrRefused, ids)
+		p.Err = fmt.Errorf("%w: no answer from node %s, which may have newer data: start or upgrade it, or if its data is gone, name it with --lost", ErrRefused, plural.IDs(missing))
 		return p
 	}
 	for _, group := range slices.Sorted(maps.Keys(s.holders)) {

@@ -30,17 +30,6 @@ func (v *View) findings() []client.Finding {
 
 func groupCount(n int) string { return plural.Of(n, "group") }
 
-func idList(ids []uint64) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
-}
-
-func nodeList(ids []uint64) string {
-	if len(ids) == 1 {
-		return "node " + idList(ids)
-	}
-	return "nodes " + strings.ReplaceAll(idList(ids), ",", ", ")
-}
-
 func nodesOf(groups []*Group, matches func(member) bool) []uint64 {
 	var all []member
 	for _, g := range groups {
@@ -79,13 +68,13 @@ func (v *View) lostFindings() []client.Finding {
 	lost := v.inState(client.GroupLost)
 	var steps []string
 	if ids := nodesOf(lost, func(m member) bool { return m.standing == nodeDown && m.node.blocked }); len(ids) > 0 {
-		steps = append(steps, "unblock "+nodeList(ids))
+		steps = append(steps, "unblock "+plural.Nodes(ids))
 	}
 	if ids := nodesOf(lost, func(m member) bool { return m.standing == nodeDown }); len(ids) > 0 {
-		steps = append(steps, "start "+nodeList(ids))
+		steps = append(steps, "start "+plural.Nodes(ids))
 	}
 	if ids := nodesOf(lost, func(m member) bool { return m.standing == halted }); len(ids) > 0 {
-		steps = append(steps, "find out from the log of "+nodeList(ids)+" why replicas have halted")
+		steps = append(steps, "find out from the log of "+plural.Nodes(ids)+" why replicas have halted")
 	}
 	gone := nodesOf(lost, below(halted))
 	empty := slices.ContainsFunc(lost, (*Group).isEmpty)
@@ -110,7 +99,7 @@ func (v *View) repairCommand() string {
 	if len(silent) == 0 {
 		return "rivven-node repair plan"
 	}
-	return "rivven-node repair plan --lost " + idList(silent)
+	return "rivven-node repair plan --lost " + plural.IDs(silent)
 }
 
 func (v *View) stateFindings() []client.Finding {

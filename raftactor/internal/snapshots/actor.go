@@ -232,7 +232,7 @@ func (s *manager) childStopped(ctx actor.Context, who *actor.PID) {
 		s.startTending(ctx)
 	}
 	s.finishSave(ctx, &saveResult{job: who.Id, err: errJobFailed})
-	for _, transfer := range sortedTransfers(s.sends) {
+	for _, transfer := range slices.Sorted(maps.Keys(s.sends)) {
 		if s.sends[transfer].child.Equal(who) {
 			s.finishSend(ctx, transfer, errJobFailed)
 		}
@@ -240,15 +240,6 @@ func (s *manager) childStopped(ctx actor.Context, who *actor.PID) {
 	for _, key := range slices.SortedFunc(maps.Keys(s.receives), refKey.compare) {
 		s.finishReceive(ctx, &receiveResult{key: key, child: who})
 	}
-}
-
-func sortedTransfers(m map[uint64]*sendJob) []uint64 {
-	out := make([]uint64, 0, len(m))
-	for t := range m {
-		out = append(out, t)
-	}
-	slices.Sort(out)
-	return out
 }
 
 // failWaiting answers all waiting requests with an error. The children stop with their parent.
@@ -259,7 +250,7 @@ func (s *manager) failWaiting(ctx actor.Context, err error) {
 	for _, job := range s.saveQueue {
 		respond(ctx, job.sender, &Saved{Ref: job.msg.Ref, Err: err})
 	}
-	for _, transfer := range sortedTransfers(s.sends) {
+	for _, transfer := range slices.Sorted(maps.Keys(s.sends)) {
 		s.sends[transfer].answer(ctx, err)
 	}
 	for _, job := range s.sendQueue {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -84,7 +86,7 @@ func (s *manager) findSend(msg *Send) *sendJob {
 	same := func(j *sendJob) bool {
 		return sameData(&j.ref, &msg.Ref) && j.to.Equal(msg.To) && len(j.waiters) < s.cfg.MaxWaiting
 	}
-	for _, transfer := range sortedTransfers(s.sends) {
+	for _, transfer := range slices.Sorted(maps.Keys(s.sends)) {
 		if j := s.sends[transfer]; same(j) {
 			return j
 		}

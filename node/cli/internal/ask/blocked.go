@@ -16,11 +16,7 @@ func (a program) membersBlock(o *command.Connection) *cobra.Command {
 	var reason string
 	c := &cobra.Command{
 		Use: "block NODE", Short: "Remove a node permanently: every member refuses its certificate", Args: cobra.ExactArgs(1),
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			node, err := nodeArg(args)
-			if err != nil {
-				return err
-			}
+		RunE: withNode(o, func(ctx context.Context, c *client.Client, node uint64) error {
 			blocked, err := c.BlockNode(ctx, node, reason)
 			if err != nil {
 				return err
@@ -35,11 +31,7 @@ func (a program) membersBlock(o *command.Connection) *cobra.Command {
 func (a program) membersUnblock(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "unblock NODE", Short: "Let a blocked node join again", Args: cobra.ExactArgs(1),
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			node, err := nodeArg(args)
-			if err != nil {
-				return err
-			}
+		RunE: withNode(o, func(ctx context.Context, c *client.Client, node uint64) error {
 			if err := c.UnblockNode(ctx, node); err != nil {
 				return err
 			}
@@ -67,10 +59,13 @@ func (a program) membersBlocked(o *command.Connection) *cobra.Command {
 	}
 }
 
-func nodeArg(args []string) (uint64, error) {
-	node, err := strconv.ParseUint(args[0], 10, 64)
-	if err != nil || node == 0 {
-		return 0, command.Usage("%q is not a node id", args[0])
-	}
-	return node, nil
+// withNode runs a command whose argument is the id of a node.
+func withNode(o *command.Connection, run func(context.Context, *client.Client, uint64) error) func(*cobra.Command, []string) error {
+	return o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+		node, err := strconv.ParseUint(args[0], 10, 64)
+		if err != nil || node == 0 {
+			return command.Usage("%q is not a node id", args[0])
+		}
+		return run(ctx, c, node)
+	})
 }

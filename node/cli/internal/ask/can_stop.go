@@ -21,11 +21,7 @@ replicas themselves are asked. Nothing is reserved, so stop one node at a time.
 
 Exit codes: 0 the node can stop, 3 there is no such node, 4 a group needs the
 node, 5 that is unknown.`,
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			node, err := nodeArg(args)
-			if err != nil {
-				return err
-			}
+		RunE: withNode(o, func(ctx context.Context, c *client.Client, node uint64) error {
 			check, err := c.CanStop(ctx, node)
 			if err != nil {
 				return err

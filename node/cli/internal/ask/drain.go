@@ -29,11 +29,7 @@ would move.
 
 A restart needs no drain: a node hands over its leaderships whenever it stops,
 and keeps its replicas.`,
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			node, err := nodeArg(args)
-			if err != nil {
-				return err
-			}
+		RunE: withNode(o, func(ctx context.Context, c *client.Client, node uint64) error {
 			status, err := c.Drain(ctx, node)
 			if err != nil {
 				return err
@@ -113,11 +109,7 @@ func (p drainProgress) line(s *client.DrainStatus, now time.Time) string {
 func (a program) membersUndrain(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "undrain NODE", Short: "End a drain: the node gets replicas again", Args: cobra.ExactArgs(1),
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			node, err := nodeArg(args)
-			if err != nil {
-				return err
-			}
+		RunE: withNode(o, func(ctx context.Context, c *client.Client, node uint64) error {
 			status, err := c.Undrain(ctx, node)
 			if err != nil {
 				return err
@@ -135,11 +127,7 @@ died can be drained, too: its replicas are then created on other nodes. A node
 that still has replicas is refused, because their data could be lost.
 
 If the node starts again, it joins again. "members block" prevents that.`,
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			node, err := nodeArg(args)
-			if err != nil {
-				return err
-			}
+		RunE: withNode(o, func(ctx context.Context, c *client.Client, node uint64) error {
 			if err := c.RemoveMember(ctx, node); err != nil {
 				return err
 			}

@@ -134,9 +134,9 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 					}
 					down := command.Cell{Text: "-"}
 					if len(p.Down) > 0 {
-						down = command.Cell{Text: command.IDList(p.Down), Color: command.Red}
+						down = command.Cell{Text: plural.IDs(p.Down), Color: command.Red}
 					}
-					t.Row(p.Partition, command.LeaderCell(p.Leader), command.IDList(p.Voters), command.IDList(p.Replicas), down, move, orDash(command.IDList(p.CaughtUp)), groupCell(p))
+					t.Row(p.Partition, command.LeaderCell(p.Leader), plural.IDs(p.Voters), plural.IDs(p.Replicas), down, move, orDash(plural.IDs(p.CaughtUp)), groupCell(p))
 				}
 				t.Write(b, a.Color)
 				a.describeSplits(b, kind)

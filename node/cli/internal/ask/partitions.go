@@ -61,9 +61,9 @@ func (a program) explanationTables(b *bytes.Buffer, e *client.Explanation) {
 			last += " (not complete)"
 		}
 		if p.Reason != "" {
-			next = fmt.Sprintf("to %s: %s", command.IDList(p.Next), p.Reason)
+			next = fmt.Sprintf("to %s: %s", plural.IDs(p.Next), p.Reason)
 		}
-		partitions.Row(p.Partition, command.IDList(p.Replicas), last, next)
+		partitions.Row(p.Partition, plural.IDs(p.Replicas), last, next)
 	}
 	partitions.Write(b, a.Color)
 }
@@ -92,7 +92,7 @@ drained. The cluster makes a few moves at a time.`,
 				}
 				t := command.Table{Header: []string{"NAME", "PARTITION", "BEFORE", "AFTER", "REASON"}}
 				for _, m := range plan.Moves {
-					t.Row(m.Name, m.Partition, command.IDList(m.Before), command.IDList(m.After), m.Reason)
+					t.Row(m.Name, m.Partition, plural.IDs(m.Before), plural.IDs(m.After), m.Reason)
 				}
 				t.Write(b, a.Color)
 				if plan.More > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 func (a program) status() *cobra.Command {
@@ -144,11 +145,11 @@ func StatusTables(b *bytes.Buffer, s *client.Status, admin map[uint64]string, wi
 }
 
 func partitionRow(t *command.Table, topic string, p client.Partition) {
-	isr := command.Cell{Text: command.IDList(p.ISR)}
+	isr := command.Cell{Text: plural.IDs(p.ISR)}
 	if len(p.ISR) < len(p.Replicas) {
 		isr.Color = command.Yellow
 	}
-	t.Row(topic, p.Partition, command.LeaderCell(p.Leader), p.LeaderEpoch, command.IDList(p.Replicas), isr)
+	t.Row(topic, p.Partition, command.LeaderCell(p.Leader), p.LeaderEpoch, plural.IDs(p.Replicas), isr)
 }
 
 func (a program) members() *cobra.Command {

@@ -41,31 +41,25 @@ func (*Format) Type() string { return "format" }
 
 // Print writes a value as JSON or, depending on -o, the text that table writes.
 func (a *Program) Print(value any, table func(*bytes.Buffer)) error {
-	var b bytes.Buffer
-	if a.Output == FormatJSON {
-		e := json.NewEncoder(&b)
-		e.SetEscapeHTML(false)
-		e.SetIndent("", "  ")
-		if err := e.Encode(value); err != nil {
-			return fmt.Errorf("encode the output: %w", err)
-		}
-	} else {
-		table(&b)
-	}
-	return a.write(b.String())
+	return a.print(value, "  ", table)
 }
 
 // PrintLine writes one item of a sequence: as JSON on one line or, depending on -o, as text.
 func (a *Program) PrintLine(value any, text string) error {
+	return a.print(value, "", func(b *bytes.Buffer) { b.WriteString(strings.TrimSuffix(text, "\n") + "\n") })
+}
+
+func (a *Program) print(value any, indent string, text func(*bytes.Buffer)) error {
 	var b bytes.Buffer
 	if a.Output == FormatJSON {
 		e := json.NewEncoder(&b)
 		e.SetEscapeHTML(false)
+		e.SetIndent("", indent)
 		if err := e.Encode(value); err != nil {
 			return fmt.Errorf("encode the output: %w", err)
 		}
 	} else {
-		b.WriteString(strings.TrimSuffix(text, "\n") + "\n")
+		text(&b)
 	}
 	return a.write(b.String())
 }
@@ -211,13 +205,4 @@ func LeaderCell(id uint64) Cell {
 		return Cell{"none", Red}
 	}
 	return Cell{Text: fmt.Sprint(id)}
-}
-
-// IDList joins ids with commas.
-func IDList(ids []uint64) string {
-	out := make([]string, len(ids))
-	for i, id := range ids {
-		out[i] = fmt.Sprint(id)
-	}
-	return strings.Join(out, ",")
 }

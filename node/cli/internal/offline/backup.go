@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
 
@@ -115,7 +116,7 @@ func nodeList(members []recovery.Member) string {
 	for i, m := range members {
 		ids[i] = m.NodeID
 	}
-	return command.IDList(ids)
+	return plural.IDs(ids)
 }
 
 func (a program) backupRestore() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
 
@@ -52,7 +52,7 @@ func writeGaps(b *bytes.Buffer, subject string, gaps recovery.Gaps) {
 	}
 	if len(gaps.SilentNodes) > 0 {
 		fmt.Fprintf(b, "nodes that did not answer: %s; if the app runs Raft groups of its own only there, %s lacks them\n",
-			command.IDList(gaps.SilentNodes), subject)
+			plural.IDs(gaps.SilentNodes), subject)
 	}
 }
 
