@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 )
 
@@ -139,8 +140,8 @@ func findObstacle(ctx actor.Context, r *Replica, done func()) {
 		done()
 		return
 	}
-	ask(ctx, ctx.ActorSystem().NewLocalPID(actors.DurablePrefix+r.Group), &partition.GetServing{}, servingTimeout, func(res any, err error) {
-		if serving, ok := res.(*partition.Serving); ok {
+	ask(ctx, ctx.ActorSystem().NewLocalPID(actors.DurablePrefix+r.Group), &serving.Get{}, servingTimeout, func(res any, err error) {
+		if serving, ok := res.(*serving.Status); ok {
 			r.Obstacle = serving.Obstacle
 		} else if errors.Is(err, actors.ErrDeadLetter) {
 			r.Obstacle = "it runs no server for the partition"

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fetch"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
@@ -139,8 +139,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		if m.resets == s.resets {
 			s.begin(ctx)
 		}
-	case *partition.GetServing:
-		ctx.Respond(&partition.Serving{Obstacle: s.obstacle()})
+	case *serving.Get:
+		ctx.Respond(&serving.Status{Obstacle: s.obstacle()})
 
 	// Requests on their way to an entry.
 	case *protocol.Requests:

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
@@ -90,8 +91,8 @@ func (s *server) Receive(ctx actor.Context) {
 		}
 	case *Retire:
 		s.retire(ctx)
-	case *partition.GetServing:
-		ctx.Respond(&partition.Serving{Obstacle: s.obstacle()})
+	case *serving.Get:
+		ctx.Respond(&serving.Status{Obstacle: s.obstacle()})
 
 	case *renew:
 		if m == s.renewal {

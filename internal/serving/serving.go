@@ -1,0 +1,12 @@
+// Package serving has the question with which the status of the cluster finds out whether the server of
+// a partition handles requests. It is asked on the node whose replica leads.
+package serving
+
+// Get asks the server. Local message; the answer is a [*Status].
+type Get struct{}
+
+// Status answers Get.
+type Status struct {
+	// Obstacle says why the server handles no requests at the moment. It is empty if it does.
+	Obstacle string
+}
