@@ -1,6 +1,7 @@
 package testkit_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -37,11 +38,13 @@ func TestHunt(t *testing.T) {
 	t.Run("bootstrap", func(t *testing.T) { testkit.Run(t, bootstrapHunt()) })
 	t.Run("lostdisks", func(t *testing.T) { testkit.Run(t, lostDisksHunt()) })
 	t.Run("removed", func(t *testing.T) { testkit.Run(t, removedHunt()) })
+	t.Run("demotions", func(t *testing.T) { testkit.Run(t, demotionsHunt()) })
 	t.Run("forger", func(t *testing.T) { testkit.Run(t, forgerHunt()) })
 	t.Run("liar", func(t *testing.T) { testkit.Run(t, liarHunt()) })
 	t.Run("elections", func(t *testing.T) { testkit.Run(t, electionsHunt()) })
 	t.Run("durable", func(t *testing.T) { testkit.Run(t, durableHunt()) })
 	t.Run("timeouts", func(t *testing.T) { testkit.Run(t, timeoutsHunt()) })
+	t.Run("repeats", func(t *testing.T) { testkit.Run(t, repeatsHunt()) })
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
@@ -480,6 +483,29 @@ func removedHunt() testkit.Scenario {
 				s, err := consensus.Reply[*consensus.Status](n.Ask(group, &consensus.GetStatus{}, time.Second))
 				w.Require("a removed replica stays away", err == nil && len(s.GetVoters()) == 0, "node %d is in a group again: %v, %v", n.ID(), s, err)
 			}
+		},
+	}
+}
+
+// demotionsHunt demotes one voter after the other while a node is down. It looks at the voters rather than at the answer: a group that has given up its
+// majority can't finish the change, and so never answers.
+func demotionsHunt() testkit.Scenario {
+	return testkit.Scenario{
+		For: time.Second, Net: lossy, Vary: func(r *rand.Rand, s *testkit.Scenario) { s.Nodes = 3 + 2*r.IntN(2) },
+		Setup: func(w *testkit.World) {
+			leader := formed(w)
+			others := w.NodesWithout(leader)
+			others[0].Crash(testkit.KeepPageCache)
+			w.RunFor(time.Second)
+			var err error
+			for _, n := range others[1:] {
+				_, err = consensus.Reply[*consensus.MembershipChanged](leader.Ask(metaActor, &consensus.ChangeMembership{Changes: []*consensus.Change{demotion(n)}}, 5*time.Second))
+				voters := len(leader.Status().GetVoters())
+				w.Require("raft: a change keeps the quorum", voters > 2, "after the demotion of node %d there are %d voters, and one of them is down", n.ID(), voters)
+			}
+			w.Require("the last demotion is refused", errors.Is(err, consensus.ErrBusy), "%v", err)
+			others[0].Restart()
+			afterwards(w)
 		},
 	}
 }
