@@ -167,6 +167,33 @@ func TestFileThatCannotShrinkIsCopiedOnce(t *testing.T) {
 	}
 }
 
+// The sweep of a split empties a file over many checkpoints.
+func TestShrinkingFileIsCopiedAtTheEnd(t *testing.T) {
+	for _, cramped := range []bool{false, true} {
+		n := newNode(t)
+		g := n.group("g", 10)
+		g.set(0, 6400, 1000)
+		if cramped {
+			n.capacity = 64 << 20
+			n.store.SetReserve(n.capacity)
+		}
+		for first := 0; first < 6000; first += 400 {
+			n.tend(2 * time.Second)
+			g.set(first, 400, 0)
+		}
+		if early := n.created["g"] - 1; early > 0 != cramped {
+			t.Errorf("cramped %v: %d copies were made while the file was shrinking", cramped, early)
+		}
+		for i := range 10 { // these records don't put the copy off
+			n.tend(time.Second)
+			g.set(0, 400, i%2*1000)
+		}
+		if size := n.size("*"); size > 3<<20 {
+			t.Errorf("cramped %v: the file still has %d bytes", cramped, size)
+		}
+	}
+}
+
 func TestPinnedFileLetsOthersShrink(t *testing.T) {
 	n := newNode(t)
 	first := n.group("first", 10)

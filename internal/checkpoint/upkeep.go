@@ -22,6 +22,10 @@ const (
 	regainFactor = 1.25
 	// busyFor is for how long after a checkpoint the free pages for the next one are no waste.
 	busyFor = 30 * time.Second
+	// A file that is losing its records is copied only when it has lost few for shrinkPause: less than
+	// wasteBytes, or than one in shrinkShare. An earlier copy would be of records that are about to go.
+	shrinkPause = 5 * time.Second
+	shrinkShare = 256
 	// copyPause is the time between two parts of a copy, and copyRetry that after a failure.
 	copyPause = 10 * time.Millisecond
 	copyRetry = time.Minute
@@ -49,6 +53,9 @@ type upkeep struct {
 	busyUntil time.Duration // see busyFor
 	copyAt    time.Duration // the earliest time of the next copy
 	scrubAt   time.Duration // 0 before the first look
+
+	records      uint64        // Size.Records at the last look without waste, or when it has last shrunk since
+	shrinksUntil time.Duration // see shrinkPause
 
 	changed bool    // by a checkpoint since the last copy began
 	needs   float64 // the bytes that the last copy used for each byte of its records; 0 before the first
@@ -116,7 +123,10 @@ func (s *Store) look(now time.Duration) {
 			if u.scrubAt == 0 {
 				u.scrubAt = now + t.low.Duration(lowered.ScrubInterval, firstScrub)
 			}
-			if now >= u.copyAt && len(g.pins) == 0 && (u.copy != nil || u.isWasteful(size, now)) {
+			wasteful := u.isWasteful(size, now)
+			u.noteRecords(size.Records, wasteful, now)
+			due := wasteful && (now >= u.shrinksUntil || s.Cramped())
+			if now >= u.copyAt && len(g.pins) == 0 && (u.copy != nil || due) {
 				toCopy.offer(g, u.copyAt)
 			}
 			if now >= u.scrubAt {
@@ -128,6 +138,18 @@ func (s *Store) look(now time.Duration) {
 	t.copying, t.scrubbing = cmp.Or(t.copying, toCopy.group), cmp.Or(t.scrubbing, toScrub.group)
 	s.largest.Store(largest)
 	s.meter.fileBytes.Set(float64(total))
+}
+
+// noteRecords finds out whether the file is shrinking. A wasteful file must get smaller each time, so
+// records that come and go can't put its copy off for ever.
+func (u *upkeep) noteRecords(records uint64, wasteful bool, now time.Duration) {
+	shrinks := records+max(wasteBytes, records/shrinkShare) < u.records
+	if shrinks {
+		u.shrinksUntil = now + shrinkPause
+	}
+	if shrinks || !wasteful {
+		u.records = records
+	}
 }
 
 // isWasteful reports whether a copy of the file would be much smaller.
