@@ -260,6 +260,11 @@ func (t *tree) From(key string) (k, v []byte, err error) {
 }
 
 func (t *tree) Before(key string) (k, v []byte, err error) {
+	if leaf := t.recent.Load(); leaf != nil { // a delete looks for the record before the one that it has read
+		if i := leaf.Search(key); i > 0 && i < leaf.Len() && string(leaf.Key(i-1)) != stored.Lowest {
+			return leaf.Key(i - 1), leaf.Value(i - 1)[checksumBytes:], nil
+		}
+	}
 	how := access{from: t.file.data, keep: true}
 	// A branch's key that is too high would hide a child, so the one after the path must fit, too.
 	checkNext := func() error { return errors.New("the last record is missing") }
