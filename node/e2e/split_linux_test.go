@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"context"
 	"flag"
-	"fmt"
 	"regexp"
 	"slices"
 	"testing"
@@ -26,13 +24,13 @@ func BenchmarkSplit(b *testing.B) {
 		_, cpu := c.cost()
 		began := time.Now()
 		memory, disk := c.peaks(func() {
-			for goesOn() {
+			for more := true; more; more = goesOn() {
 				longest = append(longest, c.do("update", largeJob{Keys: keys, Count: round, Callers: 8})[2])
 			}
 		})
 		slices.Sort(longest)
 		took := time.Since(began)
-		b.Logf("%s: %.0f s with %.0f updates a second, at most %.0f MB of memory and %.2f times the stored bytes on a node",
+		b.Logf("%s: %.1f s with %.0f updates a second, at most %.0f MB of memory and %.2f times the stored bytes on a node",
 			name, took.Seconds(), float64(round*len(longest))/took.Seconds(), memory/1e6, disk/float64(keys*largeValueBytes))
 		_, cpuAfter := c.cost()
 		b.Logf("%s: %d updates and %.1f s of processor time on all nodes", name, round*len(longest), (cpuAfter-cpu)/1e6)
@@ -51,18 +49,18 @@ func BenchmarkSplit(b *testing.B) {
 		}
 		return kinds.Kinds[0].Splitting > 0
 	})
+	measure("deleting the remaining moved keys", func() bool {
+		stats, err := api.Durable("value").Stats(b.Context())
+		if time.Now().After(until) {
+			b.Fatalf("%+v, %v", stats, err)
+		}
+		return err != nil || stats.Keys != uint64(keys)
+	})
+	until = time.Now().Add(10 * time.Second)
+	measure("after", func() bool { return time.Now().Before(until) })
 	for _, m := range c.members {
 		b.Logf("node %d: %q", m.id, splitPauses.FindAllString(m.log.tail(1<<30), -1))
 	}
-	finished := time.Now()
-	c.until("the parents have dropped the other keys", largeLimit, func(ctx context.Context) error {
-		stats, err := api.Durable("value").Stats(ctx)
-		if err == nil && stats.Keys != uint64(keys) {
-			err = fmt.Errorf("there are %d keys", stats.Keys)
-		}
-		return err
-	})
-	b.Logf("without load, the last moved keys are deleted %.1f s later", time.Since(finished).Seconds())
 	c.do("read", largeJob{Keys: keys, Count: 20_000, Callers: 64})
 	c.noPanics()
 }
