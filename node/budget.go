@@ -123,6 +123,7 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 
 	cramped := m.store != nil && m.store.Cramped()
 	m.budget.SetDiskFull(cramped)
+	m.noteDiskFree()
 	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
 	switch {
 	case cramped:
@@ -133,6 +134,15 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 		m.report(&m.state, ofState, "delete data, add nodes, or restart the node with more disk, or with a higher budget.state_mib")
 	}
 	m.node.system.Env().After(budgetInterval, ctx.Self(), &budgetCheck{})
+}
+
+func (m *budgetMonitor) noteDiskFree() {
+	if m.store == nil {
+		return
+	}
+	if free, known := m.store.Free(); known {
+		m.budget.SetDiskFree(free)
+	}
 }
 
 const refusesGrowth = "its groups refuse growth, while reads and deletes work"

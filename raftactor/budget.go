@@ -21,7 +21,8 @@ import (
 // Its method Used returns the bytes of logs and of states that the running replicas use. Before the
 // first group starts, LimitMemory sets two further limits: for the states that are in memory, and
 // for the changes that states on disk keep in memory. UsedMemory returns the use of these two.
-// SetDiskFull makes the groups refuse growth as at the budget, or ends that.
+// SetDiskFull makes the groups refuse growth as at the budget, or ends that. SetDiskFree tells them
+// how many bytes the disk has left.
 type Budget = budget.Shared
 
 // NewBudget returns the budget of a node: the bytes of all log entries, and of all states.

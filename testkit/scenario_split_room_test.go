@@ -146,6 +146,59 @@ func (w budgetWorld) splitWithoutRoom(first int) {
 	w.awaitStuck(10*time.Second, "")
 }
 
+// A partition that splits several times deletes the moved keys once, at the end. That takes room, so
+// a node that has little deletes them after each split.
+func TestScenarioCopyOvertakesTheSweep(t *testing.T) {
+	const keys = 250
+	for name, stateMiB := range map[string]uint64{"with room": 64, "without": 1} {
+		t.Run(name, func(t *testing.T) {
+			kind, ballast := blobKind(1), blobKind(1)
+			ballast.Name = "ballast" // it takes half of the small budget, whatever the estimates during a split say
+			s := testkit.Scenario{Kinds: []ringactor.Kind{kind, ballast}, Configure: func(_ int, cfg *node.Config) { cfg.Budget.StateMiB = stateMiB }}
+			play(t, s, func(world *testkit.World) {
+				w, overtaken := budgetWorld{world, kind}, 0
+				formed(world)
+				w.Await("the kind is placed", time.Minute, placed(kind, w.Nodes()...))
+				w.Await("the ballast is placed", time.Minute, placed(ballast, w.Nodes()...))
+				w.expect("the ballast is written", budgetWorld{world, ballast}.blob(0, 530_000).err, nil)
+				for key := range keys {
+					w.expect("a key is written", w.blob(key, 1000).err, nil)
+				}
+				w.On(testkit.Match{Message: (*consensus.Propose)(nil)}, func(e testkit.Event) {
+					command, _ := consensus.Unpack(e.Message.(*consensus.Propose).GetCommand())
+					if entry, _ := command.(*durable.Entry); entry.GetShare().GetSweeps() && entry.GetShare().GetSealedFor() != 0 {
+						overtaken++
+					}
+				})
+				w.splitTo(8)
+				for key, end := 0, w.Now()+time.Minute; w.hasPartitions(8)(w.View()) != nil || w.records() != keys; key++ { // requests make the sweeps rest
+					w.expect("a key is written", w.blob(key%keys, 1000).err, nil)
+					if w.Now() > end || w.Failure() != nil {
+						w.Fail("each key is stored once", "there are %d records of %d keys", w.records(), keys)
+						return
+					}
+				}
+				w.Require("only a node with room postpones the sweep", overtaken > 0 == (stateMiB > 1), "%d parents were sealed before they had swept", overtaken)
+				for key := range keys {
+					got := w.blob(key, readBlob)
+					w.Require("all keys are there", got.sum == 1000, "key %d has %d bytes: %v", key, got.sum, got.err)
+				}
+			})
+		})
+	}
+}
+
+// records counts the keys in all partitions that answer, with those that a sweep has yet to delete.
+func (w budgetWorld) records() (keys uint64) {
+	table := w.View().Table()
+	for p := range table.KindPartitionsOf(w.kind.Name) {
+		group := actors.RaftName(table.Kind(p.Kind).Group(p).Name())
+		info, _ := consensus.Reply[*durable.Info](w.Node(1).Ask(group, consensus.NewQuery(&durable.GetInfo{}), time.Second))
+		keys += info.GetKeys()
+	}
+	return keys
+}
+
 // A hold keeps a partition from beginning its copy, and ends a copy that has begun.
 func TestScenarioSplitThatBackupsHoldUpIsReportedAndCancelled(t *testing.T) {
 	withBudgets(t, blobKind(1), nil, func(w budgetWorld) {

@@ -18,25 +18,49 @@ const (
 	stepChance = 0.06
 )
 
-// split begins to split a partition of a durable kind. Arg selects it, and whether it is stopped.
+// split begins to split a partition of a durable kind. Arg selects it, and whether it is stopped or
+// split again.
 func (c *chaos) split(f Fault) {
+	p := c.beginSplit(f, nil)
+	if p == nil {
+		return
+	}
+	switch steps := len(stoppableSteps); (f.Arg >> 8) / steps % 3 {
+	case 0:
+		c.stopSplitAt(stoppableSteps[f.Arg>>8%steps], c.world.observed.table().State().Kind(p.GetKind()))
+	case 1:
+		c.splitAgain(f, p)
+	}
+}
+
+// beginSplit returns the partition that it has asked to split, nil if none is ready. Unless only is nil,
+// it is that one.
+func (c *chaos) beginSplit(f Fault, only *metadata.KindPartition) *metadata.KindPartition {
 	table, added := c.world.observed.table().State(), 0
 	ready := slices.DeleteFunc(slices.Collect(table.KindPartitions()), func(p *metadata.KindPartition) bool {
 		if p.GetSplitReason() != "" {
 			added++
 		}
-		return table.CanSplit(p) != nil
+		return table.CanSplit(p) != nil || only != nil && (p.GetKind() != only.GetKind() || p.GetPartition() != only.GetPartition())
 	})
 	if len(ready) == 0 || added >= maxSplitOff {
-		return
+		return nil
 	}
 	p := ready[f.Arg%len(ready)]
 	kind := table.Kind(p.GetKind())
 	command := &metadata.BeginSplit{Kind: kind.GetName(), Id: kind.GetId(), Partition: p.GetPartition(), Child: kind.Child(p), Reason: "a fault of the test"}
-	if steps := len(stoppableSteps); f.Arg>>8%(3*steps) < steps {
-		c.stopSplitAt(stoppableSteps[f.Arg>>8%steps], kind)
-	}
 	c.request(c.world.Node(f.Node), f, consensus.NewPropose(command))
+	return p
+}
+
+// splitAgain splits a partition once more as soon as any split has ended, so that a copy may overtake
+// a sweep.
+func (c *chaos) splitAgain(f Fault, p *metadata.KindPartition) {
+	w, done := c.world, false
+	w.On(Match{Kind: "turn", Where: func(e Event) bool { return !done && !c.faultsOver && splitStep(e) == halfTakesKeys }}, func(Event) {
+		done = true
+		w.After(0, func() { c.beginSplit(f, p) })
+	})
 }
 
 // The steps of a split that an operator may overtake.
@@ -47,6 +71,8 @@ const (
 	parentSeals    moment = "a parent seals itself"
 	splitFinishing moment = "a split is being finished"
 )
+
+const halfTakesKeys moment = "a half takes its keys"
 
 var stoppableSteps = []moment{splitBegins, parentCopies, childIsFilled, parentSeals, splitFinishing}
 
@@ -89,7 +115,7 @@ func splitStep(e Event) moment {
 		case len(c.GetParts()) > 0:
 			return "a parent sweeps"
 		default:
-			return "a half takes its keys"
+			return halfTakesKeys
 		}
 	}
 	return ""

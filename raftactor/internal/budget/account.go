@@ -190,6 +190,13 @@ func (a *Account) Tight(pending uint64) bool {
 	return a.ledger.levelWith(pending, !a.onDisk.Load()) > Below || a.ledger.PeersFull() || a.failing.Load() || a.NoRoom()
 }
 
+// HasRoomToSpare reports whether the node's states take less than half of its budget, four times their
+// size is free on its disk, and no other node is known to be full. A partition asks before it postpones deletes.
+func (a *Account) HasRoomToSpare() bool {
+	state := a.ledger.state.Load()
+	return !a.Tight(state) && 4*state <= a.ledger.diskFree.Load()
+}
+
 // Admit implements [consensus.Budget].
 func (a *Account) Admit(pending uint64) error { return a.AdmitBelow(Full, pending) }
 

@@ -37,6 +37,7 @@ type Ledger struct {
 	requests     actors.Counter
 
 	received atomic.Uint64 // bytes of leaders' appends that are not durable yet
+	diskFree atomic.Uint64
 
 	// These change under the lock and are read without it, for each message or request.
 	state     atomic.Uint64
@@ -68,7 +69,7 @@ type peer struct {
 
 // New returns the ledger of a node. The limits are in bytes; 0 is none.
 func New(node, logLimit, stateLimit uint64, m actors.Metrics) *Ledger {
-	return &Ledger{
+	l := &Ledger{
 		node:         node,
 		logLimit:     min(cmp.Or(logLimit, unlimited), unlimited),
 		stateLimit:   min(cmp.Or(stateLimit, unlimited), unlimited),
@@ -78,6 +79,8 @@ func New(node, logLimit, stateLimit uint64, m actors.Metrics) *Ledger {
 		requests:     m.Counter("rivven_budget_compactions_total", "Times that the budgets asked a replica to compact its log."),
 		peers:        map[uint64]peer{},
 	}
+	l.diskFree.Store(unlimited)
+	return l
 }
 
 // Used returns the bytes of all logs and of all states.
@@ -106,6 +109,9 @@ func (l *Ledger) SetDiskFull(full bool) {
 		l.wakeWaiting()
 	}
 }
+
+// SetDiskFree sets the bytes that the disk has left for states.
+func (l *Ledger) SetDiskFree(bytes uint64) { l.diskFree.Store(bytes) }
 
 // Level returns the level of this node.
 func (l *Ledger) Level() Level { return l.levelWith(0, false) }

@@ -29,6 +29,20 @@ func TestTheLongestLogIsAskedFirst(t *testing.T) {
 	}
 }
 
+func TestRoomToSpareNeedsBudgetAndDisk(t *testing.T) {
+	for _, test := range []struct {
+		state, free uint64
+		want        bool
+	}{{100, 400, true}, {100, 399, false}, {499, 1 << 40, true}, {500, 1 << 40, false}} {
+		l := New(1, 0, 1000, actors.NoMetrics)
+		a := l.Open(func() {})
+		a.SetState(test.state)
+		if l.SetDiskFree(test.free); a.HasRoomToSpare() != test.want {
+			t.Errorf("%+v: got the opposite", test)
+		}
+	}
+}
+
 func TestAGroupIsRefusedOnlyForItsOwnReasons(t *testing.T) {
 	l := New(1, 1000, 1000, actors.NoMetrics)
 	a, other := l.Open(func() {}), l.Open(func() {})

@@ -23,3 +23,6 @@ func (b *Shared) UsedMemory() (stateBytes, changeBytes uint64) { return b.ledger
 
 // SetDiskFull makes the groups refuse growth as at the budget, or ends that.
 func (b *Shared) SetDiskFull(full bool) { b.ledger.SetDiskFull(full) }
+
+// SetDiskFree tells the groups how many bytes the disk has left. With plenty, they may postpone deletes.
+func (b *Shared) SetDiskFree(bytes uint64) { b.ledger.SetDiskFree(bytes) }

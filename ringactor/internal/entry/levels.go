@@ -12,4 +12,7 @@ const (
 	// call. A message then only goes to the kind with the id that it is bound to. Plain tables begin
 	// here, too: see store.LevelPlain.
 	LevelStreams = 4
+	// LevelCopyFirst lets a share count an attempt while it still sweeps. The budget of an older node would
+	// count the records of all children but the last.
+	LevelCopyFirst = 4
 )

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
@@ -19,12 +20,17 @@ const (
 
 	// While a partition has requests, a copy or a sweep rests after each step, a multiple of the time that
 	// the step took, and at most maxRest. Requests wait for the step of a sweep, which is in the same log,
-	// but not for that of a copy.
-	copyRest  = 1
-	sweepRest = 2
-	maxRest   = 200 * time.Millisecond
+	// but not for that of a copy. A sweep hurries if a split or the disk needs it.
+	copyRest         = 1
+	sweepRest        = 8
+	hurriedSweepRest = 2
+	maxRest          = 200 * time.Millisecond
 	// servingFor is for how long a request makes them rest.
 	servingFor = time.Second
+
+	// A copy waits for the sweep if the state is more than maxUnswept times the partition's own records.
+	// That is so after four splits without a sweep.
+	maxUnswept = 12
 )
 
 // splits does what the phase of a split asks for: it writes shares, fills the child, tells the metadata,
@@ -97,13 +103,30 @@ func (s *splits) nextShare() *keymap.Share {
 		sealed := proto.CloneOf(share)
 		sealed.SealedFor = s.filler.Group
 		return sealed
-	case s.filler != nil || c.Phase != split.Copying:
+	case s.filler != nil || c.Phase != split.Copying || share.GetSweeps() && !s.mayCopyFirst():
 		return nil
 	// A backup under a hold could otherwise have a sealed parent, and a child that lacks records.
-	case share.GetSweeps() || holds.Any(s.head.Tx()) || s.env.Boot() < s.beginAt:
+	case holds.Any(s.head.Tx()) || s.env.Boot() < s.beginAt:
 		return nil
 	}
-	return &keymap.Share{Modulus: share.GetModulus(), Partition: s.p.Group.Partition, Origin: s.p.Origin, Attempt: share.GetAttempt() + 1}
+	return &keymap.Share{
+		Modulus: share.GetModulus(), Partition: s.p.Group.Partition, Origin: s.p.Origin, Attempt: share.GetAttempt() + 1, Sweeps: share.GetSweeps(),
+	}
+}
+
+// mayCopyFirst reports whether the next child may be filled before the last one's records are swept
+// out. A sweep rewrites every page of the state, however much it removes, so one sweep after several
+// splits costs much less than one after each. The price is room on the disk.
+func (s *splits) mayCopyFirst() bool {
+	bytes := s.head.Bytes()
+	return s.replica.Level.Load() >= entry.LevelCopyFirst && s.swept.CanWait(s.head.Share) && s.replica.HasRoomToSpare() &&
+		bytes <= maxUnswept*(bytes-s.replica.GivenAway())
+}
+
+// copyAdvances reports whether a child is taking its records. If it isn't, it may need the room that a
+// sweep frees.
+func (s *splits) copyAdvances() bool {
+	return s.filler != nil && s.filler.pause == 0 && s.env.Boot() >= s.copyAt
 }
 
 // proposeShare proposes an entry that changes only the share, and what follows from that.
@@ -161,7 +184,8 @@ func (s *splits) tend(ctx actor.Context) {
 	case c.Phase == split.Copying && now() < s.beginAt:
 		s.wakeIn(ctx, s.beginAt-now())
 	}
-	if share := s.head.Share; share.GetSweeps() && !s.sweeping && (s.isOpen() || c.Phase == split.Filling && share.GetFilledBy() != 0) {
+	share := s.head.Share
+	if share.GetSweeps() && !s.sweeping && !s.copyAdvances() && (s.isOpen() || c.Phase == split.Filling && share.GetFilledBy() != 0) {
 		s.queueSweep(ctx)
 	}
 }
@@ -197,7 +221,11 @@ func (s *splits) queueSweep(ctx actor.Context) {
 	var next split.Sweep
 	s.sweeping = true
 	s.waiting.queueJob("", func(b *turn.Batch, _ *turn.Request) { next = b.Sweep(s.swept) }, func() {
-		s.sweeping, s.swept, s.sweepAt = false, next, s.afterRest(began, sweepRest)
+		rest := sweepRest
+		if s.head.Share.GetFilledBy() != 0 || !s.replica.HasRoomToSpare() || s.course().Child != 0 && s.filler == nil {
+			rest = hurriedSweepRest
+		}
+		s.sweeping, s.swept, s.sweepAt = false, next, s.afterRest(began, rest)
 		s.stall.progressAt = s.env.Boot()
 	})
 }

@@ -17,10 +17,12 @@ func (m *machine) StateBytes() uint64 {
 }
 
 // givenAwayIn estimates the bytes of the next state that belong to the other half of a split: half of
-// all when the sweep begins, less what has been freed since.
+// the partition's own when the sweep begins, less what has been freed since.
 func (m *machine) givenAwayIn(next *State) int64 {
 	before := m.state.Share
 	switch sweeps := next.Share.GetSweeps() && next.Share.GetFilledBy() == 0; {
+	case sweeps && before.GetSweeps() && next.Share.GetModulus() == 2*before.GetModulus(): // the last sweep has not ended
+		return (next.Bytes() + min(m.givenAway, next.Bytes())) / 2
 	case sweeps && (!before.GetSweeps() || before.GetModulus() != next.Share.GetModulus()):
 		return next.Bytes() / 2
 	case m.givenAway > 0 && (sweeps || items.Clearing(next.Tx())):

@@ -8,7 +8,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
@@ -16,6 +18,26 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sessions"
 )
+
+func TestBudgetLeavesOutAllThatSplitsHaveGivenAway(t *testing.T) {
+	m := replica.NewMachine()
+	apply := func(e *entry.Entry) uint64 {
+		e.Base, e.Id = m.State().Last, m.State().Last+1
+		if _, err := m.Apply(consensus.Entry{Command: e}); err != nil {
+			t.Fatal(err)
+		}
+		return m.StateBytes()
+	}
+	want := apply(&entry.Entry{Keys: []*keystates.Key{{Key: "k", State: make([]byte, 100_000)}}})
+	for modulus := uint32(2); modulus <= 16; modulus *= 2 {
+		want /= 2
+		for attempt := range uint64(2) { // the next copy begins before the sweep
+			if got := apply(&entry.Entry{Share: &keymap.Share{Modulus: modulus, Sweeps: true, Attempt: attempt}}); got < want || got > want+2 {
+				t.Fatalf("with the modulus %d the state counts %d bytes, want %d", modulus, got, want)
+			}
+		}
+	}
+}
 
 func TestMemoryIsCloseToTheHeap(t *testing.T) {
 	heap := func() float64 {

@@ -41,6 +41,12 @@ func (r *Replica) Budget() consensus.Budget {
 	return nil
 }
 
+// HasRoomToSpare reports whether the node could store its states several times over.
+func (r *Replica) HasRoomToSpare() bool {
+	b, ok := r.Budget().(interface{ HasRoomToSpare() bool })
+	return ok && b.HasRoomToSpare()
+}
+
 // AppliedAt returns a time of Env.Boot that is not before the last entry was applied.
 func (r *Replica) AppliedAt() time.Duration { return time.Duration(r.appliedAt.Load()) }
 

@@ -9,6 +9,8 @@
 //  4. It lets the metadata finish the split. That is the moment at which the keys move.
 //  5. Both halves see that, write their new share, and serve. The parent sweeps out the rest ([Sweep]).
 //
+// The next split need not wait for the sweep, because a copy takes only records of its child's keys.
+//
 // Before step 4 an operator can stop it. The metadata then refuse to finish it, and the parent serves
 // all its keys again and lets them remove the child.
 //

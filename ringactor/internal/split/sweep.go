@@ -16,10 +16,20 @@ type Sweep struct {
 	walk walk
 }
 
+func sweepOf(share *keymap.Share) [3]uint64 {
+	return [...]uint64{uint64(share.GetModulus()), share.GetFilledBy(), share.GetAttempt()}
+}
+
+// CanWait reports whether the sweep of a share has removed the other keys' pending work and reminders,
+// which the leader would meet again and again. The remaining records only take up room.
+func (s *Sweep) CanWait(share *keymap.Share) bool {
+	return s.of == sweepOf(share) && s.walk.stage >= urgentStages
+}
+
 // Step returns the parts that remove further records from a state, and moves on. A sweep of another
 // share begins again. done is nil until the last step, and is then the share without a sweep.
 func (s *Sweep) Step(tx *store.Tx, share *keymap.Share, low *lowered.Limits) (parts []*entry.Entry, done *keymap.Share) {
-	if of := [...]uint64{uint64(share.GetModulus()), share.GetFilledBy(), share.GetAttempt()}; s.of != of {
+	if of := sweepOf(share); s.of != of {
 		*s = Sweep{of: of, walk: walk{low: low}}
 	}
 	parts = s.walk.sweepStep(tx, share)

@@ -28,6 +28,9 @@ type stage struct {
 	copyAll, dropAll func(w *walk, p *parts, tx *store.Tx, share *keymap.Share)
 }
 
+// urgentStages is the number of stages before that of the keys.
+const urgentStages = 3
+
 // stages has every table that a split copies or sweeps. Only the tables of the first releases are
 // named here, because older nodes expect their records in fields of their own.
 var stages = sync.OnceValue(func() []stage {
