@@ -33,7 +33,7 @@ var (
 	anything   = []string{"..."}
 
 	// The sorts of records in a durable partition, and what they are built on.
-	sorts      = ring("epochs", "events", "holds", "items", "keystates", "messages", "reminders", "requestids", "sessions")
+	sorts      = ring("awaited", "epochs", "events", "holds", "items", "keystates", "messages", "reminders", "replies", "requestids", "sessions")
 	belowSorts = ring("keymap", "records", "store", "table")
 )
 
@@ -110,7 +110,7 @@ var laws = []law{
 	{"swimactor", allow(actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
 	{"swimactor/swim", nil, nil, "the protocol is a pure state machine"},
 	{"ringactor", allow([]string{"internal/stopping"}, actors, protoactor, zap, protobuf), nil, "subsystems meet through the messages under actors/, node wires them"},
-	{"ringactor/internal/manager", allow(actors, []string{"ringactor/durable", "ringactor/internal/balance", "ringactor/internal/keymap", "ringactor/internal/leader", "ringactor/internal/settings", "ringactor/internal/split", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
+	{"ringactor/internal/manager", allow(actors, []string{"ringactor/durable", "ringactor/internal/attempts", "ringactor/internal/balance", "ringactor/internal/keymap", "ringactor/internal/leader", "ringactor/internal/settings", "ringactor/internal/split", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
 	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition", "internal/origin", "internal/sse", "internal/stopping", "ringactor/internal/footprint"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
 	{"ringactor/internal/footprint", protobuf, nil, "an estimate knows types and bytes, and no requests"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
@@ -129,13 +129,16 @@ var laws = []law{
 	{"ringactor/internal/holds", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
 	{"ringactor/internal/events", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
 	{"ringactor/internal/messages", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
+	{"ringactor/internal/awaited", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
+	{"ringactor/internal/replies", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
+	{"ringactor/internal/attempts", allow([]string{"actors", "actors/live", "actors/partition"}, ring("protocol", "turn"), protoactor), nil, "an attempt reaches its key through requests, and knows no leader"},
 	{"ringactor/internal/items", allow([]string{"actors/partition", "internal/stored"}, belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/entry", allow([]string{"actors/consensus"}, sorts, belowSorts, ring("protocol"), protobuf), nil, "an entry knows records, and no state"},
 	{"ringactor/internal/replica", allow([]string{"actors", "actors/consensus", "internal/fetch", "internal/stored"}, sorts, belowSorts, ring("entry"), protobuf, xxhash), nil, "a replica applies results, and knows neither turns nor an app's types"},
 	{"ringactor/internal/split", allow([]string{"actors/partition", "internal/lowered"}, sorts, belowSorts, ring("entry", "protocol"), protobuf), nil, "the rules of a split are pure"},
 	{"ringactor/internal/views", allow([]string{"actors/partition", "internal/lowered"}, sorts, belowSorts, ring("entry", "protocol", "replica", "settings"), protobuf), nil, "a view changes nothing"},
 	{"ringactor/internal/turn", allow([]string{"actors", "actors/consensus", "actors/partition", "internal/backoff", "internal/lowered", "internal/stored"}, sorts, belowSorts, ring("entry", "footprint", "protocol", "replica", "settings", "split", "views"), protobuf, zap), nil, "turns are evaluated without actors, timers and messages"},
-	{"ringactor/internal/leader", allow([]string{"internal/serving", "actors", "actors/consensus", "actors/partition", "internal/backoff", "internal/fetch", "internal/lowered", "internal/stored"}, sorts, belowSorts, ring("entry", "protocol", "replica", "split", "turn", "views"), protoactor, protobuf, zap), nil, "the server of a partition knows neither placement nor the metadata"},
+	{"ringactor/internal/leader", allow([]string{"internal/serving", "actors", "actors/consensus", "actors/partition", "internal/backoff", "internal/fetch", "internal/lowered", "internal/stored"}, sorts, belowSorts, ring("attempts", "entry", "protocol", "replica", "split", "turn", "views"), protoactor, protobuf, zap), nil, "the server of a partition knows neither placement nor the metadata"},
 	{"ringactor/internal/fixture", allow([]string{"actors", "actors/consensus", "actors/partition", "internal/checkpoint/...", "internal/stored", "raftactor/logstore", "pgregory.net/rapid"}, sorts, belowSorts, ring("entry", "protocol", "replica"), protobuf), nil, "it is test code, and lies below turns and splits so that their tests can import it"},
 	{"ringactor/internal/table", []string{"internal/stored", "ringactor/internal/records", "ringactor/internal/tree"}, nil, "a table reads checkpoints through their vocabulary"},
 	{"ringactor/internal/records", allow(protobuf, xxhash), nil, "snapshots of sorted records know no state"},

@@ -27,6 +27,8 @@ const (
 	NameHealth = ReservedPrefix + "health"
 	// NameRouter sends requests to the leaders of partitions.
 	NameRouter = ReservedPrefix + "router"
+	// NameAttempts looks after the attempts of activities whose partitions have moved to another node.
+	NameAttempts = ReservedPrefix + "attempts"
 	// DurablePrefix and the name of a partition's group form the id of the actor that serves its requests.
 	DurablePrefix = ReservedPrefix + "durable/"
 	// RaftPrefix and the name of a group form the id of the group's actor.

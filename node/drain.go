@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -23,15 +24,32 @@ import (
 //
 //  1. /readyz reports the node as draining. The admin API refuses new requests and finishes the running ones.
 //     Ordinary actors and singletons have two seconds to finish, and are handed over.
-//     New requests of this node to kinds are refused, and open ones have five seconds.
-//  2. Other replicas take over the leadership of every Raft group that this node leads.
+//  2. Other replicas take over the leadership of every Raft group that this node leads. Its running activities
+//     have until five seconds before Timeout to finish. Once there are none, new requests of this node to kinds
+//     are refused, and open ones have five seconds.
 //  3. The node leaves the membership, and other nodes take over the partitions that it leads.
 //  4. The partition manager, the membership, bootstrap and all Raft groups stop, including an app's own.
 //  5. The remote sends what is queued and closes its connections. Then the storage closes.
 //
 // Each step has a time limit, after which the next one starts. [Node.Shutdown] sends Drain and waits. Actors must not block, so they
 // send it themselves.
-type Drain struct{}
+type Drain struct {
+	// Timeout is the time within which the node should have stopped. Default 30 s.
+	Timeout time.Duration
+}
+
+const (
+	defaultDrainTimeout = 30 * time.Second
+	// drainReserve is the part of the timeout that activities don't get, unless that is more than half of it.
+	drainReserve = 5 * time.Second
+	// attemptsInterval is the time between two looks at the activities.
+	attemptsInterval = 100 * time.Millisecond
+	// transferInterval is the time after which a node that waits for activities gives away the groups that it has got back.
+	transferInterval = 2 * time.Second
+)
+
+// attemptsCheck checks again whether activities are running.
+type attemptsCheck struct{}
 
 // requestsDone reports that all running requests to the admin API are answered.
 type requestsDone struct{}
@@ -42,6 +60,8 @@ type handOverCheck struct{ until time.Duration }
 // drainer carries out a [Drain]. Its methods run in the root actor.
 type drainer struct {
 	root *root
+	// attemptsUntil ends the wait for activities, during which transferAt is the time of the next transfers. Both are on Env.Boot.
+	attemptsUntil, transferAt time.Duration
 	// notTransferred counts the groups whose leadership no other replica took over, and transferErr is the error of the last one.
 	notTransferred int
 	transferErr    error
@@ -51,11 +71,13 @@ type drainer struct {
 // transfersMax is the number of groups whose leadership is transferred at the same time.
 const transfersMax = 64
 
-func (d *drainer) begin(ctx actor.Context) {
+func (d *drainer) begin(ctx actor.Context, timeout time.Duration) {
 	if d.root.draining {
 		return
 	}
 	d.root.draining = true
+	timeout = cmp.Or(timeout, defaultDrainTimeout)
+	d.attemptsUntil = actors.EnvOf(ctx).Boot() + timeout - min(drainReserve, timeout/2)
 	d.root.publish(func(f *nodeState) { f.draining = true })
 	d.root.log.Info("draining")
 	if d.root.isRunning(actors.NameGroups) {
@@ -76,11 +98,38 @@ func (d *drainer) begin(ctx actor.Context) {
 func (d *drainer) finishRequests(ctx actor.Context) {
 	isOrdinary := func(k ringactor.Kind) bool { return k.Type.IsOrdinary() }
 	if !d.root.isRunning(actors.NameRing) || !slices.ContainsFunc(d.root.node.opts.kinds, isOrdinary) {
-		d.drainRouter(ctx)
+		d.finishAttempts(ctx)
 		return
 	}
 	actors.Ask(ctx, d.root.node.PartitionManager(), &router.Drain{}, routerTimeout, func(any, error) {
+		d.finishAttempts(ctx)
+	})
+}
+
+// finishAttempts starts no further activity, and waits for those that run. Their partitions get other
+// leaders first, which start the new ones. The router stays, because the attempts report through it and
+// may send requests of their own.
+func (d *drainer) finishAttempts(ctx actor.Context) {
+	if !d.root.isRunning(actors.NameAttempts) {
 		d.drainRouter(ctx)
+		return
+	}
+	env := actors.EnvOf(ctx)
+	late := env.Boot() >= d.attemptsUntil
+	actors.Ask(ctx, d.root.pid(actors.NameAttempts), &ringactor.DrainAttempts{Abandon: late}, routerTimeout, func(res any, _ error) {
+		again := func() { env.After(attemptsInterval, ctx.Self(), &attemptsCheck{}) }
+		switch answer, _ := res.(*ringactor.DrainAttempts); {
+		case answer == nil || answer.Open == 0 || late:
+			d.drainRouter(ctx)
+		case env.Boot() >= d.transferAt:
+			if d.transferAt == 0 {
+				d.root.log.Info("waiting for activities", zap.Int("attempts", answer.Open), zap.Duration("at_most", d.attemptsUntil-env.Boot()))
+			}
+			d.transferAt = env.Boot() + transferInterval
+			d.transferLeaderships(ctx, again)
+		default:
+			again()
+		}
 	})
 }
 
@@ -88,11 +137,11 @@ func (d *drainer) finishRequests(ctx actor.Context) {
 // have their leaders.
 func (d *drainer) drainRouter(ctx actor.Context) {
 	if !d.root.spawned || !d.root.isRunning(actors.NameRouter) {
-		d.transferLeaderships(ctx)
+		d.transferLeaderships(ctx, func() { d.leave(ctx) })
 		return
 	}
 	actors.Ask(ctx, d.root.pid(actors.NameRouter), &router.Drain{}, routerTimeout, func(any, error) {
-		d.transferLeaderships(ctx)
+		d.transferLeaderships(ctx, func() { d.leave(ctx) })
 	})
 }
 
@@ -112,12 +161,13 @@ func (r *root) runningGroups() []string {
 	return slices.DeleteFunc(slices.Compact(groups), func(group string) bool { return !r.isRunning(actors.RaftName(group)) })
 }
 
-// transferLeaderships transfers the leadership of every group that this node leads, and then leaves the membership.
-func (d *drainer) transferLeaderships(ctx actor.Context) {
+// transferLeaderships transfers the leadership of every group that this node leads.
+func (d *drainer) transferLeaderships(ctx actor.Context, then func()) {
+	d.notTransferred = 0
 	groups := d.root.runningGroups()
 	busy := min(len(groups), transfersMax)
 	if busy == 0 {
-		d.leave(ctx)
+		then()
 		return
 	}
 	var next func()
@@ -129,7 +179,7 @@ func (d *drainer) transferLeaderships(ctx actor.Context) {
 			return
 		}
 		if busy--; busy == 0 {
-			d.leave(ctx)
+			then()
 		}
 	}
 	for range busy {

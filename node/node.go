@@ -242,7 +242,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// Shutdown drains the node ([Drain]) and stops it. If ctx ends first, the node stops without finishing the drain, and Shutdown returns
+// Shutdown drains the node ([Drain]) and stops it. The deadline of ctx is the timeout of the drain. If ctx ends first, the node stops without finishing the drain, and Shutdown returns
 // an error. It doesn't wait for a handler of a durable kind that blocks. If something else blocks,
 // such as a state machine or the disk, it returns five seconds after ctx has ended; [Node.Done]
 // then tells when the files are closed.
@@ -250,7 +250,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	if isClosed(n.done) {
 		return n.Err()
 	}
-	n.system.Root.Send(n.system.NewLocalPID(actors.NameNode), &Drain{})
+	n.system.Root.Send(n.system.NewLocalPID(actors.NameNode), &Drain{Timeout: live.Remaining(ctx, 0)})
 	select {
 	case <-n.done:
 		return n.Err()

@@ -64,9 +64,11 @@ func (r *root) Receive(ctx actor.Context) {
 	case *observer.Promoted:
 		r.replaceGroup(ctx, nil)
 	case *Drain:
-		r.drainer.begin(ctx)
+		r.drainer.begin(ctx, m.Timeout)
 	case *requestsDone:
 		r.drainer.finishRequests(ctx)
+	case *attemptsCheck:
+		r.drainer.finishAttempts(ctx)
 	case *quorumCheck:
 		r.quorum.scheduled = false
 		if !r.draining {

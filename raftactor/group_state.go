@@ -60,6 +60,8 @@ type groupState struct {
 
 	digests   peers.Digests
 	termStart uint64 // on a leader, the index of the first entry of its term
+	// transferTerm is the term that the last order to campaign begins, which this replica has sent or received.
+	transferTerm uint64
 
 	probed map[uint64]bool // followers that have answered a heartbeat, and no append since
 
@@ -162,7 +164,7 @@ func (r *groupState) leaderPeer() *consensus.Peer {
 }
 
 func (r *groupState) leaderChanged() *consensus.LeaderChanged {
-	return &consensus.LeaderChanged{Group: r.cfg.Group, Term: r.lead.term, Leader: r.leaderPeer()}
+	return &consensus.LeaderChanged{Group: r.cfg.Group, Term: r.lead.term, Leader: r.leaderPeer(), Transferred: r.lead.term != 0 && r.lead.term == r.transferTerm}
 }
 
 // peer describes a replica with its current address.

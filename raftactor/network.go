@@ -67,8 +67,11 @@ func (n *network) noteSent(m *raftpb.Message) {
 		n.neededUntil = n.ticks + uint64(neededTimeouts*n.cfg.electionTicks())
 	case m.GetType() == raftpb.MsgReadIndexResp:
 		n.reads.peerReadAnswered()
-	case m.GetType() == raftpb.MsgTimeoutNow && n.leadership.transfer != nil:
-		n.leadership.transfer.sent = true
+	case m.GetType() == raftpb.MsgTimeoutNow:
+		n.transferTerm = m.GetTerm() + 1
+		if n.leadership.transfer != nil {
+			n.leadership.transfer.sent = true
+		}
 	}
 }
 

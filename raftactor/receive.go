@@ -136,6 +136,9 @@ func (g *group) stepFromPeer(ctx actor.Context, m *raftpb.Message) {
 		}
 	case raftpb.MsgReadIndex:
 		g.reads.fromPeer(m)
+	case raftpb.MsgTimeoutNow:
+		g.transferTerm = m.GetTerm() + 1
+		g.step(m)
 	case raftpb.MsgPreVote:
 		if g.failover.notePreVote(ctx, m) {
 			g.step(m)

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
@@ -16,7 +17,7 @@ import (
 // of Turn.Run. Its fields are those of [durable.Failure]:
 //
 //	Message proto.Message   what was given to Call or Run
-//	Reason  string          that of [Refuse]; or outbox_full, no_such_kind, attempts, bad_result, dropped
+//	Reason  string          that of [Refuse]; or one of the runtime, such as timeout, cancelled or attempts
 //	Text    string          for people
 type Failure = durable.Failure
 
@@ -28,12 +29,13 @@ type Failure = durable.Failure
 //
 //	kind := orders.With(ringactor.Activity(p.charge))
 //
-// The function runs at least once, on the node that leads the key's partition. Two attempts may
-// overlap when the leader changes. The id is random, and the same in all attempts: give it to the
-// other service as the idempotency key. ctx ends after a minute, and when the node stops leading.
+// The function runs at least once, and starts on the node that leads the key's partition. It goes on
+// when the partition moves as planned. Two attempts may overlap when a fault changes the leader. The id
+// is random, and the same in all attempts: give it to the other service as the idempotency key. ctx ends
+// after a minute, when the activity is cancelled, and when the node loses its leadership by a fault.
+// [ActivityOf] tells the function more, and lets it report progress.
 //
-// After an error or a panic it runs again within a second, then within two, and so on up to a
-// minute. An error of [Refuse] or with a [RefusalReason] ends the attempts, and the key receives a
+// After an error or a panic it runs again, after its [Backoff]. An error of [Refuse] or with a [RefusalReason] ends the attempts, and the key receives a
 // *[Failure]. So does a result that is larger than 1 MiB or can't be encoded.
 //
 // A later Activity for the same type In replaces an earlier one, so a test can give a kind a fake.
@@ -77,6 +79,12 @@ func MaxAttempts(n int) ActivityOption {
 	return ActivityOption{func(a *settings.Activity) { a.Attempts = n }}
 }
 
+// Backoff sets the pause after a failed attempt. It begins with shortest and doubles up to longest, and
+// each pause is cut by a random part of up to a half. The default is from a second to a minute.
+func Backoff(shortest, longest time.Duration) ActivityOption {
+	return ActivityOption{func(a *settings.Activity) { a.Backoff = backoff.Policy{Min: shortest, Max: longest} }}
+}
+
 // Concurrency sets how many calls of an activity run at the same time for each partition: up to
 // 4,096, by default 16. A free place goes to the key that has the fewest calls running.
 func Concurrency(n int) ActivityOption {
@@ -85,5 +93,6 @@ func Concurrency(n int) ActivityOption {
 
 // OutboxLimit sets how many messages a partition of a durable kind may have on their way, and how
 // many open activities: up to 1,000,000 each, by default 20,000. At the limit, a request that would
-// add one fails with [ErrBusy]. The turns of messages and reminders may go up to twice the limit.
+// add one fails with [ErrBusy], unless a few other keys have caused the backlog. One turn may add twice
+// the limit. The turns of messages and reminders are never refused for it.
 func OutboxLimit(n int) KindOption { return func(k *Kind) { k.settings.OutboxLimit = n } }

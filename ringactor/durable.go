@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -32,6 +33,19 @@ import (
 //	Run(message)                 starts an Activity, whose result or *Failure comes back as a message
 //	Publish(event)               adds an event for Watch
 //
+// Long work gets options, such as a name and a timeout:
+//
+//	CallWith(kind, key, message, options...)
+//	RunWith(message, options...)
+//	CancelRun(name)              ends the activities of that name with a *Failure
+//	Cause() string               the name of the work whose outcome this turn handles
+//
+// A turn can leave its answer to a later one:
+//
+//	Defer() string               returns a token to keep in the state; the caller waits
+//	Reply(token, answer)
+//	Reject(token, err)
+//
 // A reminder is a message to this key for later. One with a name replaces the last of that name:
 //
 //	After(d, message)            Remind(name, d, message)
@@ -42,7 +56,7 @@ import (
 //
 // The methods of a [Collection] take the turn, to read and change the items of its key.
 //
-// A test sees what a turn has done with Reminders, Sent, Started, Published and Deleted.
+// A test sees what a turn has done with Reminders, Sent, Started, Published, Replied and Deleted.
 type Turn = durable.Turn
 
 // Reminder is a reminder that a turn has set: its Message is due At a time.
@@ -50,6 +64,9 @@ type Reminder = durable.TurnReminder
 
 // SentMessage is a Message that a turn has sent to a Key of a Kind.
 type SentMessage = durable.TurnMessage
+
+// LateReply is what a turn has given to Reply or Reject: a Token, and a Message or an Err.
+type LateReply = turn.Answer
 
 // NewTurn returns a turn for a unit test that calls a handler. Its key has no items at first: the test
 // puts and reads them with the same turn.
@@ -218,6 +235,10 @@ func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 //
 // After [ErrUnknownOutcome] the request may have taken effect: repeat it safely with the
 // same [WithRequestID]. After any other error it had none. A handler's [Refuse] arrives as [ErrRefused].
+//
+// If the handler defers its answer, Request waits for that. When its time runs out first, it fails with
+// ErrUnknownOutcome, and the same id goes on waiting, on any node. [ErrRejected] is a late refusal,
+// after which the request has had its effect.
 //
 // A key has 1 to 1,024 bytes of UTF-8. An answer of another type than T is ErrUnknownOutcome. The
 // error after a timeout also matches context.DeadlineExceeded, and that after a cancellation

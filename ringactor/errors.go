@@ -5,11 +5,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
-// The errors of requests, for errors.Is. After all but the first, the request had no effect.
+// The errors of requests, for errors.Is. After all but the first two, the request had no effect.
 
 // ErrUnknownOutcome means that the request may have taken effect, or may still do so.
 // It is safe to repeat with the same [WithRequestID].
 var ErrUnknownOutcome = partition.ErrUnknownOutcome
+
+// ErrRejected means that the request has taken effect and its answer was deferred, but then the key has
+// called Turn.Reject or was deleted. See [RefusalReason].
+var ErrRejected = partition.ErrRejected
 
 // ErrRefused means that the handler or the state machine said no. See [RefusalReason].
 var ErrRefused = partition.ErrRefused

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
@@ -29,6 +30,9 @@ import (
 // that fail: they are tried again as the clock advances. Activities run one after the other on the
 // caller's goroutine, without a timeout. An activity may call the harness, but from another goroutine
 // only with its own context. The activities that follow from such a call run after it has returned.
+//
+// Nothing waits in a harness. A request whose deferred reply has not come by then fails with
+// [ErrUnknownOutcome], and gets the reply when you repeat it with its id later.
 //
 // A watch ends after the last event so far. The harness has no faults, actors or machine kinds;
 // package testkit has. Safe for concurrent use.
@@ -123,8 +127,15 @@ func (h *Harness) request(ctx context.Context, kind, key string, message proto.M
 		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", ErrUnavailable, kind, key, err)
 	}
 	defer h.drive(ctx)()
-	defer h.advance(0)
-	return router.RequestLocal(h.local, kind, key, message, options...)
+	answer, err := router.RequestLocal(h.local, kind, key, message, options...)
+	h.advance(0)
+	if deferred, ok := answer.(*protocol.Deferred); ok {
+		answer, err = router.RequestLocal(h.local, kind, key, &protocol.AwaitReply{Token: deferred.GetToken()})
+	}
+	if _, open := answer.(*protocol.Deferred); open {
+		return nil, fmt.Errorf("%w: %s/%s has accepted the request and not answered it yet: repeat it with the same request id", ErrUnknownOutcome, kind, key)
+	}
+	return answer, err
 }
 
 // readOf sends a request of the runtime to a kind of a harness.

@@ -236,12 +236,20 @@ func TestFullOutboxRefusesRequestsFirst(t *testing.T) {
 		r.tell("c", "call")
 	}
 	r.expect("a", "run run")
-	r.expect("b", "run<c run<c")
-	r.expect("c", "call empty<b call empty<b call") // the third waits for room
+	r.expect("b", "run<c run<c run<c") // accepted work is not refused
 	r.tell("d", "fan")
-	r.expect("d", "fan failure(spread,outbox_full)<e")
-	const missing = "no activity for google.protobuf.BoolValue"
-	r.expectStuck(missing, missing, missing, missing, "4 open activities")
+	r.expect("d", "fan empty<e")
+	r.expect("f", "x<e x<e")
+
+	// Keys a and b have caused the backlog, so others may add their own.
+	r.tell("g", "run")
+	r.tell("h", "run")
+	for _, key := range []string{"a", "b", "i"} {
+		if err := r.try(key, "run"); !errors.Is(err, ringactor.ErrBusy) {
+			t.Errorf("a request to %s at the limit: %v", key, err)
+		}
+	}
+	r.expectStuck(slices.Repeat([]string{"no activity for google.protobuf.BoolValue"}, 7)...)
 }
 
 func TestNamedRemindersAreReplacedAndCancelledAlone(t *testing.T) {

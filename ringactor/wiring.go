@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
 )
 
@@ -72,6 +73,9 @@ var _ manager.Reconfigure = (*Reconfigure)(nil)
 func (r *Reconfigure) Settings() (replicationFactor int, failoverGrace, replacementDelay time.Duration) {
 	return r.ReplicationFactor, r.FailoverGrace, r.ReplacementDelay
 }
+
+// DrainAttempts is for package node, which sends it to [actors.NameAttempts] while it drains.
+type DrainAttempts = attempts.Drain
 
 // EnsureDefaults sets the fields that are zero to their defaults.
 func (c *Config) EnsureDefaults() {

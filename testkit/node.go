@@ -207,7 +207,7 @@ func (n *Node) leave(limit time.Duration, then func()) {
 	}
 	n.leaving = true
 	n.world.Record(Event{Kind: "leave", Node: n.ID()})
-	n.System().Root.Send(n.System().NewLocalPID(actors.NameNode), &node.Drain{})
+	n.System().Root.Send(n.System().NewLocalPID(actors.NameNode), &node.Drain{Timeout: limit})
 	life, until := n.host.Life(), n.world.Now()+limit
 	var check func()
 	check = func() {

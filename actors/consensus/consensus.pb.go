@@ -1735,7 +1735,9 @@ type LeaderChanged struct {
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	// Not set while no leader is known.
-	Leader        *Peer `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
+	Leader *Peer `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
+	// The term began with a transfer of the leadership from or to this replica, and not with a fault.
+	Transferred   bool `protobuf:"varint,4,opt,name=transferred,proto3" json:"transferred,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1789,6 +1791,13 @@ func (x *LeaderChanged) GetLeader() *Peer {
 		return x.Leader
 	}
 	return nil
+}
+
+func (x *LeaderChanged) GetTransferred() bool {
+	if x != nil {
+		return x.Transferred
+	}
+	return false
 }
 
 var File_actors_consensus_consensus_proto protoreflect.FileDescriptor
@@ -1912,11 +1921,12 @@ const file_actors_consensus_consensus_proto_rawDesc = "" +
 	"\n" +
 	"Subscribed\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12-\n" +
-	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\"l\n" +
+	"\x04self\x18\x02 \x01(\v2\x19.rivven.consensus.v1.PeerR\x04self\"\x8e\x01\n" +
 	"\rLeaderChanged\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x121\n" +
-	"\x06leader\x18\x03 \x01(\v2\x19.rivven.consensus.v1.PeerR\x06leader*\xf9\x01\n" +
+	"\x06leader\x18\x03 \x01(\v2\x19.rivven.consensus.v1.PeerR\x06leader\x12 \n" +
+	"\vtransferred\x18\x04 \x01(\bR\vtransferred*\xf9\x01\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fCODE_NOT_LEADER\x10\x01\x12\x10\n" +

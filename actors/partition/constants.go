@@ -14,4 +14,5 @@ const (
 	CodeRefused        = Code_CODE_REFUSED
 	CodeTooLarge       = Code_CODE_TOO_LARGE
 	CodePanicked       = Code_CODE_PANICKED
+	CodeRejected       = Code_CODE_REJECTED
 )

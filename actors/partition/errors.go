@@ -24,6 +24,7 @@ var (
 	ErrRefused        = errors.New("refused by the handler")
 	ErrTooLarge       = errors.New("too large")
 	ErrPanicked       = errors.New("the handler panicked")
+	ErrRejected       = errors.New("rejected after it was accepted")
 )
 
 // ErrOverBudget means that a request would grow the state while a node with a replica is at its
@@ -56,6 +57,7 @@ var sentinels = map[Code]error{
 	CodeRefused:        ErrRefused,
 	CodeTooLarge:       ErrTooLarge,
 	CodePanicked:       ErrPanicked,
+	CodeRejected:       ErrRejected,
 }
 
 // Error is a [Failed] answer as an error.
@@ -63,7 +65,7 @@ type Error struct {
 	Code    Code
 	Message string
 	Leader  uint64 // id of the node that leads the metadata group, 0 where it is unknown
-	Reason  string // given by the application where Code is CodeRefused
+	Reason  string // given by the application where Code is CodeRefused or CodeRejected
 }
 
 func (e *Error) Error() string { return e.Message }

@@ -45,6 +45,8 @@ const (
 	Code_CODE_TOO_LARGE Code = 10
 	// The application's handler panicked. The request had no effect.
 	Code_CODE_PANICKED Code = 11
+	// The request took effect and its answer was deferred, but then the key has rejected it, or was deleted.
+	Code_CODE_REJECTED Code = 12
 )
 
 // Enum value maps for Code.
@@ -62,6 +64,7 @@ var (
 		9:  "CODE_REFUSED",
 		10: "CODE_TOO_LARGE",
 		11: "CODE_PANICKED",
+		12: "CODE_REJECTED",
 	}
 	Code_value = map[string]int32{
 		"CODE_UNSPECIFIED":      0,
@@ -76,6 +79,7 @@ var (
 		"CODE_REFUSED":          9,
 		"CODE_TOO_LARGE":        10,
 		"CODE_PANICKED":         11,
+		"CODE_REJECTED":         12,
 	}
 )
 
@@ -1422,7 +1426,7 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x04code\x18\x01 \x01(\x0e2\x19.rivven.partition.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\x04R\x06leader\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason*\x82\x02\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason*\x95\x02\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCODE_NO_LEADER\x10\x01\x12\x10\n" +
@@ -1436,7 +1440,8 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\fCODE_REFUSED\x10\t\x12\x12\n" +
 	"\x0eCODE_TOO_LARGE\x10\n" +
 	"\x12\x11\n" +
-	"\rCODE_PANICKED\x10\vB5Z3github.com/hupe1980/rivven-cluster/actors/partitionb\x06proto3"
+	"\rCODE_PANICKED\x10\v\x12\x11\n" +
+	"\rCODE_REJECTED\x10\fB5Z3github.com/hupe1980/rivven-cluster/actors/partitionb\x06proto3"
 
 var (
 	file_actors_partition_partition_proto_rawDescOnce sync.Once

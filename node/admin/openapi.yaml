@@ -1491,6 +1491,7 @@ components:
             - unknown_outcome
             - cursor_lost
             - panicked
+            - rejected
             - condition_failed
             - lease_ended
             - locked
@@ -1556,6 +1557,7 @@ components:
                   - dead_letters
                   - split_stuck
                   - activities_waiting
+                  - queues_full
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}

@@ -58,6 +58,7 @@ const (
 	CauseDeadLetters        Cause = "dead_letters"        // 36: a durable kind has dead letters
 	CauseSplitStuck         Cause = "split_stuck"         // 37: a split has no room, or makes no progress
 	CauseActivitiesWaiting  Cause = "activities_waiting"  // 38: activities have waited for long because of their limit
+	CauseQueuesFull         Cause = "queues_full"         // 39: messages and activities take much of a node's budget
 )
 
 const firstCauseExitCode = 10
@@ -70,7 +71,7 @@ var Causes = []Cause{
 	CauseStateBudget, CauseLogBudget,
 	CauseHandlerBlocked, CauseRemindersFailing,
 	CauseMessagesFailing, CauseOutboxStuck, CauseActivitiesFailing, CauseDeadLetters,
-	CauseSplitStuck, CauseActivitiesWaiting,
+	CauseSplitStuck, CauseActivitiesWaiting, CauseQueuesFull,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

@@ -30,6 +30,7 @@ const (
 	CodeMediaType        Code = "unsupported_media_type" // 415: the body is not application/json
 	CodeLimitExceeded    Code = "limit_exceeded"         // 422: a limit of the cluster's metadata would be exceeded
 	CodeNotEnoughNodes   Code = "not_enough_nodes"       // 422: the replication factor is higher than the number of eligible nodes
+	CodeRejected         Code = "rejected"               // 424: a key has accepted a request and deferred its answer, and then rejected it or was deleted
 	CodeInternal         Code = "internal"               // 500: a defect; a write may or may not have taken effect
 	CodePanicked         Code = "panicked"               // 500: the handler of a kind panicked; the request had no effect
 	CodeNotLeader        Code = "not_leader"             // 503: no leader is known or reachable
@@ -51,6 +52,7 @@ var statuses = map[Code]int{
 	CodeNotFound:         http.StatusNotFound,
 	CodeMethodNotAllowed: http.StatusMethodNotAllowed,
 	CodeAlreadyExists:    http.StatusConflict,
+	CodeRejected:         http.StatusFailedDependency,
 	CodeRefused:          http.StatusConflict,
 	CodeLeaseEnded:       http.StatusNotFound,
 	CodeLocked:           http.StatusConflict,

@@ -216,6 +216,15 @@ groups:
           description: More are started than their Concurrency lets finish.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenactivitieswaiting
 
+      - alert: RivvenQueuesFull
+        expr: max by (job) (rivven_health_findings{cause="queues_full"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Messages and activities fill the budget
+          description: Requests that add work are refused, and work that finds no room for ten minutes is given up.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenqueuesfull
+
       - alert: RivvenDeadLetters
         expr: max by (job) (rivven_health_findings{cause="dead_letters"}) > 0
         for: 10m

@@ -73,6 +73,9 @@ func (*cancelled) IgnoreDeadLetterLogging() {}
 
 // onCancelled gives a request up, so that it is not sent from now on.
 func (r *router) onCancelled(ctx actor.Context, q *request) {
+	if q.waiter != nil {
+		r.endWait(ctx, q.waiter, nil)
+	}
 	if r.deadlines.queue.Contains(q) {
 		q.sender = nil
 		r.fail(ctx, q, "it was cancelled")

@@ -15,6 +15,7 @@ import (
 type instruments struct {
 	source                actors.Metrics
 	waiting, waitingBytes actors.Gauge
+	deferred              actors.Gauge
 	streams, resent       actors.Counter
 	relayed               actors.Counter
 	relayRefused          actors.Counter
@@ -25,6 +26,7 @@ func newInstruments(m actors.Metrics) instruments {
 		source:       m,
 		waiting:      m.Gauge("rivven_router_requests_waiting", "Requests of this node to keys that are not answered yet."),
 		waitingBytes: m.Gauge("rivven_router_bytes_waiting", "Bytes of the requests that are not answered yet."),
+		deferred:     m.Gauge("rivven_router_deferred", "Callers on this node that wait for a deferred reply."),
 		streams:      m.Counter("rivven_router_streams_total", "Times the router began to send to the leader of a partition, after a change of leader or a lost message."),
 		relayed:      m.Counter("rivven_router_relayed_total", "Messages that this node passed on between nodes that don't reach each other."),
 		relayRefused: m.Counter("rivven_router_relay_refused_total", "Relayed messages that were dropped because the metadata doesn't allow their path."),

@@ -191,6 +191,10 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 		ctx.Send(p.r.hub, &watch.Published{Kind: p.kind.name, Partition: p.index})
 		return
 	}
+	if len(m.GetReplied()) > 0 {
+		p.r.onReplied(ctx, m.GetReplied())
+		return
+	}
 	if !p.isCurrent(node, m.GetStream()) || m.GetIncarnation() != 0 && m.GetIncarnation() != p.r.cfg.Incarnation { // older versions don't say it
 		return
 	}
@@ -202,6 +206,10 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 			continue
 		}
 		answer := answerOf(reply)
+		p.open[i].replied = reply.GetFailed().GetCode() != partition.CodeBusy
+		if d, ok := answer.(*protocol.Deferred); ok && !protocol.IsAwaitReply(p.open[i].content) {
+			p.r.awaitReply(ctx, p.open[i], d.GetToken())
+		}
 		if f := reply.GetFailed(); f.GetCode() == partition.CodeBusy && !isRefusedTurn(f) && p.open[i].firstStream != p.stream {
 			// The server says so before it looks for the answer to an earlier attempt.
 			answer = failed(partition.CodeUnknownOutcome, "an attempt may have taken effect, check before retrying: %s", reply.GetFailed().GetMessage())

@@ -68,6 +68,8 @@ type request struct {
 	sentAt              time.Duration // when it was sent last
 	sentTo              uint64        // the node that it was sent to last
 	delivered           bool          // it waits for the answer of an ordinary actor
+	replied             bool          // its answer is that of the partition, and not one that the router has made
+	waiter              *waiter       // nil unless its answer was deferred
 
 	// Of a proposal and a query.
 	call               clientsession.Request

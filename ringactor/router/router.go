@@ -36,6 +36,7 @@ type router struct {
 	groups    map[string]*partitionRoute // of kinds with actors, by the name of the group
 	usage     Limit                      // of all requests that are not answered yet
 	deadlines deadlines
+	deferred  deferred
 	drainer   *actor.PID // waits for the answer to [Drain]
 
 	returnPaths []returnPath // oldest first
@@ -65,7 +66,7 @@ type graceEnded struct{}
 
 func newRouter(cfg Config, kept *memory) *router {
 	cfg.Incarnation = max(cfg.Incarnation, kept.generation)
-	return &router{cfg: cfg, memory: kept, kinds: map[string]*kindRoute{}, groups: map[string]*partitionRoute{}, flush: &flush{}}
+	return &router{cfg: cfg, memory: kept, kinds: map[string]*kindRoute{}, groups: map[string]*partitionRoute{}, flush: &flush{}, deferred: deferred{byToken: map[string][]*waiter{}}}
 }
 
 // Receive handles one message.
@@ -92,6 +93,7 @@ func (r *router) Receive(ctx actor.Context) {
 	case *Drain:
 		r.draining = true
 		r.drainer = ctx.Sender()
+		r.endWaits(ctx)
 		r.reportDrained(ctx)
 	case *actors.SetGeneration: // before the first table, so no server knows the old one
 		r.generation, r.cfg.Incarnation = m.Generation, m.Generation
@@ -107,6 +109,8 @@ func (r *router) Receive(ctx actor.Context) {
 		}
 	case *deadlineReached:
 		r.onDeadline(ctx, m)
+	case *waiter:
+		r.onWaiterTimer(ctx, m)
 	case *graceEnded:
 		r.failUnknownKinds(ctx)
 	case *leaderCheck:
@@ -268,6 +272,7 @@ func (r *router) sendChanged(ctx actor.Context) {
 
 // stop answers all requests that wait.
 func (r *router) stop(ctx actor.Context) {
+	r.endWaits(ctx)
 	for _, q := range r.deadlines.all() {
 		r.fail(ctx, q, "the node is stopping")
 	}

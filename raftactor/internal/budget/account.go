@@ -132,6 +132,14 @@ func (a *Account) SetNoRoom(noRoom bool) { a.noRoom.Store(noRoom) }
 // NoRoom returns what SetNoRoom has noted.
 func (a *Account) NoRoom() bool { return a.noRoom.Load() }
 
+// StateLimit returns the bytes that all states on this node may have, as far as that limits this replica.
+func (a *Account) StateLimit() uint64 {
+	if a.onDisk.Load() {
+		return a.ledger.stateLimit
+	}
+	return min(a.ledger.stateLimit, a.ledger.memoryLimit)
+}
+
 // WakeBelow wakes the replica once, when the node's level falls from the given one.
 func (a *Account) WakeBelow(level Level) {
 	l := a.ledger

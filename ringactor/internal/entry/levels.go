@@ -15,4 +15,7 @@ const (
 	// LevelCopyFirst lets a share count an attempt while it still sweeps. The budget of an older node would
 	// count the records of all children but the last.
 	LevelCopyFirst = 4
+	// LevelWork has deferred replies, names and deadlines of calls and activities, the reports of
+	// attempts, and messages that wait for room.
+	LevelWork = 4
 )

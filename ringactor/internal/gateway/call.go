@@ -2,11 +2,13 @@ package gateway
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"mime"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -14,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/stopping"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/footprint"
 )
 
@@ -22,6 +25,7 @@ const (
 	maxDepth     = 100 // of nested messages
 	maxIDBytes   = 64
 	bodyTimeout  = 15 * time.Second
+	maxWait      = 30 * time.Minute // that of any request
 )
 
 // serveCall sends the message in the body to a key.
@@ -62,7 +66,9 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 	if f := decode(body, request); f != nil {
 		return f
 	}
-	answer, err := k.Request(r.Context(), to.key, id, request)
+	ctx, cancel := waitingContext(w, r)
+	defer cancel()
+	answer, err := k.Request(ctx, to.key, id, request)
 	if err != nil {
 		return failureOf(err)
 	}
@@ -124,6 +130,39 @@ func requestID(header http.Header) (string, *failure) {
 		return "", failf(codeInvalid, "header Idempotency-Key is repeated or has %d bytes, want one value of 1 to %d", len(id), maxIDBytes)
 	}
 	return id, nil
+}
+
+// waitingContext returns the context in which a call waits for its answer. "Prefer: wait=60" (RFC 7240)
+// sets the seconds, for deferred replies. Such a call doesn't hold up a server that stops.
+func waitingContext(w http.ResponseWriter, r *http.Request) (context.Context, context.CancelFunc) {
+	wait := preferredWait(r.Header)
+	if wait == 0 {
+		return r.Context(), func() {}
+	}
+	if server := serverOf(r); server != nil && server.WriteTimeout > 0 {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + server.WriteTimeout))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), wait)
+	if request := stopping.Of(ctx); request != nil {
+		unwatch := context.AfterFunc(request.Server, cancel)
+		return ctx, func() {
+			unwatch()
+			cancel()
+		}
+	}
+	return ctx, cancel
+}
+
+// preferredWait returns 0 if there is no such preference. The standard has malformed ones ignored.
+func preferredWait(header http.Header) time.Duration {
+	for preference := range strings.SplitSeq(strings.Join(header["Prefer"], ","), ",") {
+		name, value, _ := strings.Cut(preference, "=")
+		seconds, err := strconv.ParseUint(strings.Trim(value, ` "`), 10, 32)
+		if err == nil && strings.EqualFold(strings.TrimSpace(name), "wait") {
+			return min(time.Duration(seconds)*time.Second, maxWait)
+		}
+	}
+	return 0
 }
 
 var errNoRoom = errors.New("no room for the body")

@@ -18,6 +18,7 @@ const (
 	codeNotFound       code = "not_found"
 	codeMethod         code = "method_not_allowed"
 	codeRefused        code = "refused"
+	codeRejected       code = "rejected"
 	codeCursorLost     code = "cursor_lost"
 	codeTooLarge       code = "too_large"
 	codeMediaType      code = "unsupported_media_type"
@@ -36,6 +37,7 @@ var statuses = map[code]int{
 	codeNotFound:       http.StatusNotFound,
 	codeMethod:         http.StatusMethodNotAllowed,
 	codeRefused:        http.StatusConflict,
+	codeRejected:       http.StatusFailedDependency,
 	codeCursorLost:     http.StatusGone,
 	codeTooLarge:       http.StatusRequestEntityTooLarge,
 	codeMediaType:      http.StatusUnsupportedMediaType,
@@ -67,6 +69,7 @@ var knownErrors = []struct {
 	{partition.ErrUnknownOutcome, codeUnknownOutcome},
 	{partition.ErrCursorLost, codeCursorLost}, // a case of ErrInvalid
 	{partition.ErrRefused, codeRefused},
+	{partition.ErrRejected, codeRejected},
 	{partition.ErrInvalid, codeInvalid},
 	{partition.ErrNotFound, codeNotFound},
 	{partition.ErrTooLarge, codeTooLarge},
@@ -85,7 +88,7 @@ func failureOf(err error) *failure {
 			break
 		}
 	}
-	if cause, ok := errors.AsType[*partition.Error](err); ok && f.Code == codeRefused {
+	if cause, ok := errors.AsType[*partition.Error](err); ok && (f.Code == codeRefused || f.Code == codeRejected) {
 		f.Reason = cause.Reason
 	}
 	if f.Code == codePanicked { // the value of a panic isn't written for clients

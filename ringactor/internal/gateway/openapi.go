@@ -106,6 +106,9 @@ func callOperation(k Kind, m message, types schemas) object {
 		parameters = append(parameters, object{
 			"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string", "minLength": 1, "maxLength": maxIDBytes},
 			"description": "A request that repeats this value has no further effect, and gets the first answer.",
+		}, object{
+			"name": "Prefer", "in": "header", "schema": object{"type": "string", "examples": []string{"wait=60"}},
+			"description": "With wait, the number of seconds for which the call waits for its answer: up to 1800, by default 10.",
 		})
 		unknown += " Repeat it with the same Idempotency-Key."
 	}
@@ -118,6 +121,7 @@ func callOperation(k Kind, m message, types schemas) object {
 		"responses": object{
 			"200":     object{"description": "The handler's answer.", "content": content("application/json", types.message(m.answer.Descriptor()))},
 			"409":     errorResponse("The handler refused the request, which had no effect."),
+			"424":     errorResponse("The request took effect and its answer was deferred, but then the key rejected it or was deleted."),
 			"4XX":     errorResponse("The request is wrong, and had no effect."),
 			"503":     errorResponse("The request had no effect. Try again later."),
 			"504":     errorResponse(unknown),

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -11,11 +10,10 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
@@ -36,39 +34,29 @@ type activities struct {
 	// lanes has a lane for each type of message. It outlives a term, as the functions that run may.
 	lanes   map[string]*lane
 	scanned uint64 // the last number that it has seen in the state
+	// own has the attempts that this server has started, until their function returns or the keeper gets them.
+	own      map[*attempts.Running]*attempt
+	takeover takeover
 }
 
-// attempt is one call of an activity.
+// attempt is one call of an activity, on this node or under a lease on another one.
 type attempt struct {
-	owner    *activities
+	id       uint64
 	activity *messages.Pending
 	lane     *lane
-	cancel   func()
-	began    time.Time
-	// overdue is the time of Env.Boot at which the function should have returned for long.
-	overdue time.Duration
+
+	running *attempts.Running // nil under a lease
+	began   time.Time
 	ended   bool // its outcome is queued
-}
 
-// attemptEnded is the message of an activity's goroutine.
-type attemptEnded struct {
-	*attempt
-	outcome turn.Outcome
-}
-
-// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
-func (*attemptEnded) IgnoreDeadLetterLogging() {}
-
-// traceCarrier is an actors.Tracer that can put a trace into a context.
-type traceCarrier interface {
-	WithTrace(ctx context.Context, trace actors.TraceContext) context.Context
+	leaseEnd time.Duration // on Env.Boot
 }
 
 // start starts those that are due, as far as their limits allow. It reads the state that
 // is applied, because an entry in flight may have no effect.
 func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 	x.scan(ctx, applied)
-	if len(x.lanes) == 0 {
+	if x.awaitsHandover(ctx, applied) || len(x.lanes) == 0 || x.cluster.Attempts.Draining() {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
@@ -78,7 +66,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 			// If it is open or has got another time, it is scheduled again once that is committed.
 			it := messages.Get(applied, s.number)
 			if it != nil && it.GetDueMs() == s.dueMs && x.open[s.number] == nil && x.head.Share.Owns(s.key) {
-				x.startAttempt(ctx, l, it)
+				x.startAttempt(ctx, l, it, awaited.For(applied, it), nowMs)
 			}
 		}
 		if l.later.Len() > 0 {
@@ -109,14 +97,17 @@ func (x *activities) scan(ctx actor.Context, applied *store.Tx) {
 
 // schedule adds a record to its lane, if it is an activity.
 func (x *activities) schedule(it *messages.Pending) {
-	if it.GetPlace() != messages.Activities {
-		return
+	if it.GetPlace() == messages.Activities {
+		x.laneOf(it).later.Push(&scheduled{key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
 	}
+}
+
+func (x *activities) laneOf(it *messages.Pending) *lane {
 	name := it.GetMessage().GetTypeUrl()
 	if x.lanes[name] == nil {
 		x.lanes[name] = &lane{limit: x.p.Settings.Activity(it.GetMessage()).Concurrency, keys: map[string]*laneKey{}}
 	}
-	x.lanes[name].later.Push(&scheduled{key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
+	return x.lanes[name]
 }
 
 // reschedule is called when an entry is committed that may have given an activity another time.
@@ -132,47 +123,93 @@ func (x *activities) forget() {
 	}
 }
 
-func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending) {
-	kind := &x.p.Settings
-	timeout := kind.Activity(it.GetMessage()).Timeout
-	a := &attempt{owner: x, activity: it, lane: l, began: x.env.Now(), overdue: x.env.Boot() + min(timeout, 1<<60) + renewInterval}
-	x.open[it.GetNumber()] = a
-	l.count(it.GetKey(), 1)
-	root, self := ctx.ActorSystem().Root, ctx.Self()
-	carrier, traces := actors.Of(ctx).Tracer().(traceCarrier)
-	a.cancel = actors.Go(ctx, timeout, func(ctx context.Context) {
-		if trace := actors.ParseTraceContext(it.GetTrace()); traces && trace != "" {
-			ctx = carrier.WithTrace(ctx, trace)
-		}
-		ended := &attemptEnded{a, turn.Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity ended its goroutine")}}
-		defer root.Send(self, ended)
-		ended.outcome = turn.RunActivity(ctx, kind, it)
-	})
-}
-
-func (x *activities) onEnded(ctx actor.Context, m *attemptEnded) {
-	if m.owner != x { // this actor has restarted
+// startAttempt calls the function, unless the activity is about to end for its deadline. waited may be nil.
+func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending, waited *awaited.Awaited, nowMs int64) {
+	if waited.IsOverdue(nowMs) {
 		return
 	}
-	m.lane.count(m.activity.GetKey(), -1)
-	x.endAttempt(ctx, m.attempt, m.outcome)
+	a := &attempt{id: x.random.Uint64(), activity: it, lane: l, began: x.env.Now()}
+	a.running = x.cluster.Attempts.Start(ctx, turn.Attempt{
+		Kind: x.p.Group.Kind, Node: x.node, Settings: &x.p.Settings, Activity: it, ID: a.id, Progress: waited.GetProgress(),
+	})
+	x.open[it.GetNumber()], x.own[a.running] = a, a
+	l.count(it.GetKey(), 1)
+}
+
+func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
+	a := x.own[m.Running]
+	if a == nil { // the keeper has it, or this actor has restarted
+		return
+	}
+	x.disown(a)
+	x.endAttempt(ctx, a, *m.Outcome())
 	x.advance(ctx)
+}
+
+// disown frees the place of an attempt that this server has started.
+func (x *activities) disown(a *attempt) {
+	if x.own[a.running] != nil {
+		delete(x.own, a.running)
+		a.lane.count(a.activity.GetKey(), -1)
+	}
 }
 
 // endAttempt queues the outcome of an attempt, unless its term has ended.
 func (x *activities) endAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
-	a.cancel()
-	if a.ended || x.open[a.activity.GetNumber()] != a {
+	a.running.Cancel()
+	number := a.activity.GetNumber()
+	if a.ended || x.open[number] != a {
 		return
 	}
 	a.ended = true
 	x.noteAttempt(ctx, a, o)
-	x.waiting.queueJob(a.activity.GetKey(),
-		func(b *turn.Batch, r *turn.Request) { b.Conclude(r, a.activity, o) },
-		func() {
-			delete(x.open, a.activity.GetNumber())
-			x.reschedule(a.activity.GetNumber())
-		})
+	x.waiting.queueJob(a.activity.GetKey(), func(b *turn.Batch, r *turn.Request) { b.Conclude(r, a.activity, o) }, func() {
+		if x.open[number] == a {
+			x.release(number)
+		}
+	})
+}
+
+// release is called when the present attempt of an activity no longer counts. The activity gets another
+// one if it is still there.
+func (x *activities) release(number uint64) {
+	if a := x.open[number]; a != nil {
+		x.close(a)
+	}
+	x.reschedule(number)
+}
+
+// close ends an attempt. A function that ignores its context keeps its place until it returns.
+func (x *activities) close(a *attempt) {
+	delete(x.open, a.activity.GetNumber())
+	if a.running != nil {
+		a.running.Finish()
+	} else {
+		a.lane.count(a.activity.GetKey(), -1)
+	}
+}
+
+// check ends the attempts whose lease has lapsed, and counts those as failed that ignore their context.
+func (x *activities) check(ctx actor.Context) {
+	now := x.env.Boot()
+	for _, a := range x.sorted() {
+		switch {
+		case a.running == nil && now >= a.leaseEnd:
+			x.release(a.activity.GetNumber())
+		case a.running != nil && now >= a.running.Overdue:
+			x.endAttempt(ctx, a, attempts.Overrun)
+		case x.serving && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil: // by an entry whose outcome was unknown
+			x.close(a)
+		}
+	}
+}
+
+// endTerm ends the contexts of all attempts. Their outcomes are ignored.
+func (x *activities) endTerm() {
+	for _, a := range x.sorted() {
+		x.close(a)
+	}
+	x.takeover, x.findings.queued = takeover{}, queuedWork{}
 }
 
 func (x *activities) noteAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
@@ -188,38 +225,6 @@ func (x *activities) noteAttempt(ctx actor.Context, a *attempt, o turn.Outcome) 
 	if count := x.findings.activityLog.add(x.env.Boot()); count > 0 {
 		x.log.Warn("an activity failed", zap.String("key", a.activity.GetKey()), zap.String("message", name),
 			zap.String("reason", o.Failed.GetMessage()), zap.Int("count", count), zap.String("stack", o.Stack))
-	}
-}
-
-// check cancels the attempts whose activity was dropped, and counts those as failed that
-// ignore their context. These keep their place among the running ones until they return.
-func (x *activities) check(ctx actor.Context) {
-	for _, a := range x.sorted() {
-		switch {
-		case x.env.Boot() >= a.overdue:
-			x.endAttempt(ctx, a, turn.Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "the activity has not returned after its timeout: it must end with its context")})
-		case x.serving && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil:
-			a.cancel()
-		}
-	}
-}
-
-// endTerm ends the contexts of all attempts. Their outcomes are ignored.
-func (x *activities) endTerm() {
-	for _, a := range x.sorted() {
-		a.cancel()
-	}
-	clear(x.open)
-	x.findings.queued = queuedWork{}
-}
-
-// abandonOthers does the same for the attempts whose keys have moved to another partition.
-func (x *activities) abandonOthers(share *keymap.Share) {
-	for _, a := range x.sorted() {
-		if !share.Owns(a.activity.GetKey()) {
-			a.cancel()
-			delete(x.open, a.activity.GetNumber())
-		}
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 )
 
 // Cluster is what the servers of one node share. Safe for concurrent use.
@@ -16,7 +16,11 @@ type Cluster struct {
 	// ID is that of the cluster.
 	ID string
 
+	// Attempts has the attempts of all their activities.
+	Attempts attempts.Node
+
 	decoding  atomic.Int64 // see turn.Partition
+	queued    atomic.Int64 // the messages.QueuedBytes of all replicas on the node
 	directory atomic.Pointer[keymap.Directory]
 	mu        sync.Mutex
 	totals    map[total]int
@@ -25,7 +29,7 @@ type Cluster struct {
 
 type total struct {
 	kind  string
-	place messages.Place
+	place int // in instruments.pending
 }
 
 // Load is what a partition costs its leader. partition.GroupLoad describes the fields.
@@ -52,7 +56,7 @@ func (c *Cluster) Directory() keymap.Directory {
 
 // count changes the number of pending records that the partitions of a kind have in a place, and
 // reports the sum.
-func (c *Cluster) count(kind string, place messages.Place, change int, report func(sum float64)) {
+func (c *Cluster) count(kind string, place, change int, report func(sum float64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.totals == nil {

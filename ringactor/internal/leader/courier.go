@@ -39,6 +39,7 @@ var deliveryPause = backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
 // courier sends the committed messages of the outbox, and removes those that are confirmed.
 type courier struct {
 	*shared
+	room     *room
 	*routing // nil until the head has effects
 }
 
@@ -202,6 +203,7 @@ func (c *courier) sendDelivery(ctx actor.Context, r *route) {
 	c.ask(ctx, r.to.pid, request, 2*deliveryTimeout, func(res any, _ error) {
 		if r.owner == c.routing {
 			answer, _ := res.(*messages.Delivered)
+			c.room.noteCrowded(answer.GetCrowded())
 			c.onDelivered(ctx, r, epoch, n, answer.GetNumber())
 		}
 	})

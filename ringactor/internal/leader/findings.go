@@ -8,8 +8,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
 )
@@ -22,6 +24,7 @@ const (
 	causeOutboxStuck       = "outbox_stuck"
 	causeActivitiesFailing = "activities_failing"
 	causeActivitiesWaiting = "activities_waiting"
+	causeQueuesFull        = "queues_full"
 	causeDeadLetters       = "dead_letters"
 )
 
@@ -35,7 +38,8 @@ const activityPatience = 5 * time.Minute
 // findings tells operators of work that fails or is stuck: in the status, in metrics and in the log.
 type findings struct {
 	*shared
-	load *load
+	load  *load
+	inbox *inbox
 
 	panicLog, reminderLog, messageLog, activityLog logLimit
 	// reminderErrors has the last errors of reminders, which the state doesn't.
@@ -46,8 +50,8 @@ type findings struct {
 	oldestSince time.Duration // on Env.Boot
 	queued      queuedWork    // set by the server before each review
 
-	reported [6]bool                   // for each finding, whether the status has it
-	counted  [len(messages.Places)]int // this partition's share of the gauges of pending records
+	reported [7]bool            // for each finding, whether the status has it
+	counted  [pendingPlaces]int // this partition's share of the gauges of pending records
 }
 
 // review keeps findings in the status while the head has what needs an operator, and so withdraws all
@@ -66,6 +70,7 @@ func (f *findings) review(ctx actor.Context) {
 		f.outboxProblem(tx),
 		found.activities.problem(causeActivitiesFailing, kind, messages.Activities, "activities keep failing", "repair what they call"),
 		f.queued.problem(kind),
+		f.roomProblem(tx),
 		deadLetterProblem(kind, messages.UsageOf(tx, messages.DeadLetters).Count, found.gaps),
 	} {
 		problem.Group = f.name
@@ -175,6 +180,21 @@ func (f *findings) outboxProblem(tx *store.Tx) actors.Problem {
 	return p
 }
 
+// roomProblem warns long before waiting messages are given up.
+func (f *findings) roomProblem(tx *store.Tx) actors.Problem {
+	p := actors.Problem{Cause: causeQueuesFull}
+	switch room := f.inbox.room.judge(); {
+	case f.inbox.fullFor() >= renewInterval:
+		p.Message = fmt.Sprintf("messages wait because the queues on the leader's node are full, and are given up if that lasts for %.0f minutes", roomPatience.Minutes())
+	case messages.QueuedBytes(tx) > 0 && room.RefusesRequests():
+		p.Message = "requests that add messages or activities are refused, because the queues on the leader's node are long"
+	default:
+		return p
+	}
+	p.NextStep = fmt.Sprintf(`see what is queued with "rivven-node kinds pending %s"; repair its receivers, stop the keys that add to it, or raise budget.state_mib`, f.p.Group.Kind)
+	return p
+}
+
 func deadLetterProblem(kind string, count, gaps int) actors.Problem {
 	p := actors.Problem{Cause: causeDeadLetters}
 	if count == 0 {
@@ -193,9 +213,13 @@ func deadLetterProblem(kind string, count, gaps int) actors.Problem {
 
 // countPending keeps this partition's share of the gauges up to date. It has one while it leads.
 func (f *findings) countPending(tx *store.Tx) {
-	for i, place := range messages.Places {
-		if count := messages.UsageOf(tx, place).Count; count != f.counted[i] {
-			f.cluster.count(f.p.Group.Kind, place, count-f.counted[i], f.metrics.pending[i].Set)
+	var counts []int
+	for _, place := range messages.Places {
+		counts = append(counts, messages.UsageOf(tx, place).Count)
+	}
+	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx)) {
+		if count != f.counted[i] {
+			f.cluster.count(f.p.Group.Kind, i, count-f.counted[i], f.metrics.pending[i].Set)
 			f.counted[i] = count
 		}
 	}

@@ -9,6 +9,10 @@ import (
 // pauseBounds are in seconds.
 var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
 
+// pendingPlaces is the number of gauges of pending work: one for each place, and those of deferred requests
+// and of awaited calls and activities.
+const pendingPlaces = len(messages.Places) + 2
+
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
 	requests, entries, restarts, redirects, busy, panics, reminders, remindersFailed actors.Counter
@@ -27,7 +31,7 @@ type instruments struct {
 	messages   outcomes
 	activities outcomes
 	events     actors.Counter
-	pending    [len(messages.Places)]actors.Gauge
+	pending    [pendingPlaces]actors.Gauge
 }
 
 func newInstruments(m actors.Metrics, kind string) instruments {
@@ -39,14 +43,14 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		return m.Counter("rivven_durable_activities_total", "Attempts of activities that have ended.", "kind", kind, "outcome", outcome)
 	}
 	pending := func(place string) actors.Gauge {
-		return m.Gauge("rivven_durable_pending", "Open messages, open activities and dead letters in the partitions that this node leads.", "kind", kind, "place", place)
+		return m.Gauge("rivven_durable_pending", "Open messages, activities, deferred replies and calls, and dead letters, in the partitions that this node leads.", "kind", kind, "place", place)
 	}
 	return instruments{
 		sent:       counter("messages_sent_total", "Messages of keys that their receiver has confirmed."),
 		messages:   newOutcomes(messages),
 		activities: newOutcomes(activities),
 		events:     counter("events_total", "Events that were published."),
-		pending:    [...]actors.Gauge{pending("outbox"), pending("inbox"), pending("activities"), pending("dead_letters")},
+		pending:    [...]actors.Gauge{pending("outbox"), pending("inbox"), pending("activities"), pending("dead_letters"), pending("replies"), pending("awaited")},
 
 		requests:        counter("requests_total", "Requests that the leader answered."),
 		entries:         counter("entries_total", "Entries that replicate the results of requests."),

@@ -35,6 +35,7 @@ type pipeline struct {
 	expiry     *expiry
 	splits     *splits
 	activities *activities
+	room       *room
 	load       *load
 	findings   *findings
 	watcher    *watcher
@@ -214,6 +215,7 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 		return
 	}
 	p.head, p.entryNeeded = next, false
+	p.room.count(&p.head)
 	p.splits.passOn(b.Entry)
 	p.replica.Unsettled.Store(p.term)
 	b.since = p.env.Boot()
@@ -274,6 +276,9 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 			r.done(b.replies[i])
 		}
 	}
+	for _, number := range b.Released {
+		p.activities.release(number)
+	}
 	p.routers.answer(ctx, b)
 	for _, h := range b.Handled {
 		p.findings.noteMessage(ctx, h)
@@ -306,7 +311,12 @@ func (p *pipeline) unanswered() []*request {
 
 func (p *pipeline) forgetInFlight() { p.reads, p.gathering = reads{}, gathering{} }
 
-// The pipeline is the turn.Runner of its batches.
+// runner is the turn.Runner of all batches.
+type runner struct {
+	*pipeline
+	turn.Attempts
+	turn.Queues
+}
 
 func (p *pipeline) RandomNumber() uint64               { return p.random.Uint64() }
 func (p *pipeline) NewActivityID() string              { return p.env.NewID().String() }

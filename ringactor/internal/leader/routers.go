@@ -29,8 +29,9 @@ type routers struct {
 
 	byNode   map[uint64]*router
 	searches map[uint64]*actor.PID // routers that look for the leader, by node id
-	open     int                   // requests that were received and not answered
-	bytes    int                   // of their messages
+	askers   askers
+	open     int // requests that were received and not answered
+	bytes    int // of their messages
 }
 
 // router is what the leader keeps, during its term, for the router of one node.
@@ -108,10 +109,7 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 	if _, open := r.open[number]; open || number <= r.Answered {
 		return nil
 	}
-	ofRuntime, maxBytes := protocol.IsOfRuntime(key, q.GetMessage()), protocol.MaxMessage
-	if ofRuntime {
-		maxBytes = protocol.MaxRuntimeMessage
-	}
+	ofRuntime, maxBytes := protocol.IsOfRuntime(key, q.GetMessage()), protocol.MaxSizeOf(key, q.GetMessage())
 	switch {
 	case q.GetMessage() == nil || len(key) > protocol.MaxKey || size > maxBytes || len(q.GetId()) > protocol.MaxRequestID:
 		return protocol.TooLong(q)
@@ -164,6 +162,7 @@ func (rs *routers) answer(ctx actor.Context, b *batch) {
 	byRouter := map[*router][]*protocol.Reply{}
 	var order []*router
 	var answered uint64
+	replied := b.Replied
 	for i, r := range b.requests {
 		if r.router == nil {
 			continue
@@ -175,10 +174,11 @@ func (rs *routers) answer(ctx actor.Context, b *batch) {
 			continue
 		}
 		r.router.Passives.MarkSent(r.Number)
+		replied = append(replied, rs.noteDeferred(r, reply)...)
 		if renames := rs.p.Settings.Renames; len(renames) > 0 && reply.GetMessage() != nil {
 			reply = &protocol.Reply{Number: reply.GetNumber(), Message: renames.AnswerTo(r.Message, reply.GetMessage())}
 		}
-		if !r.OfRuntime {
+		if !r.OfRuntime && !protocol.IsAwaitReply(r.Message) && !protocol.IsReport(r.Message) {
 			answered++
 			rs.load.countRequest(r, reply)
 		}
@@ -191,6 +191,7 @@ func (rs *routers) answer(ctx actor.Context, b *batch) {
 	for _, r := range order {
 		rs.sendReplies(ctx, r, byRouter[r])
 	}
+	rs.tellAskers(ctx, replied)
 	if b.Published > 0 {
 		rs.metrics.events.Add(uint64(b.Published))
 		rs.tellWatchers(ctx)
@@ -237,5 +238,5 @@ func (rs *routers) endTerm(ctx actor.Context) {
 			rs.redirect(ctx, r.pid, r.stream)
 		}
 	}
-	rs.byNode, rs.open, rs.bytes = map[uint64]*router{}, 0, 0
+	rs.byNode, rs.askers, rs.open, rs.bytes = map[uint64]*router{}, askers{}, 0, 0
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
@@ -52,6 +53,8 @@ type server struct {
 	reminders  reminderTimer
 	courier    courier
 	inbox      inbox
+	room       room
+	deadlines  deadlines
 	activities activities
 	expiry     expiry
 	splits     splits
@@ -78,17 +81,22 @@ func New(cfg Config) actor.Actor {
 	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
-		activities: &s.activities, load: &s.load, findings: &s.findings, watcher: &s.watcher,
+		activities: &s.activities, room: &s.room, load: &s.load, findings: &s.findings, watcher: &s.watcher,
 	}
 	s.clock = clock{shared: c}
 	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
-	s.courier = courier{shared: c}
-	s.inbox = inbox{shared: c, waiting: &s.waiting, queued: map[uint64]bool{}}
-	s.activities = activities{shared: c, waiting: &s.waiting, load: &s.load, findings: &s.findings, open: map[uint64]*attempt{}, lanes: map[string]*lane{}}
+	s.courier = courier{shared: c, room: &s.room}
+	s.inbox = inbox{shared: c, waiting: &s.waiting, room: &s.room, queued: map[uint64]bool{}}
+	s.room = room{shared: c}
+	s.deadlines = deadlines{shared: c, waiting: &s.waiting, queued: map[string]bool{}}
+	s.activities = activities{
+		shared: c, waiting: &s.waiting, load: &s.load, findings: &s.findings,
+		open: map[uint64]*attempt{}, own: map[*attempts.Running]*attempt{}, lanes: map[string]*lane{},
+	}
 	s.expiry = expiry{shared: c, clock: &s.clock, routers: &s.routers}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
 	s.load = load{shared: c}
-	s.findings = findings{shared: c, load: &s.load}
+	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox}
 	s.watcher = watcher{shared: c}
 	return s
 }
@@ -125,6 +133,7 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.start(ctx)
 	case *actor.Stopping, *actor.Restarting:
 		s.stepDown(ctx, s.term, nil)
+		s.room.count(&replica.State{})
 	case *renew:
 		if m == s.renewal {
 			s.renew(ctx)
@@ -171,8 +180,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.advance(ctx)
 	case *route:
 		s.courier.onPauseEnded(ctx, m)
-	case *attemptEnded:
-		s.activities.onEnded(ctx, m)
+	case *attempts.Returned:
+		s.activities.onReturned(ctx, m)
 	case *pollAgain:
 		s.clock.onPollAgain(ctx, m)
 	}
@@ -185,7 +194,7 @@ func (s *server) start(ctx actor.Context) {
 	s.random = s.env.Rand("durable/" + s.name)
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
-	s.p.Runner, s.p.Low = &s.pipeline, lowered.Of(ctx.ActorSystem())
+	s.p.Runner, s.p.Low = runner{&s.pipeline, &s.activities, &s.room}, lowered.Of(ctx.ActorSystem())
 	s.routers.maxOpen = s.p.Low.Int(lowered.OpenRequests, s.routers.maxOpen)
 	s.replica.Attach(s.env)
 	s.subscribe(ctx)
@@ -194,9 +203,13 @@ func (s *server) start(ctx actor.Context) {
 func (s *server) renew(ctx actor.Context) {
 	s.subscribe(ctx)
 	s.expiry.findUnusedSessions()
+	s.routers.askers.age()
 	s.clock.recheck(ctx)
 	if s.serving {
 		s.findings.queued = s.activities.longestQueued(s.clock.now().elapsedMs)
+		s.room.count(&s.head)
+	} else {
+		s.room.count(s.replica.State())
 	}
 	s.findings.review(ctx)
 	s.splits.stall.review(ctx)
@@ -251,6 +264,7 @@ func (s *server) advance(ctx actor.Context) {
 		s.courier.send(ctx, applied.Tx())
 		s.activities.start(ctx, applied.Tx(), nowMs)
 		s.inbox.queueDue(ctx, nowMs)
+		s.deadlines.queueDue(ctx, nowMs)
 		s.courier.tend(ctx)
 		s.expiry.checkEvents(nowMs)
 	}

@@ -141,7 +141,7 @@ func (s *splits) proposeShare(ctx actor.Context, next *keymap.Share) {
 		if pause := s.endPause(); pause > 0 {
 			s.log.Info("the partition is split", zap.Uint32("modulus", next.GetModulus()), zap.Duration("pause", pause))
 		}
-		s.activities.abandonOthers(next)
+		s.activities.followSplit(ctx, old, next)
 		s.load.forgetBusy()
 	case next.GetAttempt() > old.GetAttempt() && s.serving:
 		s.endPause()

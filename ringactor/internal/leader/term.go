@@ -18,9 +18,15 @@ func (s *server) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) 
 	if e.GetTerm() == s.term && e.GetLeader().GetNodeId() == s.leader.GetNodeId() {
 		return
 	}
+	if s.leads() && e.GetTransferred() && e.GetTerm() > s.term {
+		s.activities.handOver(ctx, s.p.Group.Partition, s.term, func(string) bool { return true })
+	}
 	s.stepDown(ctx, e.GetTerm(), e.GetLeader())
 	switch {
 	case s.leads():
+		if e.GetTransferred() {
+			s.activities.expectHandover(s.term - 1)
+		}
 		s.routers.answerSearches(ctx)
 		s.begin(ctx)
 	case s.leader != nil:
@@ -90,6 +96,8 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.clock.endTerm()
 	s.activities.endTerm()
 	s.inbox.endTerm()
+	s.deadlines.endTerm()
+	s.room.endTerm()
 	s.expiry.endTerm()
 	s.splits.endTerm()
 	s.load.endTerm()

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -10,7 +11,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/observer"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -151,6 +154,9 @@ func (m *manager) start(ctx actor.Context) {
 	}
 	if m.cfg.Membership == nil {
 		m.cfg.Membership = sys.NewLocalPID(actors.NameSwim)
+	}
+	if slices.ContainsFunc(m.cfg.Kinds, func(k Kind) bool { return k.Type == metadata.KindDurable }) {
+		ctx.Spawn(attempts.KeeperProps(&m.groups.opened.cluster.Attempts))
 	}
 	m.onTick(ctx)
 }

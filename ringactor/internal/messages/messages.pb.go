@@ -116,7 +116,16 @@ type Pending struct {
 	Outgoing bool `protobuf:"varint,17,opt,name=outgoing,proto3" json:"outgoing,omitempty"`
 	// From feature level 4, in a call that has arrived and in its answer: the number of the call in the
 	// caller's outbox.
-	CallNumber    uint64 `protobuf:"varint,18,opt,name=call_number,json=callNumber,proto3" json:"call_number,omitempty"`
+	CallNumber uint64 `protobuf:"varint,18,opt,name=call_number,json=callNumber,proto3" json:"call_number,omitempty"`
+	// From feature level 4. What the handler has named a call or an activity. The answer has it, too.
+	Name string `protobuf:"bytes,19,opt,name=name,proto3" json:"name,omitempty"`
+	// From feature level 4, in a call and in its answer: the id of the caller's Awaited.
+	Awaited uint64 `protobuf:"varint,20,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	// From feature level 4. For whom an activity runs.
+	Tenant string `protobuf:"bytes,21,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// From feature level 4, in the inbox: its turn waits until the queues have room for what it adds.
+	// due_ms then says since when.
+	NeedsRoom     bool `protobuf:"varint,22,opt,name=needs_room,json=needsRoom,proto3" json:"needs_room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,6 +284,34 @@ func (x *Pending) GetCallNumber() uint64 {
 		return x.CallNumber
 	}
 	return 0
+}
+
+func (x *Pending) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Pending) GetAwaited() uint64 {
+	if x != nil {
+		return x.Awaited
+	}
+	return 0
+}
+
+func (x *Pending) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Pending) GetNeedsRoom() bool {
+	if x != nil {
+		return x.NeedsRoom
+	}
+	return false
 }
 
 // Stream is the position of the messages between this partition and another one.
@@ -584,7 +621,9 @@ func (x *Deliver) GetHistory() []*epochs.Epoch {
 type Delivered struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The highest number of the epoch that the receiver has committed.
-	Number        uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The numbers of messages whose keys have caused a long backlog in the receiver's inbox.
+	Crowded       []uint64 `protobuf:"varint,2,rep,packed,name=crowded,proto3" json:"crowded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -626,11 +665,18 @@ func (x *Delivered) GetNumber() uint64 {
 	return 0
 }
 
+func (x *Delivered) GetCrowded() []uint64 {
+	if x != nil {
+		return x.Crowded
+	}
+	return nil
+}
+
 var File_ringactor_internal_messages_messages_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\n" +
-	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\xef\x03\n" +
+	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\xd4\x04\n" +
 	"\aPending\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05place\x18\x02 \x01(\x0e2\x18.rivven.effects.v1.PlaceR\x05place\x12\x10\n" +
@@ -652,7 +698,12 @@ const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\x05trace\x18\x10 \x01(\tR\x05trace\x12\x1a\n" +
 	"\boutgoing\x18\x11 \x01(\bR\boutgoing\x12\x1f\n" +
 	"\vcall_number\x18\x12 \x01(\x04R\n" +
-	"callNumber\"\xb8\x01\n" +
+	"callNumber\x12\x12\n" +
+	"\x04name\x18\x13 \x01(\tR\x04name\x12\x18\n" +
+	"\aawaited\x18\x14 \x01(\x04R\aawaited\x12\x16\n" +
+	"\x06tenant\x18\x15 \x01(\tR\x06tenant\x12\x1d\n" +
+	"\n" +
+	"needs_room\x18\x16 \x01(\bR\tneedsRoom\"\xb8\x01\n" +
 	"\x06Stream\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
@@ -674,9 +725,10 @@ const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\bmessages\x18\x05 \x03(\v2\x1a.rivven.effects.v1.PendingR\bmessages\x12\x17\n" +
 	"\akind_id\x18\x06 \x01(\x04R\x06kindId\x12\x18\n" +
 	"\amodulus\x18\a \x01(\rR\amodulus\x122\n" +
-	"\ahistory\x18\b \x03(\v2\x18.rivven.effects.v1.EpochR\ahistory\"#\n" +
+	"\ahistory\x18\b \x03(\v2\x18.rivven.effects.v1.EpochR\ahistory\"=\n" +
 	"\tDelivered\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x04R\x06number*o\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
+	"\acrowded\x18\x02 \x03(\x04R\acrowded*o\n" +
 	"\x05Place\x12\x15\n" +
 	"\x11PLACE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPLACE_OUTBOX\x10\x01\x12\x0f\n" +

@@ -162,7 +162,7 @@ func (x *Pending) Memory() int64 { return overhead + records.HeapBytes(x.SizeVT(
 func (x *Pending) Moved(to Place) *Pending {
 	return &Pending{
 		Place: to, Key: x.GetKey(), OtherKind: x.GetOtherKind(), OtherKey: x.GetOtherKey(), Message: x.GetMessage(),
-		Call: x.GetCall(), CallNumber: x.GetCallNumber(), SinceMs: x.GetSinceMs(), Trace: x.GetTrace(),
+		Call: x.GetCall(), CallNumber: x.GetCallNumber(), SinceMs: x.GetSinceMs(), Trace: x.GetTrace(), Name: x.GetName(), Awaited: x.GetAwaited(),
 	}
 }
 
@@ -170,6 +170,6 @@ func (x *Pending) Moved(to Place) *Pending {
 func (x *Pending) Rescheduled(dueMs int64) *Pending {
 	it := x.Moved(x.GetPlace())
 	it.Number, it.Id, it.DueMs = x.GetNumber(), x.GetId(), dueMs
-	it.Failures, it.Error = x.GetFailures(), x.GetError()
+	it.Failures, it.Error, it.Tenant = x.GetFailures(), x.GetError(), x.GetTenant()
 	return it
 }

@@ -12,6 +12,10 @@ import (
 // the URL of its message's type, so that a type at its limit holds up no other.
 const InboxLane = ""
 
+// RoomLane is the lane of those messages in the inbox that wait for room instead of a time. It sorts
+// before every URL.
+const RoomLane = " "
+
 // schedule has the records that are to get an attempt, by lane and time.
 var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bool) {
 	lane := InboxLane
@@ -19,6 +23,8 @@ var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bo
 		lane = it.GetMessage().GetTypeUrl()
 	} else if it.GetPlace() != Inbox || it.GetWaits() {
 		return "", false
+	} else if it.GetNeedsRoom() {
+		lane = RoomLane
 	}
 	return table.Prefix(lane).Int(it.GetDueMs()).Uint(it.GetNumber()).String(), true
 }}
@@ -42,7 +48,7 @@ func Scheduled(tx *store.Tx, lane string) iter.Seq2[uint64, int64] {
 // ActivityLanes iterates over the lanes that have activities.
 func ActivityLanes(tx *store.Tx) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for lane := InboxLane; UsageOf(tx, Activities).Count > 0; {
+		for lane := RoomLane; UsageOf(tx, Activities).Count > 0; {
 			at, _, ok := schedule.Rows(tx).From(table.Prefix(lane + "\x00").String())
 			if !ok {
 				return

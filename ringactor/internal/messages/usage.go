@@ -8,7 +8,11 @@ import (
 )
 
 const (
-	// MaxKept and MaxKeptBytes bound the inbox of a partition, and its dead letters.
+	// MaxOpen bounds the records of a partition in each of the outbox, the inbox and the activities,
+	// whatever the budget allows. A leader keeps a little memory for each.
+	MaxOpen = 2_000_000
+
+	// MaxKept and MaxKeptBytes bound the dead letters of a partition. So much fits into its inbox in any case.
 	MaxKept      = 10_000
 	MaxKeptBytes = 32 << 20
 	// OutboxBytes is to the size of the open messages what a kind's OutboxLimit is to their number.
@@ -26,6 +30,8 @@ const (
 	ReasonAttempts   = "attempts"
 	ReasonDropped    = "dropped"
 	ReasonBadResult  = "bad_result"
+	ReasonTimeout    = "timeout"
+	ReasonCancelled  = "cancelled"
 )
 
 // Usage counts the records of one place.
@@ -54,7 +60,19 @@ func UsageOf(tx *store.Tx, p Place) Usage {
 	return Usage{Count: int(count.Get(tx)), Bytes: int(bytes.Get(tx)), Failing: int(failing.Get(tx))}
 }
 
-// HasRoom reports whether the inbox or the dead letters can take another record.
+// Reaches reports whether there are at least so many records, or OutboxBytes.
+func (u Usage) Reaches(count int) bool { return u.Count >= count || u.Bytes >= OutboxBytes }
+
+// QueuedBytes estimates what the outbox, the inbox and the activities take of the budget.
+func QueuedBytes(tx *store.Tx) (bytes int64) {
+	for _, p := range [...]Place{Outbox, Inbox, Activities} {
+		u := UsageOf(tx, p)
+		bytes += int64(u.Bytes + u.Count*overhead)
+	}
+	return bytes
+}
+
+// HasRoom reports whether a place has less than MaxKept records, and than MaxKeptBytes.
 func HasRoom(tx *store.Tx, p Place) bool {
 	u := UsageOf(tx, p)
 	return u.Count < MaxKept && u.Bytes < MaxKeptBytes

@@ -54,7 +54,7 @@ func RefusalReason(err error) string {
 	if failure, ok := errors.AsType[*partition.Error](err); ok {
 		// Other failures have reasons too, but not the app's. An Error without a code reaches the
 		// caller as a refusal.
-		if failure.Code == partition.CodeRefused || failure.Code == partition.CodeUnspecified {
+		if failure.Code == partition.CodeRefused || failure.Code == partition.CodeRejected || failure.Code == partition.CodeUnspecified {
 			return failure.Reason
 		}
 		return ""

@@ -29,6 +29,14 @@ func IsOfRuntime(key string, message *anypb.Any) bool {
 	return key == "" && strings.HasPrefix(string(message.MessageName()), "rivven.effects.")
 }
 
+// MaxSizeOf returns the limit for the message of a request.
+func MaxSizeOf(key string, message *anypb.Any) int {
+	if IsOfRuntime(key, message) || IsReport(message) {
+		return MaxRuntimeMessage
+	}
+	return MaxMessage
+}
+
 // TooLong says which limit a request exceeds.
 func TooLong(q *Request) *partition.Failed {
 	return &partition.Failed{Code: partition.CodeTooLarge, Message: fmt.Sprintf("the key has %d bytes, the message %d and the id %d, allowed are 1 to %d, %d and %d",

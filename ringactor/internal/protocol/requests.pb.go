@@ -213,7 +213,9 @@ type Replies struct {
 	// That of the requests. A message may wait in a queue until the process that it was for has been replaced.
 	Incarnation uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// Feature level 3. The partition has new events. Only the group is set beside it.
-	Published     bool `protobuf:"varint,5,opt,name=published,proto3" json:"published,omitempty"`
+	Published bool `protobuf:"varint,5,opt,name=published,proto3" json:"published,omitempty"`
+	// Feature level 4. The tokens of deferred requests that have their answers now. Only the group is set beside it.
+	Replied       []string `protobuf:"bytes,6,rep,name=replied,proto3" json:"replied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +283,13 @@ func (x *Replies) GetPublished() bool {
 		return x.Published
 	}
 	return false
+}
+
+func (x *Replies) GetReplied() []string {
+	if x != nil {
+		return x.Replied
+	}
+	return nil
 }
 
 type Reply struct {
@@ -445,13 +454,14 @@ const file_ringactor_internal_protocol_requests_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\fR\x02id\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\x12\x18\n" +
-	"\amodulus\x18\x06 \x01(\rR\amodulus\"\xab\x01\n" +
+	"\amodulus\x18\x06 \x01(\rR\amodulus\"\xc5\x01\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
 	"\areplies\x18\x03 \x03(\v2\x18.rivven.durable.v1.ReplyR\areplies\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12\x1c\n" +
-	"\tpublished\x18\x05 \x01(\bR\tpublished\"\x84\x01\n" +
+	"\tpublished\x18\x05 \x01(\bR\tpublished\x12\x18\n" +
+	"\areplied\x18\x06 \x03(\tR\areplied\"\x84\x01\n" +
 	"\x05Reply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x123\n" +

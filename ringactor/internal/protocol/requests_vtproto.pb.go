@@ -194,6 +194,15 @@ func (m *Replies) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Replied) > 0 {
+		for iNdEx := len(m.Replied) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.Replied[iNdEx])
+			copy(dAtA[i:], m.Replied[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Replied[iNdEx])))
+			i--
+			dAtA[i] = 0x32
+		}
+	}
 	if m.Published {
 		i--
 		if m.Published {
@@ -445,6 +454,12 @@ func (m *Replies) SizeVT() (n int) {
 	}
 	if m.Published {
 		n += 2
+	}
+	if len(m.Replied) > 0 {
+		for _, s := range m.Replied {
+			l = len(s)
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1041,6 +1056,38 @@ func (m *Replies) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Published = bool(v != 0)
+		case 6:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Replied", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Replied = append(m.Replied, string(dAtA[iNdEx:postIndex]))
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 )
 
@@ -29,6 +30,9 @@ const (
 	DefaultActivityConcurrency = 16
 	MaxActivityConcurrency     = 4096
 )
+
+// RetryPause follows a failed attempt of a message, and by default that of an activity.
+var RetryPause = backoff.Policy{Min: time.Second, Max: time.Minute}
 
 // Settings are what the options of a durable kind set. Zero values mean the defaults.
 type Settings struct {
@@ -49,6 +53,7 @@ type Activity struct {
 	Timeout     time.Duration
 	Concurrency int
 	Attempts    int // 0: no limit
+	Backoff     backoff.Policy
 }
 
 // WithDefaults returns the settings with the defaults in place of zero values.
@@ -69,6 +74,7 @@ func (s *Settings) Activity(message *anypb.Any) Activity {
 	}
 	found.Timeout = cmp.Or(found.Timeout, DefaultActivityTimeout)
 	found.Concurrency = cmp.Or(found.Concurrency, DefaultActivityConcurrency)
+	found.Backoff = cmp.Or(found.Backoff, RetryPause)
 	return found
 }
 
@@ -88,6 +94,9 @@ func (s *Settings) Validate() error {
 		case a.Timeout < 0 || a.Attempts < 0 || a.Concurrency < 0 || a.Concurrency > MaxActivityConcurrency:
 			faults = append(faults, fmt.Errorf("the activity for %s has a timeout of %v, %d attempts and a concurrency of %d: want no negative value, and a concurrency up to %d",
 				a.Message.Descriptor().FullName(), a.Timeout, a.Attempts, a.Concurrency, MaxActivityConcurrency))
+		case a.Backoff != backoff.Policy{} && (a.Backoff.Min < time.Millisecond || a.Backoff.Max < a.Backoff.Min):
+			faults = append(faults, fmt.Errorf("the activity for %s has a backoff from %v to %v: want at least 1ms, and the shorter time first",
+				a.Message.Descriptor().FullName(), a.Backoff.Min, a.Backoff.Max))
 		}
 	}
 	for _, r := range s.Renames {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
 
 // Outcome is how an attempt of an activity has ended.
@@ -26,7 +26,8 @@ type Outcome struct {
 
 // RunActivity makes one attempt, and blocks for it. It runs all code of the application, and turns
 // a panic into a failure.
-func RunActivity(ctx context.Context, s *settings.Settings, it *messages.Pending) (o Outcome) {
+func RunActivity(ctx context.Context, a *Attempt) (o Outcome) {
+	s, it := a.Settings, a.Activity
 	defer func() {
 		if fault := recover(); fault != nil {
 			o = Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity panicked: %v", fault), Stack: zap.StackSkip("", 1).String}
@@ -40,7 +41,7 @@ func RunActivity(ctx context.Context, s *settings.Settings, it *messages.Pending
 	if err != nil {
 		return Outcome{Failed: protocol.FailedFrom(it.GetKey(), err)}
 	}
-	result, err := activity.Run(ctx, it.GetId(), message)
+	result, err := activity.Run(context.WithValue(ctx, attemptKey{}, a), it.GetId(), message)
 	if err != nil {
 		return Outcome{Failed: protocol.FailedFrom(it.GetKey(), err), Final: isRefusal(err)}
 	}
@@ -68,7 +69,8 @@ func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) {
 		return // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
 	}
 	message := orEmpty(o.Result)
-	switch attempts := b.p.Settings.Activity(it.GetMessage()).Attempts; {
+	activity := b.p.Settings.Activity(it.GetMessage())
+	switch attempts := activity.Attempts; {
 	case o.Failed == nil:
 	case o.Final:
 		message = failureOf(it.GetMessage(), o.Failed.GetReason(), o.Failed.GetMessage())
@@ -77,12 +79,25 @@ func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) {
 	case attempts > 0 && int(it.GetFailures())+1 >= attempts:
 		message = failureOf(it.GetMessage(), messages.ReasonAttempts, fmt.Sprintf("the last of %d attempts failed: %s", attempts, o.Failed.GetMessage()))
 	default:
-		b.Change(entry.Put(b.afterFailure(it, o.Failed.GetMessage(), b.p.Runner.RandomNumber())))
+		b.Change(entry.Put(b.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, b.p.Runner.RandomNumber())))
 		return
 	}
-	b.Change(entry.Remove(it.GetNumber()))
+	b.endActivity(r, it, message)
+}
+
+// endActivity removes an activity, and gives its key a message in its place.
+func (b *Batch) endActivity(r *Request, it *messages.Pending, message *anypb.Any) {
+	b.removeActivity(it)
 	b.allowance.growth -= it.Memory()
-	b.receive(r, resultOf(it, message))
+	b.receiveOwn(r, resultOf(it, message))
+}
+
+func (b *Batch) removeActivity(it *messages.Pending) {
+	b.Change(entry.Remove(it.GetNumber()))
+	if awaited.Table.Len(b.tx) > 0 {
+		b.stopAwaiting(awaited.PositionFor(it))
+	}
+	b.Released = append(b.Released, it.GetNumber())
 }
 
 // resultOf returns the message with which an activity ends.

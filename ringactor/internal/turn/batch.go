@@ -42,6 +42,8 @@ type Partition struct {
 // Runner is the one who evaluates batches: a leader, or a [Local].
 type Runner interface {
 	views.Leader
+	Attempts
+	Queues
 	RandomNumber() uint64
 	NewActivityID() string
 	// BeginTurn is called before each turn of a request that has several.
@@ -80,6 +82,10 @@ type Batch struct {
 	Published int
 	// Retried has the numbers of the records that an operator has made due.
 	Retried []uint64
+	// Released has those of the activities whose present attempt, if they have one, no longer counts.
+	Released []uint64
+	// Replied has the tokens of the deferred requests from outside that have got their answers.
+	Replied []string
 
 	p         *Partition
 	base      replica.State
@@ -90,6 +96,7 @@ type Batch struct {
 
 	requests int // so far
 	size     int // of the entry, roughly
+	written  int // what size has of the changes of plain tables
 	edits    int // rises with each change of the entry
 
 	keys   map[string]*keystates.Key // in the entry, which has each key once
@@ -167,9 +174,26 @@ func (b *Batch) join(fork *store.Tx, draft *items.Draft) {
 	if len(draft.Changes())+len(fork.Changes()) == 0 {
 		return
 	}
-	b.edited(draft.Written() + fork.Written())
+	b.edited(draft.Written())
 	b.tx.Join(fork)
-	b.Entry.Items, b.Entry.Records = append(b.Entry.Items, draft.Changes()...), b.tx.Changes()
+	b.Entry.Items = append(b.Entry.Items, draft.Changes()...)
+	b.noteRecords()
+}
+
+// fork returns the transaction of a turn's changes, and begins it if the turn has not.
+func (b *Batch) fork(e *changes) *store.Tx {
+	if e.tx == nil {
+		e.tx = b.tx.Fork()
+	}
+	return e.tx
+}
+
+// noteRecords gives the entry what has been written to the plain tables of tx.
+func (b *Batch) noteRecords() {
+	if written := b.tx.Written(); written != b.written {
+		b.edited(written - b.written)
+		b.written, b.Entry.Records = written, b.tx.Changes()
+	}
 }
 
 // nextNumber returns the number for a new message, activity or event. After a restore or a repair it

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
@@ -69,6 +70,15 @@ func (b *Batch) reminderGrowth(r *Request, e changes) (growth int64) {
 func (e *changes) effectGrowth() (growth int64) {
 	for _, it := range e.pending {
 		growth += it.Memory()
+		if it.awaited != nil {
+			growth += awaited.Table.MemoryOf(it.awaited.SizeVT())
+		}
+	}
+	for _, it := range e.answers {
+		growth += it.Memory()
+	}
+	for _, id := range e.ids {
+		growth += requestids.Table.MemoryOf(id.SizeVT())
 	}
 	for _, event := range e.events {
 		growth += event.Memory()

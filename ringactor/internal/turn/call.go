@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
@@ -38,8 +39,13 @@ type changes struct {
 	cancelled bool     // the earlier reminders of the key are removed
 	names     []string // or those with these names
 
-	pending []*messages.Pending // messages and activities
+	pending []newWork // messages and activities
 	events  []*events.Event
+
+	deferred bool                    // answer is a protocol.Deferred
+	answers  []*messages.Pending     // to calls that earlier turns have deferred
+	ids      []*requestids.RequestID // the same for requests from outside
+	replied  []string                // the tokens of those
 }
 
 // call runs the handler and adds its changes to the entry. After a failure there are none.
@@ -47,8 +53,14 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 	if r.Refusal != nil {
 		return nil, r.Refusal
 	}
-	if r.OfRuntime {
+	r.deferred, r.needsRoom = false, false
+	switch {
+	case r.OfRuntime:
 		return b.operate(r)
+	case r.Caller != nil && protocol.IsAwaitReply(r.Message):
+		return b.awaitReply(r)
+	case r.Caller != nil && protocol.IsReport(r.Message):
+		return nil, b.takeReport(r)
 	}
 	e, failed := b.guarded(r)
 	if failed != nil {
@@ -64,6 +76,7 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 		return nil, protocol.FailedFrom(r.Key, err)
 	}
 	b.addTurn(r.Key, e)
+	r.deferred = e.deferred
 	return e.answer, nil
 }
 
@@ -78,6 +91,7 @@ func (b *Batch) addTurn(key string, e changes) {
 		b.addReminder(reminder)
 	}
 	b.addPending(e.pending)
+	b.addReplies(e)
 	b.publish(e.events)
 }
 
@@ -86,7 +100,7 @@ func (b *Batch) addTurn(key string, e changes) {
 func (b *Batch) guarded(r *Request) (e changes, failed *partition.Failed) {
 	var message proto.Message
 	turn := New(r.Key, time.UnixMilli(b.Entry.TimeMs))
-	turn.batch = b
+	turn.batch, turn.request = b, r
 	defer func() {
 		if fault := recover(); fault != nil {
 			if unread, ok := fault.(*stored.Fault); ok {
@@ -115,6 +129,9 @@ func (b *Batch) guarded(r *Request) (e changes, failed *partition.Failed) {
 func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes, error) {
 	if r.Pending.IsFromKey() {
 		turn.senderKind, turn.senderKey = r.Pending.GetOtherKind(), r.Pending.GetOtherKey()
+	}
+	if !r.Pending.GetCall() { // the name of a call is its sender's
+		turn.cause = r.Pending.GetName()
 	}
 	e := changes{before: keystates.Get(b.tx, r.Key)}
 	next, answer, err := b.p.Handler(turn, e.before, message)
@@ -145,6 +162,10 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	if e.events, err = b.encodeEvents(turn); err != nil {
 		return e, err
 	}
+	if err = b.encodeReplies(turn, &e); err != nil {
+		return e, err
+	}
+	b.cancelRuns(turn, &e)
 	e.added, err = b.encodeReminders(turn, r.Delivered)
 	return e, err
 }
@@ -180,8 +201,17 @@ func (b *Batch) checkTurn(turn *Turn) error {
 	case b.Entry.Clock == nil && len(turn.sent)+len(turn.started)+len(turn.published)+len(turn.names) > 0:
 		return &partition.Error{Code: partition.CodeUnavailable,
 			Message: "messages, activities, events and named reminders need feature level 3: upgrade or remove all older nodes"}
+	case !b.hasWork() && (turn.deferred != nil || len(turn.sentWith)+len(turn.startedWith) > 0):
+		return needsLevelWork("Defer, CallWith and RunWith").AsError()
 	}
 	return nil
+}
+
+// hasWork reports whether the entry may have what entry.LevelWork adds.
+func (b *Batch) hasWork() bool { return b.level >= entry.LevelWork && b.Entry.Clock != nil }
+
+func needsLevelWork(what string) *partition.Failed {
+	return protocol.Failedf(partition.CodeUnavailable, "%s need feature level %d: upgrade or remove all older nodes", what, entry.LevelWork)
 }
 
 func encodeMessage(what string, m proto.Message) (*anypb.Any, error) {
@@ -200,7 +230,13 @@ func encodeMessage(what string, m proto.Message) (*anypb.Any, error) {
 // effectBytes is about what the messages, activities and events of a turn add to an entry.
 func (e *changes) effectBytes() (size int) {
 	for _, it := range e.pending {
+		size += it.SizeVT() + 2*entry.RecordBytes + it.awaited.SizeVT()
+	}
+	for _, it := range e.answers {
 		size += it.SizeVT() + 2*entry.RecordBytes
+	}
+	for _, id := range e.ids {
+		size += id.SizeVT() + entry.RecordBytes
 	}
 	for _, event := range e.events {
 		size += event.SizeVT() + entry.RecordBytes

@@ -18,7 +18,10 @@ type Failure struct {
 	Message proto.Message
 	// Reason is the one that was given to Refuse, or one of the runtime:
 	//
-	//	outbox_full    the receiver's partition had too many messages on their way
+	//	timeout        its Timeout has passed; it may have had effects, and a call may still have them
+	//	cancelled      the key has called CancelRun; the activity may have had effects
+	//	deleted        the receiver has deferred its answer, and was deleted then
+	//	outbox_full    the queues of the receiver's node have stayed full for ten minutes
 	//	no_such_kind   the kind doesn't exist; if it was deleted, it may have received the message
 	//	attempts       the activity has used up its attempts, which may have had effects
 	//	bad_result     the activity has succeeded, but its result is too large or can't be encoded

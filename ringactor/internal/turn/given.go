@@ -41,6 +41,15 @@ func (g *given) add(m proto.Message) proto.Message {
 	return m
 }
 
+// now returns a message with the value that it has at this moment.
+func (g *given) now(m proto.Message) proto.Message {
+	if g.copied > maxTurnBytes || m == nil {
+		return m
+	}
+	g.copied += proto.Size(m)
+	return proto.Clone(m)
+}
+
 // hasIdentity reports whether a message is a pointer, as all generated ones are. Others may not work
 // as the key of a map.
 func hasIdentity(m proto.Message) bool { return reflect.ValueOf(m).Kind() == reflect.Pointer }

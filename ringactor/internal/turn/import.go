@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
 )
@@ -228,7 +229,7 @@ func (b *Batch) isUsed(key string) bool {
 }
 
 func (b *Batch) deleteKey(key string) error {
-	if !b.isUsed(key) {
+	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 {
 		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state, items or reminders", key)}
 	}
 	e := changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork()}
@@ -236,5 +237,6 @@ func (b *Batch) deleteKey(key string) error {
 	if err := e.draft.Try(e.draft.ClearAll); err != nil {
 		return err
 	}
+	b.rejectAll(&e, key, nil)
 	return b.store(key, e)
 }

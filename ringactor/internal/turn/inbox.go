@@ -3,7 +3,6 @@ package turn
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -11,23 +10,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
-	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
-const (
-	// failureFactor is like hardFactor, for the Failures of calls.
-	failureFactor = 3
-	// maxErrorText bounds the text of a pending record's last error, in bytes.
-	maxErrorText = 2 << 10
-)
-
-// retryPause follows a failed attempt of a message or an activity.
-var retryPause = backoff.Policy{Min: time.Second, Max: time.Minute}
+// maxErrorText bounds the text of a pending record's last error, in bytes.
+const maxErrorText = 2 << 10
 
 // Handled is a turn for a message, which the server reports once it is committed.
 type Handled struct {
@@ -57,7 +49,7 @@ func (b *Batch) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 		if sent.GetCall() && m.GetKindId() != 0 { // the sender has seen entry.LevelStreams
 			it.CallNumber = sent.GetNumber()
 		}
-		if !b.receive(r, it) {
+		if !b.receiveAwaited(r, it) {
 			break
 		}
 		b.closeCall(sent.GetCallNumber(), it)
@@ -66,7 +58,7 @@ func (b *Batch) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 	if before == nil || position != before.GetNumber() {
 		b.Change(entry.Advance(messages.Taken(b.tx, m, epoch, position)))
 	}
-	return &messages.Delivered{Number: position}
+	return &messages.Delivered{Number: position, Crowded: b.crowded(m)}
 }
 
 // closeCall removes a call from the outbox when its answer has arrived. Its confirmation may be lost,
@@ -77,10 +69,7 @@ func (b *Batch) closeCall(number uint64, answer *messages.Pending) {
 		return
 	}
 	call := messages.Get(b.tx, number)
-	between := func(it *messages.Pending) [3]string {
-		return [...]string{it.GetKey(), it.GetOtherKind(), it.GetOtherKey()}
-	}
-	if call.GetPlace() == messages.Outbox && call.GetCall() && between(call) == between(answer) {
+	if call.GetPlace() == messages.Outbox && call.GetCall() && call.Pair() == answer.Pair() {
 		b.Change(entry.Remove(number))
 	}
 }
@@ -108,22 +97,30 @@ func (b *Batch) reportGaps(m *messages.Deliver) {
 // receive gives a new message its turn, or keeps it in the inbox. It returns false, and changes
 // nothing, if the inbox has no room for it.
 func (b *Batch) receive(r *Request, it *messages.Pending) bool {
-	var failed *partition.Failed
-	if messages.FirstInInbox(b.tx, it) == nil {
-		if failed = b.attempt(r, it); failed == nil {
-			return true
-		}
-		it = b.afterFailure(it, failed.GetMessage(), 0)
+	it = b.tryFirst(r, it)
+	if it == nil {
+		return true
 	}
-	if it.IsFromKey() && !b.hasRoom(messages.Inbox) { // a result takes the place of its activity
+	if !b.room().inboxTakes() {
 		return false
 	}
 	b.enqueue(it)
 	return true
 }
 
-func (b *Batch) hasRoom(place messages.Place) bool {
-	return messages.HasRoom(b.tx, place) && (place != messages.Inbox || messages.UsageOf(b.tx, place).Count < b.p.Low.Int(lowered.Inbox, messages.MaxKept))
+// receiveOwn is receive for a message that takes the place of another record, as a result does of its activity.
+func (b *Batch) receiveOwn(r *Request, it *messages.Pending) {
+	if it = b.tryFirst(r, it); it != nil {
+		b.enqueue(it)
+	}
+}
+
+// tryFirst is attempt for a new message. It leaves one as it is that must wait for an earlier one.
+func (b *Batch) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
+	if messages.FirstInInbox(b.tx, it) != nil {
+		return it
+	}
+	return b.attempt(r, it)
 }
 
 // enqueue adds a message to the inbox, after those between the same keys.
@@ -145,8 +142,8 @@ func (b *Batch) dequeue(it *messages.Pending) *messages.Pending {
 }
 
 // attempt calls the handler for a message, and answers the sender. It returns nil if the message is
-// done with, otherwise why it must be tried again.
-func (b *Batch) attempt(r *Request, it *messages.Pending) *partition.Failed {
+// done with, and otherwise the record with which it waits in the inbox.
+func (b *Batch) attempt(r *Request, it *messages.Pending) *messages.Pending {
 	turn := &Request{Key: it.GetKey(), Message: it.GetMessage(), Pending: it, Trace: actors.ParseTraceContext(it.GetTrace()), Refusal: r.Refusal}
 	if r.Trace == "" {
 		r.Trace = turn.Trace
@@ -154,32 +151,40 @@ func (b *Batch) attempt(r *Request, it *messages.Pending) *partition.Failed {
 	b.p.Runner.BeginTurn(turn)
 	answer, failed := b.call(turn)
 	switch {
-	case failed == nil && it.GetCall():
+	case failed == nil && it.GetCall() && !turn.deferred:
 		b.answerCall(it, orEmpty(answer))
+	case turn.needsRoom && b.hasWork():
+		waiting := it.Rescheduled(b.nowMs())
+		waiting.NeedsRoom = true
+		return waiting
 	case turn.Final:
 		turn.Final = b.refuse(it, failed)
 	}
 	b.Handled = append(b.Handled, Handled{turn, failed})
-	if turn.Final {
+	if failed == nil || turn.Final {
 		return nil
 	}
-	return failed
+	return b.afterFailure(it, failed.GetMessage(), settings.RetryPause, 0)
 }
 
 func (b *Batch) answerCall(call *messages.Pending, answer *anypb.Any) {
-	it := call.Moved(messages.Outbox)
-	it.Message, it.Call, it.SinceMs = answer, false, b.Entry.TimeMs
-	b.post(it)
+	b.post(b.answerTo(call, answer))
 }
 
-// refuse ends a message with a Failure or as a dead letter. It returns false if neither has room.
+func (b *Batch) answerTo(call *messages.Pending, answer *anypb.Any) *messages.Pending {
+	it := call.Moved(messages.Outbox)
+	it.Message, it.Call, it.SinceMs = answer, false, b.Entry.TimeMs
+	return it
+}
+
+// refuse ends a call with a Failure, and another message as a dead letter. It returns false if the
+// dead letters have no room.
 func (b *Batch) refuse(it *messages.Pending, why *partition.Failed) bool {
-	open := messages.UsageOf(b.tx, messages.Outbox)
-	if it.GetCall() && open.Count < failureFactor*b.p.Settings.OutboxLimit && open.Bytes < failureFactor*messages.OutboxBytes {
+	if it.GetCall() {
 		b.answerCall(it, failureOf(it.GetMessage(), why.GetReason(), why.GetMessage()))
 		return true
 	}
-	if !b.hasRoom(messages.DeadLetters) {
+	if !messages.HasRoom(b.tx, messages.DeadLetters) {
 		return false
 	}
 	dead := it.Moved(messages.DeadLetters)
@@ -190,27 +195,36 @@ func (b *Batch) refuse(it *messages.Pending, why *partition.Failed) bool {
 
 // afterFailure returns a pending record with the time of its next attempt. A random number above 0 shortens
 // the wait by up to a half.
-func (b *Batch) afterFailure(it *messages.Pending, why string, random uint64) *messages.Pending {
-	wait := retryPause.At(int(it.GetFailures())).Milliseconds()
-	next := it.Rescheduled(b.nowMs() + wait - int64(random>>32)%(wait/2))
+func (b *Batch) afterFailure(it *messages.Pending, why string, pause backoff.Policy, random uint64) *messages.Pending {
+	wait := pause.At(int(it.GetFailures())).Milliseconds()
+	next := it.Rescheduled(b.nowMs() + wait - int64(random>>32)%max(wait/2, 1))
 	next.Failures++
 	next.Error = protocol.Encodable(why, maxErrorText)
 	return next
 }
 
-// RetryInbox gives a message in the inbox another turn, and then those that wait for it.
-func (b *Batch) RetryInbox(r *Request, number uint64) {
+// headOfPair returns the message in the inbox that a job is for, nil unless that may have its turn.
+func (b *Batch) headOfPair(r *Request, number uint64) *messages.Pending {
 	it := messages.Get(b.tx, number)
 	if it.GetPlace() != messages.Inbox || it.GetWaits() || it.GetKey() != r.Key {
-		return // dropped, or added by an entry that had no effect
+		return nil // dropped, or added by an entry that had no effect
 	}
 	if !b.base.Share.Owns(it.GetKey()) {
 		b.Change(entry.Remove(number))
-		return
+		return nil
+	}
+	return it
+}
+
+// RetryInbox gives a message in the inbox another turn, and then those that wait for it.
+func (b *Batch) RetryInbox(r *Request, number uint64) {
+	it := b.headOfPair(r, number)
+	if it.GetNeedsRoom() && !b.room().AdmitsAll() {
+		return // it keeps its place
 	}
 	for it != nil {
-		if failed := b.attempt(r, it); failed != nil {
-			b.Change(entry.Put(b.afterFailure(it, failed.GetMessage(), 0)))
+		if again := b.attempt(r, it); again != nil {
+			b.Change(entry.Put(again))
 			return
 		}
 		it = b.dequeue(it)

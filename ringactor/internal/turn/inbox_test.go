@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
@@ -63,29 +64,30 @@ func TestHoldStopsMessagesAndEntriesInFlight(t *testing.T) {
 }
 
 func TestFullInboxStopsItsStream(t *testing.T) {
+	const limit = 1000
 	broken := true
-	s := newSums(t, Partition{Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+	s := newSums(t, Partition{Low: &lowered.Limits{lowered.Inbox: limit}, Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 		if _, from := turn.Sender(); broken && from != "" {
 			return nil, nil, errors.New("not yet")
 		}
 		return add(turn, state, m)
 	}})
 	var position uint64
-	for range 100 {
+	for range 3 {
 		numbers := make([]uint64, 512)
 		for i := range numbers {
 			numbers[i] = position + uint64(i) + 1
 		}
 		position = s.take(&messages.Deliver{Epoch: &epochs.Epoch{Id: 1}}, numbers...)
 	}
-	if position != messages.MaxKept {
+	if position != limit {
 		t.Fatalf("%d messages were taken", position)
 	}
 	broken = false
 	if err := s.Advance(t.Context(), time.Second); err != nil {
 		t.Fatal(err)
 	}
-	s.expect(messages.MaxKept * (messages.MaxKept + 1) / 2)
+	s.expect(limit * (limit + 1) / 2)
 }
 
 // sent is the last message that a sender has delivered in the last epoch of its history.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
@@ -34,8 +35,8 @@ type Local struct {
 	kinds  map[string]*localKind
 	nowMs  int64
 	number uint64 // of the last request
-	// inActivity keeps an activity that calls back from starting further ones.
-	inActivity bool
+	// running is the activity that is being run. One that calls back must not start further ones.
+	running localAttempt
 }
 
 type localKind struct {
@@ -79,10 +80,23 @@ func (r localRunner) NewActivityID() string {
 	return fmt.Sprintf("%016x%016x", r.random.Uint64(), r.random.Uint64())
 }
 
-func (localRunner) BeginTurn(*Request)                 {}
-func (localRunner) TimeIsUp() bool                     { return false }
-func (localRunner) DescribeLoad(*protocol.Stats)       {}
-func (localRunner) ErrorOf(*reminders.Reminder) string { return "" }
+func (localRunner) BeginTurn(*Request)                   {}
+func (localRunner) TimeIsUp() bool                       { return false }
+func (localRunner) DescribeLoad(*protocol.Stats)         {}
+func (localRunner) Claim(*messages.Pending, uint64) bool { return true }
+func (localRunner) HandedOver(uint64)                    {}
+func (localRunner) OtherQueues() int64                   { return 0 }
+func (localRunner) Drains(*store.Tx) bool                { return false }
+func (localRunner) IsCrowded(*messages.Pending) bool     { return false }
+func (localRunner) ErrorOf(*reminders.Reminder) string   { return "" }
+
+// BacklogOf leaves out the inbox, because a Local doesn't tell senders of it.
+func (localRunner) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog {
+	if place == messages.Inbox {
+		return messages.Backlog{}
+	}
+	return messages.BacklogOf(tx, place)
+}
 
 // Now returns the time of the clock.
 func (l *Local) Now() time.Time { return time.UnixMilli(l.nowMs) }
@@ -94,6 +108,9 @@ func (l *Local) commit(k *localKind, fill func(*Batch)) {
 	b.DropOldEvents()
 	fill(b)
 	k.state, _ = b.After() // it was made for this state
+	if k == l.running.kind && slices.Contains(b.Released, l.running.number) {
+		l.running.cancel()
+	}
 }
 
 // Request evaluates a request, but nothing that follows from it. An empty key means the runtime's.
@@ -103,7 +120,7 @@ func (l *Local) Request(kind, key string, message *anypb.Any, id []byte) *protoc
 	switch {
 	case k == nil:
 		return &protocol.Reply{Failed: protocol.Failedf(partition.CodeNotFound, "there is no durable kind %q, the request had no effect", kind)}
-	case key != "" && (len(message.GetValue()) > protocol.MaxMessage || len(id) > protocol.MaxRequestID):
+	case key != "" && (len(message.GetValue()) > protocol.MaxSizeOf(key, message) || len(id) > protocol.MaxRequestID):
 		return &protocol.Reply{Failed: protocol.TooLong(q)}
 	}
 	if len(id) > 0 {
@@ -155,8 +172,12 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 		if it := firstDue(tx, messages.InboxLane); it != nil {
 			offer(k, it.GetDueMs(), func(b *Batch) { b.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })
 		}
+		for deadlineMs, position := range awaited.Deadlines(tx) {
+			offer(k, deadlineMs, func(b *Batch) { b.Expire(&Request{}, position) })
+			break
+		}
 		for lane := range messages.ActivityLanes(tx) {
-			if it := firstDue(tx, lane); it.GetDueMs() < atMs && !l.inActivity {
+			if it := firstDue(tx, lane); it.GetDueMs() < atMs && l.running.kind == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
 				atMs, step = it.GetDueMs(), func() { l.runActivity(ctx, k, it) }
 			}
 		}
@@ -178,10 +199,7 @@ func firstDue(tx *store.Tx, lane string) *messages.Pending {
 
 // canSend reports whether a message will leave the outbox.
 func (l *Local) canSend(from *localKind, it *messages.Pending) bool {
-	if to := l.kinds[it.GetOtherKind()]; to != nil {
-		return messages.HasRoom(to.state.Tx(), messages.Inbox)
-	}
-	return messages.HasRoom(from.state.Tx(), messages.Inbox) && messages.HasRoom(from.state.Tx(), messages.DeadLetters)
+	return l.kinds[it.GetOtherKind()] != nil || it.GetCall() || messages.HasRoom(from.state.Tx(), messages.DeadLetters)
 }
 
 func (l *Local) send(from *localKind, it *messages.Pending) {

@@ -6,7 +6,10 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // An activity may call the harness that runs it. The functions here let the harness allow that, and
@@ -43,12 +46,37 @@ func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pend
 	l.commit(k, func(b *Batch) { b.Conclude(&Request{}, it, outcome) })
 }
 
+type localAttempt struct {
+	kind   *localKind
+	number uint64
+	cancel func()
+}
+
 func (l *Local) attempt(ctx context.Context, k *localKind, it *messages.Pending) Outcome {
-	l.inActivity = true
-	defer func() { l.inActivity = false }()
-	if held, ok := ctx.Value(lockKey{}).(sync.Locker); ok {
+	ctx, cancel := context.WithCancel(ctx)
+	l.running = localAttempt{k, it.GetNumber(), cancel}
+	defer func() {
+		cancel()
+		l.running = localAttempt{}
+	}()
+	held, isLocked := ctx.Value(lockKey{}).(sync.Locker)
+	a := &Attempt{Kind: k.Group.Kind, Node: 1, Settings: &k.Settings, Activity: it, Progress: awaited.For(k.state.Tx(), it).GetProgress()}
+	a.Send = func(ctx context.Context, report *protocol.Report) error {
+		if isLocked {
+			held.Lock()
+			defer held.Unlock()
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if failed := l.Request(a.Kind, it.GetKey(), consensus.Pack(report), nil).GetFailed(); failed != nil {
+			return failed.AsError()
+		}
+		return nil
+	}
+	if isLocked {
 		held.Unlock()
 		defer held.Lock()
 	}
-	return RunActivity(ctx, &k.Settings, it)
+	return RunActivity(ctx, a)
 }

@@ -40,7 +40,9 @@ type Request struct {
 	Stack     string              // of the handler, if it has panicked
 	Final     bool                // the turn has failed, and its message is not to be tried again
 
-	unpacked proto.Message // the Message that serve has left to operate
+	unpacked  proto.Message // the Message that serve has left to operate
+	deferred  bool          // the turn has taken effect, and a later one answers
+	needsRoom bool          // it has failed because the queues are full
 }
 
 // Caller is one process of a router, as a leader knows it during its term.
@@ -118,7 +120,7 @@ func (b *Batch) handle(r *Request) *protocol.Reply {
 	}
 	answer, failed := b.call(r)
 	reply := &protocol.Reply{Number: r.Number, Message: answer, Failed: failed}
-	if failed == nil && len(r.ID) > 0 {
+	if failed == nil && len(r.ID) > 0 && !r.deferred {
 		b.addID(r, reply)
 	}
 	return reply

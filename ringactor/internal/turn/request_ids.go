@@ -8,6 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
 )
 
@@ -20,10 +21,11 @@ func (b *Batch) checkID(r *Request) *protocol.Reply {
 		return nil
 	}
 	first := requestids.Get(b.tx, r.Key, r.ID)
+	if open := replies.ByID(b.tx, r.Key, r.ID); open != nil {
+		first = &requestids.RequestID{MessageType: requestids.TypeOf(open.GetRequest().GetMessage()), Reply: &protocol.Reply{Message: deferredAnswer(open)}}
+	}
 	switch {
-	case first != nil && b.isRenamed(r.Message, first.GetMessageType()):
-		return &protocol.Reply{Number: r.Number, Message: first.GetReply().GetMessage()}
-	case first.GetMessageType() != 0 && first.GetMessageType() != requestids.TypeOf(r.Message):
+	case first.GetMessageType() != 0 && first.GetMessageType() != requestids.TypeOf(r.Message) && !b.isRenamed(r.Message, first.GetMessageType()):
 		return &protocol.Reply{Number: r.Number, Failed: protocol.Failedf(partition.CodeInvalid,
 			"key %q has had the request id %q with another type of message than %s: give each request an id of its own", r.Key, r.ID, r.Message.MessageName())}
 	case first != nil:

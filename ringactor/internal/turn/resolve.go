@@ -32,9 +32,12 @@ func (b *Batch) resolve(m *protocol.Resolve) error {
 func (b *Batch) drop(it *messages.Pending) {
 	const text = "an operator has dropped it"
 	failure := failureOf(it.GetMessage(), messages.ReasonDropped, text)
-	if it.GetPlace() == messages.Inbox {
+	switch it.GetPlace() {
+	case messages.Inbox:
 		b.dequeue(it)
-	} else {
+	case messages.Activities:
+		b.removeActivity(it)
+	default:
 		b.Change(entry.Remove(it.GetNumber()))
 	}
 	switch {
@@ -58,7 +61,7 @@ func (b *Batch) retry(it *messages.Pending) error {
 	case it.GetOutgoing():
 		b.Change(entry.Remove(it.GetNumber()))
 		b.post(it.Moved(messages.Outbox))
-	case !b.hasRoom(messages.Inbox) && b.hasRoom(messages.DeadLetters): // if both are full, one must move
+	case !b.room().inboxTakes() && messages.HasRoom(b.tx, messages.DeadLetters): // if both are full, one must move
 		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: "the partition's inbox is full: retry or drop its messages first"}
 	default:
 		b.Change(entry.Remove(it.GetNumber()))

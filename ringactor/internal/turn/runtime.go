@@ -3,6 +3,7 @@ package turn
 import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -33,6 +34,9 @@ func (b *Batch) serve(r *Request) *protocol.Reply {
 		default:
 			answer = b.deliver(r, m)
 		}
+	case *protocol.Handover:
+		b.takeHandover(m)
+		answer = &emptypb.Empty{}
 	case *split.Fill:
 		answer, reply.Failed = b.takeFill(r, m)
 	case *events.ReadEvents:

@@ -22,8 +22,11 @@ func isFill(r *Request) bool {
 }
 
 // IsForFilling reports whether a child may evaluate a request before it has its keys. Any other
-// comes from a router that knows more, and waits until this node does.
-func IsForFilling(r *Request) bool { return r.Job != nil || isFill(r) }
+// comes from a router that knows more, and waits until this node does. A handover may instead be late,
+// from a child that was cancelled, and the fills would wait behind it for ever.
+func IsForFilling(r *Request) bool {
+	return r.Job != nil || isFill(r) || r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Handover"
+}
 
 // Takes reports whether the batch may evaluate a request.
 func (b *Batch) Takes(r *Request) bool { return !b.filling || IsForFilling(r) }

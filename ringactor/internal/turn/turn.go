@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
@@ -23,15 +24,25 @@ type Turn struct {
 	reminders []Reminder
 	relative  []bool // for each reminder, whether After has set it
 
-	names      []string        // of the reminders that it cancels or replaces
-	replaced   map[string]bool // the same names
-	sent       []Message
-	started    []proto.Message
-	published  []proto.Message
-	given      given
-	senderKind string
-	senderKey  string
-	fault      string // why the turn fails, whatever the handler returns
+	names     []string        // of the reminders that it cancels or replaces
+	replaced  map[string]bool // the same names
+	sent      []Message
+	started   []proto.Message
+	published []proto.Message
+	// sentWith and startedWith have the options of those that were given any, by their index.
+	sentWith, startedWith map[int]*work
+	cancelledRuns         []string
+	given                 given
+	cause                 string
+	senderKind            string
+	senderKey             string
+	fault                 string // why the turn fails, whatever the handler returns
+
+	request  *Request             // nil for a turn of New
+	deferred *replies.OpenRequest // nil unless the handler has deferred its answer
+	replied  []Answer
+	// orphaned says that the handler has deleted the key after deferring its answer.
+	orphaned bool
 
 	batch *Batch       // nil for a turn of New, and once the handler has returned
 	tx    *store.Tx    // a fork of the batch's; nil until the handler needs it
@@ -56,9 +67,10 @@ func (t *Turn) Time() time.Time { return t.now }
 
 // Delete removes the key's state, its items and its reminders. A later request finds the key as if it
 // had never been used, unless this turn goes on to put items or set reminders. Its messages and
-// activities go on, and its events stay for their time.
+// activities go on, and its events stay for their time. The requests that it has deferred and that this
+// turn doesn't answer are rejected, with the reason "deleted".
 func (t *Turn) Delete() {
-	t.deleted = true
+	t.deleted, t.orphaned = true, t.deferred != nil
 	t.CancelReminders()
 	t.clearItems()
 }

@@ -24,8 +24,7 @@ func (t *Turn) Send(kind, key string, message proto.Message) {
 
 // Call is like [Turn.Send], but exactly one message comes back to this key: the receiver's answer,
 // which is an *emptypb.Empty if it returned nil, or a *[Failure] in place of the dead letter.
-// If this key refuses that message, or an outbox is at its hard limit, an operator may have to
-// retry a dead letter first.
+// If this key refuses that message, an operator has to retry a dead letter first.
 func (t *Turn) Call(kind, key string, message proto.Message) {
 	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: t.given.add(message), Call: true})
 }

@@ -3,6 +3,7 @@ package turn
 import (
 	"fmt"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
@@ -64,13 +65,17 @@ func (b *Batch) failOutgoing(it *messages.Pending, text string) bool {
 		ended.Message, ended.Call = failureOf(it.GetMessage(), messages.ReasonNoSuchKind, text), false
 	}
 	own := b.base.Share.Owns(it.GetKey())
-	if b.Full() || own && !b.hasRoom(ended.GetPlace()) {
+	hasRoom := it.GetCall() || messages.HasRoom(b.tx, messages.DeadLetters) // a Failure takes the place of its call
+	if b.Full() || own && !hasRoom {
 		return false
 	}
 	b.Change(entry.Remove(it.GetNumber()))
 	switch {
 	case !own: // the other half of a split reports it
+	case it.GetCall() && it.GetAwaited() != 0 && awaited.For(b.tx, it) == nil: // its deadline has passed
 	case it.GetCall():
+		b.stopAwaiting(awaited.PositionFor(it))
+		ended.Awaited = 0
 		b.enqueue(ended)
 	default:
 		b.add(ended)

@@ -230,8 +230,6 @@ func (b *Bank) checkReason(m *transfer, reason string) {
 	switch reason {
 	case refusalReason:
 		possible = m.refuses
-	case "outbox_full":
-		possible = m.betweenKeys() && b.outboxLimit > 0
 	case "no_such_kind":
 		possible = m.to.kind == missingKind || m.to.kind == lateKind
 	case "attempts":

@@ -88,6 +88,7 @@ var ringCodes = map[partition.Code]client.Code{
 	partition.CodeUnavailable:    client.CodeUnavailable,
 	partition.CodeRefused:        client.CodeRefused,
 	partition.CodeTooLarge:       client.CodeTooLarge,
+	partition.CodeRejected:       client.CodeRejected,
 	partition.CodePanicked:       client.CodePanicked,
 }
 

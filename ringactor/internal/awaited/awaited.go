@@ -1,0 +1,84 @@
+// Package awaited has what the keys of a durable partition are waiting for: every call until its answer
+// arrives, and those activities that have a name, a deadline or progress.
+//
+// Whatever removes a record gives its key the outcome. An answer that finds no record comes too late,
+// and is dropped. That is why a key gets exactly one of an answer and a timeout.
+package awaited
+
+import (
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
+)
+
+// Limits, in bytes.
+const (
+	// MaxName bounds a name and a tenant.
+	MaxName     = 256
+	MaxProgress = 256 << 10
+)
+
+// timeBytes is the length of the time with which a position in byDeadline begins.
+const timeBytes = 8
+
+var (
+	// Table has the records by key and name.
+	Table = store.Declare(store.Spec[*Awaited]{ID: 129, Key: (*Awaited).Position, OwnerAt: table.Text, Indexes: []*store.Index[*Awaited]{byDeadline}})
+
+	byDeadline = &store.Index[*Awaited]{ID: 130, Key: func(x *Awaited) (string, bool) {
+		if x.GetDeadlineMs() == 0 {
+			return "", false
+		}
+		return make(table.Key, 0, timeBytes).Int(x.GetDeadlineMs()).With(x.Position()), true
+	}}
+)
+
+// Position returns where the record is in Table.
+func (x *Awaited) Position() string { return positionOf(x.GetKey(), x.GetName(), x.GetId()) }
+
+func positionOf(key, name string, id uint64) string {
+	return table.Prefix(key).Text(name).Uint(id).String()
+}
+
+// IsCall tells a call from an activity.
+func (x *Awaited) IsCall() bool { return x.GetOtherKind() != "" }
+
+// IsOverdue reports whether the deadline has come. nowMs is the partition's elapsed time.
+func (x *Awaited) IsOverdue(nowMs int64) bool {
+	return x.GetDeadlineMs() != 0 && x.GetDeadlineMs() <= nowMs
+}
+
+// PositionFor returns where the record is for an activity, for an outgoing call, or for the answer to one.
+func PositionFor(it *messages.Pending) string {
+	if it.GetPlace() == messages.Activities {
+		return positionOf(it.GetKey(), it.GetName(), it.GetNumber())
+	}
+	return positionOf(it.GetKey(), it.GetName(), it.GetAwaited())
+}
+
+// For returns that record, nil if there is none.
+func For(tx *store.Tx, it *messages.Pending) *Awaited {
+	if Table.Len(tx) == 0 {
+		return nil
+	}
+	return Table.Get(tx, PositionFor(it))
+}
+
+// Named iterates over the records of a key that have a name.
+func Named(tx *store.Tx, key, name string) iter.Seq[*Awaited] {
+	return Table.Range(tx, table.Prefix(key).Text(name).String(), "")
+}
+
+// Deadlines iterates over the deadlines and the positions of their records, the earliest first.
+func Deadlines(tx *store.Tx) iter.Seq2[int64, string] {
+	return func(yield func(deadlineMs int64, position string) bool) {
+		if rows := byDeadline.Rows(tx); rows.Len() > 0 {
+			rows.Range("", "")(func(at string, _ []byte) bool { return yield(table.Int(at), at[timeBytes:]) })
+		}
+	}
+}
+
+// KeyAt returns the key whose record is at a position.
+func KeyAt(position string) string { return table.Text(position) }

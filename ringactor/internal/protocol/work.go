@@ -1,0 +1,43 @@
+package protocol
+
+import (
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+)
+
+// ReasonSuperseded is the reason why a Report has failed for good: its activity has ended, or has
+// another attempt.
+const ReasonSuperseded = "superseded"
+
+// Superseded is the answer to such a report.
+var Superseded = &partition.Failed{Code: partition.CodeUnavailable, Reason: ReasonSuperseded, Message: "the activity has ended, or another attempt has replaced this one"}
+
+// The runtime sends these to keys, so that they follow a key through splits as requests do.
+const (
+	awaitReplyURL = "type.googleapis.com/rivven.effects.v1.AwaitReply"
+	reportURL     = "type.googleapis.com/rivven.effects.v1.Report"
+	deferredURL   = "type.googleapis.com/rivven.effects.v1.Deferred"
+)
+
+// IsAwaitReply reports whether a message is an AwaitReply.
+func IsAwaitReply(m *anypb.Any) bool { return m.GetTypeUrl() == awaitReplyURL }
+
+// IsReport reports whether a message is a Report.
+func IsReport(m *anypb.Any) bool { return m.GetTypeUrl() == reportURL }
+
+// TokenIn returns the token of an answer that is a Deferred, and otherwise "".
+func TokenIn(answer *anypb.Any) string {
+	if answer.GetTypeUrl() != deferredURL {
+		return ""
+	}
+	var d Deferred
+	_ = d.UnmarshalVT(answer.GetValue()) // a leader has encoded it
+	return d.GetToken()
+}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Report) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps a late answer out of protoactor's log.
+func (*Deferred) IgnoreDeadLetterLogging() {}

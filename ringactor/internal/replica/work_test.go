@@ -1,0 +1,54 @@
+package replica_test
+
+import (
+	"bytes"
+	"maps"
+	"os"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+)
+
+// workState has one record of each sort that long work adds, with every field set.
+func workState(t *testing.T) replica.State {
+	message := &anypb.Any{TypeUrl: "type.googleapis.com/shop.Reserve", Value: []byte{8, 1}}
+	call := &messages.Pending{
+		Number: 7, Place: messages.Inbox, Key: "stock", OtherKind: "order", OtherKey: "o-1", Message: message, Call: true,
+		Name: "line-3", Awaited: 5, Tenant: "acme", NeedsRoom: true, DueMs: 900,
+	}
+	fork := new(store.Tx).Fork()
+	replies.Table.Put(fork, &replies.OpenRequest{Key: "stock", Id: []byte("id"), IdIsRandom: true, Nonce: 9, Request: call})
+	awaited.Table.Put(fork, &awaited.Awaited{
+		Key: "stock", Name: "draft", Id: 6, OtherKind: "model", OtherKey: "m", Message: message, SinceMs: 1, DeadlineMs: 2000, Cancelled: true, Progress: message,
+	})
+	state, err := replica.State{}.Apply(1, &entry.Entry{Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Effects: []*entry.Change{entry.Put(call)}, Records: fork.Changes()})
+	fixture.Must(t, err)
+	return state
+}
+
+func TestTheRecordsOfLongWorkKeepTheirFormat(t *testing.T) {
+	golden, err := os.ReadFile("testdata/work.snapshot")
+	fixture.Must(t, err)
+	var written bytes.Buffer
+	_, err = workState(t).WriteTo(&written)
+	fixture.Must(t, err)
+	if !bytes.Equal(written.Bytes(), golden) {
+		t.Errorf("the snapshot is now %x", written.Bytes())
+	}
+	state, err := replica.ReadState(bytes.NewReader(golden))
+	fixture.Must(t, err)
+	if replies.ByToken(state.Tx(), "stock", "AAAAAAAAAAlpZA") == nil {
+		t.Error("a stored token doesn't find its request")
+	}
+	if deadlines, waiting := maps.Collect(awaited.Deadlines(state.Tx())), maps.Collect(messages.Scheduled(state.Tx(), messages.RoomLane)); awaited.KeyAt(deadlines[2000]) != "stock" || waiting[7] != 900 {
+		t.Errorf("the deadlines are %v, and %v wait for room", deadlines, waiting)
+	}
+}

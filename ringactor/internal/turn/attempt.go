@@ -1,0 +1,164 @@
+package turn
+
+import (
+	"cmp"
+	"context"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+)
+
+// Attempt is what one call of an activity knows of itself. ringactor.Attempt is its API.
+type Attempt struct {
+	Kind     string
+	Node     uint64
+	Settings *settings.Settings
+	Activity *messages.Pending
+	// ID is random, and tells this attempt from all others.
+	ID uint64
+	// Progress is what the earlier attempts have saved last, or nil.
+	Progress *anypb.Any
+	// Send has a report evaluated as a request to the activity's key, and blocks for that.
+	Send func(context.Context, *protocol.Report) error
+}
+
+type attemptKey struct{}
+
+// AttemptOf returns the attempt that a context is of, or nil.
+func AttemptOf(ctx context.Context) *Attempt {
+	a, _ := ctx.Value(attemptKey{}).(*Attempt)
+	return a
+}
+
+// Name returns what reports and handovers call the attempt.
+func (a *Attempt) Name() *protocol.AttemptID {
+	return &protocol.AttemptID{Activity: a.Activity.GetNumber(), Failures: a.Activity.GetFailures(), Attempt: a.ID}
+}
+
+// NewReport returns a report that only renews the lease.
+func (a *Attempt) NewReport() *protocol.Report {
+	return &protocol.Report{Of: a.Name(), ActivityId: a.Activity.GetId()}
+}
+
+// Emit publishes an event of the activity's key.
+func (a *Attempt) Emit(ctx context.Context, event proto.Message) error {
+	encoded, err := encodeMessage("the event", event)
+	if err != nil {
+		return err
+	}
+	report := a.NewReport()
+	report.Content = &protocol.Report_Event{Event: encoded}
+	return a.Send(ctx, report)
+}
+
+// Save stores the progress for later attempts.
+func (a *Attempt) Save(ctx context.Context, progress proto.Message) error {
+	encoded, err := encodeMessage("the progress", progress)
+	if err != nil {
+		return err
+	}
+	if len(encoded.GetValue()) > awaited.MaxProgress {
+		return protocol.TooLarge("the progress has %d bytes, allowed are %d", len(encoded.GetValue()), awaited.MaxProgress)
+	}
+	report := a.NewReport()
+	report.Content = &protocol.Report_Progress{Progress: encoded}
+	return a.Send(ctx, report)
+}
+
+// LastProgress decodes Progress. It is nil if this program doesn't know the type.
+func (a *Attempt) LastProgress() proto.Message {
+	if a.Progress == nil {
+		return nil
+	}
+	progress, _ := consensus.Unpack(a.Settings.Renames.Current(a.Progress))
+	return progress
+}
+
+// Attempts is what a Runner knows of the attempts that are running. None of that is in the state.
+type Attempts interface {
+	// Claim reports whether an attempt is the present one of an activity. It becomes that, under a lease,
+	// if the activity has none.
+	Claim(activity *messages.Pending, attempt uint64) bool
+	// HandedOver says that the leader of a term has named all attempts that it has left running.
+	HandedOver(term uint64)
+}
+
+// activityOf returns the activity that an attempt is of, nil if that has ended or moved.
+func (b *Batch) activityOf(id *protocol.AttemptID) *messages.Pending {
+	if it := messages.Get(b.tx, id.GetActivity()); it.GetPlace() == messages.Activities && b.base.Share.Owns(it.GetKey()) {
+		return it
+	}
+	return nil
+}
+
+// claim refuses an attempt whose failure, or that of a later one, has been counted.
+func (b *Batch) claim(it *messages.Pending, id *protocol.AttemptID) bool {
+	return it.GetFailures() == id.GetFailures() && b.p.Runner.Claim(it, id.GetAttempt())
+}
+
+func (b *Batch) takeHandover(m *protocol.Handover) {
+	for _, id := range m.GetAttempts() {
+		if it := b.activityOf(id); it != nil {
+			b.claim(it, id)
+		}
+	}
+	b.p.Runner.HandedOver(m.GetTerm())
+}
+
+// takeReport evaluates a protocol.Report.
+func (b *Batch) takeReport(r *Request) *partition.Failed {
+	var m protocol.Report
+	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {
+		return protocol.Failedf(partition.CodeInvalid, "the report of an attempt is malformed: %v", err)
+	}
+	it := b.activityOf(m.GetOf())
+	if it == nil || it.GetKey() != r.Key || it.GetId() != m.GetActivityId() {
+		return protocol.Superseded
+	}
+	ending := m.GetEnding()
+	// A result is good whichever attempt has got it.
+	if succeeded := ending != nil && ending.GetFailed() == nil; !succeeded && !b.claim(it, m.GetOf()) {
+		return protocol.Superseded
+	}
+	switch {
+	case ending != nil:
+		b.Conclude(r, it, Outcome{Result: ending.GetResult(), Failed: ending.GetFailed(), Final: ending.GetFinal()})
+		b.Released = append(b.Released, it.GetNumber())
+	case m.GetAbandoned():
+		b.Released = append(b.Released, it.GetNumber())
+	case m.GetEvent() != nil || m.GetProgress() != nil:
+		return b.addOutput(it, &m)
+	}
+	return nil
+}
+
+// addOutput stores the event or the progress in a report.
+func (b *Batch) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
+	a := awaited.For(b.tx, it)
+	switch {
+	case !b.hasWork():
+		return needsLevelWork("the events and the progress of activities")
+	case a.IsOverdue(b.nowMs()): // nothing follows a cancellation
+		return protocol.Superseded
+	}
+	var e changes
+	if m.GetEvent() != nil {
+		e.events = []*events.Event{{Key: it.GetKey(), Message: m.GetEvent(), TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs()}}
+	} else {
+		a = cmp.Or(a, &awaited.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs()})
+		a.Progress = m.GetProgress()
+		awaited.Table.Put(b.fork(&e), a)
+	}
+	if err := b.store(it.GetKey(), e); err != nil {
+		return protocol.FailedFrom(it.GetKey(), err)
+	}
+	return nil
+}

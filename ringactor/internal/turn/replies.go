@@ -1,0 +1,144 @@
+package turn
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
+)
+
+// minRandomIDRetention lets a router find a late answer although the kind keeps ids only briefly.
+const minRandomIDRetention = time.Minute
+
+func (b *Batch) newOpenRequest(r *Request) *replies.OpenRequest {
+	open := &replies.OpenRequest{Key: r.Key, Id: r.ID, Nonce: b.p.Runner.RandomNumber()}
+	if len(r.ID) == 0 {
+		open.Id, open.IdIsRandom = binary.BigEndian.AppendUint64([]byte{0xff}, b.p.Runner.RandomNumber()), true // it is no text, as most ids are
+	}
+	open.Request = &messages.Pending{Message: &anypb.Any{TypeUrl: r.Message.GetTypeUrl()}, SinceMs: b.Entry.TimeMs}
+	if r.Pending != nil {
+		open.Request = r.Pending.Moved(messages.Inbox)
+	}
+	return open
+}
+
+func deferredAnswer(open *replies.OpenRequest) *anypb.Any {
+	return consensus.Pack(&protocol.Deferred{Token: open.Token()})
+}
+
+// encodeReplies stores the request that a turn has deferred, and closes those that it answers.
+func (b *Batch) encodeReplies(turn *Turn, e *changes) error {
+	if open := turn.deferred; open != nil {
+		replies.Table.Put(b.fork(e), open)
+		e.answer, e.deferred = deferredAnswer(open), true
+	}
+	for _, a := range turn.replied {
+		open := replies.ByToken(b.fork(e), turn.key, a.Token)
+		switch {
+		case open == nil:
+		case a.Err != nil:
+			failed := protocol.FailedFrom(turn.key, a.Err)
+			b.closeRequest(e, open, nil, protocol.NewFailed(partition.CodeRejected, protocol.RefusalReason(a.Err), failed.GetMessage()))
+		case a.Message == nil:
+			b.closeRequest(e, open, nil, nil)
+		default:
+			answer, err := encodeMessage("a reply", a.Message)
+			if err != nil {
+				return err
+			}
+			b.closeRequest(e, open, answer, nil)
+		}
+	}
+	if turn.deleted {
+		spared := turn.deferred
+		if turn.orphaned {
+			spared = nil
+		}
+		b.rejectAll(e, turn.key, spared)
+	}
+	if turn.deferred != nil && replies.Count(e.tx, turn.key) > replies.MaxPerKey {
+		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull,
+			Message: fmt.Sprintf("key %.100q has deferred %d requests, this one had no effect: try again later", turn.key, replies.MaxPerKey)}
+	}
+	return nil
+}
+
+// rejectAll rejects the open requests of a key that is deleted. spared may be nil.
+func (b *Batch) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
+	if spared == nil && replies.Table.Len(cmp.Or(e.tx, b.tx)) == 0 {
+		return
+	}
+	deleted, size := protocol.NewFailed(partition.CodeRejected, replies.ReasonDeleted, "the key was deleted before it answered"), 0
+	for open := range replies.Of(b.fork(e), key) {
+		if spared != nil && open.GetNonce() == spared.GetNonce() {
+			continue
+		}
+		// A Failure repeats the message of its call, but large ones must not keep the key from being deleted.
+		message := open.GetRequest().GetMessage()
+		size += len(message.GetValue())
+		if size > protocol.MaxMessage {
+			message.Value = nil
+		}
+		b.closeRequest(e, open, nil, deleted)
+	}
+}
+
+// closeRequest gives an open request its answer or its failure.
+func (b *Batch) closeRequest(e *changes, open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+	replies.Table.Delete(e.tx, open.Position())
+	request := open.GetRequest()
+	switch {
+	case request.GetCall() && failed != nil:
+		e.answers = append(e.answers, b.answerTo(request, failureOf(request.GetMessage(), failed.GetReason(), failed.GetMessage())))
+	case request.GetCall():
+		e.answers = append(e.answers, b.answerTo(request, orEmpty(answer)))
+	default:
+		retention := b.p.IDRetention
+		if open.GetIdIsRandom() {
+			retention = max(retention, minRandomIDRetention)
+		}
+		e.replied = append(e.replied, open.Token())
+		e.ids = append(e.ids, &requestids.RequestID{
+			Key: open.GetKey(), Id: open.GetId(), TimeMs: b.nowMs() + (retention - requestids.Retention).Milliseconds(),
+			MessageType: requestids.TypeOf(request.GetMessage()), Reply: &protocol.Reply{Message: answer, Failed: failed},
+		})
+	}
+}
+
+// addReplies adds the late answers of a turn to the entry.
+func (b *Batch) addReplies(e changes) {
+	for _, id := range e.ids {
+		requestids.Table.Put(b.tx, id)
+		b.edited(id.SizeVT())
+		b.Entry.Ids = append(b.Entry.Ids, id)
+	}
+	for _, answer := range e.answers {
+		b.post(answer)
+	}
+	b.Replied = append(b.Replied, e.replied...)
+}
+
+// awaitReply answers a protocol.AwaitReply.
+func (b *Batch) awaitReply(r *Request) (*anypb.Any, *partition.Failed) {
+	var m protocol.AwaitReply
+	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {
+		return nil, protocol.Failedf(partition.CodeInvalid, "the question for a deferred reply is malformed: %v", err)
+	}
+	if open := replies.ByToken(b.tx, r.Key, m.GetToken()); open != nil {
+		return deferredAnswer(open), nil
+	}
+	if id := requestids.Get(b.tx, r.Key, replies.IDOf(m.GetToken())); id != nil {
+		return id.GetReply().GetMessage(), id.GetReply().GetFailed()
+	}
+	return nil, protocol.Failedf(partition.CodeUnknownOutcome,
+		"key %q has accepted the request, but no longer knows it: its id has expired, or a restore or repair has undone it", r.Key)
+}
