@@ -31,7 +31,6 @@ type group struct {
 	waitingForStart  []request         // received while the replica starts
 	confirmedMembers []*consensus.Peer // from the last ConfirmMembers
 	appendsAlarm     actors.Alarm
-	heartbeatsAlarm  actors.Alarm
 	notMember        string // why this replica waits to be added, although it is an initial voter
 
 	clock      raftClock
@@ -126,8 +125,6 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 		g.flush(ctx)
 	case *appendsDue:
 		g.flushAtAlarm(ctx, &g.appendsAlarm)
-	case *heartbeatsDue:
-		g.flushAtAlarm(ctx, &g.heartbeatsAlarm)
 	case *batchDue:
 		g.flushAtAlarm(ctx, &g.proposals.batchAlarm)
 	case *budgetDue:

@@ -92,7 +92,7 @@ func (g *group) flush(ctx actor.Context) {
 	}
 }
 
-// appendsDue tells a leader that the appends that it holds back may have waited for long enough.
+// appendsDue tells a leader that the appends or heartbeats that it holds back may have waited for long enough.
 type appendsDue struct{}
 
 // sendDueAppends sends the appends that are held back if their deadline is over, or waits for it.
@@ -117,9 +117,6 @@ func (g *group) releaseAppends(ctx actor.Context) {
 	g.network.send(ctx, g.network.withInstances(g.appends.Release()))
 }
 
-// heartbeatsDue is appendsDue for the heartbeats that confirm reads.
-type heartbeatsDue struct{}
-
 // sendDueHeartbeats sends the heartbeats that are held back if their deadline is over, or waits for it.
 func (g *group) sendDueHeartbeats(ctx actor.Context) {
 	switch deadline, ok := g.reads.quorum.deadline(); {
@@ -127,7 +124,7 @@ func (g *group) sendDueHeartbeats(ctx actor.Context) {
 	case deadline <= g.env.Boot():
 		g.network.send(ctx, g.network.withInstances(g.reads.quorum.release()))
 	default:
-		g.heartbeatsAlarm.Set(ctx, deadline, &heartbeatsDue{})
+		g.appendsAlarm.Set(ctx, deadline, &appendsDue{})
 	}
 }
 
