@@ -48,6 +48,7 @@ func TestHunt(t *testing.T) {
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
+	t.Run("work", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyWork, Parallel: true}) })
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
 	t.Run("fills", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryFills}) })

@@ -238,11 +238,7 @@ func (s *slowWork) requireEachOnce(w *testkit.World) {
 
 func playSlowWork(t *testing.T, script func(*testkit.World, *slowWork)) {
 	t.Helper()
-	testkit.Run(t, testkit.Scenario{Vary: varySlowWork(script)})
-}
-
-func varySlowWork(script func(*testkit.World, *slowWork)) func(*rand.Rand, *testkit.Scenario) {
-	return func(_ *rand.Rand, scenario *testkit.Scenario) {
+	testkit.Run(t, testkit.Scenario{Vary: func(_ *rand.Rand, scenario *testkit.Scenario) {
 		s := newSlowWork(3)
 		scenario.Kinds, scenario.For = []ringactor.Kind{s.kind}, time.Millisecond
 		scenario.Setup = func(w *testkit.World) {
@@ -250,7 +246,7 @@ func varySlowWork(script func(*testkit.World, *slowWork)) func(*rand.Rand, *test
 			w.Await("the kind is placed", 30*time.Second, placed(s.kind, w.Nodes()...))
 			script(w, s)
 		}
-	}
+	}})
 }
 
 func TestScenarioAttemptsOutlastTransfers(t *testing.T) {
