@@ -1,5 +1,5 @@
 // Large is the application of the benchmark of states that are larger than memory. It runs a node
-// with a kind of values of 1 KiB and one of items, and makes the requests that its routes ask for.
+// with kinds of values of 1 KiB, of items and of broadcasts, and makes the requests that its routes ask for.
 package main
 
 import (
@@ -119,8 +119,10 @@ var routes = map[string]request{
 		checkpoint.Of(n.Store().Files).Disk().(*statefile.Disk).DelayReads(j.ReadDelay)
 		return nil
 	},
-	"update": toRandomKey(func() proto.Message { return wrapperspb.UInt64(rand.Uint64()) }),
-	"read":   toRandomKey(func() proto.Message { return &emptypb.Empty{} }),
+	"update":    toRandomKey(func() proto.Message { return wrapperspb.UInt64(rand.Uint64()) }),
+	"broadcast": broadcast,
+	"received":  checkBroadcast,
+	"read":      toRandomKey(func() proto.Message { return &emptypb.Empty{} }),
 }
 
 // run returns the median, the 99th percentile and the maximum of a sample of the requests' times.
@@ -185,7 +187,7 @@ func run() error {
 	if err = errors.Join(err, logErr); err != nil {
 		return err
 	}
-	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(values, logs), node.WithLogger(logger))
+	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(values, logs, news), node.WithLogger(logger))
 	if err != nil {
 		return err
 	}
