@@ -215,6 +215,7 @@ linters:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/serving$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/partition$

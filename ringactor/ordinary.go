@@ -39,7 +39,8 @@ func Actors(name string, props *actor.Props, options ...KindOption) Kind {
 //
 // It runs on the leader of the kind's one partition. Two can overlap after a change of leader, so
 // give the token of [IdentityOf] to all that it writes to. If it stops, it starts again with another
-// token after a second, and after up to 16 s if that happens again and again.
+// token after a second, and after up to 16 s if that happens again and again. After three failures in a
+// row it moves to another node, and the status reports the one on which it has failed.
 func Singleton(name string, props *actor.Props, options ...KindOption) Kind {
 	k := Kind{Name: name, Type: metadata.KindSingleton, Partitions: 1, ReplicationFactor: 3}
 	k.ordinary.Props = props

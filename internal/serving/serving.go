@@ -1,5 +1,5 @@
-// Package serving has the question with which the status of the cluster finds out whether the server of
-// a partition handles requests. It is asked on the node whose replica leads.
+// Package serving has the messages by which the rest of a node learns whether the server of a partition
+// handles requests. The status of the cluster asks that on the node whose replica leads.
 package serving
 
 // Get asks the server. Local message; the answer is a [*Status].

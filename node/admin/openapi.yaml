@@ -1558,6 +1558,7 @@ components:
                   - split_stuck
                   - activities_waiting
                   - queues_full
+                  - actors_failing
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}

@@ -59,6 +59,7 @@ const (
 	CauseSplitStuck         Cause = "split_stuck"         // 37: a split has no room, or makes no progress
 	CauseActivitiesWaiting  Cause = "activities_waiting"  // 38: activities have waited for long because of their limit
 	CauseQueuesFull         Cause = "queues_full"         // 39: messages and activities take much of a node's budget
+	CauseActorsFailing      Cause = "actors_failing"      // 40: a singleton keeps failing on a node, or ordinary actors can't start there
 )
 
 const firstCauseExitCode = 10
@@ -72,6 +73,7 @@ var Causes = []Cause{
 	CauseHandlerBlocked, CauseRemindersFailing,
 	CauseMessagesFailing, CauseOutboxStuck, CauseActivitiesFailing, CauseDeadLetters,
 	CauseSplitStuck, CauseActivitiesWaiting, CauseQueuesFull,
+	CauseActorsFailing,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

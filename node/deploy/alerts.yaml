@@ -225,6 +225,15 @@ groups:
           description: Requests that add work are refused, and work that finds no room for ten minutes is given up.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenqueuesfull
 
+      - alert: RivvenOrdinaryActorsFailing
+        expr: max by (job) (max_over_time(rivven_health_findings{cause="actors_failing"}[5m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A singleton keeps failing, or ordinary actors can't start
+          description: They move to another node if they can, but the node that failed needs a repair.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenordinaryactorsfailing
+
       - alert: RivvenDeadLetters
         expr: max by (job) (rivven_health_findings{cause="dead_letters"}) > 0
         for: 10m

@@ -391,6 +391,20 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenQueuesFull",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenOrdinaryActorsFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="actors_failing"}'
+        values: '0 1 0x5'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenOrdinaryActorsFailing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenDeadLetters
     interval: 1m
     input_series:

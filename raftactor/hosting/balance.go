@@ -67,6 +67,10 @@ func (h *host) balance(ctx actor.Context, r *replica, to *consensus.Peer) {
 		r.due = min(now+h.pause(r), r.leader.balanceAt)
 	default:
 		h.probe(ctx, r, to, func(answer *ReplicaProbed) { // a quiesced group doesn't notice that a replica has stopped
+			if answer.failedWithin(balanceFailedAfter) {
+				r.due = h.env.Boot() + h.pause(r)
+				return
+			}
 			if r.pid == nil || h.transfers >= transfersMax || answer.GetApplyLagMs() > lagTolerated.Milliseconds() {
 				return // the next check is due in an interval
 			}

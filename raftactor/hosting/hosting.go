@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 )
 
@@ -126,6 +127,8 @@ func (h *host) Receive(ctx actor.Context) {
 		h.work(ctx)
 		h.next = nil
 		h.scheduleCheck(ctx)
+	case *serving.Failing:
+		h.onFailing(ctx, m)
 	case *NodeStopping:
 		h.nodeStops = true
 	case *DeleteFenced:

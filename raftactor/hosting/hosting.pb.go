@@ -83,7 +83,9 @@ type ReplicaProbed struct {
 	// Why the replica does not run.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// That of the replica's status.
-	ApplyLagMs    int64 `protobuf:"varint,4,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
+	ApplyLagMs int64 `protobuf:"varint,4,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
+	// The time since the application's code for the group last kept failing on this node. 0 if it hasn't.
+	FailedAgoMs   int64 `protobuf:"varint,5,opt,name=failed_ago_ms,json=failedAgoMs,proto3" json:"failed_ago_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +148,13 @@ func (x *ReplicaProbed) GetApplyLagMs() int64 {
 	return 0
 }
 
+func (x *ReplicaProbed) GetFailedAgoMs() int64 {
+	if x != nil {
+		return x.FailedAgoMs
+	}
+	return 0
+}
+
 var File_raftactor_hosting_hosting_proto protoreflect.FileDescriptor
 
 const file_raftactor_hosting_hosting_proto_rawDesc = "" +
@@ -153,14 +162,15 @@ const file_raftactor_hosting_hosting_proto_rawDesc = "" +
 	"\x1fraftactor/hosting/hosting.proto\x12\x11rivven.hosting.v1\">\n" +
 	"\fProbeReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
-	"\areplica\x18\x02 \x01(\x04R\areplica\"|\n" +
+	"\areplica\x18\x02 \x01(\x04R\areplica\"\xa0\x01\n" +
 	"\rReplicaProbed\x12\x12\n" +
 	"\x04runs\x18\x01 \x01(\bR\x04runs\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x02 \x01(\x04R\tlastIndex\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12 \n" +
 	"\fapply_lag_ms\x18\x04 \x01(\x03R\n" +
-	"applyLagMsB6Z4github.com/hupe1980/rivven-cluster/raftactor/hostingb\x06proto3"
+	"applyLagMs\x12\"\n" +
+	"\rfailed_ago_ms\x18\x05 \x01(\x03R\vfailedAgoMsB6Z4github.com/hupe1980/rivven-cluster/raftactor/hostingb\x06proto3"
 
 var (
 	file_raftactor_hosting_hosting_proto_rawDescOnce sync.Once

@@ -93,6 +93,11 @@ func (m *ReplicaProbed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FailedAgoMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FailedAgoMs))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.ApplyLagMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ApplyLagMs))
 		i--
@@ -158,6 +163,9 @@ func (m *ReplicaProbed) SizeVT() (n int) {
 	}
 	if m.ApplyLagMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ApplyLagMs))
+	}
+	if m.FailedAgoMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FailedAgoMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -380,6 +388,25 @@ func (m *ReplicaProbed) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.ApplyLagMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FailedAgoMs", wireType)
+			}
+			m.FailedAgoMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FailedAgoMs |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -56,6 +56,9 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 	if r.waits = p.reason; p.settled {
 		r.waits = ""
 	}
+	if p.transfer == nil && h.leaveAfterFailure(ctx, r, s) {
+		return
+	}
 	switch {
 	case p.transfer != nil:
 		h.transfer(ctx, r, p)

@@ -51,6 +51,7 @@ type replica struct {
 	waitsSince time.Duration     // when it last waited for nothing
 	leader     leaderState
 	backoff    balanceBackoff
+	failure    *failure // nil if there was none
 }
 
 func hasState(s logstore.GroupState) bool { return s.Snapshot != nil || s.FirstIndex <= s.LastIndex }
@@ -325,7 +326,7 @@ func (h *host) probed(ctx actor.Context, m *ProbeReplica, leader *actor.PID) {
 			answer(&ReplicaProbed{Reason: "the replica stops"})
 		default:
 			r.probes++
-			answer(&ReplicaProbed{Runs: true, LastIndex: st.GetLastIndex(), ApplyLagMs: st.GetApplyLagMs()})
+			answer(&ReplicaProbed{Runs: true, LastIndex: st.GetLastIndex(), ApplyLagMs: st.GetApplyLagMs(), FailedAgoMs: r.failure.agoMs(h.env.Boot())})
 		}
 	})
 }

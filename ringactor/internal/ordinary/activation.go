@@ -47,6 +47,11 @@ type activation struct {
 	next        actors.Deferred // the server sends it once for each message in the mailbox
 	tookMessage atomic.Bool
 	isFunction  bool
+	ready       atomic.Bool  // it has handled Started, and has not begun to restart since
+	anyStarted  *atomic.Bool // the server's
+
+	// fault says why it has ended, and is empty after a regular end. A function sets it before it stops.
+	fault string
 
 	// These belong to the server.
 	pid       *actor.PID
@@ -67,7 +72,7 @@ func (s *server) activate(ctx actor.Context, k *key) (err error) {
 	}()
 	a := &activation{
 		identity: Identity{Kind: s.id.Kind, Partition: s.id.Partition, Key: k.name, Token: s.token},
-		mailbox:  &k.mailbox, answers: s.answers, metrics: &s.metrics, startedAt: s.env.Boot(),
+		mailbox:  &k.mailbox, answers: s.answers, metrics: &s.metrics, anyStarted: &s.anyStarted, startedAt: s.env.Boot(),
 	}
 	a.next.Take = a.take
 	props := s.host.settings.Props
@@ -165,12 +170,15 @@ func (c *activationContext) Receive(envelope *actor.MessageEnvelope) {
 	switch envelope.Message.(type) {
 	case *actor.Started:
 		c.Context.Receive(envelope)
+		c.of.ready.Store(true)
+		c.of.anyStarted.Store(true)
 		for range len(c.stash) {
 			stashed := c.stash[0]
 			c.stash = c.stash[1:]
 			c.invoker.InvokeUserMessage(stashed)
 		}
 	case *actor.Restarting, *actor.Stopping, *actor.Stopped:
+		c.of.ready.Store(false)
 		defer c.logPanic() // the actor would never end after it, and its key would get no other
 		c.Context.Receive(envelope)
 	default:

@@ -52,6 +52,7 @@ func (f *function) Receive(ctx actor.Context) {
 	case *runEnded:
 		f.returned = true
 		if m.err != nil && !f.cancelled {
+			f.of.fault = text("its function has failed: %v", m.err)
 			f.of.metrics.failures.Add(1)
 			f.log.Warn("the singleton failed, and runs again after a pause", zap.Uint64("token", token), zap.Error(m.err))
 		}

@@ -145,6 +145,7 @@ func (s *server) settle(ctx actor.Context, k *key) {
 		if err := s.activate(ctx, k); err != nil {
 			s.metrics.failures.Add(1)
 			s.warn("an actor can't be started", zap.String("key", k.name), zap.Error(err))
+			s.noteFailure(ctx.ActorSystem(), k.name, text("%v", err))
 			s.dropWaiting(k, err.Error())
 			s.onEnded(ctx, k)
 			return
@@ -182,6 +183,9 @@ func (s *server) onActorStopped(ctx actor.Context, who *actor.PID) {
 		s.dropWaiting(k, "it has stopped before its first message")
 	case s.env.Boot()-a.startedAt > failureWindow:
 		k.reruns = 0
+	}
+	if s.host.singleton {
+		s.noteEndOfRun(ctx.ActorSystem(), a)
 	}
 	s.onEnded(ctx, k)
 }
@@ -256,8 +260,11 @@ func (s *server) HandleFailure(system *actor.ActorSystem, supervisor actor.Super
 	a.failedAt = now
 	s.metrics.failures.Add(1)
 	s.warn("an actor failed", zap.String("key", k.name), zap.String("reason", fmt.Sprint(reason)), zap.Int("failures", a.failures))
+	if !a.ready.Load() {
+		s.noteFailure(system, k.name, text("it panicked as it started: %v", reason))
+	}
 	if a.failures > maxRestarts {
-		a.failed = true
+		a.failed, a.fault = true, text("it panicked %d times: %v", a.failures, reason)
 		a.stop(system.Root)
 		return
 	}

@@ -2,6 +2,7 @@ package ordinary
 
 import (
 	"container/list"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -58,6 +59,9 @@ type server struct {
 	byUse      list.List       // of all keys, the least recently used one first
 	started    uint64          // counts the actors, for their ids
 	sweepAlarm actors.Alarm
+
+	streak     streak
+	anyStarted atomic.Bool // an actor has started since the streak was last reviewed
 }
 
 // Timers. They aren't empty, so that each has an address of its own.
@@ -97,6 +101,7 @@ func (s *server) Receive(ctx actor.Context) {
 	case *renew:
 		if m == s.renewal {
 			s.subscribe(ctx)
+			s.reviewStreak(ctx.ActorSystem())
 		}
 	case *actor.DeadLetterResponse: // the group is not running yet, or no longer
 		s.renewIn(ctx, retryDelay)
@@ -148,6 +153,7 @@ func (s *server) start(ctx actor.Context) {
 func (s *server) stop(ctx actor.Context) {
 	s.collectAnswers(ctx)
 	s.endService()
+	s.endStreak(ctx.ActorSystem(), false)
 	s.grace, s.retirement = nil, nil
 	for _, k := range s.allKeys() {
 		s.dropWaiting(k, "its node has stopped the partition")

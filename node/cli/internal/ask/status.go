@@ -76,6 +76,7 @@ var causeTexts = map[client.Cause]string{
 	client.CauseSplitStuck:         "a split has no room, or makes no progress",
 	client.CauseActivitiesWaiting:  "activities have waited for long because of their limit",
 	client.CauseQueuesFull:         "messages and activities take much of a node's budget",
+	client.CauseActorsFailing:      "a singleton keeps failing, or ordinary actors can't start",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }
