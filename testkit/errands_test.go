@@ -1,6 +1,7 @@
 package testkit_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -246,10 +247,11 @@ func (e *errands) settled() func(testkit.View) error {
 	}
 }
 
-// check looks at the state of a caller, and returns a call that is open. One that the deleted kind
-// has taken may stay so, because its answer is deleted with the kind.
+// check looks at the state of a caller, and returns a call that is open. The Failure of one that the
+// deleted kind has taken lacks its number, so those can only be counted.
 func (e *errands) check(key int, log string) (open string) {
 	entries := strings.Fields(log)
+	var taken []string // and without an outcome that names them
 	for _, entry := range entries {
 		call, ok := strings.CutPrefix(entry, "c")
 		if !ok {
@@ -262,7 +264,15 @@ func (e *errands) check(key int, log string) (open string) {
 			e.w.Fail(errandsOnce, "call %s of key %d has ended with %v: %s", call, key, outcomes, log)
 		case len(outcomes) == 0 && !e.taken[number]:
 			open = call
+		case len(outcomes) == 0:
+			taken = append(taken, call)
 		}
+	}
+	switch unnamed := strings.Count(log, "f0 "); {
+	case unnamed > len(taken):
+		e.w.Fail(errandsOnce, "key %d has %d Failures for the calls %v: %s", key, unnamed, taken, log)
+	case unnamed < len(taken):
+		open = cmp.Or(open, taken[unnamed])
 	}
 	return open
 }

@@ -6,8 +6,10 @@
 package awaited
 
 import (
+	"cmp"
 	"iter"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
@@ -48,6 +50,14 @@ func (x *Awaited) IsCall() bool { return x.GetOtherKind() != "" }
 // IsOverdue reports whether the deadline has come. nowMs is the partition's elapsed time.
 func (x *Awaited) IsOverdue(nowMs int64) bool {
 	return x.GetDeadlineMs() != 0 && x.GetDeadlineMs() <= nowMs
+}
+
+// IsOrphan reports whether a call has left the outbox for a kind that has been deleted since. Nothing
+// but the record is left of it.
+func (x *Awaited) IsOrphan(tx *store.Tx, directory keymap.Directory) bool {
+	current := directory.Kind(x.GetOtherKind()).ID
+	deleted := x.GetKindId() != 0 && (current > x.GetKindId() || current == 0 && directory.Index() >= x.GetKindId())
+	return deleted && messages.Get(tx, cmp.Or(x.GetBoundNumber(), x.GetId())).GetPlace() != messages.Outbox
 }
 
 // PositionFor returns where the record is for an activity, for an outgoing call, or for the answer to one.

@@ -33,7 +33,7 @@ type Awaited struct {
 	// The receiver of a call. An activity has none.
 	OtherKind string `protobuf:"bytes,4,opt,name=other_kind,json=otherKind,proto3" json:"other_kind,omitempty"`
 	OtherKey  string `protobuf:"bytes,5,opt,name=other_key,json=otherKey,proto3" json:"other_key,omitempty"`
-	// Of a call. Without a deadline it has only its type, because no Failure is made of it.
+	// Of a call. Without a deadline it has only its type, so that most calls store their message once.
 	Message *anypb.Any `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
 	// The time of the turn that made it, in Unix milliseconds.
 	SinceMs int64 `protobuf:"varint,7,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
@@ -42,7 +42,11 @@ type Awaited struct {
 	// A turn has cancelled the activity, by moving its deadline.
 	Cancelled bool `protobuf:"varint,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	// What an attempt of the activity has saved last.
-	Progress      *anypb.Any `protobuf:"bytes,10,opt,name=progress,proto3" json:"progress,omitempty"`
+	Progress *anypb.Any `protobuf:"bytes,10,opt,name=progress,proto3" json:"progress,omitempty"`
+	// Of a call that is bound: the id of the receiving kind.
+	KindId uint64 `protobuf:"varint,15,opt,name=kind_id,json=kindId,proto3" json:"kind_id,omitempty"`
+	// The number of the call in the outbox, if binding has given it another one than id.
+	BoundNumber   uint64 `protobuf:"varint,16,opt,name=bound_number,json=boundNumber,proto3" json:"bound_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -147,11 +151,25 @@ func (x *Awaited) GetProgress() *anypb.Any {
 	return nil
 }
 
+func (x *Awaited) GetKindId() uint64 {
+	if x != nil {
+		return x.KindId
+	}
+	return 0
+}
+
+func (x *Awaited) GetBoundNumber() uint64 {
+	if x != nil {
+		return x.BoundNumber
+	}
+	return 0
+}
+
 var File_ringactor_internal_awaited_awaited_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_awaited_awaited_proto_rawDesc = "" +
 	"\n" +
-	"(ringactor/internal/awaited/awaited.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\"\xb7\x02\n" +
+	"(ringactor/internal/awaited/awaited.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\"\xf3\x02\n" +
 	"\aAwaited\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -165,7 +183,9 @@ const file_ringactor_internal_awaited_awaited_proto_rawDesc = "" +
 	"deadlineMs\x12\x1c\n" +
 	"\tcancelled\x18\t \x01(\bR\tcancelled\x120\n" +
 	"\bprogress\x18\n" +
-	" \x01(\v2\x14.google.protobuf.AnyR\bprogressB?Z=github.com/hupe1980/rivven-cluster/ringactor/internal/awaitedb\x06proto3"
+	" \x01(\v2\x14.google.protobuf.AnyR\bprogress\x12\x17\n" +
+	"\akind_id\x18\x0f \x01(\x04R\x06kindId\x12!\n" +
+	"\fbound_number\x18\x10 \x01(\x04R\vboundNumberB?Z=github.com/hupe1980/rivven-cluster/ringactor/internal/awaitedb\x06proto3"
 
 var (
 	file_ringactor_internal_awaited_awaited_proto_rawDescOnce sync.Once

@@ -50,6 +50,18 @@ func (m *Awaited) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BoundNumber != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BoundNumber))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
+	if m.KindId != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KindId))
+		i--
+		dAtA[i] = 0x78
+	}
 	if m.Progress != nil {
 		size, err := (*anypb.Any)(m.Progress).MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -167,6 +179,12 @@ func (m *Awaited) SizeVT() (n int) {
 	if m.Progress != nil {
 		l = (*anypb.Any)(m.Progress).SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.KindId != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.KindId))
+	}
+	if m.BoundNumber != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BoundNumber))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -478,6 +496,44 @@ func (m *Awaited) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KindId", wireType)
+			}
+			m.KindId = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.KindId |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BoundNumber", wireType)
+			}
+			m.BoundNumber = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BoundNumber |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1,11 +1,17 @@
 package keymap
 
+import "time"
+
 // Directory is one state of the metadata. It is immutable and comparable.
 type Directory interface {
 	Kind(name string) Kind
 	// Absent reports whether there is no durable kind of that name and none is about to be
 	// created, although the metadata have reached a log index.
 	Absent(name string, index uint64) bool
+	// AbsentSince returns since when this node has known that of an absent kind, on Env.Boot.
+	AbsentSince(name string) time.Duration
+	// Deletions changes whenever a durable kind is deleted.
+	Deletions() uint64
 	// Partition returns a partition of a kind, the zero value if there is none.
 	Partition(kind string, index uint32) Partition
 	// Index returns the log index that the metadata have reached.
@@ -35,5 +41,7 @@ type noDirectory struct{}
 
 func (noDirectory) Kind(string) Kind                   { return Kind{} }
 func (noDirectory) Absent(string, uint64) bool         { return false }
+func (noDirectory) AbsentSince(string) time.Duration   { return 0 }
+func (noDirectory) Deletions() uint64                  { return 0 }
 func (noDirectory) Partition(string, uint32) Partition { return Partition{} }
 func (noDirectory) Index() uint64                      { return 0 }

@@ -40,6 +40,7 @@ var deliveryPause = backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
 type courier struct {
 	*shared
 	room     *room
+	clock    *clock
 	*routing // nil until the head has effects
 }
 
@@ -49,14 +50,15 @@ type routing struct {
 	scanned uint64 // the last number that it has seen in the outbox
 	kinds   map[string]*destination
 	checked keymap.Directory // with which the kinds were compared last
-	// unknown has the kinds to which messages can't be sent yet, with the time since when they have
-	// been absent from the metadata, or 0.
+	// unknown has the kinds to which messages can't be sent yet, with the time at which the oldest of
+	// those was sent, on Env.Boot.
 	unknown map[string]time.Duration
 	// deleted has the kinds that exist again while messages to their predecessor are in the outbox,
 	// with the earliest time at which those are given up.
 	deleted map[string]time.Duration
 	// strict is set from entry.LevelStreams on.
-	strict bool
+	strict  bool
+	orphans orphanSearch
 
 	confirmed   []*route // those with messages to remove
 	confirmedAt time.Duration
@@ -103,6 +105,7 @@ func (c *courier) tend(ctx actor.Context) {
 	} else if ok {
 		c.entryNeeded = true
 	}
+	c.findOrphans(ctx)
 	if c.waitsForKinds() {
 		c.wakeIn(ctx, unknownKindCheck)
 		c.entryNeeded = c.entryNeeded || len(c.dueKinds())+len(c.dueDeleted()) > 0
@@ -114,7 +117,11 @@ func (c *courier) tidy(b *turn.Batch) {
 	if wait, ok := c.untilRemoval(); ok && wait <= 0 {
 		c.removeConfirmed(b)
 	}
-	if c.routing != nil && c.waitsForKinds() {
+	if c.routing == nil {
+		return
+	}
+	c.failOrphans(b)
+	if c.waitsForKinds() {
 		c.settleKinds(b)
 	}
 }
@@ -124,6 +131,7 @@ func (c *courier) send(ctx actor.Context, applied *store.Tx) {
 	directory, strict := c.p.Directory(), c.replica.Level.Load() >= entry.LevelStreams
 	if c.routing == nil || c.strict != strict || c.isOutdated(directory) {
 		c.routing = newRouting(strict)
+		c.checked = directory
 	}
 	var changed []*route
 	for it := range messages.Outgoing(applied, c.scanned) {
@@ -160,7 +168,7 @@ func (c *courier) routeOf(it *messages.Pending, directory keymap.Directory, appl
 		c.kinds[name] = to
 	}
 	if it.GetKindId() == 0 || to.kind.ID == 0 {
-		c.unknown[name] += 0
+		c.noteUnknown(it)
 		return nil
 	}
 	// Another leader, or the other half of a split, may have reported the message as failed while

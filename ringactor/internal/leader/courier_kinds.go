@@ -5,29 +5,33 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 const (
-	// absentGrace is for how long messages wait for a kind that no node has announced.
+	// absentGrace is for how long messages wait for a kind that doesn't exist, and that no running node has.
 	absentGrace      = 30 * time.Second
 	unknownKindCheck = 250 * time.Millisecond
 	// giveUpRetry is the pause before more of them are ended, if the inbox or the dead letters were full.
 	giveUpRetry = 2 * time.Second
 )
 
+// noteUnknown notes a message that can't be sent. Its wait began with its turn, so it doesn't begin
+// again under another leader or after a split.
+func (c *courier) noteUnknown(it *messages.Pending) {
+	if _, noted := c.unknown[it.GetOtherKind()]; !noted {
+		waitedMs := min(max(c.clock.now().wallMs-it.GetSinceMs(), 0), absentGrace.Milliseconds())
+		c.unknown[it.GetOtherKind()] = c.env.Boot() - time.Duration(waitedMs)*time.Millisecond
+	}
+}
+
 // dueKinds returns the unknown kinds whose messages can now be sent, or are to be given up.
 func (c *courier) dueKinds() (due []string) {
 	directory, now := c.p.Directory(), c.env.Boot()
 	for _, name := range slices.Sorted(maps.Keys(c.unknown)) {
-		switch since := c.unknown[name]; {
-		case directory.Kind(name).ID != 0:
-			due = append(due, name)
-		case !directory.Absent(name, 0):
-			c.unknown[name] = 0
-		case since == 0:
-			c.unknown[name] = now
-		case now-since >= absentGrace:
+		since := max(c.unknown[name], directory.AbsentSince(name))
+		if directory.Kind(name).ID != 0 || directory.Absent(name, 0) && now-since >= absentGrace {
 			due = append(due, name)
 		}
 	}

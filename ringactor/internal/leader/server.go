@@ -85,7 +85,7 @@ func New(cfg Config) actor.Actor {
 	}
 	s.clock = clock{shared: c}
 	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
-	s.courier = courier{shared: c, room: &s.room}
+	s.courier = courier{shared: c, clock: &s.clock, room: &s.room}
 	s.inbox = inbox{shared: c, waiting: &s.waiting, room: &s.room, queued: map[uint64]bool{}}
 	s.room = room{shared: c}
 	s.deadlines = deadlines{shared: c, waiting: &s.waiting, queued: map[string]bool{}}

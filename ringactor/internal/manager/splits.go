@@ -24,12 +24,7 @@ func isSplitting(state metadata.State, p *metadata.KindPartition) bool {
 // setDirectory gives the servers the newest metadata, and wakes those whose split has made a step.
 func (g *kindGroups) setDirectory(ctx actor.Context, kindsChanged bool) {
 	old := g.directory
-	g.directory = &directory{state: g.m.cache.state, index: g.m.cache.index}
-	if kindsChanged {
-		g.directory.kinds = durableKinds(g.m.cache.state)
-	} else {
-		g.directory.kinds = old.kinds
-	}
+	g.directory = old.next(g.m.cache.state, g.m.cache.index, kindsChanged, g.m.env.Boot())
 	g.opened.cluster.SetDirectory(g.directory)
 	if old == nil || !kindsChanged {
 		return

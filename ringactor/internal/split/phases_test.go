@@ -11,6 +11,8 @@ import (
 
 // splitDirectory has a kind with one initial partition, which has this modulus.
 type splitDirectory struct {
+	keymap.Directory // for the methods that a course doesn't need
+
 	modulus uint32
 	child   keymap.Partition // partition 1
 	index   uint64
@@ -19,8 +21,6 @@ type splitDirectory struct {
 func (d splitDirectory) Kind(string) keymap.Kind {
 	return keymap.NewKind(5, 1, func(uint32) uint32 { return d.modulus })
 }
-
-func (splitDirectory) Absent(string, uint64) bool { return false }
 
 func (d splitDirectory) Index() uint64 { return d.index }
 

@@ -46,7 +46,7 @@ func (b *Batch) deadlineNow() int64 { return cmp.Or(b.nowMs(), -1) }
 func (b *Batch) await(it newWork) {
 	it.awaited.Id = b.nextNumber()
 	if it.GetCall() {
-		it.Awaited = it.awaited.GetId()
+		it.Awaited, it.awaited.KindId = it.awaited.GetId(), it.GetKindId()
 	}
 	awaited.Table.Put(b.tx, it.awaited)
 	b.noteRecords()

@@ -14,7 +14,8 @@ import (
 // Failure is the message that a key receives in place of the answer to [Turn.Call] or the result
 // of [Turn.Run]. Nothing else will come for that one.
 type Failure struct {
-	// Message is what was given to Call or Run.
+	// Message is what was given to Call or Run. If a kind is deleted after it has accepted a call
+	// without a Timeout, it is an empty message of that type.
 	Message proto.Message
 	// Reason is the one that was given to Refuse, or one of the runtime:
 	//

@@ -70,6 +70,10 @@ func (d localDirectory) Absent(name string, _ uint64) bool { return d.l.kinds[na
 
 func (localDirectory) Partition(string, uint32) keymap.Partition { return keymap.Partition{} }
 
+func (localDirectory) AbsentSince(string) time.Duration { return 0 }
+
+func (localDirectory) Deletions() uint64 { return 0 }
+
 func (localDirectory) Index() uint64 { return 0 }
 
 type localRunner struct{ random *rand.Rand }

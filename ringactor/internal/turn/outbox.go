@@ -45,11 +45,14 @@ func (b *Batch) newPending(r *Request, place messages.Place, what string, m prot
 // addPending adds the messages and activities of a turn to the entry.
 func (b *Batch) addPending(all []newWork) {
 	for _, it := range all {
+		if it.GetPlace() == messages.Outbox {
+			b.bindIfKnown(it.Pending)
+		}
 		if it.awaited != nil {
 			b.await(it)
 		}
 		if it.GetPlace() == messages.Outbox {
-			b.post(it.Pending)
+			b.addOutgoing(it.Pending)
 		} else {
 			b.add(it.Pending)
 		}
@@ -62,13 +65,18 @@ func (b *Batch) add(it *messages.Pending) {
 	b.Change(entry.Put(it))
 }
 
-// post adds a message to the outbox. It names no kind's id while an earlier message to the kind
-// has none, because it would be sent before that one.
+// post adds a message to the outbox.
 func (b *Batch) post(it *messages.Pending) {
+	b.bindIfKnown(it)
+	b.addOutgoing(it)
+}
+
+// bindIfKnown gives a new message the id of its kind. It gets none while an earlier message to the
+// kind has none, because it would be sent before that one.
+func (b *Batch) bindIfKnown(it *messages.Pending) {
 	if !messages.HasUnbound(b.tx, it.GetOtherKind()) {
 		it.KindId = b.p.Directory().Kind(it.GetOtherKind()).ID
 	}
-	b.addOutgoing(it)
 }
 
 func (b *Batch) addOutgoing(it *messages.Pending) {

@@ -26,10 +26,35 @@ func (b *Batch) Bind(kind string, id uint64) bool {
 			b.Change(entry.Remove(it.GetNumber()))
 			if b.base.Share.Owns(it.GetKey()) { // else the other half does
 				b.addOutgoing(bound)
+				b.noteBound(bound)
 			}
 		}
 	}
 	return !messages.HasUnbound(b.tx, kind)
+}
+
+// noteBound tells the record of a call where that has gone.
+func (b *Batch) noteBound(it *messages.Pending) {
+	if a := awaited.For(b.tx, it); a != nil && it.GetCall() {
+		a.KindId, a.BoundNumber = it.GetKindId(), it.GetNumber()
+		awaited.Table.Put(b.tx, a)
+		b.noteRecords()
+	}
+}
+
+// FailOrphan ends the call with a record at a position, for which [awaited.Awaited.IsOrphan] was true.
+func (b *Batch) FailOrphan(position string) {
+	a := awaited.Table.Get(b.tx, position)
+	if a == nil { // its answer was on its way, or its deadline has passed
+		return
+	}
+	b.stopAwaiting(position)
+	if b.base.Share.Owns(a.GetKey()) { // else the other half of a split reports it
+		failure := failureOf(a.GetMessage(), messages.ReasonNoSuchKind, fmt.Sprintf("kind %q was deleted before it answered", a.GetOtherKind()))
+		b.enqueue(&messages.Pending{
+			Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(), Message: failure, SinceMs: b.Entry.TimeMs,
+		})
+	}
 }
 
 // GiveUp ends the outgoing messages to a kind that doesn't exist. It reports whether none is left.
