@@ -179,3 +179,33 @@ func TestScenarioStreamOfAQuietKeyResumes(t *testing.T) {
 			strings.Count(got, `"sequence"`) == 1 && strings.Contains(got, `"message":"2"`), "%s", got)
 	})
 }
+
+func TestScenarioCursorOutlastsTheEventsOfOtherKeys(t *testing.T) {
+	kind := tally.With(ringactor.EventRetention(10*time.Second, 0))
+	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
+		formed(w)
+		w.Await("the kind is placed", 30*time.Second, placed(kind, w.Nodes()...))
+		n := w.Node(1)
+		addTo(w, n, kind, "warm", 1, 1)
+		cursor, err := ringactor.CurrentCursor(t.Context(), n, kind)
+		w.Require("the kind has a cursor", err == nil, "%v", err)
+		busy, quiet := []string{"a", "b", "c", "d"}, []string{"e", "f", "g", "h"}
+		for _, key := range busy {
+			addTo(w, n, kind, key, 1, 1)
+		}
+		w.RunFor(25 * time.Second)
+		proposeThrough(w, n, &metadata.SetKindSplits{Name: kind.Name, Id: w.View().Table().Kind(kind.Name).GetId(), MinPartitions: new(uint32(2))})
+		w.RunFor(20 * time.Second)
+		for _, key := range quiet {
+			addTo(w, n, kind, key, 7, 7)
+			f := (&follower{cursor: cursor}).watch(n, kind, key)
+			w.RunFor(time.Second)
+			f.require(w, "a watcher that has missed nothing resumes", nil, 7)
+		}
+		for _, key := range append(busy, "") {
+			f := (&follower{cursor: cursor}).watch(n, kind, key)
+			w.RunFor(time.Second)
+			f.require(w, "a watcher that has missed an event is told", ringactor.ErrCursorLost)
+		}
+	})
+}

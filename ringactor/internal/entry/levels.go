@@ -16,6 +16,6 @@ const (
 	// count the records of all children but the last.
 	LevelCopyFirst = 4
 	// LevelWork has deferred replies, names and deadlines of calls and activities, the reports of
-	// attempts, and messages that wait for room.
+	// attempts, messages that wait for room, and the keys of dropped events.
 	LevelWork = 4
 )

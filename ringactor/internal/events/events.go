@@ -25,7 +25,7 @@ var (
 	// Last is the number of the last event that was published.
 	Last = store.NewCounter()
 	// Dropped is the number of the last event that was removed for its age or for room. A cursor
-	// before it would miss events.
+	// before it would miss events, though perhaps only those of other keys.
 	Dropped = store.NewCounter()
 	// Bytes estimates the memory of all events.
 	Bytes = store.NewCounter()

@@ -100,6 +100,69 @@ func (x *Event) GetElapsedMs() int64 {
 	return 0
 }
 
+// DroppedKeys is stored data, from feature level 4. It has the keys with a dropped event above floor,
+// in the order of their last such events.
+type DroppedKeys struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Floor  uint64                 `protobuf:"varint,1,opt,name=floor,proto3" json:"floor,omitempty"`
+	Hashes []uint32               `protobuf:"fixed32,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
+	// The number of that event, less that of the key before it, or less floor.
+	Steps         []uint64 `protobuf:"varint,3,rep,packed,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DroppedKeys) Reset() {
+	*x = DroppedKeys{}
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedKeys) ProtoMessage() {}
+
+func (x *DroppedKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedKeys.ProtoReflect.Descriptor instead.
+func (*DroppedKeys) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_events_events_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DroppedKeys) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *DroppedKeys) GetHashes() []uint32 {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
+func (x *DroppedKeys) GetSteps() []uint64 {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
 // Position is a place among the events of a partition: behind the one with the number.
 type Position struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -111,7 +174,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_ringactor_internal_events_events_proto_msgTypes[1]
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -123,7 +186,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_events_events_proto_msgTypes[1]
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -136,7 +199,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_events_events_proto_rawDescGZIP(), []int{1}
+	return file_ringactor_internal_events_events_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Position) GetEpoch() uint64 {
@@ -170,7 +233,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_ringactor_internal_events_events_proto_msgTypes[2]
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -182,7 +245,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_events_events_proto_msgTypes[2]
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -195,7 +258,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_events_events_proto_rawDescGZIP(), []int{2}
+	return file_ringactor_internal_events_events_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReadEvents) GetKey() string {
@@ -238,7 +301,7 @@ type EventPage struct {
 
 func (x *EventPage) Reset() {
 	*x = EventPage{}
-	mi := &file_ringactor_internal_events_events_proto_msgTypes[3]
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +313,7 @@ func (x *EventPage) String() string {
 func (*EventPage) ProtoMessage() {}
 
 func (x *EventPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_events_events_proto_msgTypes[3]
+	mi := &file_ringactor_internal_events_events_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +326,7 @@ func (x *EventPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventPage.ProtoReflect.Descriptor instead.
 func (*EventPage) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_events_events_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_internal_events_events_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EventPage) GetEvents() []*Event {
@@ -298,7 +361,11 @@ const file_ringactor_internal_events_events_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x17\n" +
 	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12\x1d\n" +
 	"\n" +
-	"elapsed_ms\x18\x05 \x01(\x03R\telapsedMs\"8\n" +
+	"elapsed_ms\x18\x05 \x01(\x03R\telapsedMs\"Q\n" +
+	"\vDroppedKeys\x12\x14\n" +
+	"\x05floor\x18\x01 \x01(\x04R\x05floor\x12\x16\n" +
+	"\x06hashes\x18\x02 \x03(\aR\x06hashes\x12\x14\n" +
+	"\x05steps\x18\x03 \x03(\x04R\x05steps\"8\n" +
 	"\bPosition\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x06R\x05epoch\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"\x81\x01\n" +
@@ -325,19 +392,20 @@ func file_ringactor_internal_events_events_proto_rawDescGZIP() []byte {
 	return file_ringactor_internal_events_events_proto_rawDescData
 }
 
-var file_ringactor_internal_events_events_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_ringactor_internal_events_events_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_ringactor_internal_events_events_proto_goTypes = []any{
-	(*Event)(nil),      // 0: rivven.effects.v1.Event
-	(*Position)(nil),   // 1: rivven.effects.v1.Position
-	(*ReadEvents)(nil), // 2: rivven.effects.v1.ReadEvents
-	(*EventPage)(nil),  // 3: rivven.effects.v1.EventPage
-	(*anypb.Any)(nil),  // 4: google.protobuf.Any
+	(*Event)(nil),       // 0: rivven.effects.v1.Event
+	(*DroppedKeys)(nil), // 1: rivven.effects.v1.DroppedKeys
+	(*Position)(nil),    // 2: rivven.effects.v1.Position
+	(*ReadEvents)(nil),  // 3: rivven.effects.v1.ReadEvents
+	(*EventPage)(nil),   // 4: rivven.effects.v1.EventPage
+	(*anypb.Any)(nil),   // 5: google.protobuf.Any
 }
 var file_ringactor_internal_events_events_proto_depIdxs = []int32{
-	4, // 0: rivven.effects.v1.Event.message:type_name -> google.protobuf.Any
-	1, // 1: rivven.effects.v1.ReadEvents.after:type_name -> rivven.effects.v1.Position
+	5, // 0: rivven.effects.v1.Event.message:type_name -> google.protobuf.Any
+	2, // 1: rivven.effects.v1.ReadEvents.after:type_name -> rivven.effects.v1.Position
 	0, // 2: rivven.effects.v1.EventPage.events:type_name -> rivven.effects.v1.Event
-	1, // 3: rivven.effects.v1.EventPage.end:type_name -> rivven.effects.v1.Position
+	2, // 3: rivven.effects.v1.EventPage.end:type_name -> rivven.effects.v1.Position
 	4, // [4:4] is the sub-list for method output_type
 	4, // [4:4] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
@@ -356,7 +424,7 @@ func file_ringactor_internal_events_events_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_events_events_proto_rawDesc), len(file_ringactor_internal_events_events_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

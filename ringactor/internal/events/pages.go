@@ -32,7 +32,7 @@ func Read(tx *store.Tx, q *ReadEvents, share *keymap.Share) (*EventPage, error) 
 		if !hasPassed(tx, after) {
 			return nil, errUndone
 		}
-		if after.GetNumber() < Dropped.Get(tx) {
+		if mayMiss(tx, q.GetKey(), after.GetNumber()) {
 			return nil, errDropped
 		}
 	}

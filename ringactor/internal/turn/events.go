@@ -34,7 +34,12 @@ func (b *Batch) publish(all []*events.Event) {
 // event outlasts at least its own entry. A child that is being filled leaves that to its parent.
 func (b *Batch) DropOldEvents() {
 	if keep := b.p.Settings.Retention(); !b.filling && keep.Exceeded(b.tx, b.nowMs()) {
-		b.Change(entry.DropEvents(keep.LastToDrop(b.tx, b.nowMs(), b.p.Low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry))))
+		upTo := keep.LastToDrop(b.tx, b.nowMs(), b.p.Low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry))
+		if b.level >= entry.LevelWork {
+			events.NoteDrop(b.tx, upTo)
+			b.noteRecords()
+		}
+		b.Change(entry.DropEvents(upTo))
 	}
 }
 
