@@ -86,7 +86,9 @@ func Backoff(shortest, longest time.Duration) ActivityOption {
 }
 
 // Concurrency sets how many calls of an activity run at the same time for each partition: up to
-// 4,096, by default 16. A free place goes to the key that has the fewest calls running.
+// 4,096, by default 16 unless it is [Under] a limit. A free place goes to the [Tenant] that has the fewest
+// calls running, and there to the key that has the fewest. For a bound that doesn't grow when partitions
+// split, use a [Limit].
 func Concurrency(n int) ActivityOption {
 	return ActivityOption{func(a *settings.Activity) { a.Concurrency = n }}
 }

@@ -31,6 +31,8 @@ import (
 // caller's goroutine, without a timeout. An activity may call the harness, but from another goroutine
 // only with its own context. The activities that follow from such a call run after it has returned.
 //
+// An activity that exceeds the [Rate] of its limit runs when the clock has advanced far enough.
+//
 // Nothing waits in a harness. A request whose deferred reply has not come by then fails with
 // [ErrUnknownOutcome], and gets the reply when you repeat it with its id later.
 //

@@ -23,7 +23,8 @@ func Named(name string) WorkOption { return turn.Named(name) }
 // still delivered, and a late answer is dropped.
 func Timeout(d time.Duration) WorkOption { return turn.Timeout(d) }
 
-// Tenant says for whom an activity runs, in up to 256 bytes of UTF-8.
+// Tenant says for whom an activity runs, in up to 256 bytes of UTF-8. Tenants get equal shares of a
+// [Limit] and of the [Concurrency]. Activities without one count as one tenant.
 func Tenant(tenant string) WorkOption { return turn.Tenant(tenant) }
 
 // Attempt is one call of an [Activity]. Safe for concurrent use.

@@ -57,6 +57,7 @@ func TestHunt(t *testing.T) {
 	t.Run("outages", func(t *testing.T) { testkit.Run(t, outagesHunt()) })
 	t.Run("backlogs", func(t *testing.T) { testkit.Run(t, backlogsHunt()) })
 	t.Run("ordinary", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary}) })
+	t.Run("limits", func(t *testing.T) { testkit.Run(t, limitsHunt()) })
 }
 
 var lossy = testkit.NetModel{

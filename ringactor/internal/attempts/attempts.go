@@ -15,12 +15,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 // Node counts the attempts of one node. Safe for concurrent use.
 type Node struct {
+	// Permits has what the node holds of the cluster's limits.
+	Permits limits.Pools
+
 	keeper   atomic.Pointer[actor.PID] // nil while there is none
 	open     atomic.Int64
 	draining atomic.Bool
@@ -43,6 +47,7 @@ type Running struct {
 	owner    atomic.Pointer[actor.PID] // is told when the function returns
 	outcome  atomic.Pointer[turn.Outcome]
 	finished atomic.Bool
+	revoked  atomic.Bool // its permit was, before the function returned
 }
 
 // Returned tells the owner of an attempt that its function has returned. Local message.
@@ -62,8 +67,9 @@ type traceCarrier interface {
 	WithTrace(ctx context.Context, trace actors.TraceContext) context.Context
 }
 
-// Start calls the function of an activity. The calling actor owns the attempt, and must call Finish.
-func (n *Node) Start(ctx actor.Context, attempt turn.Attempt) *Running {
+// Start calls the function of an activity. The calling actor owns the attempt, and must call Finish. The
+// permit, which may be nil, stays with the function until that returns.
+func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Permit) *Running {
 	system, it := ctx.ActorSystem(), attempt.Activity
 	timeout := attempt.Settings.Activity(it.GetMessage()).Timeout
 	a := &Running{Attempt: attempt, Overdue: actors.EnvOf(ctx).Boot() + min(timeout, 1<<60) + overdueAfter, node: n}
@@ -71,23 +77,33 @@ func (n *Node) Start(ctx actor.Context, attempt turn.Attempt) *Running {
 	a.owner.Store(ctx.Self())
 	n.open.Add(1)
 	carrier, traces := actors.Of(ctx).Tracer().(traceCarrier)
+	permit.Use()
 	a.cancel = actors.Go(ctx, timeout, func(ctx context.Context) {
 		if trace := actors.ParseTraceContext(it.GetTrace()); traces && trace != "" {
 			ctx = carrier.WithTrace(ctx, trace)
 		}
 		outcome := turn.Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity ended its goroutine")}
 		defer func() {
+			a.revoked.Store(permit.Release())
 			// A new owner looks at the outcome after it has named itself, so one of the two finds the other.
 			a.outcome.Store(&outcome)
 			system.Root.Send(a.owner.Load(), &Returned{a})
 		}()
 		outcome = turn.RunActivity(ctx, &a.Attempt)
 	})
+	permit.OnRevoke(a.cancel)
 	return a
 }
 
 // Outcome returns nil until the function has returned.
 func (a *Running) Outcome() *turn.Outcome { return a.outcome.Load() }
+
+// IsCutOff reports whether the function has failed after it lost its permit. That is not its fault, and
+// doesn't count as a failed attempt.
+func (a *Running) IsCutOff() bool {
+	o := a.Outcome()
+	return o != nil && o.Failed != nil && !o.Final && a.revoked.Load()
+}
 
 // Cancel ends the function's context.
 func (a *Running) Cancel() { a.cancel() }

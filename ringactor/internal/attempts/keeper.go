@@ -21,6 +21,10 @@ const (
 	// learned which ones are running.
 	HandoverPatience = 3 * time.Second
 
+	// leavePatience is for how long a node whose attempts have ended waits until the limiters know that. If it
+	// stops earlier, its permits are lost until their lease lapses.
+	leavePatience = 3 * time.Second
+
 	checkEvery = 100 * time.Millisecond
 )
 
@@ -36,7 +40,8 @@ type Adopt struct {
 type Drain struct {
 	// Abandon ends the attempts that the keeper has, and lets their leaders start others at once.
 	Abandon bool
-	// Open is the number of attempts on the node whose outcome is not committed.
+	// Open is the number of attempts on the node whose outcome is not committed. It is at least 1 while
+	// the node gives back its permits.
 	Open int
 }
 
@@ -55,6 +60,7 @@ type keeper struct {
 	guests    []*guest
 	byAttempt map[*Running]*guest
 	alarm     actors.Alarm
+	leaveBy   time.Duration // see leavePatience
 
 	kept   actors.Gauge
 	cutOff actors.Counter
@@ -164,7 +170,9 @@ func (k *keeper) report(ctx actor.Context, g *guest) {
 	if outcome == nil && sentAt >= g.Overdue {
 		outcome = &Overrun
 	}
-	if outcome != nil {
+	if outcome != nil && g.IsCutOff() {
+		report.Content = &protocol.Report_Abandoned{Abandoned: true}
+	} else if outcome != nil {
 		report.Content = &protocol.Report_Ending{Ending: &protocol.Ending{Result: outcome.Result, Failed: outcome.Failed, Final: outcome.Final}}
 	}
 	g.asking = true
@@ -197,5 +205,12 @@ func (k *keeper) drain(ctx actor.Context, abandon bool) {
 			ctx.Send(g.key(), report)
 		}
 	}
-	ctx.Respond(&Drain{Open: int(k.node.open.Load())})
+	open, now := int(k.node.open.Load()), k.env.Boot()
+	if open > 0 || k.leaveBy == 0 {
+		k.leaveBy = now + leavePatience
+	}
+	if leased := k.node.Permits.Drain(); leased && now < k.leaveBy {
+		open = max(open, 1)
+	}
+	ctx.Respond(&Drain{Open: open})
 }

@@ -37,6 +37,8 @@ type activities struct {
 	// own has the attempts that this server has started, until their function returns or the keeper gets them.
 	own      map[*attempts.Running]*attempt
 	takeover takeover
+	// onPermits sends the server a permitsReady, from any goroutine.
+	onPermits func()
 }
 
 // attempt is one call of an activity, on this node or under a lease on another one.
@@ -62,6 +64,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
 		l := x.lanes[name]
 		l.promote(nowMs)
+		l.collect(x.env.Boot())
 		for s := l.next(); s != nil; s = l.next() {
 			// If it is open or has got another time, it is scheduled again once that is committed.
 			it := messages.Get(applied, s.number)
@@ -69,6 +72,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 				x.startAttempt(ctx, l, it, awaited.For(applied, it), nowMs)
 			}
 		}
+		l.settle()
 		if l.later.Len() > 0 {
 			x.wakeIn(ctx, time.Duration(l.later.First().dueMs-nowMs)*time.Millisecond)
 		}
@@ -98,14 +102,18 @@ func (x *activities) scan(ctx actor.Context, applied *store.Tx) {
 // schedule adds a record to its lane, if it is an activity.
 func (x *activities) schedule(it *messages.Pending) {
 	if it.GetPlace() == messages.Activities {
-		x.laneOf(it).later.Push(&scheduled{key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
+		x.laneOf(it).later.Push(&scheduled{tenant: it.GetTenant(), key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
 	}
 }
 
 func (x *activities) laneOf(it *messages.Pending) *lane {
 	name := it.GetMessage().GetTypeUrl()
 	if x.lanes[name] == nil {
-		x.lanes[name] = &lane{limit: x.p.Settings.Activity(it.GetMessage()).Concurrency, keys: map[string]*laneKey{}}
+		a := x.p.Settings.Activity(it.GetMessage())
+		x.lanes[name] = &lane{limit: a.Concurrency, tenants: map[string]*laneTenant{}}
+		if a.Limit != nil {
+			x.lanes[name].queue = x.cluster.Attempts.Permits.Of(*a.Limit).NewQueue(x.onPermits)
+		}
 	}
 	return x.lanes[name]
 }
@@ -131,9 +139,9 @@ func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pendi
 	a := &attempt{id: x.random.Uint64(), activity: it, lane: l, began: x.env.Now()}
 	a.running = x.cluster.Attempts.Start(ctx, turn.Attempt{
 		Kind: x.p.Group.Kind, Node: x.node, Settings: &x.p.Settings, Activity: it, ID: a.id, Progress: waited.GetProgress(),
-	})
+	}, l.takePermit(it))
 	x.open[it.GetNumber()], x.own[a.running] = a, a
-	l.count(it.GetKey(), 1)
+	l.count(it, 1)
 }
 
 func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
@@ -142,6 +150,9 @@ func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
 		return
 	}
 	x.disown(a)
+	if number := a.activity.GetNumber(); m.IsCutOff() && !a.ended && x.open[number] == a {
+		x.release(number)
+	}
 	x.endAttempt(ctx, a, *m.Outcome())
 	x.advance(ctx)
 }
@@ -150,7 +161,7 @@ func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
 func (x *activities) disown(a *attempt) {
 	if x.own[a.running] != nil {
 		delete(x.own, a.running)
-		a.lane.count(a.activity.GetKey(), -1)
+		a.lane.count(a.activity, -1)
 	}
 }
 
@@ -185,7 +196,7 @@ func (x *activities) close(a *attempt) {
 	if a.running != nil {
 		a.running.Finish()
 	} else {
-		a.lane.count(a.activity.GetKey(), -1)
+		a.lane.count(a.activity, -1)
 	}
 }
 
@@ -234,7 +245,8 @@ func (x *activities) longestQueued(nowMs int64) (found queuedWork) {
 	applied, beforeMs := x.replica.State().Tx(), nowMs-activityPatience.Milliseconds()
 	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
 		l := x.lanes[name]
-		if l.running < l.limit {
+		limit := l.waitsFor()
+		if l.running < l.limit && limit == "" {
 			continue
 		}
 		for number, dueMs := range messages.Scheduled(applied, name) {
@@ -242,7 +254,7 @@ func (x *activities) longestQueued(nowMs int64) (found queuedWork) {
 				break
 			}
 			if x.open[number] == nil {
-				found, beforeMs = queuedWork{(&anypb.Any{TypeUrl: name}).MessageName(), l.limit}, dueMs
+				found, beforeMs = queuedWork{(&anypb.Any{TypeUrl: name}).MessageName(), l.limit, limit}, dueMs
 			}
 		}
 	}

@@ -63,7 +63,7 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 	if a == nil {
 		a = &attempt{id: id, activity: it, lane: x.laneOf(it)}
 		x.open[it.GetNumber()] = a
-		a.lane.count(it.GetKey(), 1)
+		a.lane.count(it, 1)
 	}
 	if a.id != id || a.ended {
 		return false

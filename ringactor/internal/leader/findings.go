@@ -148,11 +148,15 @@ func (l lasting) problem(cause, kind string, place messages.Place, what, remedy 
 type queuedWork struct {
 	message     protoreflect.FullName
 	concurrency int
+	limit       string // empty if it waits for its Concurrency
 }
 
 func (q queuedWork) problem(kind string) actors.Problem {
 	p := actors.Problem{Cause: causeActivitiesWaiting}
-	if q.concurrency > 0 {
+	if q.limit != "" {
+		p.Message = fmt.Sprintf("an activity for a %.200s has waited for over %.0f minutes for the limit %q", q.message, activityPatience.Minutes(), q.limit)
+		p.NextStep = fmt.Sprintf(`see its use with "rivven-node limits list"; find out why the attempts are slow, or raise it with "rivven-node limits set %s"`, q.limit)
+	} else if q.concurrency > 0 {
 		p.Message = fmt.Sprintf("an activity for a %.200s has waited for over %.0f minutes, because its Concurrency is %d", q.message, activityPatience.Minutes(), q.concurrency)
 		p.NextStep = fmt.Sprintf(`see the backlog with "rivven-node kinds pending %s --place activities"; find out why the attempts are slow, or raise the Concurrency`, kind)
 	}

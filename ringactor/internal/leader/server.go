@@ -180,6 +180,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.advance(ctx)
 	case *route:
 		s.courier.onPauseEnded(ctx, m)
+	case *permitsReady:
+		s.advance(ctx)
 	case *attempts.Returned:
 		s.activities.onReturned(ctx, m)
 	case *pollAgain:
@@ -196,6 +198,8 @@ func (s *server) start(ctx actor.Context) {
 	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
 	s.p.Runner, s.p.Low = runner{&s.pipeline, &s.activities, &s.room}, lowered.Of(ctx.ActorSystem())
 	s.routers.maxOpen = s.p.Low.Int(lowered.OpenRequests, s.routers.maxOpen)
+	self := ctx.Self()
+	s.activities.onPermits = func() { sys.Root.Send(self, &permitsReady{}) }
 	s.replica.Attach(s.env)
 	s.subscribe(ctx)
 }

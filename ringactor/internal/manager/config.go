@@ -79,7 +79,8 @@ func (c *Config) Validate() error {
 	fault(c.ReplicationFactor < 0 || c.ReplicationFactor > metadata.MaxReplicationFactor, "ring: replication factor %d: want 1 to %d", c.ReplicationFactor, metadata.MaxReplicationFactor)
 	fault(c.RequestTimeout < 0, "ring: request timeout %v: want more than 0", c.RequestTimeout)
 	fault(c.MaxPending < 0, "ring: max pending %d: want more than 0", c.MaxPending)
-	faults = append(faults, validateKinds(c.Kinds)...)
+	faults = append(faults, validateKinds(withLimiters(c.Kinds, nil))...)
+	faults = append(faults, validateLimits(c.Kinds)...)
 	faults = append(faults, validateTopicKinds(c.TopicKinds)...)
 	return errors.Join(faults...)
 }
@@ -91,6 +92,7 @@ func Props(cfg Config) (*actor.Props, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	cfg.Kinds = withLimiters(cfg.Kinds, cfg.Meta)
 	for i, k := range cfg.Kinds {
 		if k.Type.IsOrdinary() {
 			cfg.Kinds[i].Open = openOrdinary(k, cfg)

@@ -158,6 +158,7 @@ func (m *manager) start(ctx actor.Context) {
 	if slices.ContainsFunc(m.cfg.Kinds, func(k Kind) bool { return k.Type == metadata.KindDurable }) {
 		ctx.Spawn(attempts.KeeperProps(&m.groups.opened.cluster.Attempts))
 	}
+	m.startAgents(ctx)
 	m.onTick(ctx)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/limiter"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
@@ -20,7 +21,7 @@ func openOrdinary(k Kind, cfg Config) func(partition.Group) Replica {
 }
 
 // retire stops the ordinary actors of this node and hands their partitions over. Then it answers
-// the [router.Drain].
+// the [router.Drain]. The limiters stay, because the attempts that the node waits for need them.
 func (g *kindGroups) retire(ctx actor.Context) {
 	sender, waiting := ctx.Sender(), 1
 	done := func(any, error) {
@@ -29,7 +30,7 @@ func (g *kindGroups) retire(ctx actor.Context) {
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(g.servers)) {
-		if id, _ := partition.ParseGroup(group); g.opened.kinds[id.Kind].Type.IsOrdinary() {
+		if id, _ := partition.ParseGroup(group); g.opened.kinds[id.Kind].Type.IsOrdinary() && id.Kind != limiter.Kind {
 			waiting++
 			actors.Ask(ctx, g.servers[group].pid, &ordinary.Retire{}, ordinary.RetireTimeout, done)
 		}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 )
 
 // Defaults and bounds of [Settings].
@@ -54,6 +56,7 @@ type Activity struct {
 	Concurrency int
 	Attempts    int // 0: no limit
 	Backoff     backoff.Policy
+	Limit       *limits.Limit // nil if it is under none
 }
 
 // WithDefaults returns the settings with the defaults in place of zero values.
@@ -73,9 +76,23 @@ func (s *Settings) Activity(message *anypb.Any) Activity {
 		}
 	}
 	found.Timeout = cmp.Or(found.Timeout, DefaultActivityTimeout)
+	if found.Limit != nil {
+		found.Concurrency = cmp.Or(found.Concurrency, MaxActivityConcurrency)
+	}
 	found.Concurrency = cmp.Or(found.Concurrency, DefaultActivityConcurrency)
 	found.Backoff = cmp.Or(found.Backoff, RetryPause)
 	return found
+}
+
+// Limits returns the limits of the activities, without those that a later one has replaced.
+func (s *Settings) Limits() (all []limits.Limit) {
+	for i, a := range s.Activities {
+		replaces := func(later Activity) bool { return later.Message == a.Message }
+		if a.Limit != nil && !slices.ContainsFunc(s.Activities[i+1:], replaces) {
+			all = append(all, *a.Limit)
+		}
+	}
+	return all
 }
 
 // Validate returns all faults at once.

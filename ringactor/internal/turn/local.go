@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
@@ -37,6 +38,7 @@ type Local struct {
 	number uint64 // of the last request
 	// running is the activity that is being run. One that calls back must not start further ones.
 	running localAttempt
+	windows map[string]*limits.Window // by the name of the limit
 }
 
 type localKind struct {
@@ -48,7 +50,7 @@ type localKind struct {
 // NewLocal returns kinds without keys, whose clock is at a time. It reads Group.Kind, Handler,
 // IDRetention and Settings of each partition.
 func NewLocal(now time.Time, kinds []Partition) *Local {
-	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli()}
+	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli(), windows: map[string]*limits.Window{}}
 	runner := localRunner{rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
 	for _, p := range kinds {
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
@@ -181,8 +183,8 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			break
 		}
 		for lane := range messages.ActivityLanes(tx) {
-			if it := firstDue(tx, lane); it.GetDueMs() < atMs && l.running.kind == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
-				atMs, step = it.GetDueMs(), func() { l.runActivity(ctx, k, it) }
+			if it := firstDue(tx, lane); l.startMs(k, it) < atMs && l.running.kind == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
+				atMs, step = l.startMs(k, it), func() { l.runActivity(ctx, k, it) }
 			}
 		}
 		for _, relative := range [...]bool{false, true} {

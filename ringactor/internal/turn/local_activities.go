@@ -42,6 +42,7 @@ func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
 }
 
 func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pending) {
+	l.countStart(k, it)
 	outcome := l.attempt(ctx, k, it)
 	l.commit(k, func(b *Batch) { b.Conclude(&Request{}, it, outcome) })
 }

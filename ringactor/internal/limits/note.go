@@ -1,0 +1,94 @@
+package limits
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Permits are never stored, so none can leak. The note only says which nodes may have some. A new ledger
+// grants nothing until each of these has reported or its lease must have lapsed, which after a planned
+// move takes one round of exchanges.
+
+// Stored formats: the configuration key of a limit's note is NotePrefix and its name.
+const (
+	NotePrefix  = "cluster$limits/"
+	noteVersion = 1
+)
+
+const (
+	// A window that changes is saved after a sixteenth of its length, but not more often than this. A
+	// successor counts the starts since then as if they were new.
+	saveInterval = 2 * time.Second
+	// clockSlack is by how much the wall clock of a successor may be ahead.
+	clockSlack = time.Second
+)
+
+// saving tracks what the stored note lacks.
+type saving struct {
+	changes, saved uint64 // counts of what must be stored at once
+	starts         bool
+	at             time.Duration
+}
+
+// ParseNote decodes a stored note. No bytes are the note of a limit that was never used.
+func ParseNote(stored []byte) (*Note, error) {
+	n := &Note{}
+	if err := n.UnmarshalVT(stored); err != nil {
+		return nil, fmt.Errorf("the note of the limit is malformed: %w", err)
+	}
+	if n.GetVersion() > noteVersion {
+		return nil, fmt.Errorf("the note of the limit has version %d: upgrade this node", n.GetVersion())
+	}
+	n.Version = noteVersion
+	return n, errors.Join(n.GetDeclared().Rule().Validate(), n.GetOverride().Rule().Validate())
+}
+
+// NewLedger continues from a note. The caller has claimed that by now, so its predecessor renews leases
+// for no longer than [Authority].
+func NewLedger(n *Note, now time.Duration, wall time.Time) *Ledger {
+	l := &Ledger{declared: n.GetDeclared().Rule(), override: n.GetOverride().Rule(), unsure: n.GetUnsure(), tenants: map[uint64]*tenant{}}
+	for _, h := range n.GetHolders() {
+		l.holders = append(l.holders, &holder{
+			node: h.GetNode(), incarnation: h.GetIncarnation(), started: h.GetStarted(), heard: now + Authority, awaited: true, listed: true,
+		})
+	}
+	written := now - min(max(wall.Sub(time.UnixMilli(n.GetWallMs())), clockSlack)-clockSlack, 2*MaxPer)
+	for _, s := range n.GetStarts() {
+		l.window.Add(written-time.Duration(s.GetAgeNs()), int(s.GetCount()))
+	}
+	return l
+}
+
+// NeedsSaving reports whether the stored note is to be replaced.
+func (l *Ledger) NeedsSaving(now time.Duration) bool {
+	per, s := l.Rule().Per, l.saving
+	return s.saved < s.changes || s.starts && per > saveInterval && now >= s.at+max(per/16, saveInterval)
+}
+
+// Note returns the note to store, without token and epoch. Call saved once it is stored, and before the
+// next call of Note.
+func (l *Ledger) Note(now time.Duration, wall time.Time) (n *Note, saved func()) {
+	n = &Note{Version: noteVersion, Declared: l.declared.Values(), Override: l.override.Values(), WallMs: wall.UnixMilli(), Unsure: l.unsure}
+	holders, changes := slices.Clone(l.holders), l.saving.changes
+	for _, h := range holders {
+		n.Holders = append(n.Holders, &Holder{Node: h.node, Incarnation: h.incarnation, Started: h.started})
+	}
+	for _, s := range l.window.stamps {
+		n.Starts = append(n.Starts, &Starts{AgeNs: int64(now - s.at), Count: uint32(s.count)})
+	}
+	l.saving.starts, l.saving.at = false, now
+	return n, func() {
+		l.saving.saved = changes
+		for _, h := range holders {
+			h.listed = true
+		}
+	}
+}
+
+// Changes returns a count for [Ledger.HasSaved].
+func (l *Ledger) Changes() uint64 { return l.saving.changes }
+
+// HasSaved reports whether the stored note has all that had changed when Changes returned a count.
+func (l *Ledger) HasSaved(changes uint64) bool { return l.saving.saved >= changes }

@@ -1,0 +1,235 @@
+package limits
+
+import (
+	"container/list"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// maxWanting bounds the tenants for which one Exchange asks. The others wait for their turn in the pool.
+	maxWanting = 512
+	// collectWithin is for how long permits wait for a queue's server, which may be busy or blocked.
+	collectWithin = time.Second
+)
+
+// Pools has a node's pool of each limit. The zero value has none. Safe for concurrent use.
+type Pools struct {
+	mu  sync.Mutex
+	all []*Pool
+}
+
+// Of returns the pool of a limit.
+func (ps *Pools) Of(limit Limit) *Pool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if i := slices.IndexFunc(ps.all, func(p *Pool) bool { return p.Name == limit.Name }); i >= 0 {
+		return ps.all[i]
+	}
+	p := &Pool{Limit: limit, tenants: map[uint64]*account{}}
+	ps.all = append(ps.all, p)
+	return p
+}
+
+// Drain makes the pools want no more permits, and reports whether one still has a lease.
+func (ps *Pools) Drain() (leased bool) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, p := range ps.all {
+		leased = p.drain() || leased
+	}
+	return leased
+}
+
+// Pool has the permits that one node holds of one limit. They belong to the node, so a move of a
+// partition doesn't affect them. Safe for concurrent use.
+type Pool struct {
+	Limit
+
+	mu       sync.Mutex
+	notify   func() // nil without an agent
+	changed  bool   // since the last report
+	draining bool
+
+	incarnation uint64
+	leased      bool // the limiter may count this node among its holders
+	leaseEnd    time.Duration
+	started     uint64
+
+	tenants map[uint64]*account
+	wanting list.List // the accounts that have claims, in the order of their turns
+	holding list.List // the accounts that have permits
+	permits list.List // all that are held
+	unused  int
+	waiting int
+	woken   []*Queue // those that have permits to collect
+}
+
+// account is what a pool has of a tenant.
+type account struct {
+	id                   uint64
+	held                 int
+	claims               []*claim // in the order of their turns
+	inWanting, inHolding *list.Element
+}
+
+func tenantID(name string) uint64 {
+	sum := sha256.Sum256([]byte(name)) // tenants may choose their names, so a collision must be hard to find
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// Attach gives the pool its agent. notify is called when there is something to report, and must neither
+// block nor call the pool. Only the first incarnation counts.
+func (p *Pool) Attach(incarnation uint64, notify func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.notify = notify
+	if p.incarnation == 0 {
+		p.incarnation = incarnation
+	}
+}
+
+func (p *Pool) touch() {
+	if !p.changed && p.notify != nil {
+		p.notify()
+	}
+	p.changed = true
+}
+
+func (p *Pool) drain() (leased bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.draining {
+		p.draining = true
+		p.touch()
+	}
+	return p.leased
+}
+
+// PoolState is what an agent goes by.
+type PoolState struct {
+	Held, Waiting             int
+	Changed, Leased, Draining bool
+	LeaseEnd                  time.Duration
+	// CutOff is the number of attempts that this call has ended.
+	CutOff int
+}
+
+// Check ends the attempts if the lease has lapsed, and takes back permits that nobody collects.
+func (p *Pool) Check(now time.Duration) PoolState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	lapsed, cutOff := now >= p.leaseEnd, 0
+	for _, q := range slices.Clone(p.woken) {
+		if lapsed || p.draining || now >= q.wokenAt+collectWithin {
+			q.takeBack()
+			q.room = 0 // until its server, which was woken, settles
+		}
+	}
+	for e := p.permits.Front(); lapsed && e != nil; e = e.Next() {
+		if valueOf[*Permit](e).revoke() {
+			cutOff++
+		}
+	}
+	return PoolState{
+		Held: p.permits.Len(), Waiting: p.waiting, Changed: p.changed, Leased: p.leased, Draining: p.draining, LeaseEnd: p.leaseEnd, CutOff: cutOff,
+	}
+}
+
+func valueOf[T any](e *list.Element) T {
+	v, _ := e.Value.(T)
+	return v
+}
+
+// Report returns the next Exchange, without node and epoch. With mayLeave, a pool that holds and wants
+// nothing gives up its lease.
+func (p *Pool) Report(mayLeave bool) *Exchange {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m := &Exchange{Incarnation: p.incarnation, Declared: p.Rule.Values(), Started: p.started, Unused: uint32(p.unused), Waiting: uint64(p.waiting)}
+	shares := map[*account]*Share{}
+	share := func(a *account) *Share {
+		if shares[a] == nil {
+			shares[a] = &Share{Tenant: a.id, Held: uint32(a.held)}
+			m.Shares = append(m.Shares, shares[a])
+		}
+		return shares[a]
+	}
+	for e := p.wanting.Front(); e != nil && !p.draining && !m.More; e = e.Next() {
+		a, wanted := valueOf[*account](e), 0
+		for _, c := range a.claims {
+			wanted += c.wanted()
+		}
+		if wanted > 0 {
+			share(a).Wanted = uint32(min(wanted, MaxRunning))
+			m.More = len(shares) == maxWanting
+		}
+	}
+	for e := p.holding.Front(); e != nil; e = e.Next() {
+		share(valueOf[*account](e))
+	}
+	m.Leaving = mayLeave && len(m.Shares) == 0
+	p.changed, p.leased = false, p.leased || !m.Leaving
+	return m
+}
+
+// Accept takes the answer to the last report, which was sent at a time. Call Check first, so that the
+// answer doesn't renew a lease that has lapsed.
+func (p *Pool) Accept(report *Exchange, g *Grant, sentAt, now time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.leased, p.leaseEnd = !report.GetLeaving(), sentAt+PoolLease
+	for _, granted := range g.GetPermits() {
+		a, left := p.tenants[granted.GetTenant()], granted.GetCount()
+		for a != nil && left > 0 && p.assign(a, now) {
+			left--
+		}
+		if left > 0 { // the next report gives them back
+			p.touch()
+		}
+		p.endTurn(a)
+	}
+	for _, id := range g.GetFull() {
+		p.endTurn(p.tenants[id])
+	}
+}
+
+func (p *Pool) endTurn(a *account) {
+	if a != nil && a.inWanting != nil {
+		p.wanting.MoveToBack(a.inWanting)
+	}
+}
+
+// assign gives a permit to the queue whose turn it is, and reports whether one wanted it.
+func (p *Pool) assign(a *account, now time.Duration) bool {
+	i := slices.IndexFunc(a.claims, func(c *claim) bool { return c.wanted() > 0 })
+	if i < 0 || p.draining {
+		return false
+	}
+	c := a.claims[i]
+	a.claims = append(slices.Delete(a.claims, i, i+1), c)
+	permit := &Permit{Tenant: c.tenant, pool: p, account: a, claim: c}
+	permit.place = p.permits.PushBack(permit)
+	if a.held == 0 {
+		a.inHolding = p.holding.PushBack(a)
+	}
+	a.held++
+	p.unused++
+	c.granted++
+	q := c.queue
+	q.granted = append(q.granted, permit)
+	if len(q.granted) == 1 {
+		q.wokenAt, p.woken = now, append(p.woken, q)
+		q.wake()
+	}
+	return true
+}
+
+func (p *Pool) forgetIfEmpty(a *account) {
+	if a.held+len(a.claims) == 0 {
+		delete(p.tenants, a.id)
+	}
+}

@@ -1,0 +1,71 @@
+package limits
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Window has the recent starts under a rate. Unlike a token bucket, which lets a burst through on top of
+// its refill, it keeps every stretch of time within the rate. The zero value is empty.
+type Window struct {
+	stamps []stamp // the oldest first
+	count  int
+}
+
+type stamp struct {
+	at    time.Duration
+	count int
+}
+
+// Add records starts.
+func (w *Window) Add(at time.Duration, count int) {
+	if count <= 0 {
+		return
+	}
+	i, found := slices.BinarySearchFunc(w.stamps, at, func(s stamp, at time.Duration) int { return cmp.Compare(s.at, at) })
+	if !found {
+		w.stamps = slices.Insert(w.stamps, i, stamp{at: at})
+	}
+	w.stamps[i].count += count
+	w.count += count
+}
+
+// Count forgets the starts that are as old as per, and returns the number of the others.
+func (w *Window) Count(now, per time.Duration) int {
+	for len(w.stamps) > 0 && w.stamps[0].at+per <= now {
+		w.count -= w.stamps[0].count
+		w.stamps = w.stamps[1:]
+	}
+	return w.count
+}
+
+// ShrinksAt returns when the count falls next. The window must not be empty.
+func (w *Window) ShrinksAt(per time.Duration) time.Duration { return w.stamps[0].at + per }
+
+// fill uses up a rate, in such a way that it comes back evenly, and no faster than the known starts allow.
+func (w *Window) fill(now time.Duration, r Rule) {
+	known := *w
+	*w = Window{}
+	steps := int64(min(r.Starts, windowSteps))
+	used := max(r.Starts, known.Count(now, r.Per))
+	for i := int64(1); i <= steps; i++ {
+		freeAt := now + r.Per*time.Duration(i)/time.Duration(steps)
+		left := max(r.Starts-int(int64(r.Starts)*i/steps), known.Count(freeAt, r.Per))
+		w.Add(freeAt-r.Per, used-left)
+		used = left
+	}
+	for _, s := range known.stamps { // they were rounded up beyond now
+		w.Add(s.at, s.count)
+	}
+}
+
+// windowSteps bounds the stamps of a ledger's window.
+const windowSteps = 128
+
+// stampFor rounds a time up. It adds a moment, because a node may report a start just before the
+// attempt's goroutine runs.
+func stampFor(now, per time.Duration) time.Duration {
+	step := per / windowSteps
+	return (now+min(step, 10*time.Millisecond))/step*step + step
+}
