@@ -72,3 +72,35 @@ func TestLostQuorumIsReported(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestWatchEndsOnANodeWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	await.Long(t)
+	f := newFleet(t, 3)
+	for i := range 3 {
+		f.start(i)
+	}
+	f.ready(f.nodes...)
+	c, err := client.New(client.Config{Addresses: []string{f.nodes[0].AdminAddress()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeoutCause(t.Context(), 90*time.Second, errors.New("the watch goes on"))
+	defer cancel()
+	ctx, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
+	for change, err := range c.WatchConfig(ctx, client.WatchOptions{Interrupted: interrupt}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if change.Type == client.ConfigCurrent {
+			if err := errors.Join(f.nodes[1].Shutdown(ctx), f.nodes[2].Shutdown(ctx)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := context.Cause(ctx); !errors.Is(err, client.CodeUnavailable) || !strings.Contains(err.Error(), "up to date") {
+		t.Error(err)
+	}
+}

@@ -119,6 +119,11 @@ func (s eventHandlers) watchConfig(w http.ResponseWriter, r *http.Request) error
 	}
 	log := s.cfg.History.Config
 	return s.serveStream(w, r, func(out *streams.Stream) error {
+		if out.Follows() { // it would call old values current
+			if err := s.currency.Await(r.Context()); err != nil {
+				return err
+			}
+		}
 		var known listing
 		for {
 			page := log.Read(position, eventsPerRead)

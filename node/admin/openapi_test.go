@@ -585,7 +585,7 @@ func TestEveryCodeIsDocumented(t *testing.T) {
 			t.Errorf("code %s has no status of its own", code)
 		}
 	}
-	if len(documented) != 29 {
+	if len(documented) != 30 {
 		t.Errorf("%d codes are documented", len(documented))
 	}
 }

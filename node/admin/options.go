@@ -52,7 +52,8 @@ type Config struct {
 	Audit *access.Audit
 	// Renewer replaces the node's certificate. Optional.
 	Renewer *enroll.Renewer
-	// RequestTimeout limits the handling of one request. Default 10 s.
+	// RequestTimeout limits the handling of one request, and how long a stream goes on while the node
+	// can't confirm that it is up to date. Default 10 s.
 	RequestTimeout time.Duration
 	// MaxRequests limits concurrent requests. Further ones are answered with the code busy. Default 256.
 	// Half of them may be calls to kinds, and a quarter streams of their events. Beside them there

@@ -36,6 +36,7 @@ type Server struct {
 	requests    requests     // requests to the API, without health, metrics and profiles
 	connections atomic.Int64 // to the API
 	streams     *streams.Streams
+	currency    *streams.Currency
 	bodies      bodies
 	owners      owners
 	bundles     enroll.Bundles
@@ -57,7 +58,8 @@ func New(cfg Config) (*Server, error) {
 		s.metrics = system.Metrics()
 	}
 	s.bodies.gauge = s.metrics.Gauge("rivven_admin_body_bytes", "Bytes that count for the bodies of running requests to the admin API; at most 64 MiB.")
-	s.streams = streams.New(s.metrics)
+	s.currency = &streams.Currency{Check: s.checkCurrent, Patience: cfg.RequestTimeout}
+	s.streams = streams.New(s.metrics, s.currency)
 	s.cluster = &cluster{cfg: &s.cfg, backend: s.backend}
 	if cfg.PIDs.Health == nil {
 		s.cluster.startSurvey()

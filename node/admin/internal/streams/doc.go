@@ -1,6 +1,6 @@
 // Package streams counts and ends the admin API's streams of server-sent events.
 //
-//	open := streams.New(metrics)
+//	open := streams.New(metrics, currency)
 //	err := open.Serve(w, r, true, func(out *sse.Stream) error {
 //		for {
 //			// Send what is new.
@@ -11,4 +11,5 @@
 //	})
 //
 // At most [MaxStreams] streams are open. An idle stream sends heartbeats, so that both sides notice a lost connection.
+// A stream ends if its node can't confirm for a while that it is up to date, see [Currency].
 package streams

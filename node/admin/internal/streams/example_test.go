@@ -10,7 +10,7 @@ import (
 )
 
 func ExampleStreams_Serve() {
-	open := streams.New(actors.NoMetrics)
+	open := streams.New(actors.NoMetrics, nil)
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/events", http.NoBody)
 	err := open.Serve(w, r, false, func(out *streams.Stream) error {
 		return out.Send("7", map[string]string{"type": "member_up"})

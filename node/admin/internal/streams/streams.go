@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,15 +25,16 @@ type Streams struct {
 	End func()
 
 	metrics actors.Metrics
+	current *Currency
 	mu      sync.Mutex
 	open    int
 	ending  context.Context
 }
 
-// New returns Streams without any open stream.
-func New(metrics actors.Metrics) *Streams {
+// New returns Streams without any open stream. They end when current no longer confirms them, unless that is nil.
+func New(metrics actors.Metrics, current *Currency) *Streams {
 	ending, end := context.WithCancel(context.Background())
-	return &Streams{End: end, metrics: metrics, ending: ending}
+	return &Streams{End: end, metrics: metrics, current: current, ending: ending}
 }
 
 // AfterEnd calls f after End, unless stop was called before.
@@ -65,7 +67,8 @@ type Stream struct {
 	streams *Streams
 	out     *sse.Writer
 	ctx     context.Context
-	follow  bool // continue after what has already happened
+	follow  bool       // continue after what has already happened
+	stale   chan error // gets the reason why the node may be missing something
 	// unflushed is true if frames were sent since the last call of Wait.
 	unflushed bool
 }
@@ -79,11 +82,24 @@ func (s *Streams) Serve(w http.ResponseWriter, r *http.Request, follow bool, run
 	defer s.add(-1)
 	stream := &Stream{streams: s, out: sse.NewWriter(r.Context(), w), ctx: r.Context(), follow: follow && r.Method != http.MethodHead}
 	defer stream.out.Close()
+	if stream.follow && s.current != nil {
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		stream.stale = make(chan error, 1)
+		go func() {
+			if reason := s.current.awaitLoss(ctx); reason != nil {
+				stream.stale <- reason
+			}
+		}()
+	}
 	if err := run(stream); err != nil && !stream.out.Started() {
 		return err
 	}
 	return nil
 }
+
+// Follows reports whether the stream goes on after what has already happened.
+func (s *Stream) Follows() bool { return s.follow }
 
 // Send writes one frame. The client continues after id if the connection is lost; a frame without an id leaves that unchanged.
 func (s *Stream) Send(id string, value any) error {
@@ -112,6 +128,11 @@ func (s *Stream) Wait(changed <-chan struct{}, position string) bool {
 	case <-heartbeat.C:
 	case <-s.streams.ending.Done():
 		s.follow = false // the caller sends what is left
+	case reason := <-s.stale:
+		s.streams.metrics.Counter("rivven_admin_streams_stale_total", "Streams of the admin API that were ended because this node could not confirm that it was up to date.").Add(1)
+		// The frame has no data, which older clients would take for an event.
+		_ = s.out.Write(sse.Frame{Event: "end", Comment: strings.Join(strings.Fields(reason.Error()), " ")}) // the stream ends anyway
+		return false
 	case <-s.ctx.Done():
 		return false
 	}
