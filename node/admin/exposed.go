@@ -42,7 +42,17 @@ func (s exposedHandlers) getDocument(w http.ResponseWriter, r *http.Request) err
 	return nil
 }
 
+// waitsForReply reports whether a request on a route is a call that may set its own time limit.
+func waitsForReply(r *http.Request, path string) bool {
+	return path == callPath && len(r.Header["Prefer"]) > 0
+}
+
 func (s exposedHandlers) postMessage(w http.ResponseWriter, r *http.Request) error {
+	if waitsForReply(r, callPath) { // it must not hold up a drain, and can go on waiting at another node
+		ctx, cancel := s.streams.UntilEnd(r.Context())
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
 	return s.pass(w, r, s.callSlots, "calls to kinds")
 }
 

@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
@@ -219,4 +221,34 @@ func FuzzPathsOfKinds(f *testing.F) {
 			t.Errorf("the key %q is read as %v, %v", key, u, err)
 		}
 	})
+}
+
+func TestCallThatWaitsOutlastsTheRequestTimeoutButNotADrain(t *testing.T) {
+	t.Parallel()
+	arrived, release := make(chan struct{}, 2), make(chan struct{})
+	defer close(release)
+	w := newKindWorld(t, func() proto.Message {
+		arrived <- struct{}{}
+		<-release
+		return agree()
+	}, func(c *admin.Config) { c.RequestTimeout = time.Nanosecond })
+	c, outcome := w.client(t), make(chan error, 1)
+	call := func() {
+		_, err := c.Call(t.Context(), client.Call{Kind: "cart", Key: "k", Message: "StringValue", Body: json.RawMessage(`"x"`), Wait: time.Hour})
+		outcome <- err
+	}
+	go call()
+	await.Next(t, arrived)
+	release <- struct{}{}
+	if err, _ := await.Next(t, outcome); err != nil {
+		t.Fatal(err)
+	}
+	go call()
+	await.Next(t, arrived)
+	if err := w.server.Drain(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err, _ := await.Next(t, outcome); !errors.Is(err, client.CodeUnknownOutcome) {
+		t.Errorf("a drain ends it with %v", err)
+	}
 }

@@ -26,6 +26,7 @@ const adminOnly access.Permission = -1
 const (
 	kindsPath      = "/v1/kinds/"
 	documentPath   = kindsPath + "openapi.json"
+	callPath       = kindsPath + "{name}/keys/{key}/{message}"
 	kindEventsPath = kindsPath + "{name}/events"
 	keyEventsPath  = kindsPath + "{name}/keys/{key}/events"
 )
@@ -38,7 +39,7 @@ func (s *Server) kindRouteTable() []kindRoute {
 		{route{http.MethodGet, documentPath, exposed.getDocument}, access.Describe},
 		{route{http.MethodGet, kindEventsPath, exposed.getEvents}, access.Watch},
 		{route{http.MethodGet, keyEventsPath, exposed.getEvents}, access.Watch},
-		{route{http.MethodPost, kindsPath + "{name}/keys/{key}/{message}", exposed.postMessage}, access.Call},
+		{route{http.MethodPost, callPath, exposed.postMessage}, access.Call},
 	}
 	table = append(table, inspectHandlers{s}.routes()...)
 	for i, r := range table {

@@ -462,6 +462,7 @@ paths:
       summary: Send an exposed message to a key, as protobuf JSON.
       parameters:
         - {name: Idempotency-Key, in: header, description: "For durable kinds only; others refuse it. A request that repeats this value has no further effect, and gets the first answer.", schema: {type: string, minLength: 1, maxLength: 64}}
+        - {name: Prefer, in: header, description: "wait=SECONDS sets how long the call waits for a deferred reply, up to 30 minutes.", schema: {type: string}}
       requestBody:
         required: true
         description: The message, of at most 2 MiB. /v1/kinds/openapi.json has its schema.
@@ -1110,7 +1111,8 @@ paths:
         the last event that it has, in the header Last-Event-ID (as browsers do) or in the parameter after. If events may be missing, and at
         the beginning of a new stream, the first event has the type reset: then read the state that you need again, for example from
         /v1/status. If the node stops, the stream ends; the ids are understood by the other nodes as well. A frame without data is sent every
-        15 seconds. A node has at most 64 open streams.
+        15 seconds. A node has at most 64 open streams. If the node can't confirm for ten seconds that it is up to date, the stream
+        ends with a frame named end, whose comment has the reason: continue on another node.
       parameters:
         - {$ref: "#/components/parameters/lastEventID"}
         - {name: after, in: query, description: The id of an event., schema: {type: string}}
@@ -1131,7 +1133,8 @@ paths:
         The data of each frame is a ConfigEvent. The ids are REVISION@CLUSTER, or revisions while a node has a feature level below 4.
         A stream without a position begins with a reset, the present values and a frame of the type current; then each change follows in
         its order. The same happens if the position is from before a restore, or if the node no longer has all changes after it. A node
-        keeps the last changes up to 16 MiB.
+        keeps the last changes up to 16 MiB. A node that can't confirm that it is up to date refuses a new stream as unavailable after
+        five seconds. It ends an open one after ten, with a frame named end: continue on another node.
       parameters:
         - {name: key, in: query, description: Watch this key., schema: {type: string, maxLength: 256}}
         - {name: prefix, in: query, description: Watch all keys that begin with it. Without key and prefix all keys are watched., schema: {type: string, maxLength: 256}}

@@ -191,7 +191,7 @@ func (s *Server) mux(table []route) *http.ServeMux {
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	r, observed := s.observe(r, route)
 	ctx := r.Context()
-	if !slowPaths[route.path] && !pollRoutes[observed.route] {
+	if !slowPaths[route.path] && !pollRoutes[observed.route] && !waitsForReply(r, route.path) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.cfg.RequestTimeout)
 		defer cancel()

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net"
 	"net/http"
@@ -157,6 +158,7 @@ type call struct {
 	method string
 	path   string
 	query  url.Values
+	header http.Header
 	body   any
 	write  bool
 	upload io.ReaderAt // in place of body
@@ -262,6 +264,7 @@ func (n *nodes) newRequest(ctx context.Context, base *url.URL, r call, body []by
 	if n.headers != nil {
 		n.headers(ctx, req.Header)
 	}
+	maps.Copy(req.Header, r.header)
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}

@@ -6,6 +6,7 @@
 //	configuration         GetConfig, PutConfig, CompareAndSetConfig, DeleteConfig, ListConfig, WatchConfig
 //	coordination          Coordination(): transactions, leases, locks, elections; for operators Leases() and Locks()
 //	topics and kinds      Topics, CreateTopic, DeleteTopic, Kinds, DeleteKind, Plan, Explain
+//	keys of kinds         Call, KindEvents
 //	nodes                 Drain, Undrain, RemoveMember, BlockNode, UnblockNode
 //	Raft groups           Raft, Group(name): Status, TransferLeadership, TakeSnapshot, ChangeMember
 //	certificates          Certificates(): Request, Install, PutBundle, TakeBundle
@@ -16,6 +17,6 @@
 //   - Every failed request returns an [*Error] with a stable [Code]: errors.Is(err, client.CodeNotFound).
 //   - If a node can't answer a read, the client asks the next one. It does the same for a write only if the write certainly had no effect.
 //     A write with an unknown outcome returns CodeUnknownOutcome and is never repeated,
-//     except for the grant and the end of a lease and the release of a lock, which do no harm twice.
+//     except for the grant and the end of a lease, the release of a lock and a Call with a request id, which do no harm twice.
 //   - The size of answers is limited, redirects are not followed, and a token is sent without TLS only to this machine.
 package client

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,7 @@ import (
 const (
 	// streamIdleTimeout is how long a node may send nothing, not even a heartbeat, before the connection counts as lost.
 	streamIdleTimeout = 45 * time.Second
-	maxFrameBytes     = 1 << 20 // more than the largest configuration value needs
+	maxFrameBytes     = maxAnswerBytes // the JSON of an event may be many times its size
 )
 
 var reconnects = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
@@ -30,8 +31,19 @@ type subscription struct {
 	query       url.Values
 	after       string // position of the last frame
 	recorded    bool   // the stream ends after what has already happened
+	ofKind      bool   // it has the events of a kind, which only some nodes may run
+	advanced    func(position string)
 	interrupted func(error)
 }
+
+// isFinal reports whether connecting again is useless after an error.
+func (s *subscription) isFinal(failure *Error) bool {
+	unwritable := s.ofKind && failure.Code == CodeInternal // every node would fail on the same event
+	return unwritable || !failure.Code.isTemporary() && failure.Status < http.StatusInternalServerError
+}
+
+// framed is a value that keeps the id of its frame.
+type framed interface{ setFrameID(id string) }
 
 var errStreamEnded = errors.New("the node ended the stream")
 
@@ -43,10 +55,13 @@ func follow[T any](ctx context.Context, c *Client, s subscription) iter.Seq2[T, 
 		pause := reconnects.Min
 		for connected := false; ; {
 			wanted := true
-			opened, err := c.readStream(ctx, &s, func(data []byte) error {
+			opened, err := c.readStream(ctx, &s, func(frame eventFrame) error {
 				var value T
-				if err := json.Unmarshal(data, &value); err != nil {
+				if err := json.Unmarshal(frame.data, &value); err != nil {
 					return &Error{Code: CodeInvalid, Message: fmt.Sprintf("%s: the stream is none of this API: %v", s.path, err), Cause: err}
+				}
+				if v, ok := any(&value).(framed); ok {
+					v.setFrameID(frame.id)
 				}
 				if wanted = yield(value, nil); !wanted {
 					return errStreamEnded
@@ -57,7 +72,7 @@ func follow[T any](ctx context.Context, c *Client, s subscription) iter.Seq2[T, 
 				return
 			}
 			var failure *Error
-			final := errors.As(err, &failure) && !failure.Code.isTemporary() && failure.Status < http.StatusInternalServerError
+			final := errors.As(err, &failure) && s.isFinal(failure)
 			if final || !opened && !connected {
 				yield(none, err)
 				return
@@ -80,15 +95,19 @@ func follow[T any](ctx context.Context, c *Client, s subscription) iter.Seq2[T, 
 
 // readStream connects to the first node that answers and calls receive for each frame with data. opened reports whether a node
 // answered. It returns nil at the regular end of a stream of recorded events.
-func (n *nodes) readStream(ctx context.Context, s *subscription, receive func([]byte) error) (opened bool, err error) {
+func (n *nodes) readStream(ctx context.Context, s *subscription, receive func(eventFrame) error) (opened bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	res, err := n.openStream(ctx, s)
+	res, node, err := n.openStream(ctx, s)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = res.Body.Close() }() // the stream is given up
-	idle := time.AfterFunc(streamIdleTimeout, cancel)
+	leave := func() { n.preferred.CompareAndSwap(node, (node+1)%int64(len(n.bases))) }
+	idle := time.AfterFunc(streamIdleTimeout, func() {
+		leave()
+		cancel()
+	})
 	defer idle.Stop()
 	lines := bufio.NewScanner(res.Body)
 	lines.Buffer(nil, maxFrameBytes)
@@ -98,10 +117,16 @@ func (n *nodes) readStream(ctx context.Context, s *subscription, receive func([]
 		if !frame.add(lines.Bytes()) {
 			continue
 		}
-		if len(frame.data) > 0 {
-			if err := receive(frame.data); err != nil {
+		switch {
+		case frame.event == "end":
+			leave()
+			return true, frame.reasonOfEnd()
+		case len(frame.data) > 0:
+			if err := receive(frame); err != nil {
 				return true, err
 			}
+		case s.advanced != nil && frame.id != "":
+			s.advanced(frame.id)
 		}
 		if frame.id != "" {
 			s.after = frame.id
@@ -109,6 +134,8 @@ func (n *nodes) readStream(ctx context.Context, s *subscription, receive func([]
 		frame = eventFrame{}
 	}
 	switch err := lines.Err(); {
+	case errors.Is(err, bufio.ErrTooLong):
+		return true, &Error{Code: CodeTooLarge, Message: fmt.Sprintf("%s: a frame has more than %d bytes", res.Request.URL, maxFrameBytes), Cause: err}
 	case err != nil:
 		return true, &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: the stream was cut: %v", res.Request.URL, err), Cause: err}
 	case s.recorded:
@@ -117,8 +144,9 @@ func (n *nodes) readStream(ctx context.Context, s *subscription, receive func([]
 	return true, &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: %v", res.Request.URL, errStreamEnded), Cause: errStreamEnded}
 }
 
-// openStream sends the request to one node after the other, beginning with the one that answered last.
-func (n *nodes) openStream(ctx context.Context, s *subscription) (*http.Response, error) {
+// openStream sends the request to one node after the other, beginning with the one that answered last. It also
+// returns the index of the node.
+func (n *nodes) openStream(ctx context.Context, s *subscription) (*http.Response, int64, error) {
 	r := call{method: http.MethodGet, path: s.path, query: maps.Clone(s.query)}
 	if s.after != "" {
 		r.query.Set("after", s.after)
@@ -132,7 +160,7 @@ func (n *nodes) openStream(ctx context.Context, s *subscription) (*http.Response
 		index := (first + i) % int64(len(n.bases))
 		req, err := n.newRequest(ctx, n.bases[index], r, nil)
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		res, err := n.http.Do(req)
 		if err != nil {
@@ -141,7 +169,7 @@ func (n *nodes) openStream(ctx context.Context, s *subscription) (*http.Response
 		}
 		if res.StatusCode == http.StatusOK {
 			n.preferred.Store(index)
-			return res, nil
+			return res, index, nil
 		}
 		answer, err := readAnswer(res.Body)
 		err = errors.Join(err, res.Body.Close())
@@ -150,18 +178,34 @@ func (n *nodes) openStream(ctx context.Context, s *subscription) (*http.Response
 			continue
 		}
 		failure := r.classifyError(res, answer, nil)
-		if !failure.Code.isTemporary() && failure.Status < http.StatusInternalServerError {
-			return nil, failure
+		switch {
+		case s.ofKind && failure.Code == CodeNotFound: // another node may run the kind
+			if last == nil {
+				last = failure
+			}
+		case s.isFinal(failure):
+			return nil, 0, failure
+		default:
+			last = failure
 		}
-		last = failure
 	}
-	return nil, last
+	return nil, 0, last
 }
 
 // eventFrame is a block of a stream of server-sent events.
 type eventFrame struct {
-	id   string
-	data []byte
+	id, event, comment string
+	data               []byte
+}
+
+// reasonOfEnd returns the error in the last frame of a stream. The streams of the cluster give it as a comment,
+// because older clients would take data for an event.
+func (f *eventFrame) reasonOfEnd() *Error {
+	failure := &Error{}
+	if json.Unmarshal(f.data, failure) != nil || failure.Code == "" {
+		return &Error{Code: CodeUnavailable, Message: cmp.Or(f.comment, errStreamEnded.Error())}
+	}
+	return failure
 }
 
 // add takes a line and returns true if it ends the frame.
@@ -175,6 +219,10 @@ func (f *eventFrame) add(line []byte) bool {
 	switch string(name) {
 	case "id":
 		f.id = string(value)
+	case "event":
+		f.event = string(value)
+	case "":
+		f.comment = string(value)
 	case "data":
 		if len(f.data) > 0 {
 			f.data = append(f.data, '\n')

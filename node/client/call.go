@@ -1,0 +1,144 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/hupe1980/rivven-cluster/internal/backoff"
+)
+
+const (
+	maxRequestID = 64 // bytes
+	// waitAtOneNode is for how long a call with an id waits before it asks again, so that a node which
+	// has gone silent doesn't hold it for all of its Wait.
+	waitAtOneNode = 30 * time.Second
+)
+
+// callPauses follow each round in which no node had an answer.
+var callPauses = backoff.Policy{Min: 100 * time.Millisecond, Max: time.Second}
+
+// Call is a message to a key of a kind.
+type Call struct {
+	Kind, Key string
+	// Message is the protobuf name of a message that the kind exposes, such as "Vote" or "polls.Vote".
+	Message string
+	// Body is the message as protobuf JSON. If it is empty, no field is set.
+	Body json.RawMessage
+	// RequestID makes a call to a durable kind safe to repeat: for as long as the kind keeps ids, a call
+	// with the same one gets the first reply. It has at most 64 bytes, and no control characters.
+	RequestID string
+	// Wait is how long to wait for a reply that the key has deferred, rounded up to seconds. Until then
+	// the client also keeps trying while no node is available. With 0 it asks each node once, and a node
+	// waits for ten seconds. Without a RequestID it can't wait for more than 30 minutes.
+	Wait time.Duration
+}
+
+// Call sends a message to a key, and returns the reply as protobuf JSON.
+//
+// It goes on to the next node if the call had no effect, as on a node that is busy or doesn't run the
+// kind. With a RequestID it also does so if the outcome is unknown, so a deferred reply arrives although
+// nodes restart meanwhile.
+//
+// A handler's error is CodeRefused, and one that comes after it has deferred its reply is CodeRejected.
+// Both have the handler's [Error.Reason]. The call may have taken effect after CodeUnknownOutcome and
+// CodeInternal, and it has after CodeRejected.
+func (c *Client) Call(ctx context.Context, m Call) (json.RawMessage, error) {
+	if err := m.check(); err != nil {
+		return nil, err
+	}
+	if len(m.Body) == 0 {
+		m.Body = json.RawMessage("{}")
+	}
+	end, pause := time.Now().Add(m.Wait), callPauses.Min
+	first, count := int(c.preferred.Load()), len(c.bases)
+	var reported *Error
+	for i := 0; ; i++ {
+		node := (first + i) % count
+		var reply json.RawMessage
+		failure := c.attempt(ctx, node, m.request(time.Until(end)), m.Body, &reply)
+		if failure == nil {
+			c.preferred.Store(int64(node))
+			return reply, nil
+		}
+		if failure.Status == 0 && ctx.Err() == nil {
+			c.leave(node, (node+1)%count)
+		}
+		reported = outcomeAfter(reported, failure)
+		if !m.goesOnAfter(failure) || ctx.Err() != nil || m.Wait > 0 && !time.Now().Before(end) {
+			return nil, reported
+		}
+		if (i+1)%count != 0 {
+			continue
+		}
+		if m.Wait == 0 || reported.Code == CodeNotFound {
+			return nil, reported
+		}
+		select {
+		case <-time.After(pause):
+			pause = callPauses.After(pause)
+		case <-ctx.Done():
+			return nil, reported
+		}
+	}
+}
+
+func (m Call) check() error {
+	var fault string
+	switch {
+	case m.Kind == "" || m.Key == "" || m.Message == "":
+		fault = "a call needs a kind, a key and the name of a message"
+	case len(m.RequestID) > maxRequestID || strings.ContainsFunc(m.RequestID, unicode.IsControl):
+		fault = fmt.Sprintf("the request id is %.80q, want at most %d bytes without control characters", m.RequestID, maxRequestID)
+	case m.Wait < 0:
+		fault = fmt.Sprintf("the time to wait is %v, want 0 or more", m.Wait)
+	default:
+		return nil
+	}
+	return &Error{Code: CodeInvalid, Message: fault}
+}
+
+// request returns what is sent to one node while so much of Wait is left.
+func (m Call) request(left time.Duration) call {
+	r := call{method: http.MethodPost, path: keyPath(m.Kind, m.Key) + "/" + segment(m.Message), body: m.Body, write: true, header: http.Header{}}
+	if m.RequestID != "" {
+		r.header.Set("Idempotency-Key", `"`+m.RequestID+`"`) // the quotes protect spaces and quotes at its ends
+		left = min(left, waitAtOneNode)
+	}
+	if m.Wait > 0 {
+		const longest = 30 * time.Minute // that a node waits
+		seconds := max(min(left, longest)+time.Second-1, time.Second) / time.Second
+		r.wait = seconds * time.Second
+		r.header.Set("Prefer", fmt.Sprintf("wait=%d", seconds))
+	}
+	return r
+}
+
+func keyPath(kind, key string) string { return "/v1/kinds/" + segment(kind) + "/keys/" + segment(key) }
+
+// goesOnAfter reports whether it is safe to ask another node, and may help. A node serves only the kinds
+// and messages that its own program has.
+func (m Call) goesOnAfter(failure *Error) bool {
+	return failure.Code.isTemporary() || failure.Code == CodeNotFound || m.RequestID != "" && failure.Code == CodeUnknownOutcome
+}
+
+// outcomeAfter returns what the caller is told after a further attempt has failed. earlier may be nil.
+func outcomeAfter(earlier, failure *Error) *Error {
+	switch failure.Code {
+	case CodeRefused, CodeRejected, CodePanicked, CodeInternal, CodeUnknownOutcome: // it has reached the key, or may have
+		return failure
+	}
+	switch {
+	case earlier == nil:
+		return failure
+	case earlier.Code == CodeUnknownOutcome, failure.Code == CodeNotFound: // another node may run the kind
+		return earlier
+	case failure.Code == CodeUnreachable && earlier.Code != CodeNotFound: // an answer says more than a node that is down
+		return earlier
+	}
+	return failure
+}
