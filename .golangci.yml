@@ -196,6 +196,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/crashes$
             - github.com/hupe1980/rivven-cluster/internal/fetch$
             - github.com/hupe1980/rivven-cluster/internal/stored$
             - github.com/hupe1980/rivven-cluster/raftactor/internal/answers$
@@ -298,6 +299,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/crashes$
             - github.com/hupe1980/rivven-cluster/internal/stopping$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$

@@ -94,6 +94,23 @@ func MailboxOf(ctx Sender) actor.Mailbox {
 	return mailboxOfProcess(process.(*actor.ActorProcess)) //nolint:forcetypeassert // actors have no other processes
 }
 
+// Continuer is a mailbox that can go on without the goroutine that is in its actor's turn. Apps don't need it.
+type Continuer interface {
+	// Continue handles the further messages on another goroutine. The one that is in the turn must never
+	// return from it, but may end with runtime.Goexit.
+	Continue()
+}
+
+// ContinuerOf returns the mailbox of the actor that handles a message, nil if that is no Continuer.
+func ContinuerOf(ctx Sender) Continuer {
+	mailbox := MailboxOf(ctx)
+	if g, ok := mailbox.(*gate); ok {
+		mailbox = g.inner
+	}
+	c, _ := mailbox.(Continuer)
+	return c
+}
+
 // Deferred holds the place of a message in a gated mailbox, while the message stays with its
 // sender. So the sender knows which messages an actor had not begun to handle when it stopped.
 // Apps don't need it. Local message.

@@ -43,6 +43,9 @@ func openFiles(cfg Config, env actors.Env, m actors.Metrics) (Storage, error) {
 	if err == nil {
 		s.ResetKey, err = resetKey(filepath.Join(cfg.DataDir, "quic-reset.key"), env)
 	}
+	if err == nil {
+		s.crashNotes, err = openCrashFile(filepath.Join(cfg.DataDir, "crash-notes"), env)
+	}
 	if err != nil {
 		return Storage{}, errors.Join(err, store.Close())
 	}

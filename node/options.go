@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/states"
@@ -48,6 +49,7 @@ type options struct {
 	group      string // the group that bootstrap forms
 	machine    func() consensus.Machine
 	limits     Limits
+	paused     bool             // see WithAppPaused
 	logLevel   *zap.AtomicLevel // nil: the node can't change it
 	recentLog  func() []byte    // set by install, if logLevel is
 }
@@ -97,7 +99,8 @@ type Storage struct {
 	// ResetKey lets peers detect after a restart that their connections to this node are gone.
 	ResetKey [32]byte
 
-	budgets budgetLimits // the defaults for this machine; a storage of WithStorage has none
+	crashNotes crashes.File // nil: the node learns nothing from its own crashes
+	budgets    budgetLimits // the defaults for this machine; a storage of WithStorage has none
 }
 
 // WithLogger sets the logger; the default is the actor system's.
@@ -134,6 +137,9 @@ func WithStorage(open func(Config, actors.Env) (Storage, error)) Option {
 			if simulated, ok := s.Files.(simulatedFiles); ok {
 				disk, cache := simulated.StateDisk()
 				s.Files, s.budgets.cache = states.With(s.Files, disk, m), cache
+			}
+			if simulated, ok := s.Generations.(interface{ CrashNotes() crashes.File }); ok { // that of the test kit
+				s.crashNotes = simulated.CrashNotes()
 			}
 			return s, err
 		}

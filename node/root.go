@@ -44,6 +44,7 @@ type root struct {
 	replacing        map[string]bool // actors that must stop before the replica replaces the observer, or the other way round
 	quorum           quorumMonitor
 	budget           budgetMonitor
+	crashes          crashMonitor
 	spawned          bool // the actors that need a cluster were started
 	draining         bool
 	drainer          drainer
@@ -76,6 +77,8 @@ func (r *root) Receive(ctx actor.Context) {
 		}
 	case *budgetCheck:
 		r.budget.check(ctx)
+	case *crashTick:
+		r.crashes.tick(ctx, r.ownMember())
 	case *handOverCheck:
 		r.drainer.checkHandOver(ctx, m)
 	case *ReadBackup:
@@ -126,7 +129,7 @@ func (r *root) start(ctx actor.Context) {
 
 // open starts the remote before any other actor, because the remote sets the system's address, which protoactor reads without a lock.
 func (r *root) open(ctx actor.Context) error {
-	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, r.spawnSurvey, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
+	for _, step := range []func(actor.Context) error{r.openStorage, r.startRemote, r.spawnSurvey, r.openCrashNotes, r.spawnStorage, r.spawnBackup, r.spawnRouter, r.startHTTPServers} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -195,6 +198,7 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 		r.members.Apply(event)
 		for _, m := range r.members.Sorted() {
 			r.sendPeerLiveness(ctx, m)
+			r.crashes.hear(ctx, m)
 		}
 		r.updateHashRing()
 		r.quorum.schedule(ctx)
@@ -204,10 +208,19 @@ func (r *root) onMembershipEvent(ctx actor.Context, event any) {
 	case *membership.Joined, *membership.Updated, *membership.Recovered, *membership.Died, *membership.Left:
 		if m := r.members.Apply(event); m != nil {
 			r.sendPeerLiveness(ctx, m)
+			r.crashes.hear(ctx, m)
 			r.updateHashRing()
 			r.quorum.schedule(ctx)
 		}
 	}
+}
+
+// ownMember returns this node as the membership has it, nil if that isn't running.
+func (r *root) ownMember() *membership.Member {
+	if r.draining {
+		return nil
+	}
+	return r.members[r.node.cfg.ID]
 }
 
 func (r *root) sendPeerLiveness(ctx actor.Context, m *membership.Member) {
@@ -239,6 +252,9 @@ func (r *root) close() {
 		r.remote.Shutdown(false) // it was drained before, or there is no time to drain it
 	}
 	r.node.system.EventStream.Unsubscribe(r.refusals)
+	if err := r.closeCrashNotes(); err != nil {
+		r.node.addErr(fmt.Errorf("node %d: close the crash notes: %w", r.node.cfg.ID, err))
+	}
 	if store := checkpoint.Of(r.storage.Files); store != nil { // first, because the log has the lock
 		if err := store.Close(); err != nil {
 			r.node.addErr(fmt.Errorf("node %d: close the state files: %w", r.node.cfg.ID, err))

@@ -222,8 +222,8 @@ func (r *root) spawnSwim(ctx actor.Context) error {
 	props, err := swimactor.Props(swimactor.Config{
 		NodeID: cfg.ID, DirectoryID: id.DirectoryID, Generation: id.Generation, Name: cfg.NodeName, ClusterID: id.ClusterID,
 		Address: r.node.Address(), GossipAddress: r.node.GossipAddress(),
-		KnownPeers: slices.Concat(cfg.Gossip.KnownPeers, cfg.Peers, r.knownMembers), Tags: memberTags(cfg, BuildVersion().Version, r.node.opts.kinds), Protocol: cfg.Gossip.Protocol(),
-		Authority: r.authority(),
+		KnownPeers: slices.Concat(cfg.Gossip.KnownPeers, cfg.Peers, r.knownMembers), Protocol: cfg.Gossip.Protocol(), Authority: r.authority(),
+		Tags: r.crashes.announce(memberTags(cfg, BuildVersion().Version, r.node.opts.kinds)),
 	})
 	if err := r.spawn(ctx, props, err, actors.NameSwim); err != nil {
 		return err

@@ -12,6 +12,12 @@ import (
 // OnMetadata calls f for each command of the metadata when the first replica applies it.
 func (w *World) OnMetadata(f func(*consensus.Applied)) { w.observed.onMetadata = f }
 
+// WithCrashNotes returns a scenario whose nodes set work aside that keeps ending their processes.
+func (s Scenario) WithCrashNotes() Scenario {
+	s.notesCrashes = true
+	return s
+}
+
 // SetApplyTimes makes the state machines of nodes take a time for each message, and all others none.
 func (w *World) SetApplyTimes(byNode map[int]time.Duration) { w.applyTimes = byNode }
 

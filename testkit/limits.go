@@ -47,6 +47,9 @@ func drawLimits(r *rand.Rand) *lowered.Limits {
 	var l lowered.Limits
 	share := oneOf(r, 0, 0.15, 0.3, 0.6)
 	for name, values := range lowValues {
+		if len(values) == 0 {
+			continue
+		}
 		if value := oneOf(r, values...); r.Float64() < share {
 			l[name] = value
 		}

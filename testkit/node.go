@@ -25,6 +25,7 @@ type Node struct {
 	host        *world.Host
 	endpoint    *network.Endpoint
 	disk        *Disk
+	notes       crashNotes
 	nodeID      int // that its certificates name; another node's for a clone
 	certificate int // counts its certificates
 	running     *node.Node
@@ -111,7 +112,7 @@ func (n *Node) start() {
 			if err != nil {
 				w.chaos.refusedDisk(n)
 			}
-			return node.Storage{Store: store, Files: files, Generations: n.disk.SmallFile()}, err
+			return node.Storage{Store: store, Files: files, Generations: n.smallFiles()}, err
 		}),
 		node.WithTransport(n.endpoint.Transport()),
 		node.WithCertificates(n.certificates(cfg.Name)),
@@ -195,6 +196,9 @@ func (n *Node) Crash(kind CrashKind) {
 	n.downSince = n.world.Now()
 	n.endpoint.Crash(kind == KeepPageCache)
 	n.disk.Crash(kind)
+	if kind != KeepPageCache {
+		n.notes.boots++
+	}
 }
 
 // Leave drains the node: it transfers its leaderships and leaves the cluster. After limit it is killed if it still runs.
@@ -252,6 +256,7 @@ func (n *Node) Wipe() {
 	n.Crash(LoseUnsynced)
 	n.world.Record(Event{Kind: "wipe", Node: n.ID()})
 	n.disk.Format()
+	n.notes.contents = nil
 }
 
 // Clone adds a node with the certificate and the node id of this one, and with its own disk. It is not started.

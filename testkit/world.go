@@ -89,7 +89,8 @@ type Scenario struct {
 	// in Vary or Setup. It has no effect with Bubble.
 	Parallel bool
 
-	lowLimits bool // the seed may also lower limits that have no setting
+	notesCrashes bool // the nodes have crash notes, and so set work aside
+	lowLimits    bool // the seed may also lower limits that have no setting
 }
 
 func (s *Scenario) setDefaults() {

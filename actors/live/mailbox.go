@@ -59,6 +59,9 @@ func (m *mailbox) post(q *queue[any], message any) {
 	}
 }
 
+// Continue implements actors.Continuer. The mailbox counts as scheduled throughout.
+func (m *mailbox) Continue() { m.dispatcher.Schedule(m.turn) }
+
 func (m *mailbox) UserMessageCount() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()

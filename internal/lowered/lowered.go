@@ -56,6 +56,9 @@ const (
 	ScrubInterval
 	ScrubPartBytes
 
+	// Of the watchdog of a handler, which only tests in real time need.
+	WatchInterval
+
 	// Count is the number of names.
 	Count
 )

@@ -1562,6 +1562,8 @@ components:
                   - activities_waiting
                   - queues_full
                   - actors_failing
+                  - app_crashes
+                  - app_paused
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}

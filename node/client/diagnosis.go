@@ -60,6 +60,8 @@ const (
 	CauseActivitiesWaiting  Cause = "activities_waiting"  // 38: activities have waited for long because of their limit
 	CauseQueuesFull         Cause = "queues_full"         // 39: messages and activities take much of a node's budget
 	CauseActorsFailing      Cause = "actors_failing"      // 40: a singleton keeps failing on a node, or ordinary actors can't start there
+	CauseAppCrashes         Cause = "app_crashes"         // 41: work is suspected of ending its process, or was set aside for that
+	CauseAppPaused          Cause = "app_paused"          // 42: a node was started with the app's code paused
 )
 
 const firstCauseExitCode = 10
@@ -74,6 +76,7 @@ var Causes = []Cause{
 	CauseMessagesFailing, CauseOutboxStuck, CauseActivitiesFailing, CauseDeadLetters,
 	CauseSplitStuck, CauseActivitiesWaiting, CauseQueuesFull,
 	CauseActorsFailing,
+	CauseAppCrashes, CauseAppPaused,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

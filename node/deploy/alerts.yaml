@@ -168,8 +168,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The handler of a durable kind doesn't return
-          description: Its partition serves no key until it does.
+          description: Each such call stops its partition for five seconds, and keeps a goroutine until the node restarts.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenhandlerblocked
+
+      - alert: RivvenAppCrashes
+        expr: max by (job) (rivven_health_findings{cause="app_crashes"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: An input keeps crashing the app
+          description: It has ended several processes, and is set aside or about to be.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenappcrashes
 
       - alert: RivvenRemindersFailing
         expr: max by (job) (rivven_health_findings{cause="reminders_failing"}) > 0

@@ -307,6 +307,20 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenHandlerBlocked",alertstate="firing",severity="critical",job="rivven"}'
             value: 1
+  - name: RivvenAppCrashes
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="app_crashes"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenAppCrashes",alertstate="firing",severity="critical",job="rivven"}'
+            value: 1
   - name: RivvenRemindersFailing
     interval: 1m
     input_series:

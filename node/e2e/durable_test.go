@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"math/rand/v2"
+	"os"
 	"os/signal"
 	"slices"
 	"sync"
@@ -55,7 +56,11 @@ func runApp(file string) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(sums), node.WithLogger(logger))
+	kind := sums
+	if os.Getenv(crashesEnvironment) != "" {
+		kind = fragile
+	}
+	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(kind), node.WithLogger(logger))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package applier
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/fetch"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/answers"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -37,7 +40,8 @@ type applier struct {
 	url      string    // of the last command's type
 	decoded  []Decoded // the rest of those of the present batch
 	evicted  actors.Counter
-	measured Usage // after the last batch
+	crashes  *crashes.Guard // nil for the metadata
+	measured Usage          // after the last batch
 
 	checkpoints checkpoints
 
@@ -81,6 +85,10 @@ func (a *applier) handle(ctx actor.Context, message any) bool {
 	case *Begin:
 		a.instance, a.reason = m.Instance, ""
 		a.checkpoints = checkpoints{handle: m.Checkpoints}
+		if a.group != actors.GroupMeta {
+			a.crashes = crashes.Of(ctx.ActorSystem())
+			a.crashes.Watch()
+		}
 		a.begin(ctx, m)
 	case *Restore:
 		if a.accepts(m.Instance) && a.load(ctx, m.Ref) {
@@ -315,6 +323,13 @@ func (a *applier) call(e consensus.Entry, pack bool) (value proto.Message, packe
 			value, packed, err = nil, nil, fmt.Errorf("%w: Apply panicked: %v", consensus.ErrHalt, p)
 		}
 	}()
+	if a.crashes.ScreensTurns() {
+		run, err := a.admit(e)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		defer run.Acquit()
+	}
 	if value, err = a.machine.Apply(e); err != nil {
 		return nil, nil, consensus.FailedFrom(err), err
 	}
@@ -325,6 +340,18 @@ func (a *applier) call(e consensus.Entry, pack bool) (value proto.Message, packe
 		}
 	}
 	return value, packed, failure, nil
+}
+
+// admit returns ErrHalt for a command that keeps ending the process. Skipping it would make the replicas differ.
+func (a *applier) admit(e consensus.Entry) (*crashes.Run, error) {
+	if _, ours := a.machine.(stored.Machine); ours { // that of a durable kind runs no code of the app
+		return nil, nil
+	}
+	run, verdict := a.crashes.Begin(crashes.Piece{Sort: crashes.Command, Kind: a.group, Type: "entry " + strconv.FormatUint(e.Index, 10)})
+	if verdict == crashes.SetAside {
+		return nil, fmt.Errorf("%w: Apply keeps ending the process", consensus.ErrHalt)
+	}
+	return run, nil
 }
 
 func (a *applier) query(q *consensus.Query) (answer proto.Message) {

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
@@ -43,6 +44,7 @@ type Running struct {
 	Overdue time.Duration
 
 	node     *Node
+	run      *crashes.Run
 	cancel   func()
 	owner    atomic.Pointer[actor.PID] // is told when the function returns
 	outcome  atomic.Pointer[turn.Outcome]
@@ -68,11 +70,11 @@ type traceCarrier interface {
 }
 
 // Start calls the function of an activity. The calling actor owns the attempt, and must call Finish. The
-// permit, which may be nil, stays with the function until that returns.
-func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Permit) *Running {
+// permit, which may be nil, stays with the function until that returns. The attempt closes run, which may be nil too.
+func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Permit, run *crashes.Run) *Running {
 	system, it := ctx.ActorSystem(), attempt.Activity
 	timeout := attempt.Settings.Activity(it.GetMessage()).Timeout
-	a := &Running{Attempt: attempt, Overdue: actors.EnvOf(ctx).Boot() + min(timeout, 1<<60) + overdueAfter, node: n}
+	a := &Running{Attempt: attempt, Overdue: actors.EnvOf(ctx).Boot() + min(timeout, 1<<60) + overdueAfter, node: n, run: run}
 	a.Send = func(ctx context.Context, report *protocol.Report) error { return a.send(ctx, system, report) }
 	a.owner.Store(ctx.Self())
 	n.open.Add(1)
@@ -85,8 +87,12 @@ func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Per
 		outcome := turn.Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity ended its goroutine")}
 		defer func() {
 			a.revoked.Store(permit.Release())
+			run.Return()
 			// A new owner looks at the outcome after it has named itself, so one of the two finds the other.
 			a.outcome.Store(&outcome)
+			if a.finished.Load() {
+				run.Close()
+			}
 			system.Root.Send(a.owner.Load(), &Returned{a})
 		}()
 		outcome = turn.RunActivity(ctx, &a.Attempt)
@@ -113,6 +119,9 @@ func (a *Running) Finish() {
 	a.cancel()
 	if !a.finished.Swap(true) {
 		a.node.open.Add(-1)
+		if a.Outcome() != nil { // otherwise it may still end the process, and is closed when it returns
+			a.run.Acquit()
+		}
 	}
 }
 

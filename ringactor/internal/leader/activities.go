@@ -37,6 +37,7 @@ type activities struct {
 	// own has the attempts that this server has started, until their function returns or the keeper gets them.
 	own      map[*attempts.Running]*attempt
 	takeover takeover
+	held     held
 	// onPermits sends the server a permitsReady, from any goroutine.
 	onPermits func()
 }
@@ -58,6 +59,7 @@ type attempt struct {
 // is applied, because an entry in flight may have no effect.
 func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 	x.scan(ctx, applied)
+	x.releaseHeld(ctx)
 	if x.awaitsHandover(ctx, applied) || len(x.lanes) == 0 || x.cluster.Attempts.Draining() {
 		return
 	}
@@ -65,7 +67,11 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 		l := x.lanes[name]
 		l.promote(nowMs)
 		l.collect(x.env.Boot())
-		for s := l.next(); s != nil; s = l.next() {
+		for !x.held.isFull() {
+			s := l.next()
+			if s == nil {
+				break
+			}
 			// If it is open or has got another time, it is scheduled again once that is committed.
 			it := messages.Get(applied, s.number)
 			if it != nil && it.GetDueMs() == s.dueMs && x.open[s.number] == nil && x.head.Share.Owns(s.key) {
@@ -125,7 +131,7 @@ func (x *activities) reschedule(number uint64) {
 
 // forget makes the next call of start read all activities again.
 func (x *activities) forget() {
-	x.scanned = 0
+	x.scanned, x.held = 0, held{}
 	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
 		x.lanes[name].forget()
 	}
@@ -136,10 +142,14 @@ func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pendi
 	if waited.IsOverdue(nowMs) {
 		return
 	}
+	run, admitted := x.admit(ctx, l, it)
+	if !admitted {
+		return
+	}
 	a := &attempt{id: x.random.Uint64(), activity: it, lane: l, began: x.env.Now()}
 	a.running = x.cluster.Attempts.Start(ctx, turn.Attempt{
 		Kind: x.p.Group.Kind, Node: x.node, Settings: &x.p.Settings, Activity: it, ID: a.id, Progress: waited.GetProgress(),
-	}, l.takePermit(it))
+	}, l.takePermit(it), run)
 	x.open[it.GetNumber()], x.own[a.running] = a, a
 	l.count(it, 1)
 }
@@ -174,6 +184,11 @@ func (x *activities) endAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
 	}
 	a.ended = true
 	x.noteAttempt(ctx, a, o)
+	x.queueOutcome(a, o)
+}
+
+func (x *activities) queueOutcome(a *attempt, o turn.Outcome) {
+	number := a.activity.GetNumber()
 	x.waiting.queueJob(a.activity.GetKey(), func(b *turn.Batch, r *turn.Request) { b.Conclude(r, a.activity, o) }, func() {
 		if x.open[number] == a {
 			x.release(number)

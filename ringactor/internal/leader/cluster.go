@@ -19,6 +19,7 @@ type Cluster struct {
 	// Attempts has the attempts of all their activities.
 	Attempts attempts.Node
 
+	blocked   blockedCalls
 	decoding  atomic.Int64 // see turn.Partition
 	queued    atomic.Int64 // the messages.QueuedBytes of all replicas on the node
 	directory atomic.Pointer[keymap.Directory]

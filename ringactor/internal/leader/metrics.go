@@ -17,9 +17,10 @@ const pendingPlaces = len(messages.Places) + 2
 type instruments struct {
 	requests, entries, restarts, redirects, busy, panics, reminders, remindersFailed actors.Counter
 
-	expired actors.Counter
-	blocked actors.Counter
-	fetches actors.Counter
+	expired    actors.Counter
+	blocked    actors.Counter
+	leftBehind actors.Gauge // of all kinds
+	fetches    actors.Counter
 
 	itemWrites actors.Counter
 
@@ -59,6 +60,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		busy:            counter("busy_total", "Requests that were refused because too many waited."),
 		expired:         counter("expired_total", "Requests that were not handled because their time had run out."),
 		blocked:         counter("blocked_total", "Calls of the handler that were reported because they did not return."),
+		leftBehind:      m.Gauge("rivven_durable_handlers_left_behind", "Calls of handlers that their partitions no longer wait for, and that have not returned."),
 		fetches:         counter("fetches_total", "Times that a key waited until its state was read from the disk."),
 		itemWrites:      counter("item_writes_total", "Items that were put or deleted one by one."),
 		splitAttempts:   counter("split_attempts_total", "Times that a partition has begun to copy half of its keys to a new one."),

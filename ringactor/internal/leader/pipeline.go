@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
@@ -39,12 +40,14 @@ type pipeline struct {
 	load       *load
 	findings   *findings
 	watcher    *watcher
+	screen     *screen
 
 	reads       reads
 	gathering   gathering
 	gatherAlarm actors.Alarm
 
-	fillBegan time.Duration // of the batch that is being evaluated
+	filling   *batch // that is being evaluated
+	fillBegan time.Duration
 	worked    time.Duration // in the handler since the server last yielded
 	yielded   bool          // it evaluates nothing until it receives resume
 	// refused is set from a refusal until an entry takes effect. The next refusal is followed by a pause.
@@ -89,6 +92,12 @@ func (p *pipeline) flush(ctx actor.Context) {
 		b := p.newBatch()
 		p.tidy(b)
 		p.fill(ctx, b)
+		if p.screen.mustWait {
+			p.discardFilling(ctx, errTrialWaits, crashes.AskAgain)
+			return
+		}
+		p.filling = nil
+		p.screen.filled(b)
 		p.clock.latest = b.Entry.TimeMs
 		if b.Changes() || p.entryNeeded {
 			p.propose(ctx, b)
@@ -112,7 +121,7 @@ func (p *pipeline) prepare(ctx actor.Context) bool {
 	if !p.entryNeeded && p.waiting.count+len(p.expiry.unused) == 0 {
 		return false
 	}
-	return p.gather(ctx) && p.clock.settle(ctx)
+	return p.screen.allowsBatch(ctx) && p.gather(ctx) && p.clock.settle(ctx)
 }
 
 // gather reports whether another entry may be put in flight. If requests wait for others, a timer ends that.
@@ -157,9 +166,9 @@ func (p *pipeline) tidy(b *batch) {
 
 // fill evaluates waiting requests until the batch is full, or for a time slice.
 func (p *pipeline) fill(ctx actor.Context, b *batch) {
-	p.fillBegan = p.env.Boot()
+	p.filling, p.fillBegan = b, p.env.Boot()
 	now := p.fillBegan
-	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice {
+	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice && !p.screen.endsBatch() {
 		key := p.waiting.first
 		r, before := key.first, now
 		if len(b.requests) > 0 && (r.Alone || b.requests[0].Alone) || !b.Takes(&r.Request) {
@@ -169,8 +178,13 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			p.metrics.expired.Add(1)
 			r.Refusal = turn.TimeRanOut
 		}
-		p.waiting.pop()
-		b.requests, b.replies = append(b.requests, r), append(b.replies, p.watcher.run(ctx, b.Batch, &r.Request))
+		if p.screen.putsOff(r) {
+			p.waiting.putOff(ctx)
+			continue
+		}
+		b.requests = append(b.requests, p.waiting.pop())
+		b.replies = append(b.replies, p.watcher.run(ctx, b.Batch, &r.Request))
+		p.screen.returned()
 		if r.Refusal == nil {
 			now = p.env.Boot()
 			key.took = now - before
@@ -181,6 +195,12 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 		}
 	}
 	p.worked += now - p.fillBegan
+}
+
+// discardFilling gives up the batch that is being evaluated.
+func (p *pipeline) discardFilling(ctx actor.Context, err error, delay time.Duration) {
+	p.waiting.putBack(p.filling.requests)
+	p.restart(ctx, err, delay)
 }
 
 // keyOf returns the key that the last request has spent its time on.
@@ -268,6 +288,7 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 
 // answer tells all who wait for a batch: the server's own parts, the routers, and the operators.
 func (p *pipeline) answer(ctx actor.Context, b *batch) {
+	p.screen.answered(b)
 	for i, r := range b.requests {
 		if failed := b.replies[i].GetFailed(); r.Stack != "" && failed.GetCode() == partition.CodePanicked {
 			p.findings.notePanic(&r.Request, failed)
@@ -309,7 +330,7 @@ func (p *pipeline) unanswered() []*request {
 	return all
 }
 
-func (p *pipeline) forgetInFlight() { p.reads, p.gathering = reads{}, gathering{} }
+func (p *pipeline) forgetInFlight() { p.reads, p.gathering, p.filling = reads{}, gathering{}, nil }
 
 // runner is the turn.Runner of all batches.
 type runner struct {
@@ -318,10 +339,12 @@ type runner struct {
 	turn.Queues
 }
 
-func (p *pipeline) RandomNumber() uint64               { return p.random.Uint64() }
-func (p *pipeline) NewActivityID() string              { return p.env.NewID().String() }
-func (p *pipeline) BeginTurn(r *turn.Request)          { p.watcher.begin(r) }
-func (p *pipeline) TimeIsUp() bool                     { return p.env.Boot()-p.fillBegan >= timeSlice }
+func (p *pipeline) RandomNumber() uint64      { return p.random.Uint64() }
+func (p *pipeline) NewActivityID() string     { return p.env.NewID().String() }
+func (p *pipeline) BeginTurn(r *turn.Request) { p.watcher.begin(r) }
+func (p *pipeline) TimeIsUp() bool {
+	return p.env.Boot()-p.fillBegan >= timeSlice || p.screen.endsBatch()
+}
 func (p *pipeline) DescribeLoad(stats *protocol.Stats) { p.load.describe(stats, p.env.Boot()) }
 func (p *pipeline) ErrorOf(r *reminders.Reminder) string {
 	return p.findings.reminderErrors[errorKeyOf(r)]

@@ -23,7 +23,7 @@ type keyQueue struct {
 	count int
 	took  time.Duration // the key's last call of the handler
 	next  *keyQueue
-	// parked is set while the key's records are read from the disk. It takes no turns meanwhile.
+	// parked is set while the key's records are read from the disk, or its request is put off. It takes no turns meanwhile.
 	parked bool
 }
 
@@ -49,6 +49,14 @@ func (q *queue) add(r *request, park bool) *keyQueue {
 	if !k.parked {
 		q.count++
 	}
+	return k
+}
+
+// parkFirst parks the key whose turn it is.
+func (q *queue) parkFirst() *keyQueue {
+	k := q.first
+	q.first, k.next, k.parked = k.next, nil, true
+	q.count -= k.count
 	return k
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/fetch"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/serving"
@@ -44,7 +45,8 @@ type Config struct {
 // Each part owns its state, and has pointers to the other parts that it uses.
 type server struct {
 	shared
-	renewal *renew // the timer for the next subscription
+	renewal     *renew // the timer for the next subscription
+	watchedTerm uint64 // the last one that it has told the guard of
 
 	routers    routers
 	waiting    waiting
@@ -61,6 +63,7 @@ type server struct {
 	load       load
 	findings   findings
 	watcher    watcher
+	screen     screen
 }
 
 // Timers. They aren't empty, so that each has an address of its own.
@@ -81,7 +84,7 @@ func New(cfg Config) actor.Actor {
 	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
-		activities: &s.activities, room: &s.room, load: &s.load, findings: &s.findings, watcher: &s.watcher,
+		activities: &s.activities, room: &s.room, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
 	}
 	s.clock = clock{shared: c}
 	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
@@ -98,6 +101,8 @@ func New(cfg Config) actor.Actor {
 	s.load = load{shared: c}
 	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox}
 	s.watcher = watcher{shared: c}
+	s.screen = screen{shared: c, watcher: &s.watcher}
+	s.p.Handler, s.p.Screen = s.watcher.wrapHandler(s.p.Handler), s.screen.admit
 	return s
 }
 
@@ -106,12 +111,16 @@ func (s *server) Receive(ctx actor.Context) { s.guard(ctx, func() { s.dispatch(c
 // guard runs all that the server does for one message. If the state can't be read, the server begins
 // again as after an election: the replica has halted, or has a later state by then.
 func (s *server) guard(ctx actor.Context, f func()) {
-	if s.serving {
-		began := s.env.Boot()
-		defer func() { s.load.busy.time += s.env.Boot() - began }()
+	s.resumeAfterWatchdog(ctx)
+	serving, began := s.serving, time.Duration(0)
+	if serving {
+		began = s.env.Boot()
 	}
 	s.afterFault(ctx, stored.Catch(s.pipeline.followCheckpoint))
 	s.afterFault(ctx, stored.Catch(f))
+	if serving { // not deferred, because a goroutine that was left behind would run it
+		s.load.busy.time += s.env.Boot() - began
+	}
 }
 
 func (s *server) afterFault(ctx actor.Context, err error) {
@@ -193,7 +202,7 @@ func (s *server) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	s.env, s.log = sys.Env(), sys.Log().Named("durable").With(zap.String("group", s.name))
 	s.metrics = newInstruments(sys.Metrics(), s.p.Group.Kind)
-	s.random = s.env.Rand("durable/" + s.name)
+	s.random, s.crashes = &lockedRandom{source: s.env.Rand("durable/" + s.name)}, crashes.Of(ctx.ActorSystem())
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
 	s.p.Runner, s.p.Low = runner{&s.pipeline, &s.activities, &s.room}, lowered.Of(ctx.ActorSystem())
@@ -266,13 +275,16 @@ func (s *server) advance(ctx actor.Context) {
 	if s.head.HasEffects() && s.isOpen() && !applied.Share.Rests() && applied.Share.GetModulus() == s.head.Share.GetModulus() {
 		nowMs := s.clock.now().elapsedMs
 		s.courier.send(ctx, applied.Tx())
-		s.activities.start(ctx, applied.Tx(), nowMs)
-		s.inbox.queueDue(ctx, nowMs)
+		if !s.crashes.Paused() {
+			s.activities.start(ctx, applied.Tx(), nowMs)
+			s.inbox.queueDue(ctx, nowMs)
+		}
 		s.deadlines.queueDue(ctx, nowMs)
 		s.courier.tend(ctx)
 		s.expiry.checkEvents(nowMs)
 	}
 	s.splits.tend(ctx)
+	s.waiting.resumePutOff(ctx)
 	s.pipeline.flush(ctx)
 }
 

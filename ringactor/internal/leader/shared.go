@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
@@ -23,6 +24,7 @@ type shared struct {
 	p       turn.Partition
 	replica *replica.Replica
 	cluster *Cluster
+	crashes *crashes.Guard // may be nil
 	env     actors.Env
 	log     *zap.Logger
 	metrics instruments

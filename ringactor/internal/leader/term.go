@@ -53,6 +53,10 @@ func (s *server) begin(ctx actor.Context) {
 		if s.replica.Unsettled.Load() == s.term {
 			s.entryNeeded = true
 		}
+		if s.watchedTerm != s.term {
+			s.watchedTerm = s.term
+			s.crashes.Watch()
+		}
 		s.waiting.begin(ctx)
 		s.advance(ctx)
 	})
@@ -78,6 +82,7 @@ func (s *server) forgetInFlight() {
 	s.resets++
 	s.serving, s.inFlight = false, nil
 	s.pipeline.forgetInFlight()
+	s.screen.forget()
 	s.reminders.alarm.Stop()
 	s.wakeAlarm.Stop()
 	s.courier.forget()

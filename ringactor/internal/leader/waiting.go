@@ -13,6 +13,9 @@ import (
 // fetchersMax is how many keys of a partition are read from the disk at the same time.
 const fetchersMax = 64
 
+// putOffRecheck is how often a request that is put off looks whether it may run, or has expired.
+const putOffRecheck = 100 * time.Millisecond
+
 // request is a turn.Request from its arrival until its answer.
 type request struct {
 	turn.Request
@@ -36,6 +39,9 @@ type waiting struct {
 
 	cold []*keyQueue // parked keys that the pool doesn't have yet
 	pool fetch.Pool
+
+	later      []*keyQueue // keys that are parked until laterUntil, because their next request is put off
+	laterUntil time.Duration
 }
 
 // enqueue queues a request, and parks its key if its turn would wait for the disk.
@@ -85,7 +91,30 @@ func (w *waiting) fetch(ctx actor.Context) {
 	w.cold = nil
 }
 
+// putOff parks the key whose turn it is for a short time.
+func (w *waiting) putOff(ctx actor.Context) {
+	if len(w.later) == 0 {
+		w.laterUntil = w.env.Boot() + putOffRecheck
+		w.wakeIn(ctx, putOffRecheck)
+	}
+	w.later = append(w.later, w.parkFirst())
+}
+
+func (w *waiting) resumePutOff(ctx actor.Context) {
+	if len(w.later) == 0 {
+		return
+	}
+	if left := w.laterUntil - w.env.Boot(); left > 0 {
+		w.wakeIn(ctx, left)
+		return
+	}
+	for _, k := range w.later {
+		w.unpark(k)
+	}
+	w.later = nil
+}
+
 func (w *waiting) endTerm() {
-	w.queue, w.cold = queue{}, nil
+	w.queue, w.cold, w.later = queue{}, nil, nil
 	w.pool.Clear()
 }

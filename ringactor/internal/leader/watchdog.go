@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
@@ -26,23 +27,33 @@ const (
 	maxStacksBytes = 64 << 20
 )
 
-// watchdog is a child of the server that reports a handler that doesn't return. Go can't stop one.
-// It has no timer while the server is idle.
+// watchdog is a child of the server that reports a handler that doesn't return, and then leaves it behind,
+// because Go can't stop one. It has no timer while the server is idle.
 type watchdog struct {
-	group   string
-	replica *replica.Replica
-	log     *zap.Logger
-	blocked actors.Counter
-	owner   *actor.PID // the server's parent, nil if it has none
-	mark    uint32     // random; see runMarked
+	group      string
+	kind       string
+	replica    *replica.Replica
+	env        actors.Env
+	log        *zap.Logger
+	interval   time.Duration
+	blocked    actors.Counter
+	leftBehind actors.Gauge
+	left       *blockedCalls
+	mailbox    actors.Continuer // the server's, nil if it can't go on without its goroutine
+	owner      *actor.PID       // the server's parent, nil if it has none
 
 	// Shared with the server.
-	running atomic.Pointer[string] // the key of the request that is being evaluated
-	calls   atomic.Uint64
-	armed   atomic.Bool // a watchCheck is on its way
+	mark        atomic.Uint32                // random; see runMarked
+	running     atomic.Pointer[turn.Request] // that is being evaluated
+	calls       atomic.Uint64
+	inHandler   atomic.Uint64 // calls while the handler runs, and otherwise 0
+	patience    atomic.Int64  // the time that the present call may take if it is known to be slow, or 0
+	interrupted atomic.Bool   // a call was left behind, and the server has not noticed yet
+	armed       atomic.Bool   // a watchCheck is on its way
 
 	seen   uint64 // calls at the last check
 	checks int    // since then
+	frames string // of the call that was reported last
 }
 
 type watchCheck struct{}
@@ -61,19 +72,23 @@ type watcher struct {
 // run evaluates a request under the watchdog.
 func (w *watcher) run(ctx actor.Context, b *turn.Batch, r *turn.Request) *protocol.Reply {
 	if w.dog == nil {
-		w.dog = &watchdog{group: w.name, replica: w.replica, log: w.log, blocked: w.metrics.blocked, owner: ctx.Parent(), mark: uint32(w.random.Uint64() >> 32)}
+		w.dog = &watchdog{
+			group: w.name, kind: w.p.Group.Kind, replica: w.replica, env: w.env, log: w.log, interval: w.p.Low.Duration(lowered.WatchInterval, watchInterval),
+			blocked: w.metrics.blocked, leftBehind: w.metrics.leftBehind, left: &w.cluster.blocked, mailbox: actors.ContinuerOf(ctx), owner: ctx.Parent(),
+		}
+		w.dog.mark.Store(uint32(w.random.Uint64() >> 32))
 		w.pid = ctx.Spawn(actor.PropsFromFunc(w.dog.receive))
 	}
 	w.begin(r)
-	w.dog.arm(w.env, w.pid)
-	reply, _ := runMarked(w.dog.mark, b, r)
+	w.dog.arm(w.pid)
+	reply, _ := runMarked(w.dog.mark.Load(), b, r)
 	w.end()
 	return reply
 }
 
 func (w *watcher) begin(r *turn.Request) {
 	w.dog.calls.Add(1)
-	w.dog.running.Store(&r.Key)
+	w.dog.running.Store(r)
 }
 
 func (w *watcher) end() {
@@ -82,9 +97,9 @@ func (w *watcher) end() {
 	}
 }
 
-func (w *watchdog) arm(env actors.Env, pid *actor.PID) {
+func (w *watchdog) arm(pid *actor.PID) {
 	if w.armed.CompareAndSwap(false, true) {
-		env.After(watchInterval, pid, &watchCheck{})
+		w.env.After(w.interval, pid, &watchCheck{})
 	}
 }
 
@@ -100,15 +115,22 @@ func (w *watchdog) receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *watchCheck:
 		w.check(ctx)
+	case *handlerReturned:
+		w.log.Info("a call of the handler that was left behind has returned, and has had no effect")
+		if w.checks < blockedChecks {
+			w.reportLeft(ctx)
+		}
 	case *actor.Stopping:
-		w.withdraw(ctx)
+		if last, _ := w.left.lastOf(w); last != nil || w.checks >= blockedChecks {
+			actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: causeHandlerBlocked, Group: w.group})
+		}
 	}
 }
 
 func (w *watchdog) check(ctx actor.Context) {
 	w.armed.Store(false)
-	env, key, calls := actors.EnvOf(ctx), w.running.Load(), w.calls.Load()
-	if key == nil || calls != w.seen {
+	r, calls := w.running.Load(), w.calls.Load()
+	if r == nil || calls != w.seen {
 		w.withdraw(ctx)
 		w.seen = calls
 	} else {
@@ -116,40 +138,53 @@ func (w *watchdog) check(ctx actor.Context) {
 	}
 	abandon := w.checks > 0 && w.owner != nil && w.replica.Released.Load()
 	if w.checks == blockedChecks || abandon && w.checks < blockedChecks {
-		w.report(ctx, *key)
+		w.report(ctx, r.Key)
 	}
 	switch {
 	case abandon: // an actor stops only after its children, so the node would keep its files open
-		env.After(0, w.owner, &actor.Terminated{Who: ctx.Parent()})
-	case key != nil:
-		w.arm(env, ctx.Self())
+		w.env.After(0, w.owner, &actor.Terminated{Who: ctx.Parent()})
+	case w.checks >= max(leaveChecks, int(time.Duration(w.patience.Load())/w.interval)) && w.leave(ctx, r):
+	case r != nil:
+		w.arm(ctx.Self())
 	}
 }
 
 func (w *watchdog) report(ctx actor.Context, key string) {
 	stack := w.stack()
+	w.frames = handlerFrames(stack)
 	w.blocked.Add(1)
 	w.log.Error("the handler blocks its partition", zap.String("key", key), zap.String("stack", stack))
 	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{
 		Cause:    causeHandlerBlocked,
 		Group:    w.group,
-		Message:  "the handler doesn't return, so the partition serves no key: " + handlerFrames(stack),
+		Message:  "the handler doesn't return, so the partition serves no key: " + w.frames,
 		Private:  fmt.Sprintf("key %.100q", key),
-		NextStep: "the node's log has the whole stack; restart the node, and deploy a handler that doesn't block",
+		NextStep: "the node's log has the whole stack; deploy a handler that doesn't block, and restart the node if the partition doesn't go on within seconds",
 	})
+}
+
+// reportLeft keeps the finding for as long as calls that were left behind have not returned.
+func (w *watchdog) reportLeft(ctx actor.Context) {
+	p := actors.Problem{Cause: causeHandlerBlocked, Group: w.group}
+	if last, count := w.left.lastOf(w); last != nil {
+		p.Message = fmt.Sprintf("the handler doesn't return, and the partition goes on without those calls (%d): %s", count, last.frames)
+		p.Private = fmt.Sprintf("key %.100q", last.key)
+		p.NextStep = "the node's log has the whole stack; deploy a handler that doesn't block, because only a restart ends these calls"
+	}
+	actors.ReportProblem(ctx.ActorSystem(), p)
 }
 
 func (w *watchdog) withdraw(ctx actor.Context) {
 	if w.checks >= blockedChecks {
 		w.log.Info("the handler has returned")
-		actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: causeHandlerBlocked, Group: w.group})
+		w.reportLeft(ctx)
 	}
 	w.checks = 0
 }
 
 // stack returns the stack of the handler's goroutine, "" if there is none.
 func (w *watchdog) stack() string {
-	mark := fmt.Appendf(nil, "leader.runMarked(%#x,", w.mark)
+	mark := fmt.Appendf(nil, "leader.runMarked(%#x,", w.mark.Load())
 	for size := 1 << 20; ; size *= 4 {
 		all := make([]byte, size)
 		n := runtime.Stack(all, true)

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -143,6 +144,7 @@ func (m *manager) Receive(ctx actor.Context) {
 func (m *manager) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	m.log, m.env, m.metrics = sys.Log().Named("ring"), sys.Env(), newInstruments(sys.Metrics())
+	m.groups.opened.paused.Store(crashes.Of(ctx.ActorSystem()).Paused())
 	if m.cfg.Meta == nil {
 		m.cfg.Meta = sys.NewLocalPID(actors.RaftName(actors.GroupMeta))
 	}

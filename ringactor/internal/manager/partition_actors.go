@@ -101,7 +101,7 @@ const ticksPerLog = 10
 // sync starts and stops actors until they are those that the metadata name. An actor of an earlier
 // epoch stops before its successor starts, because both have one id.
 func (a *partitionActors) sync(ctx actor.Context) {
-	if len(a.m.cfg.TopicKinds) == 0 || a.m.groups.stopping {
+	if len(a.m.cfg.TopicKinds) == 0 || a.m.groups.stopping || a.m.groups.opened.paused.Load() {
 		return
 	}
 	if a.retryNeeded = !a.m.freshness.confirmed; a.retryNeeded {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -19,6 +20,7 @@ import (
 type openedReplicas struct {
 	kinds   map[string]*Kind
 	cluster leader.Cluster
+	paused  atomic.Bool // the node runs no code of the app
 
 	mu      sync.Mutex
 	byGroup map[string]Replica
@@ -66,6 +68,7 @@ func (o *openedReplicas) open(g partition.Group) (r Replica, err error) {
 // machine returns the constructor of a partition's state machine, or nil if this node can't run a replica of it. Only those of state machines need code of the application.
 func (o *openedReplicas) machine(k *metadata.Kind, g partition.Group) func() consensus.Machine {
 	switch {
+	case o.paused.Load() && k.GetType() == metadata.KindMachine:
 	case o.runs(k):
 		return func() consensus.Machine {
 			r, err := o.open(g)

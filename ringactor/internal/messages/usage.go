@@ -32,6 +32,8 @@ const (
 	ReasonBadResult  = "bad_result"
 	ReasonTimeout    = "timeout"
 	ReasonCancelled  = "cancelled"
+	ReasonCrashed    = "crashed"
+	ReasonBlocked    = "blocked"
 )
 
 // Usage counts the records of one place.

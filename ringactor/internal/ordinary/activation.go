@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 )
 
 // Identity says what an actor stands for.
@@ -44,6 +45,8 @@ type activation struct {
 	mailbox     *mailbox
 	answers     *returnAddress
 	metrics     *instruments
+	crashes     *crashes.Guard
+	run         *crashes.Run    // of its start, or of the message that it is handling; for the actor's turns
 	next        actors.Deferred // the server sends it once for each message in the mailbox
 	tookMessage atomic.Bool
 	isFunction  bool
@@ -72,8 +75,16 @@ func (s *server) activate(ctx actor.Context, k *key) (err error) {
 	}()
 	a := &activation{
 		identity: Identity{Kind: s.id.Kind, Partition: s.id.Partition, Key: k.name, Token: s.token},
-		mailbox:  &k.mailbox, answers: s.answers, metrics: &s.metrics, anyStarted: &s.anyStarted, startedAt: s.env.Boot(),
+		mailbox:  &k.mailbox, answers: s.answers, metrics: &s.metrics, crashes: s.crashes, anyStarted: &s.anyStarted, startedAt: s.env.Boot(),
 	}
+	if err := s.admitStart(a); err != nil {
+		return err
+	}
+	defer func() {
+		if a.pid == nil {
+			a.run.Close()
+		}
+	}()
 	a.next.Take = a.take
 	props := s.host.settings.Props
 	if a.isFunction = props == nil; a.isFunction {
@@ -124,9 +135,16 @@ func (a *activation) take() any {
 		return nil
 	}
 	a.tookMessage.Store(true)
+	if refusal := a.admit(m); refusal != nil {
+		m.content = nil
+		a.metrics.dropped.Add(1)
+		a.answers.fail(m.sender, refusal)
+		return nil
+	}
 	content, err := consensus.Unpack(m.content)
 	m.content = nil
 	if err != nil {
+		a.run.Close()
 		a.metrics.dropped.Add(1)
 		a.answers.fail(m.sender, failed(partition.CodeInvalid, "the node of the actor can't decode the message: %.*s", maxTextBytes, err.Error()))
 		return nil
@@ -169,6 +187,7 @@ func (c *activationContext) Stash() {
 func (c *activationContext) Receive(envelope *actor.MessageEnvelope) {
 	switch envelope.Message.(type) {
 	case *actor.Started:
+		defer c.of.run.Acquit()
 		c.Context.Receive(envelope)
 		c.of.ready.Store(true)
 		c.of.anyStarted.Store(true)
@@ -190,6 +209,8 @@ func (c *activationContext) Receive(envelope *actor.MessageEnvelope) {
 func (c *activationContext) handle(envelope *actor.MessageEnvelope) {
 	stashed, returned := len(c.stash), false
 	defer func() {
+		c.of.run.Acquit()
+		c.of.run = nil
 		if !returned && len(c.stash) == stashed {
 			c.of.answers.fail(envelope.Sender, unknown("the actor panicked while it handled it"))
 		}

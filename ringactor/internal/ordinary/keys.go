@@ -91,6 +91,8 @@ func (s *server) deliver(ctx actor.Context, name string, m *message, now time.Du
 		return failed(partition.CodeInvalid, "singleton %q is a function, which takes no messages", s.id.Kind)
 	case m.content == nil || name == "" || len(name) > durable.MaxKey:
 		return failed(partition.CodeInvalid, "a request needs a message and a key of 1 to %d bytes", durable.MaxKey)
+	case s.crashes.Paused():
+		return failed(partition.CodeUnavailable, "the app's code is paused on node %d, so the message had no effect", s.node)
 	case s.host.bytes.Load()+int64(m.bytes()) > maxHostBytes:
 		s.metrics.fullMailbox.Add(1)
 		return busy("%d MiB of messages wait for the actors of kind %q on node %d", maxHostBytes>>20, s.id.Kind, s.node)
@@ -141,6 +143,8 @@ func (s *server) settle(ctx actor.Context, k *key) {
 			s.dropWaiting(k, "its node no longer leads the partition")
 			s.forget(k)
 			return
+		case s.host.singleton && !s.admitSingleton(ctx, k):
+			return
 		}
 		if err := s.activate(ctx, k); err != nil {
 			s.metrics.failures.Add(1)
@@ -175,6 +179,7 @@ func (s *server) onActorStopped(ctx actor.Context, who *actor.PID) {
 	delete(s.byActor, who.GetId())
 	a := k.activation
 	k.activation = nil
+	s.singletonRun.Acquit()
 	switch {
 	case a.stopping && !a.failed:
 		s.settle(ctx, k)

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
@@ -35,6 +36,7 @@ type server struct {
 	log     *zap.Logger
 	quietTo time.Duration // no warning is logged before it
 	metrics instruments
+	crashes *crashes.Guard // may be nil
 	group   *actor.PID
 	node    uint64 // 0 until the group has answered
 	renewal *renew
@@ -60,8 +62,9 @@ type server struct {
 	started    uint64          // counts the actors, for their ids
 	sweepAlarm actors.Alarm
 
-	streak     streak
-	anyStarted atomic.Bool // an actor has started since the streak was last reviewed
+	streak       streak
+	anyStarted   atomic.Bool // an actor has started since the streak was last reviewed
+	singletonRun *crashes.Run
 }
 
 // Timers. They aren't empty, so that each has an address of its own.
@@ -141,7 +144,7 @@ func (s *server) Receive(ctx actor.Context) {
 
 func (s *server) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
-	s.env = sys.Env()
+	s.env, s.crashes = sys.Env(), crashes.Of(ctx.ActorSystem())
 	s.log = sys.Log().Named("ordinary").With(zap.String("group", s.name))
 	s.metrics = newInstruments(sys.Metrics(), s.id.Kind)
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
@@ -155,6 +158,7 @@ func (s *server) stop(ctx actor.Context) {
 	s.endService()
 	s.endStreak(ctx.ActorSystem(), false)
 	s.grace, s.retirement = nil, nil
+	s.singletonRun.Close()
 	for _, k := range s.allKeys() {
 		s.dropWaiting(k, "its node has stopped the partition")
 		s.forget(k)

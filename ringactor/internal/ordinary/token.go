@@ -110,6 +110,7 @@ func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
 		s.endGrace(ctx)
 	}
 	s.attempt, s.token, s.serving = nil, m.token, true
+	s.crashes.Watch()
 	s.answerSearches(ctx)
 	if s.host.singleton {
 		s.settle(ctx, s.keyOf(""))

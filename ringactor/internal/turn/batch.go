@@ -35,8 +35,11 @@ type Partition struct {
 	Directory func() keymap.Directory
 	// Decoding is the footprint of the imported records that the node is decoding, in bytes.
 	Decoding *atomic.Int64
-	Runner   Runner
-	Low      *lowered.Limits
+	// Screen, if set, is asked before each turn. A failure takes the place of the handler's. It has the code
+	// Panicked and sets Request.Final if the input must never run.
+	Screen func(*Request) *partition.Failed
+	Runner Runner
+	Low    *lowered.Limits
 }
 
 // Runner is the one who evaluates batches: a leader, or a [Local].

@@ -62,6 +62,11 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 	case r.Caller != nil && protocol.IsReport(r.Message):
 		return nil, b.takeReport(r)
 	}
+	if b.p.Screen != nil {
+		if failed := b.p.Screen(r); failed != nil {
+			return nil, failed
+		}
+	}
 	e, failed := b.guarded(r)
 	if failed != nil {
 		return nil, failed

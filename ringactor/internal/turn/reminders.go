@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 )
@@ -43,8 +44,9 @@ func (b *Batch) remind(r *Request) *protocol.Reply {
 		b.Entry.TimeMs = max(b.Entry.TimeMs, at)
 	}
 	b.removeReminders(r.Reminder)
+	r.Final = false
 	_, failed := b.call(r)
-	if failed == nil {
+	if failed == nil || b.setsAside(r, failed) {
 		return nil
 	}
 	delay := reminderPause.At(int(waiting.GetFailures()))
@@ -53,6 +55,15 @@ func (b *Batch) remind(r *Request) *protocol.Reply {
 	reminders.Inherit(again, waiting)
 	b.addReminder(again)
 	return &protocol.Reply{Failed: failed}
+}
+
+// setsAside makes a dead letter of a reminder that must never run, and reports whether it has. One that repeats
+// ends with that.
+func (b *Batch) setsAside(r *Request, failed *partition.Failed) bool {
+	if !r.Final || failed.GetCode() != partition.CodePanicked || b.Entry.Clock == nil {
+		return false
+	}
+	return b.refuse(&messages.Pending{Key: r.Key, Message: r.Message, SinceMs: b.Entry.TimeMs}, failed)
 }
 
 // newReminder returns a reminder without a number. atMs is on the clock of Turn.Time.

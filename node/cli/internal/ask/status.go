@@ -77,6 +77,8 @@ var causeTexts = map[client.Cause]string{
 	client.CauseActivitiesWaiting:  "activities have waited for long because of their limit",
 	client.CauseQueuesFull:         "messages and activities take much of a node's budget",
 	client.CauseActorsFailing:      "a singleton keeps failing, or ordinary actors can't start",
+	client.CauseAppCrashes:         "work is suspected of ending its process, or was set aside",
+	client.CauseAppPaused:          "a node runs with the app's code paused",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/otlp"
 	"github.com/hupe1980/rivven-cluster/node/config"
@@ -30,6 +32,7 @@ type runOptions struct {
 	listen string // the app's address; "" if it has none
 	drain  time.Duration
 	start  time.Duration
+	paused bool
 }
 
 func (a program) node() *cobra.Command {
@@ -59,6 +62,9 @@ OpenTelemetry's other variables apply.`,
 	c.Flags().StringVar(&o.file, "config", "", "YAML file; without it, the configuration comes from RIVVEN_ variables alone")
 	c.Flags().DurationVar(&o.drain, "drain-timeout", defaultDrainTimeout, "how long draining may take")
 	c.Flags().DurationVar(&o.start, "start-timeout", 5*time.Minute, "how long opening the data may take; 0: no limit")
+	if !a.app.empty() {
+		c.Flags().BoolVar(&o.paused, "pause-app", false, "run none of the app's code, so that you can drop work that crashes it")
+	}
 	if a.app.Listen != "" {
 		c.Flags().StringVar(&o.listen, "listen", a.app.Listen, "TCP address for the app's clients")
 	}
@@ -89,6 +95,9 @@ func (a program) runNode(ctx context.Context, o runOptions) error {
 		return command.Usage("%w", err)
 	}
 	defer stopTraces(traces)
+	if o.paused {
+		a.app.Options, a.app.Serve, o.listen = append(slices.Clone(a.app.Options), node.WithAppPaused()), nil, ""
+	}
 	listener, err := listen(o.listen)
 	if err != nil {
 		return err
