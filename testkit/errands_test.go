@@ -93,10 +93,13 @@ func (e *errands) call(t *ringactor.Turn, log *wrapperspb.StringValue, message p
 	return log, nil
 }
 
-func (e *errands) answer(_ *ringactor.Turn, count *wrapperspb.Int64Value, message proto.Message) (proto.Message, error) {
+func (e *errands) answer(t *ringactor.Turn, count *wrapperspb.Int64Value, message proto.Message) (proto.Message, error) {
 	count.Value++
-	if !e.returned {
-		e.taken[message.(*wrapperspb.Int64Value).GetValue()] = true
+	if number := message.(*wrapperspb.Int64Value).GetValue(); !e.returned {
+		e.taken[number] = true
+		if number%2 == 1 {
+			t.Defer() // only the deletion ends it
+		}
 	}
 	return message, nil
 }
