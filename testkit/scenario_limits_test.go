@@ -201,8 +201,9 @@ func moveUnderALimit(w *testkit.World, s *service) {
 	s.add("a", 8, 5)
 	s.add("b", 8, 5)
 	w.RunFor(time.Second)
-	s.add("late", 1, 1)
-	awaitCount(w, noneStarves, s.per+2*s.takes+time.Second, func() int { return s.ended["late"] }, 1)
+	s.add("c", 1, 1)
+	s.add("d", 1, 1)
+	awaitCount(w, noneStarves, s.per+2*s.takes+time.Second, func() int { return s.ended["c"] + s.ended["d"] }, 2)
 	budgetWorld{w, s.kinds[0]}.splitTo(2)
 	s.transferAll(w.Rand("transfers"))
 	s.restartAll()
@@ -301,6 +302,30 @@ func TestScenarioLostPermitIsNoFailedAttempt(t *testing.T) {
 		}
 		w.Require("work: an attempt ends with its permit", s.cutOff == 2 && len(s.calls) == 0, "%d were cut off, and %d run", s.cutOff, len(s.calls))
 		s.awaitAll(2 * time.Minute)
+	})
+}
+
+func TestScenarioOverrideOfALimitOutlastsACrash(t *testing.T) {
+	t.Parallel()
+	(&service{running: 2, takes: time.Second}).playOnce(t, 3, func(w *testkit.World, s *service) {
+		s.add("a", 2, 1)
+		s.awaitAll(5 * time.Second)
+		stored := 0
+		w.Node(2).Go("operator", func(ctx context.Context, n *node.Node) error {
+			_, err := ringactor.InspectLimits(n).Override(ctx, "service", client.LimitValues{Running: 7})
+			stored++
+			return err
+		})
+		awaitCount(w, "work: an override is acknowledged", 5*time.Second, func() int { return stored }, 1)
+		s.running = 7
+		for _, n := range w.Nodes() {
+			s.kill(n)
+			n.Restart()
+		}
+		w.RunFor(10 * time.Second)
+		s.add("a", 2, 20)
+		s.awaitAll(10 * time.Second)
+		w.Require("work: a limit is used in full", s.most == 7, "at most %d attempts ran", s.most)
 	})
 }
 
