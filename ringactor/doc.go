@@ -32,6 +32,8 @@
 //
 //	lines.Put(t, room.Count, &pb.Line{Text: m.Text})
 //
+// A [Limit] bounds the concurrency and the rate of activities in the whole cluster.
+//
 // A test runs kinds in a [Harness], or calls a handler with [NewTurn].
 //
 // # Requests
@@ -59,5 +61,6 @@
 // # What apps don't need
 //
 // Package node starts the partition manager, which places the partitions, with [Props], [Config],
-// [Reconfigure], [KindTags], [WireTypes] and the tags. The admin API looks into kinds with [Inspect].
+// [Reconfigure], [KindTags], [WireTypes] and the tags. The admin API looks into kinds with [Inspect],
+// and into limits with [InspectLimits].
 package ringactor

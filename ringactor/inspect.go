@@ -11,3 +11,6 @@ import (
 func Inspect(ctx context.Context, n Node, kind string) (inspect.Kind, error) {
 	return inspect.Open(ctx, n.System(), kind)
 }
+
+// InspectLimits is [Inspect] for the cluster's limits.
+func InspectLimits(n Node) inspect.Limits { return inspect.Limits{System: n.System()} }

@@ -51,6 +51,8 @@ var inputs = map[string]input{
 	"POST /v1/raft/{group}/members":  {query: []string{"change", "node", "replica"}},
 	"PUT /v1/log/level":              {body: true},
 
+	"PATCH /v1/limits/{name}/override": {body: true},
+
 	"POST /v1/txn":               {body: true},
 	"GET /v1/changes":            {query: []string{"prefix", "after", "until", "wait_ms"}},
 	"GET /v1/leases":             {query: []string{"after", "limit"}},

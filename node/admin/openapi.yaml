@@ -414,6 +414,48 @@ paths:
         "409": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
+  /v1/limits:
+    get:
+      summary: List the limits that apps have declared for activities, with their use.
+      responses:
+        "200":
+          description: The limits, by name.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Limits"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/limits/{name}/override:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 64}}
+    patch:
+      summary: Override values of a limit. The others stay as they are.
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/LimitValues"}}}
+      responses:
+        "200":
+          description: The limit. The values are in force and stored.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Limit"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Go back to the values that the app declares for a limit.
+      responses:
+        "200":
+          description: The limit.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Limit"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
   /v1/splits/{name}:
     parameters:
       - {name: name, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 64}}
@@ -1430,6 +1472,37 @@ components:
         active: {type: boolean, description: Whether it has answered recently.}
         snapshotting: {type: boolean}
         snapshot_percent: {type: integer, description: How much of the snapshot that is being sent it has.}
+    Limits:
+      type: object
+      required: [limits]
+      properties:
+        limits: {type: array, items: {$ref: "#/components/schemas/Limit"}}
+    Limit:
+      type: object
+      required: [name, in_force, declared, override]
+      properties:
+        name: {type: string}
+        in_force: {$ref: "#/components/schemas/LimitValues"}
+        declared: {$ref: "#/components/schemas/LimitValues"}
+        override: {$ref: "#/components/schemas/LimitValues"}
+        usage:
+          type: object
+          description: Missing if it is unknown.
+          required: [running, started, waiting, tenants]
+          properties:
+            running: {type: integer}
+            started: {type: integer, description: The part of the rate that is used.}
+            waiting: {type: integer, description: Activities that are due and don't run.}
+            tenants: {type: integer, description: Those that run attempts or are next in line.}
+        problem: {type: string, description: "Why the usage is unknown, or why no attempt starts for the moment."}
+    LimitValues:
+      type: object
+      additionalProperties: false
+      properties:
+        running: {type: integer, minimum: 1, maximum: 65536, description: Attempts that run at the same time.}
+        per_tenant: {type: integer, minimum: 1, maximum: 65536, description: The same for one tenant.}
+        rate: {type: integer, minimum: 1, maximum: 1000000000, description: Attempts that start within per_ms. Give both or neither.}
+        per_ms: {type: integer, minimum: 1, maximum: 2678400000}
     Blocked:
       type: object
       required: [nodes]

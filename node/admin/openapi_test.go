@@ -545,6 +545,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	exchangeWithKinds(t, judge)
 	exchangeWithShop(t, judge)
 	exchangeCoordination(t, judge)
+	exchangeWithLimits(t, judge)
 	locked := newWorld(t, withTokens(t, "s3cret"))
 	full := newWorld(t, func(c *admin.Config) { c.MaxRequests = 1 })
 	release := full.occupy(t)

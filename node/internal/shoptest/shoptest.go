@@ -48,8 +48,9 @@ type Shop struct {
 	// AuditFile is the path of the audit stream.
 	AuditFile string
 
-	t     *testing.T
-	order ringactor.Kind
+	t        *testing.T
+	order    ringactor.Kind
+	charging []ringactor.ActivityOption
 }
 
 var (
@@ -98,7 +99,7 @@ func (s *Shop) charge(context.Context, string, *wrapperspb.Int64Value) (*wrapper
 // Kinds returns order and copy.
 func (s *Shop) Kinds(replicas uint32) []ringactor.Kind {
 	kind := func(name string, partitions uint32) ringactor.Kind {
-		return ringactor.Durable(name, s.handle, ringactor.Partitions(partitions), ringactor.Replicas(replicas), ringactor.Activity(s.charge))
+		return ringactor.Durable(name, s.handle, ringactor.Partitions(partitions), ringactor.Replicas(replicas), ringactor.Activity(s.charge, s.charging...))
 	}
 	return []ringactor.Kind{kind("order", 3), kind("copy", 2)}
 }
@@ -111,6 +112,22 @@ func Start(t *testing.T) *Shop {
 
 // StartWithBudget is [Start] for a node with these budgets.
 func StartWithBudget(t *testing.T, budget config.Budget) *Shop {
+	t.Helper()
+	return start(t, budget)
+}
+
+// StartWithLimit is [Start] with the activity under a limit, which operators can see already.
+func StartWithLimit(t *testing.T, limit ringactor.ClusterLimit) *Shop {
+	t.Helper()
+	s := start(t, config.Budget{}, ringactor.Under(limit))
+	s.Until("the limit is declared", func() bool {
+		list, err := s.Admin.Limits(t.Context())
+		return err == nil && len(list.Limits) == 1 && list.Limits[0].Declared != client.LimitValues{}
+	})
+	return s
+}
+
+func start(t *testing.T, budget config.Budget, charging ...ringactor.ActivityOption) *Shop {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -129,7 +146,7 @@ func StartWithBudget(t *testing.T, budget config.Budget) *Shop {
 	must(err)
 	cert, key, err := certs.EncodeNode(certificate)
 	must(err)
-	s := &Shop{t: t, AuditFile: filepath.Join(dir, "audit")}
+	s := &Shop{t: t, charging: charging, AuditFile: filepath.Join(dir, "audit")}
 	tokens := "admin alice " + AdminToken + "\nread-only grafana " + ViewerToken + "\nread-only+states support " + SupportToken + "\n"
 	tokens += "keys:jobs/ worker " + WorkerToken + "\nread-only+keys:jobs/ watcher " + WatcherToken + "\n"
 	kinds := s.Kinds(1)
