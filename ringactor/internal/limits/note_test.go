@@ -49,3 +49,22 @@ func TestTheStrictestProgramCountsDuringADeployment(t *testing.T) {
 		t.Errorf("afterwards the rule is %+v, want %+v", l.Rule(), next)
 	}
 }
+
+func TestANodeGetsNoPermitBeforeASuccessorWouldWaitForIt(t *testing.T) {
+	c := newCluster(t, Rule{Running: 1}, 2)
+	first, second := c.nodes[0], c.nodes[1]
+	c.add(first, 0, "a", 1)
+	c.send(first, false)
+	c.answer(first)
+	c.serve(first, 0, 1)
+	c.move()
+	c.add(second, 0, "b", 1)
+	c.send(second, false)
+	c.save()
+	c.send(second, false)
+	c.answer(second)
+	c.serve(second, 0, 1)
+	if c.started["a"] != 0 || c.started["b"] != 1 {
+		t.Errorf("the tenants have started %v", c.started)
+	}
+}
