@@ -33,7 +33,7 @@ var (
 	anything   = []string{"..."}
 
 	// The sorts of records in a durable partition, and what they are built on.
-	sorts      = ring("awaited", "epochs", "events", "holds", "items", "keystates", "messages", "reminders", "replies", "requestids", "sessions")
+	sorts      = ring("awaited", "epochs", "events", "history", "holds", "items", "keystates", "messages", "pauses", "reminders", "replies", "requestids", "sessions")
 	belowSorts = ring("keymap", "records", "store", "table")
 )
 
@@ -133,6 +133,8 @@ var laws = []law{
 	{"ringactor/internal/events", allow(belowSorts, ring("epochs"), protobuf, xxhash), nil, aSort},
 	{"ringactor/internal/messages", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
 	{"ringactor/internal/awaited", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
+	{"ringactor/internal/pauses", allow(belowSorts, protobuf), nil, aSort},
+	{"ringactor/internal/history", allow(belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/replies", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
 	{"ringactor/internal/attempts", allow([]string{"internal/crashes", "actors", "actors/live", "actors/partition"}, ring("limits", "protocol", "turn"), protoactor), nil, "an attempt reaches its key through requests, and knows no leader"},
 	{"ringactor/internal/items", allow([]string{"actors/partition", "internal/stored"}, belowSorts, protobuf), nil, aSort},

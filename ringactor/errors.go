@@ -27,7 +27,8 @@ var ErrNotFound = partition.ErrNotFound
 // ErrNoLeader means that no leader is known. Try again later.
 var ErrNoLeader = partition.ErrNoLeader
 
-// ErrUnavailable means that the partition wasn't reached in time, or the node is stopping.
+// ErrUnavailable means that the partition wasn't reached in time, or the node is stopping. If an
+// operator has paused the key, the [Error] has the Reason "paused".
 var ErrUnavailable = partition.ErrUnavailable
 
 // ErrBusy means that a limit is reached, such as that of waiting requests. Try again later.

@@ -68,7 +68,13 @@ var inputs = map[string]input{
 	"GET " + keyEventsPath:                       {query: []string{"after"}},
 	"POST /v1/kinds/{name}/keys/{key}/{message}": {body: true},
 
-	"GET /v1/kinds/{name}/keys":           {query: []string{"prefix", "after", "limit"}},
+	"GET /v1/kinds/{name}/keys":               {query: []string{"prefix", "after", "limit"}},
+	"GET /v1/kinds/{name}/keys/{key}/history": {query: []string{"before", "limit"}},
+	"GET /v1/kinds/{name}/pauses":             {query: []string{"after", "limit"}},
+	"POST /v1/kinds/{name}/pause":             {query: []string{"key", "all"}},
+	"POST /v1/kinds/{name}/resume":            {query: []string{"key", "all"}},
+	"POST /v1/kinds/{name}/purge":             {query: []string{"key", "all", "keep_reminders", "after"}},
+
 	"GET /v1/kinds/{name}/pending":        {query: []string{"key", "place", "type", "stuck", "after", "limit"}},
 	"POST /v1/kinds/{name}/pending/retry": {query: []string{"id", "key", "place", "type", "all", "after"}},
 	"POST /v1/kinds/{name}/pending/drop":  {query: []string{"id", "key", "place", "type", "all", "after"}},

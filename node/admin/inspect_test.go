@@ -8,6 +8,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -33,6 +34,11 @@ var inspections = []struct{ operation, path, body string }{
 	{"GET pending", "pending?limit=2", ""},
 	{"GET keys/{key}/items/{collection}", "keys/o%2F1/items/lines", ""},
 	{"GET export", "export", ""},
+	{"POST pause", "pause?key=idle", ""},
+	{"GET pauses", "pauses", ""},
+	{"GET keys/{key}/history", "keys/o%2F1/history?limit=3", ""},
+	{"POST purge", "purge?key=idle", ""},
+	{"POST resume", "resume?key=idle", ""},
 	{"POST pending/retry", "pending/retry?all", ""},
 	{"POST pending/drop", "pending/drop?place=dead_letters", ""},
 	{"DELETE keys/{key}", "keys/o%2F1", ""},
@@ -45,6 +51,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	shop := shoptest.Start(t)
 	t.Run("permissions", func(t *testing.T) { testInspectionNeedsPermissions(t, shop) })
 	t.Run("pages", func(t *testing.T) { testKeysAndPendingInPages(t, shop) })
+	t.Run("ids", func(t *testing.T) { testIDsOfEarlierVersions(t, shop) })
 	t.Run("items", func(t *testing.T) { testItemsInPages(t, shop) })
 	t.Run("export", func(t *testing.T) { testExportRoundTrips(t, shop) })
 	t.Run("keys without a state", func(t *testing.T) { testExportHasKeysWithoutAState(t, shop) })
@@ -73,6 +80,11 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	for _, query := range []string{"", "?key=", "?all&key=a", "?id=1-1&place=inbox", "?id=x", "?id=9-1", "?place=nowhere", "?all&after=%21"} {
 		ask(base, "POST pending/drop", "order", "pending/drop"+query, "", 400, client.CodeInvalid)
 	}
+	for _, query := range []string{"", "?key=", "?all&key=a", "?all=false", "?all&key=", "?key=%ff"} {
+		ask(base, "POST pause", "order", "pause"+query, "", 400, client.CodeInvalid)
+		ask(base, "POST purge", "order", "purge"+query, "", 400, client.CodeInvalid)
+	}
+	ask(base, "POST purge", "order", "purge?all&after=CAE", "", 400, client.CodeInvalid)
 	line := inspections[len(inspections)-1].body
 	ask(base, "POST import", "order", "import", line, 409, client.CodeAlreadyExists)
 	ask(base, "POST import", "order", "import", `{"key":"big","state":{"value":{"a":"`+strings.Repeat("x", 1<<20)+`"}}}`, 413, client.CodeTooLarge)
@@ -364,4 +376,25 @@ func testImportSaysHowFarItGot(t *testing.T, shop *shoptest.Shop) {
 			t.Errorf("%d keys are as before", n)
 		}
 	})
+}
+
+// testIDsOfEarlierVersions drops a dead letter under the id that names its partition and its number.
+func testIDsOfEarlierVersions(t *testing.T, shop *shoptest.Shop) {
+	kind := shop.Admin.Durable("order")
+	shop.Do("old-id", "later x", "send refuse")
+	letter := shop.Stuck(1)[0]
+	stock, err := kind.Key(t.Context(), "stock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	number, _ := strconv.ParseUint(letter.ID[strings.LastIndex(letter.ID, "-")+1:], 36, 64)
+	if err := kind.Drop(t.Context(), fmt.Sprint(stock.Partition, "-", number)); err != nil {
+		t.Error(err)
+	}
+	if err := kind.Drop(t.Context(), letter.ID); !errors.Is(err, client.CodeNotFound) {
+		t.Errorf("after the drop: %v", err)
+	}
+	if purged, err := kind.PurgeKey(t.Context(), "old-id", client.PurgeOptions{}); err != nil || purged.Removed[client.PlaceReminders] != 1 || purged.Paused {
+		t.Errorf("%+v, %v", purged, err)
+	}
 }

@@ -626,7 +626,7 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
     delete:
-      summary: Delete the state, the items and the reminders of a key.
+      summary: Delete the state, the items, the reminders and the history of a key.
       description: The handler is not called. Messages and activities of the key go on.
       responses:
         "204": {description: They are deleted.}
@@ -657,6 +657,107 @@ paths:
         "403": {$ref: "#/components/responses/Error"}
         "404": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/keys/{key}/history:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/kindKey"
+    get:
+      summary: List the last turns of a key that have changed something.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - {name: before, in: query, description: Only turns with lower numbers., schema: {type: integer, minimum: 0}}
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 turns, the newest first.
+          content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/pauses:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: List the keys that are paused one by one.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - {name: after, in: query, description: Only keys after this one., schema: {type: string, maxLength: 1024}}
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 keys.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Pauses"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/pause:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Stop the turns of a key or of the whole kind.
+      description: Requests to a paused key fail without an effect, and all other work waits. It is safe to repeat.
+      parameters:
+        - $ref: "#/components/parameters/oneKey"
+        - $ref: "#/components/parameters/allKeys"
+      responses:
+        "200":
+          description: It is paused.
+          content: {application/json: {schema: {$ref: "#/components/schemas/PauseSet"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/resume:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Let a paused key or kind go on.
+      description: Resuming a kind leaves the keys paused that were paused one by one.
+      parameters:
+        - $ref: "#/components/parameters/oneKey"
+        - $ref: "#/components/parameters/allKeys"
+      responses:
+        "200":
+          description: Its own pause is lifted.
+          content: {application/json: {schema: {$ref: "#/components/schemas/PauseSet"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/purge:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Remove all pending work of a key or of the whole kind.
+      description: Repeat the request while the answer has next. The keys are paused from the first request until the last.
+      parameters:
+        - $ref: "#/components/parameters/oneKey"
+        - $ref: "#/components/parameters/allKeys"
+        - {name: keep_reminders, in: query, description: Leave the reminders., schema: {type: boolean}}
+        - $ref: "#/components/parameters/next"
+      responses:
+        "200":
+          description: What this request has removed.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Purged"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
 
   /v1/kinds/{name}/pending:
     parameters:
@@ -1366,6 +1467,8 @@ components:
     pendingKey: {name: key, in: query, description: Only what belongs to this key., schema: {type: string, maxLength: 1024}}
     pendingPlace: {name: place, in: query, description: Only what is in this place., schema: {$ref: "#/components/schemas/Place"}}
     pendingType: {name: type, in: query, description: Only messages with this full name., schema: {type: string}}
+    oneKey: {name: key, in: query, description: The key. Give either this or all., schema: {type: string, minLength: 1, maxLength: 1024}}
+    allKeys: {name: all, in: query, description: The whole kind., schema: {type: boolean}}
     allStuck: {name: all, in: query, description: All that is stuck., schema: {type: boolean}}
     leaseID: {name: id, in: path, required: true, description: The id of a lease., schema: {type: integer, minimum: 1}}
     wait: {name: wait_ms, in: query, description: "How long the answer may wait. It may come earlier, also without a change.", schema: {type: integer, minimum: 0, maximum: 60000}}
@@ -1980,7 +2083,7 @@ components:
         auto_split: {type: boolean, description: Partitions split when they are large or busy.}
         groups: {$ref: "#/components/schemas/GroupCounts"}
         partition_list: {type: array, items: {$ref: "#/components/schemas/KindPartition"}}
-    Place: {type: string, enum: [outbox, inbox, activities, dead_letters, reminders]}
+    Place: {type: string, enum: [outbox, inbox, activities, dead_letters, reminders, calls, deferred], description: The last two are listed only if they are asked for.}
     Next: {type: string, description: The parameter after for the next page. Absent on the last one.}
     Unanswered: {type: array, items: {type: integer}, description: The partitions that did not answer.}
     Payload:
@@ -2008,6 +2111,13 @@ components:
           required: [p50_us, p90_us, p99_us]
           additionalProperties: {type: integer}
         unanswered: {$ref: "#/components/schemas/Unanswered"}
+        paused:
+          type: object
+          required: [partitions, keys]
+          properties:
+            partitions: {type: integer, description: That are paused with all their keys.}
+            since: {type: string, format: date-time, description: When the first of those was paused.}
+            keys: {type: integer, description: That are paused one by one.}
     HotKeys:
       type: object
       required: [keys, unanswered]
@@ -2040,6 +2150,72 @@ components:
         collections: {type: array, items: {$ref: "#/components/schemas/Collection"}}
         pending: {type: array, items: {$ref: "#/components/schemas/Pending"}}
         next: {$ref: "#/components/schemas/Next"}
+        paused: {$ref: "#/components/schemas/Pause"}
+        calls: {$ref: "#/components/schemas/PendingPage"}
+        deferred: {$ref: "#/components/schemas/PendingPage"}
+        history: {type: array, items: {$ref: "#/components/schemas/Turn"}, description: "The last five turns, the newest first."}
+    Pause:
+      type: object
+      required: [since]
+      properties:
+        key: {type: string, description: Absent for the whole kind.}
+        since: {type: string, format: date-time}
+        for_purge: {type: boolean, description: "A purge has set it, which is still running or was interrupted."}
+    Pauses:
+      type: object
+      required: [pauses, more]
+      properties:
+        pauses: {type: array, items: {$ref: "#/components/schemas/Pause"}}
+        more: {type: boolean}
+    PauseSet:
+      type: object
+      required: [changed, paused]
+      properties:
+        changed: {type: boolean}
+        paused: {type: boolean, description: Afterwards. A key that is resumed stays paused with its kind.}
+    Purged:
+      type: object
+      required: [removed, unreached, paused]
+      properties:
+        removed: {type: object, description: The number in each Place that had any., additionalProperties: {type: integer}}
+        unreached: {type: array, items: {type: string}, description: Kinds whose outboxes did not answer or deliver. Their messages may still arrive.}
+        paused: {type: boolean, description: On the last page it means that an operator had paused the keys before.}
+        next: {$ref: "#/components/schemas/Next"}
+    History:
+      type: object
+      required: [turns, more, kept_turns, kept_ms]
+      properties:
+        turns: {type: array, items: {$ref: "#/components/schemas/Turn"}}
+        more: {type: boolean}
+        kept_turns: {type: integer, description: How many turns the kind keeps of each key. 0 if it has no history.}
+        kept_ms: {type: integer, description: For how long.}
+    Turn:
+      type: object
+      description: A message or an answer above 4 KiB has only its type.
+      required: [number, time, trigger, message, changed_state, changed_items, effects, effect_count]
+      properties:
+        number: {type: integer}
+        time: {type: string, format: date-time}
+        trigger: {type: string, enum: [request, message, call, activity, reminder]}
+        from: {$ref: "#/components/schemas/KeyAddress"}
+        name: {type: string, description: "Of the reminder, or of the call or activity that has ended."}
+        message: {$ref: "#/components/schemas/Payload"}
+        answer: {$ref: "#/components/schemas/Payload"}
+        deferred: {type: boolean, description: A later turn answers.}
+        changed_state: {type: boolean}
+        changed_items: {type: boolean}
+        effects:
+          type: array
+          description: The first 16 of what the turn has asked for.
+          items:
+            type: object
+            required: [action]
+            properties:
+              action: {type: string, enum: [send, call, run, reply, remind, publish]}
+              type: {type: string}
+              to: {$ref: "#/components/schemas/KeyAddress"}
+              name: {type: string}
+        effect_count: {type: integer}
     KeyAddress:
       type: object
       required: [kind, key]
@@ -2048,19 +2224,24 @@ components:
       type: object
       required: [id, place, key, message, stuck, failures]
       properties:
-        id: {type: string, description: That of a reminder changes with each attempt.}
+        id: {type: string, description: "It stays the same through attempts, retries and splits. That of an activity is the one that its function gets."}
         place: {$ref: "#/components/schemas/Place"}
+        state: {type: string, enum: [queued, scheduled, running, waiting_for_room, paused, unanswered], description: A dead letter has none.}
+        node: {type: integer, description: "That runs the attempt, if the leader knows it."}
         key: {type: string, description: Empty for the dead letter that reports a gap after a repair.}
         message: {$ref: "#/components/schemas/Payload"}
         from: {$ref: "#/components/schemas/KeyAddress"}
         to: {$ref: "#/components/schemas/KeyAddress"}
         call: {type: boolean, description: The sender waits for an answer.}
-        activity_id: {type: string}
-        name: {type: string, description: Of a reminder.}
+        activity_id: {type: string, description: Of an activity or its result. It is the same as id.}
+        request_id: {type: string, description: Of a deferred request.}
+        name: {type: string, description: "Of a reminder, a call or an activity."}
+        tenant: {type: string}
         every_ms: {type: integer}
         cron: {type: string}
         since: {type: string, format: date-time}
         due: {type: string, format: date-time, description: The next attempt.}
+        deadline: {type: string, format: date-time}
         waits_for: {type: string, description: The id of an earlier message between the same keys.}
         stuck: {type: boolean, description: "It is a dead letter, has failed, waits for a message that has, or has been in the outbox for a minute."}
         failures: {type: integer}

@@ -10,6 +10,32 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 )
 
+// stopTwoKeys lets two keys answer each other for ever.
+func stopTwoKeys(t *testing.T, shop *shoptest.Shop, expect func(line string, wantExit int, parts ...string) string) {
+	shop.Do("ping", "echo pong")
+	expect("pause order ping", 0, `key "ping" is paused`)
+	expect("pause order ping", 0, "paused already")
+	shop.Until("the message waits", func() bool { return strings.Contains(expect("get order ping", 0), "state     paused") })
+	expect("get order ping", 0, "an operator has paused this key", `send      google.protobuf.StringValue to order "pong"`)
+	expect("describe order", 0, "1 paused key")
+	expect("paused order", 0, "ping")
+	expect("pause order", 0, "kind order is paused")
+	expect("describe order", 0, "paused in 3 partitions")
+	expect("resume order ping", 0, "until its whole kind is resumed")
+	expect("resume order", 0, "is resumed")
+
+	expect("purge order", 2, "--all")
+	expect("purge order ping", 0, `key "ping" is purged`, "inbox 1")
+	last := expect("history order pong --limit 1", 0, `from      order "ping"`)
+	shop.Do("ping", "note it serves again")
+	expect("purge order pong", 0, "nothing removed")
+	if now := expect("history order pong --limit 1", 0); now != last {
+		t.Errorf("the keys go on:\n%s\nafter\n%s", now, last)
+	}
+	expect("purge order --all --keep-reminders", 0, "kind order is purged")
+	expect("get order KEY", 0, "every     1h0m0s")
+}
+
 func TestCommandsLookIntoAKind(t *testing.T) {
 	shop := shoptest.Start(t)
 	t.Setenv("RIVVEN_SERVER", shop.AdminAddress())
@@ -66,7 +92,10 @@ func TestCommandsLookIntoAKind(t *testing.T) {
 		t.Errorf("the copy differs from\n%s", saved)
 	}
 
+	stopTwoKeys(t, shop, expect)
+
 	t.Setenv("RIVVEN_TOKEN", shoptest.ViewerToken)
+	expect("history order plain", 7, "--read-states")
 	expect("stats order", 0, "need a token with --read-states")
 	expect("get order plain", 7, "--read-states")
 }

@@ -55,6 +55,11 @@ type Key struct {
 	Collections []Collection `json:"collections"`     // of its items, by name
 	Pending     []Pending    `json:"pending"`         // the first page of [Durable.Pending] for the key
 	Next        string       `json:"next,omitempty"`
+
+	Paused   *Pause       `json:"paused,omitempty"`   // its own pause, or else that of its kind
+	Calls    *PendingPage `json:"calls,omitempty"`    // the first page of PlaceCalls, nil if it has none
+	Deferred *PendingPage `json:"deferred,omitempty"` // the same for PlaceDeferred
+	History  []Turn       `json:"history,omitempty"`  // the first five of [Durable.History]
 }
 
 // Key returns what a key has. It fails with CodeNotFound if that is nothing.
@@ -65,8 +70,8 @@ func (d Durable) Key(ctx context.Context, key string) (*Key, error) {
 	return get[Key](ctx, d.client, d.path+"/keys/"+segment(key), nil)
 }
 
-// DeleteKey removes the state, the items and the reminders of a key, without a turn. Its messages
-// and activities go on. It fails with CodeNotFound if the key has nothing to remove.
+// DeleteKey removes the state, the items, the reminders and the history of a key, without a turn. Its
+// messages and activities go on. It fails with CodeNotFound if the key has nothing to remove.
 func (d Durable) DeleteKey(ctx context.Context, key string) error {
 	if key == "" {
 		return errNoKey()
@@ -86,25 +91,49 @@ const (
 	PlaceActivities  Place = "activities"   // an activity without a result
 	PlaceDeadLetters Place = "dead_letters" // a message that was refused or has no receiver
 	PlaceReminders   Place = "reminders"
+
+	// These two are listed only if a filter names them.
+	PlaceCalls    Place = "calls"    // a call of the key that has no answer yet
+	PlaceDeferred Place = "deferred" // a request or a call that the key will answer in a later turn
+)
+
+// WorkState says what a [Pending] is waiting for.
+type WorkState string
+
+// The states. A dead letter has none.
+const (
+	WorkQueued         WorkState = "queued"           // for its turn, for a free slot, or for its receiver
+	WorkScheduled      WorkState = "scheduled"        // for the time in Due
+	WorkRunning        WorkState = "running"          // an activity has an attempt
+	WorkWaitingForRoom WorkState = "waiting_for_room" // the queues have no room for what its turn adds
+	WorkPaused         WorkState = "paused"           // until its key is resumed
+	WorkUnanswered     WorkState = "unanswered"       // a call or a deferred request
 )
 
 // Pending is an open message, an open activity, a dead letter or a reminder of a key.
 type Pending struct {
-	ID      string  `json:"id"` // that of a reminder changes with each attempt
-	Place   Place   `json:"place"`
-	Key     string  `json:"key"` // empty for the dead letter that reports a gap after a repair
-	Message Payload `json:"message"`
+	// ID stays the same through attempts, retries and splits. That of an activity is the one that its
+	// function gets, and its result keeps it.
+	ID      string    `json:"id"`
+	Place   Place     `json:"place"`
+	State   WorkState `json:"state,omitempty"`
+	Node    uint64    `json:"node,omitempty"` // that runs the attempt, if the leader knows it
+	Key     string    `json:"key"`            // empty for the dead letter that reports a gap after a repair
+	Message Payload   `json:"message"`        // only the type is kept of most calls and deferred requests
 
 	From       *KeyAddress `json:"from,omitempty"`        // the sender of a message to the key
 	To         *KeyAddress `json:"to,omitempty"`          // the receiver of a message of the key
 	Call       bool        `json:"call,omitempty"`        // the sender waits for an answer
-	ActivityID string      `json:"activity_id,omitempty"` // of an activity, or of its result
-	Name       string      `json:"name,omitempty"`        // of a reminder, as the next two
-	EveryMs    int64       `json:"every_ms,omitempty"`
+	ActivityID string      `json:"activity_id,omitempty"` // of an activity or its result; the same as ID
+	RequestID  string      `json:"request_id,omitempty"`  // of a deferred request, if its caller gave it one
+	Name       string      `json:"name,omitempty"`        // of a reminder, a call or an activity
+	Tenant     string      `json:"tenant,omitempty"`      // of an activity
+	EveryMs    int64       `json:"every_ms,omitempty"`    // of a reminder, as the next one
 	Cron       string      `json:"cron,omitempty"`
 
 	Since    *time.Time `json:"since,omitempty"`     // the turn that made it; nil for a reminder
 	Due      *time.Time `json:"due,omitempty"`       // the next attempt
+	Deadline *time.Time `json:"deadline,omitempty"`  // of a call or an activity with a timeout
 	WaitsFor string     `json:"waits_for,omitempty"` // an earlier message between the same keys
 	// Stuck is true for a dead letter, for what has failed or waits for a message that has, and
 	// after a minute in the outbox.
@@ -215,6 +244,7 @@ type KindStats struct {
 	PerSecond  KindRates        `json:"per_second"`
 	Latency    KindLatency      `json:"latency"`
 	Unanswered []uint32         `json:"unanswered"` // partitions that the figures lack
+	Paused     KindPaused       `json:"paused"`
 }
 
 // KindRates are numbers per second.

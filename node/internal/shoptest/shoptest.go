@@ -59,7 +59,8 @@ var (
 )
 
 // handle does the step in a StringValue: "note TEXT", "send STEP" to the key stock, "soon STEP",
-// "later STEP", "hourly STEP", "line TEXT", "tag NAME", "charge", "fail" or "refuse".
+// "later STEP", "hourly STEP", "line TEXT", "tag NAME", "charge", "echo KEY" for ever with that key,
+// "fail" or "refuse".
 func (s *Shop) handle(t *ringactor.Turn, state *structpb.Struct, message proto.Message) (proto.Message, error) {
 	text, _ := message.(*wrapperspb.StringValue)
 	verb, rest, _ := strings.Cut(text.GetValue(), " ")
@@ -68,6 +69,8 @@ func (s *Shop) handle(t *ringactor.Turn, state *structpb.Struct, message proto.M
 		state.Fields = map[string]*structpb.Value{"note": structpb.NewStringValue(rest), "cents": structpb.NewNumberValue(1250)}
 	case verb == "send":
 		t.Send("order", "stock", wrapperspb.String(rest))
+	case verb == "echo":
+		t.Send("order", rest, wrapperspb.String("echo "+t.Key()))
 	case verb == "soon":
 		t.After(0, wrapperspb.String(rest))
 	case verb == "later":
@@ -99,7 +102,8 @@ func (s *Shop) charge(context.Context, string, *wrapperspb.Int64Value) (*wrapper
 // Kinds returns order and copy.
 func (s *Shop) Kinds(replicas uint32) []ringactor.Kind {
 	kind := func(name string, partitions uint32) ringactor.Kind {
-		return ringactor.Durable(name, s.handle, ringactor.Partitions(partitions), ringactor.Replicas(replicas), ringactor.Activity(s.charge, s.charging...))
+		return ringactor.Durable(name, s.handle, ringactor.Partitions(partitions), ringactor.Replicas(replicas), ringactor.Activity(s.charge, s.charging...),
+			ringactor.History(20, time.Hour))
 	}
 	return []ringactor.Kind{kind("order", 3), kind("copy", 2)}
 }

@@ -50,11 +50,14 @@ var statuses = map[code]int{
 	codeUnknownOutcome: http.StatusGatewayTimeout,
 }
 
+// reasonPaused is the reason of a request to a key that an operator has paused.
+const reasonPaused = "paused"
+
 // failure is the body of every unsuccessful answer.
 type failure struct {
 	Code    code   `json:"code"`
 	Message string `json:"message"`
-	Reason  string `json:"reason,omitempty"` // that the handler gave to Refuse
+	Reason  string `json:"reason,omitempty"` // that the handler gave to Refuse, or "paused"
 }
 
 func failf(c code, format string, args ...any) *failure {
@@ -88,7 +91,7 @@ func failureOf(err error) *failure {
 			break
 		}
 	}
-	if cause, ok := errors.AsType[*partition.Error](err); ok && (f.Code == codeRefused || f.Code == codeRejected) {
+	if cause, ok := errors.AsType[*partition.Error](err); ok && (f.Code == codeRefused || f.Code == codeRejected || cause.Reason == reasonPaused) {
 		f.Reason = cause.Reason
 	}
 	if f.Code == codePanicked { // the value of a panic isn't written for clients

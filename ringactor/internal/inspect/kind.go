@@ -58,6 +58,14 @@ func payloadOf(p *protocol.Payload) *Payload {
 	return out
 }
 
+// messageOf is payloadOf for a message, of which only the type may be known.
+func messageOf(p *protocol.Payload) *Payload {
+	if p == nil {
+		return nil
+	}
+	return cmp.Or(payloadOf(p), &Payload{Type: p.GetType()})
+}
+
 // Keys is a page of keys.
 type Keys struct {
 	Keys []KeySize `json:"keys"`
@@ -77,32 +85,48 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 		return nil, err
 	}
 	limit = pageLimit(limit)
-	lists, err := reach.Retry(ctx, &k.reach, func() ([]*protocol.KeyList, error) {
-		lists := make([]*protocol.KeyList, len(k.reach.All()))
-		request := &protocol.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/uint32(len(lists))+8, limit)}
-		return lists, cmp.Or(k.each(func(i int, index uint32) (err error) {
-			lists[i], err = reach.Read[*protocol.KeyList](ctx, k.reach, index, request)
-			return err
-		})...)
+	lists, err := readAll[*protocol.KeyList](ctx, &k, func(partitions int) proto.Message {
+		return &protocol.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/uint32(partitions)+8, limit)}
 	})
 	if err != nil {
 		return nil, err
 	}
-	out, known := &Keys{Keys: []KeySize{}}, "" // behind known, keys may be missing
-	for _, list := range lists {
-		for _, key := range list.GetKeys() {
-			out.Keys = append(out.Keys, KeySize{key.GetKey(), key.GetBytes(), key.GetItems()})
-		}
-		if n := len(list.GetKeys()); list.GetMore() && n > 0 && (!out.More || list.Keys[n-1].GetKey() < known) {
-			out.More, known = true, list.Keys[n-1].GetKey()
-		}
-	}
-	out.Keys = slices.DeleteFunc(out.Keys, func(key KeySize) bool { return out.More && key.Key > known })
-	slices.SortFunc(out.Keys, func(a, b KeySize) int { return strings.Compare(a.Key, b.Key) })
-	if len(out.Keys) > int(limit) {
-		out.Keys, out.More = out.Keys[:limit], true
+	keys, more := merge(lists, (*protocol.KeyList).GetKeys, limit)
+	out := &Keys{Keys: []KeySize{}, More: more}
+	for _, key := range keys {
+		out.Keys = append(out.Keys, KeySize{key.GetKey(), key.GetBytes(), key.GetItems()})
 	}
 	return out, nil
+}
+
+// readAll reads from all partitions. request is told how many there are.
+func readAll[T proto.Message](ctx context.Context, k *Kind, request func(partitions int) proto.Message) ([]T, error) {
+	return reach.Retry(ctx, &k.reach, func() ([]T, error) {
+		answers := make([]T, len(k.reach.All()))
+		m := request(len(answers))
+		return answers, cmp.Or(k.each(func(i int, index uint32) (err error) {
+			answers[i], err = reach.Read[T](ctx, k.reach, index, m)
+			return err
+		})...)
+	})
+}
+
+// merge makes one page in the order of the keys out of a page of each partition.
+func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists []L, entriesOf func(L) []E, limit uint32) (all []E, more bool) {
+	known := "" // after this key, some may be missing
+	for _, list := range lists {
+		entries := entriesOf(list)
+		all = append(all, entries...)
+		if n := len(entries); list.GetMore() && n > 0 && (!more || entries[n-1].GetKey() < known) {
+			more, known = true, entries[n-1].GetKey()
+		}
+	}
+	all = slices.DeleteFunc(all, func(e E) bool { return more && e.GetKey() > known })
+	slices.SortFunc(all, func(a, b E) int { return strings.Compare(a.GetKey(), b.GetKey()) })
+	if len(all) > int(limit) {
+		return all[:limit], true
+	}
+	return all, more
 }
 
 // Key is all that belongs to a key, with the first page of what is pending.
@@ -112,6 +136,7 @@ type Key struct {
 	State       *Payload     `json:"state,omitempty"`
 	Collections []Collection `json:"collections"`
 	PendingPage
+	Work
 }
 
 // Key describes a key. It fails with partition.ErrNotFound if that has nothing.
@@ -132,10 +157,13 @@ func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
 		return nil, err
 	}
 	out := &Key{Key: key, Partition: k.reach.Of(key), State: payloadOf(state), Collections: []Collection{}, PendingPage: *pending}
+	if out.Work, err = k.workOf(ctx, key); err != nil {
+		return nil, err
+	}
 	for _, c := range list.GetCollections() {
 		out.Collections = append(out.Collections, collectionOf(c))
 	}
-	if out.State == nil && len(out.Collections)+len(out.Pending) == 0 && out.Next == "" {
+	if out.State == nil && len(out.Collections)+len(out.Pending) == 0 && out.Next == "" && out.isEmpty() {
 		return nil, failf(partition.CodeNotFound, "key %.100q of kind %s has no state, items, reminders, messages or activities", key, k.reach.Name)
 	}
 	return out, nil
@@ -161,7 +189,12 @@ func (k Kind) each(ask func(i int, index uint32) error) []error {
 }
 
 // together calls ask for 0 to n-1, several at once, and returns their errors.
-func together(n int, ask func(i int) error) []error { return fanout.Wait(n, atOnce, ask) }
+func together(n int, ask func(i int) error) []error {
+	if n == 1 { // a simulated task may start no goroutine
+		return []error{ask(0)}
+	}
+	return fanout.Wait(n, atOnce, ask)
+}
 
 func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }
 

@@ -3,10 +3,6 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -27,6 +23,8 @@ type PendingPage struct {
 type Pending struct {
 	ID         string     `json:"id"`
 	Place      string     `json:"place"`
+	State      string     `json:"state,omitempty"`
+	Node       uint64     `json:"node,omitempty"`
 	Key        string     `json:"key"`
 	Message    *Payload   `json:"message"`
 	From       *Address   `json:"from,omitempty"`
@@ -34,10 +32,13 @@ type Pending struct {
 	Call       bool       `json:"call,omitempty"`
 	ActivityID string     `json:"activity_id,omitempty"`
 	Name       string     `json:"name,omitempty"`
+	Tenant     string     `json:"tenant,omitempty"`
+	RequestID  string     `json:"request_id,omitempty"`
 	EveryMs    int64      `json:"every_ms,omitempty"`
 	Cron       string     `json:"cron,omitempty"`
 	Since      *time.Time `json:"since,omitempty"`
 	Due        *time.Time `json:"due,omitempty"`
+	Deadline   *time.Time `json:"deadline,omitempty"`
 	WaitsFor   string     `json:"waits_for,omitempty"`
 	Stuck      bool       `json:"stuck"`
 	Failures   uint32     `json:"failures"`
@@ -52,7 +53,8 @@ type Address struct {
 
 func pendingOf(index uint32, v *protocol.PendingView) Pending {
 	it := Pending{
-		ID: idOf(index, v.GetRef()), Place: v.GetPlace(), Key: v.GetKey(), Message: payloadOf(v.GetMessage()), Call: v.GetCall(),
+		ID: cmp.Or(v.GetId(), idOf(index, v.GetRef())), Place: v.GetPlace(), Key: v.GetKey(), Message: messageOf(v.GetMessage()), Call: v.GetCall(),
+		State: v.GetState(), Node: v.GetNode(), Tenant: v.GetTenant(), RequestID: v.GetRequestId(),
 		ActivityID: v.GetActivityId(), Name: v.GetName(), EveryMs: v.GetEveryMs(), Cron: v.GetCron(),
 		Stuck: v.GetStuck(), Failures: v.GetFailures(), Error: v.GetError(),
 	}
@@ -67,42 +69,13 @@ func pendingOf(index uint32, v *protocol.PendingView) Pending {
 	if v.DueMs != nil {
 		it.Due = new(timeOf(v.GetDueMs()))
 	}
+	if v.DeadlineMs != nil {
+		it.Deadline = new(timeOf(v.GetDeadlineMs()))
+	}
 	if v.GetWaitsFor() != 0 {
-		it.WaitsFor = idOf(index, &protocol.Ref{Number: v.GetWaitsFor()})
+		it.WaitsFor = cmp.Or(v.GetWaitsForId(), idOf(index, &protocol.Ref{Number: v.GetWaitsFor()}))
 	}
 	return it
-}
-
-// An id has the partition and the number. That of a reminder also has its clock and its time.
-var idPattern = regexp.MustCompile(`^(\d+)-(\d+)(?:([ar])(-?\d+))?$`)
-
-func idOf(index uint32, ref *protocol.Ref) string {
-	id := fmt.Sprintf("%d-%d", index, ref.GetNumber())
-	switch ref.GetList() {
-	case protocol.Ref_LIST_ABSOLUTE_REMINDERS:
-		return fmt.Sprintf("%sa%d", id, ref.GetDueMs())
-	case protocol.Ref_LIST_RELATIVE_REMINDERS:
-		return fmt.Sprintf("%sr%d", id, ref.GetDueMs())
-	}
-	return id
-}
-
-func parseID(id string) (index uint32, ref *protocol.Ref, ok bool) {
-	parts := idPattern.FindStringSubmatch(id)
-	if parts == nil {
-		return 0, nil, false
-	}
-	wide, badIndex := strconv.ParseUint(parts[1], 10, 32)
-	number, badNumber := strconv.ParseUint(parts[2], 10, 64)
-	due, badDue := strconv.ParseInt(cmp.Or(parts[4], "0"), 10, 64)
-	ref = &protocol.Ref{List: protocol.Ref_LIST_PENDING, Number: number, DueMs: due}
-	switch parts[3] {
-	case "a":
-		ref.List = protocol.Ref_LIST_ABSOLUTE_REMINDERS
-	case "r":
-		ref.List = protocol.Ref_LIST_RELATIVE_REMINDERS
-	}
-	return uint32(wide), ref, cmp.Or(badIndex, badNumber, badDue) == nil
 }
 
 // Selection is some of the pending work of a kind.
@@ -118,8 +91,8 @@ func (k Kind) Select(key, place, messageType string) Selection {
 
 // begin returns where a page begins.
 func (s Selection) begin(cursor string) (*protocol.Bookmark, error) {
-	if s.place != "" && !slices.Contains(messages.PlaceNames[:], s.place) {
-		return nil, invalid("place is %.50q, want one of %s", s.place, strings.Join(messages.PlaceNames[:], ", "))
+	if s.place != "" && messages.IndexOfPlace(s.place) < 0 {
+		return nil, invalid("place is %.50q, want one of %s", s.place, strings.Join(messages.AllPlaceNames, ", "))
 	}
 	from, err := s.kind.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("key", s.key), checkText("type", s.messageType)); err != nil {
@@ -205,22 +178,6 @@ func (s Selection) Resolve(ctx context.Context, drop bool, cursor string) (*Reso
 	}
 	out.Next = cursorOf(at)
 	return out, nil
-}
-
-// ResolveOne retries or drops what has an id.
-func (k Kind) ResolveOne(ctx context.Context, drop bool, id string) (*Resolved, error) {
-	index, ref, ok := parseID(id)
-	if !ok || !k.reach.Has(index) {
-		return nil, invalid("%.70q is not the id of anything that is pending in kind %s", id, k.reach.Name)
-	}
-	var request proto.Message = &protocol.ResolveReminder{Ref: ref, Drop: drop}
-	if ref.GetList() == protocol.Ref_LIST_PENDING {
-		request = &protocol.Resolve{Number: ref.GetNumber(), Drop: drop}
-	}
-	if err := k.change(ctx, func() uint32 { return index }, request); err != nil {
-		return nil, err
-	}
-	return &Resolved{Count: 1}, nil
 }
 
 // change sends a request that has no answer but a failure.

@@ -27,6 +27,7 @@ type Stats struct {
 	PerSecond  Rates             `json:"per_second"`
 	Latency    Latency           `json:"latency"`
 	Unanswered []uint32          `json:"unanswered"`
+	Paused     Paused            `json:"paused"`
 }
 
 // Rates are numbers per second.
@@ -96,7 +97,7 @@ func (k Kind) Stats(ctx context.Context) (*Stats, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Stats{Pending: map[string]uint64{}, Unanswered: unanswered}
+	out := &Stats{Pending: map[string]uint64{}, Unanswered: unanswered, Paused: pausedOf(all)}
 	var latencies [protocol.LatencyBuckets]float64
 	for _, p := range all {
 		out.Keys += p.GetKeys()

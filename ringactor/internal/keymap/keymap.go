@@ -66,9 +66,15 @@ func (k Kind) All() (all []uint32) {
 	return all
 }
 
+// Hash returns the hash of a key.
+func Hash(key string) uint64 { return xxhash.Sum64String(key) }
+
 // Of returns the partition of a key.
-func (k Kind) Of(key string) uint32 {
-	hash, modulus := xxhash.Sum64String(key), uint64(max(k.Partitions, 1))
+func (k Kind) Of(key string) uint32 { return k.OfHash(Hash(key)) }
+
+// OfHash returns the partition of the keys with a hash.
+func (k Kind) OfHash(hash uint64) uint32 {
+	modulus := uint64(max(k.Partitions, 1))
 	index := uint32(hash % modulus)
 	for ; modulus < uint64(8*len(k.added)); modulus *= 2 {
 		next := uint32(hash % (2 * modulus))

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
@@ -53,6 +54,7 @@ type attempt struct {
 	ended   bool // its outcome is queued
 
 	leaseEnd time.Duration // on Env.Boot
+	node     uint64        // that has renewed the lease, 0 before the first report
 }
 
 // start starts those that are due, as far as their limits allow. It reads the state that
@@ -105,9 +107,9 @@ func (x *activities) scan(ctx actor.Context, applied *store.Tx) {
 	x.scanned = last
 }
 
-// schedule adds a record to its lane, if it is an activity.
+// schedule adds a record to its lane, if it is an activity whose key is not paused.
 func (x *activities) schedule(it *messages.Pending) {
-	if it.GetPlace() == messages.Activities {
+	if it.GetPlace() == messages.Activities && !pauses.Holds(x.replica.State().Tx(), it.GetKey()) {
 		x.laneOf(it).later.Push(&scheduled{tenant: it.GetTenant(), key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
 	}
 }
@@ -268,7 +270,7 @@ func (x *activities) longestQueued(nowMs int64) (found queuedWork) {
 			if dueMs >= beforeMs {
 				break
 			}
-			if x.open[number] == nil {
+			if x.open[number] == nil && !pauses.Holds(applied, messages.Get(applied, number).GetKey()) {
 				found, beforeMs = queuedWork{(&anypb.Any{TypeUrl: name}).MessageName(), l.limit, limit}, dueMs
 			}
 		}

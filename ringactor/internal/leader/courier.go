@@ -80,6 +80,7 @@ type route struct {
 	partition uint32
 	queue     []outgoing
 	busy      bool // a delivery is in flight, or a pause
+	sending   int  // how many of the queue are in flight
 	window    int  // the most messages in the next delivery
 	pause     time.Duration
 	position  *messages.Stream // what the receiver has confirmed last
@@ -206,7 +207,7 @@ func (c *courier) sendDelivery(ctx actor.Context, r *route) {
 			size += it.SizeVT()
 		}
 	}
-	r.busy = true
+	r.busy, r.sending = true, n
 	request := &protocol.ToPartition{Kind: r.to.kind, Partition: r.partition, Request: delivery, Timeout: deliveryTimeout}
 	c.ask(ctx, r.to.pid, request, 2*deliveryTimeout, func(res any, _ error) {
 		if r.owner == c.routing {
@@ -232,6 +233,7 @@ func (c *courier) newDelivery(r *route, epoch uint64, applied *store.Tx) *messag
 
 // onDelivered handles the end of a delivery of so many messages. position is 0 after a failure.
 func (c *courier) onDelivered(ctx actor.Context, r *route, epoch uint64, sent int, position uint64) {
+	r.sending = 0
 	n := 0
 	for n < len(r.queue) && r.queue[n].epoch == epoch && r.queue[n].number <= position {
 		n++

@@ -9,9 +9,9 @@ import (
 // pauseBounds are in seconds.
 var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
 
-// pendingPlaces is the number of gauges of pending work: one for each place, and those of deferred requests
-// and of awaited calls and activities.
-const pendingPlaces = len(messages.Places) + 2
+// pendingPlaces is the number of gauges of pending work: one for each place, and those of deferred requests,
+// of awaited calls and activities, of pauses and of the history.
+const pendingPlaces = len(messages.Places) + 4
 
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
@@ -51,7 +51,11 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		messages:   newOutcomes(messages),
 		activities: newOutcomes(activities),
 		events:     counter("events_total", "Events that were published."),
-		pending:    [...]actors.Gauge{pending("outbox"), pending("inbox"), pending("activities"), pending("dead_letters"), pending("replies"), pending("awaited")},
+		pending: [...]actors.Gauge{
+			pending("outbox"), pending("inbox"), pending("activities"), pending("dead_letters"), pending("replies"), pending("awaited"),
+			m.Gauge("rivven_durable_pauses", "Paused keys, and partitions that are paused with their whole kind, among those that this node leads.", "kind", kind),
+			m.Gauge("rivven_durable_history_turns", "Turns that the history keeps, in the partitions that this node leads.", "kind", kind),
+		},
 
 		requests:        counter("requests_total", "Requests that the leader answered."),
 		entries:         counter("entries_total", "Entries that replicate the results of requests."),

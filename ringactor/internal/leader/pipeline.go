@@ -37,6 +37,7 @@ type pipeline struct {
 	splits     *splits
 	activities *activities
 	room       *room
+	release    *release
 	load       *load
 	findings   *findings
 	watcher    *watcher
@@ -274,6 +275,10 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 		}
 		for _, number := range done.Retried {
 			p.activities.reschedule(number)
+		}
+		if done.PausesChanged {
+			p.activities.forget()
+			p.release.beginAgain()
 		}
 		p.answer(ctx, done)
 	}

@@ -59,6 +59,8 @@ type server struct {
 	deadlines  deadlines
 	activities activities
 	expiry     expiry
+	release    release
+	history    historyExpiry
 	splits     splits
 	load       load
 	findings   findings
@@ -84,7 +86,7 @@ func New(cfg Config) actor.Actor {
 	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
-		activities: &s.activities, room: &s.room, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
+		activities: &s.activities, room: &s.room, release: &s.release, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
 	}
 	s.clock = clock{shared: c}
 	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
@@ -97,6 +99,8 @@ func New(cfg Config) actor.Actor {
 		open: map[uint64]*attempt{}, own: map[*attempts.Running]*attempt{}, lanes: map[string]*lane{},
 	}
 	s.expiry = expiry{shared: c, clock: &s.clock, routers: &s.routers}
+	s.release = release{shared: c, waiting: &s.waiting}
+	s.history = historyExpiry{shared: c, waiting: &s.waiting, clock: &s.clock}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
 	s.load = load{shared: c}
 	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox}
@@ -216,6 +220,7 @@ func (s *server) start(ctx actor.Context) {
 func (s *server) renew(ctx actor.Context) {
 	s.subscribe(ctx)
 	s.expiry.findUnusedSessions()
+	s.history.tend()
 	s.routers.askers.age()
 	s.clock.recheck(ctx)
 	if s.serving {
@@ -270,6 +275,7 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 func (s *server) advance(ctx actor.Context) {
 	s.reminders.setAlarm(ctx)
 	s.expiry.tend()
+	s.release.tend(ctx)
 	// A child's records count once the entry is applied with which it has got its keys.
 	applied := s.replica.State()
 	if s.head.HasEffects() && s.isOpen() && !applied.Share.Rests() && applied.Share.GetModulus() == s.head.Share.GetModulus() {

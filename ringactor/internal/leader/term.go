@@ -87,6 +87,7 @@ func (s *server) forgetInFlight() {
 	s.wakeAlarm.Stop()
 	s.courier.forget()
 	s.activities.forget()
+	s.release.beginAgain()
 	s.splits.filler = nil
 	s.clock.polling = false
 }
@@ -104,6 +105,8 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.deadlines.endTerm()
 	s.room.endTerm()
 	s.expiry.endTerm()
+	s.release.endTerm()
+	s.history.endTerm()
 	s.splits.endTerm()
 	s.load.endTerm()
 	s.findings.review(ctx)

@@ -125,7 +125,11 @@ type Pending struct {
 	Tenant string `protobuf:"bytes,21,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// From feature level 4, in the inbox: its turn waits until the queues have room for what it adds.
 	// due_ms then says since when.
-	NeedsRoom     bool `protobuf:"varint,22,opt,name=needs_room,json=needsRoom,proto3" json:"needs_room,omitempty"`
+	NeedsRoom bool `protobuf:"varint,22,opt,name=needs_room,json=needsRoom,proto3" json:"needs_room,omitempty"`
+	// From feature level 4, in the inbox: its turn waits until its key is no longer paused.
+	Held bool `protobuf:"varint,23,opt,name=held,proto3" json:"held,omitempty"`
+	// From feature level 4: the number that it had first in this partition, if it has got another one.
+	FirstNumber   uint64 `protobuf:"varint,24,opt,name=first_number,json=firstNumber,proto3" json:"first_number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -312,6 +316,20 @@ func (x *Pending) GetNeedsRoom() bool {
 		return x.NeedsRoom
 	}
 	return false
+}
+
+func (x *Pending) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *Pending) GetFirstNumber() uint64 {
+	if x != nil {
+		return x.FirstNumber
+	}
+	return 0
 }
 
 // Stream is the position of the messages between this partition and another one.
@@ -676,7 +694,7 @@ var File_ringactor_internal_messages_messages_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\n" +
-	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\xd4\x04\n" +
+	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\x8b\x05\n" +
 	"\aPending\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05place\x18\x02 \x01(\x0e2\x18.rivven.effects.v1.PlaceR\x05place\x12\x10\n" +
@@ -703,7 +721,9 @@ const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\aawaited\x18\x14 \x01(\x04R\aawaited\x12\x16\n" +
 	"\x06tenant\x18\x15 \x01(\tR\x06tenant\x12\x1d\n" +
 	"\n" +
-	"needs_room\x18\x16 \x01(\bR\tneedsRoom\"\xb8\x01\n" +
+	"needs_room\x18\x16 \x01(\bR\tneedsRoom\x12\x12\n" +
+	"\x04held\x18\x17 \x01(\bR\x04held\x12!\n" +
+	"\ffirst_number\x18\x18 \x01(\x04R\vfirstNumber\"\xb8\x01\n" +
 	"\x06Stream\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +

@@ -52,6 +52,25 @@ func (m *Pending) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FirstNumber != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FirstNumber))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc0
+	}
+	if m.Held {
+		i--
+		if m.Held {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb8
+	}
 	if m.NeedsRoom {
 		i--
 		if m.NeedsRoom {
@@ -619,6 +638,12 @@ func (m *Pending) SizeVT() (n int) {
 	}
 	if m.NeedsRoom {
 		n += 3
+	}
+	if m.Held {
+		n += 3
+	}
+	if m.FirstNumber != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.FirstNumber))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1314,6 +1339,45 @@ func (m *Pending) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.NeedsRoom = bool(v != 0)
+		case 23:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Held", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Held = bool(v != 0)
+		case 24:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstNumber", wireType)
+			}
+			m.FirstNumber = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstNumber |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -6,7 +6,9 @@
 package messages
 
 import (
+	"cmp"
 	"iter"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
@@ -30,6 +32,18 @@ const PlaceReminders = "reminders"
 
 // PlaceNames has what operators call the places, in their order, and then PlaceReminders.
 var PlaceNames = [...]string{"outbox", "inbox", "activities", "dead_letters", PlaceReminders}
+
+// The places of a key's unanswered calls and of the requests that it has deferred.
+const (
+	PlaceCalls    = "calls"
+	PlaceDeferred = "deferred"
+)
+
+// AllPlaceNames has PlaceNames, and then those two.
+var AllPlaceNames = slices.Concat(PlaceNames[:], []string{PlaceCalls, PlaceDeferred})
+
+// IndexOfPlace returns where a name is in AllPlaceNames, or -1.
+func IndexOfPlace(name string) int { return slices.Index(AllPlaceNames, name) }
 
 // Name returns what operators call a valid place.
 func (x Place) Name() string { return PlaceNames[x-Outbox] }
@@ -148,6 +162,12 @@ func (x *Pending) Valid() bool {
 // IsFromKey reports whether a key has sent the message. The result of an activity has no sender.
 func (x *Pending) IsFromKey() bool { return x.GetOtherKind() != "" }
 
+// IsAnswer reports whether a message is known to be the answer to a call.
+func (x *Pending) IsAnswer() bool { return !x.GetCall() && x.GetAwaited()|x.GetCallNumber() != 0 }
+
+// Origin returns the number that the record had first.
+func (x *Pending) Origin() uint64 { return cmp.Or(x.GetFirstNumber(), x.GetNumber()) }
+
 // IsForDeleted reports whether an outgoing message is bound to a kind that had the name before the
 // one with this id.
 func (x *Pending) IsForDeleted(kindID uint64) bool {
@@ -170,6 +190,7 @@ func (x *Pending) Moved(to Place) *Pending {
 func (x *Pending) Rescheduled(dueMs int64) *Pending {
 	it := x.Moved(x.GetPlace())
 	it.Number, it.Id, it.DueMs = x.GetNumber(), x.GetId(), dueMs
+	it.FirstNumber = x.GetFirstNumber()
 	it.Failures, it.Error, it.Tenant = x.GetFailures(), x.GetError(), x.GetTenant()
 	return it
 }

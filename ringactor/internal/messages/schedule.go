@@ -16,6 +16,10 @@ const InboxLane = ""
 // before every URL.
 const RoomLane = " "
 
+// heldLane is the lane of those that wait until their key is resumed. It sorts before RoomLane, and they
+// all have the time 0.
+const heldLane = "\x01"
+
 // schedule has the records that are to get an attempt, by lane and time.
 var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bool) {
 	lane := InboxLane
@@ -25,6 +29,8 @@ var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bo
 		return "", false
 	} else if it.GetNeedsRoom() {
 		lane = RoomLane
+	} else if it.GetHeld() {
+		lane = heldLane
 	}
 	return table.Prefix(lane).Int(it.GetDueMs()).Uint(it.GetNumber()).String(), true
 }}
@@ -42,6 +48,14 @@ func Scheduled(tx *store.Tx, lane string) iter.Seq2[uint64, int64] {
 				return
 			}
 		}
+	}
+}
+
+// Held iterates in order over the numbers above after of the messages that wait until their key is resumed.
+func Held(tx *store.Tx, after uint64) iter.Seq[uint64] {
+	all := schedule.Rows(tx).Range(table.Prefix(heldLane).String(), table.Prefix(heldLane).Int(0).Uint(after+1).String())
+	return func(yield func(uint64) bool) {
+		all(func(at string, _ []byte) bool { return yield(epochs.NumberAtEnd(at)) })
 	}
 }
 

@@ -29,6 +29,7 @@ const (
 	ReasonNoSuchKind = "no_such_kind"
 	ReasonAttempts   = "attempts"
 	ReasonDropped    = "dropped"
+	ReasonPurged     = "purged"
 	ReasonBadResult  = "bad_result"
 	ReasonTimeout    = "timeout"
 	ReasonCancelled  = "cancelled"

@@ -28,6 +28,8 @@ const (
 	Ref_LIST_PENDING            Ref_List = 1
 	Ref_LIST_ABSOLUTE_REMINDERS Ref_List = 2
 	Ref_LIST_RELATIVE_REMINDERS Ref_List = 3
+	Ref_LIST_CALLS              Ref_List = 4
+	Ref_LIST_DEFERRED           Ref_List = 5
 )
 
 // Enum value maps for Ref_List.
@@ -37,12 +39,16 @@ var (
 		1: "LIST_PENDING",
 		2: "LIST_ABSOLUTE_REMINDERS",
 		3: "LIST_RELATIVE_REMINDERS",
+		4: "LIST_CALLS",
+		5: "LIST_DEFERRED",
 	}
 	Ref_List_value = map[string]int32{
 		"LIST_OUTBOX":             0,
 		"LIST_PENDING":            1,
 		"LIST_ABSOLUTE_REMINDERS": 2,
 		"LIST_RELATIVE_REMINDERS": 3,
+		"LIST_CALLS":              4,
+		"LIST_DEFERRED":           5,
 	}
 )
 
@@ -120,7 +126,7 @@ func (x ImportKeys_Existing) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportKeys_Existing.Descriptor instead.
 func (ImportKeys_Existing) EnumDescriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{25, 0}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{26, 0}
 }
 
 // Payload is a state or a message of the app.
@@ -193,7 +199,9 @@ type Ref struct {
 	List   Ref_List               `protobuf:"varint,1,opt,name=list,proto3,enum=rivven.effects.v1.Ref_List" json:"list,omitempty"`
 	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	// Of a reminder, on its own clock.
-	DueMs         int64 `protobuf:"varint,3,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	DueMs int64 `protobuf:"varint,3,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	// Of a call or a deferred request, in its table.
+	Position      []byte `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,6 +257,13 @@ func (x *Ref) GetDueMs() int64 {
 	return 0
 }
 
+func (x *Ref) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
 // Bookmark is where the next page begins.
 type Bookmark struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -268,7 +283,9 @@ type Bookmark struct {
 	// That of the partition, as in Share.
 	Modulus uint32 `protobuf:"varint,8,opt,name=modulus,proto3" json:"modulus,omitempty"`
 	// Where the partitions continue that were split off. The last one is next.
-	Later         []*Bookmark `protobuf:"bytes,9,rep,name=later,proto3" json:"later,omitempty"`
+	Later []*Bookmark `protobuf:"bytes,9,rep,name=later,proto3" json:"later,omitempty"`
+	// In a purge.
+	Step          *Step `protobuf:"bytes,10,opt,name=step,proto3" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +383,76 @@ func (x *Bookmark) GetLater() []*Bookmark {
 	return nil
 }
 
+func (x *Bookmark) GetStep() *Step {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+// Step is how far a purge has got in one partition.
+type Step struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Stage uint32                 `protobuf:"varint,1,opt,name=stage,proto3" json:"stage,omitempty"`
+	// Of the next record in the table of that stage.
+	Position []byte `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// The highest number of a message at the first step.
+	Last          uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Step) Reset() {
+	*x = Step{}
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Step) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Step) ProtoMessage() {}
+
+func (x *Step) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Step.ProtoReflect.Descriptor instead.
+func (*Step) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Step) GetStage() uint32 {
+	if x != nil {
+		return x.Stage
+	}
+	return 0
+}
+
+func (x *Step) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Step) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 // ListKeys asks for the next keys that have a state, items or reminders. The answer is KeyList.
 type ListKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -378,7 +465,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[3]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -390,7 +477,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[3]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +490,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListKeys) GetPrefix() string {
@@ -437,7 +524,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[4]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +536,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[4]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +549,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeyList) GetKeys() []*KeySize {
@@ -491,7 +578,7 @@ type KeySize struct {
 
 func (x *KeySize) Reset() {
 	*x = KeySize{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[5]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +590,7 @@ func (x *KeySize) String() string {
 func (*KeySize) ProtoMessage() {}
 
 func (x *KeySize) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[5]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +603,7 @@ func (x *KeySize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeySize.ProtoReflect.Descriptor instead.
 func (*KeySize) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KeySize) GetKey() string {
@@ -550,7 +637,7 @@ type ShowState struct {
 
 func (x *ShowState) Reset() {
 	*x = ShowState{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[6]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -562,7 +649,7 @@ func (x *ShowState) String() string {
 func (*ShowState) ProtoMessage() {}
 
 func (x *ShowState) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[6]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -575,7 +662,7 @@ func (x *ShowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowState.ProtoReflect.Descriptor instead.
 func (*ShowState) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ShowState) GetKey() string {
@@ -595,7 +682,7 @@ type ShowCollections struct {
 
 func (x *ShowCollections) Reset() {
 	*x = ShowCollections{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[7]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +694,7 @@ func (x *ShowCollections) String() string {
 func (*ShowCollections) ProtoMessage() {}
 
 func (x *ShowCollections) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[7]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +707,7 @@ func (x *ShowCollections) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowCollections.ProtoReflect.Descriptor instead.
 func (*ShowCollections) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ShowCollections) GetKey() string {
@@ -639,7 +726,7 @@ type CollectionList struct {
 
 func (x *CollectionList) Reset() {
 	*x = CollectionList{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[8]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +738,7 @@ func (x *CollectionList) String() string {
 func (*CollectionList) ProtoMessage() {}
 
 func (x *CollectionList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[8]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +751,7 @@ func (x *CollectionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectionList.ProtoReflect.Descriptor instead.
 func (*CollectionList) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CollectionList) GetCollections() []*CollectionView {
@@ -687,7 +774,7 @@ type ReadCollection struct {
 
 func (x *ReadCollection) Reset() {
 	*x = ReadCollection{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[9]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +786,7 @@ func (x *ReadCollection) String() string {
 func (*ReadCollection) ProtoMessage() {}
 
 func (x *ReadCollection) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[9]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +799,7 @@ func (x *ReadCollection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCollection.ProtoReflect.Descriptor instead.
 func (*ReadCollection) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{9}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReadCollection) GetKey() string {
@@ -759,7 +846,7 @@ type CollectionView struct {
 
 func (x *CollectionView) Reset() {
 	*x = CollectionView{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[10]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +858,7 @@ func (x *CollectionView) String() string {
 func (*CollectionView) ProtoMessage() {}
 
 func (x *CollectionView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[10]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +871,7 @@ func (x *CollectionView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectionView.ProtoReflect.Descriptor instead.
 func (*CollectionView) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{10}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CollectionView) GetName() string {
@@ -849,7 +936,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[11]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -861,7 +948,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[11]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -874,7 +961,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{11}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NamedValue) GetName() string {
@@ -898,15 +985,17 @@ type Selection struct {
 	// See PlaceNames.
 	Place string `protobuf:"bytes,2,opt,name=place,proto3" json:"place,omitempty"`
 	// The full name of the message.
-	Type          string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
-	Stuck         bool   `protobuf:"varint,4,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	Type  string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	Stuck bool   `protobuf:"varint,4,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	// See PendingView. A leader below feature level 4 ignores it, so only ListItems may have it.
+	Id            string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Selection) Reset() {
 	*x = Selection{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[12]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -918,7 +1007,7 @@ func (x *Selection) String() string {
 func (*Selection) ProtoMessage() {}
 
 func (x *Selection) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[12]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -931,7 +1020,7 @@ func (x *Selection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selection.ProtoReflect.Descriptor instead.
 func (*Selection) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{12}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Selection) GetKey() string {
@@ -962,6 +1051,13 @@ func (x *Selection) GetStuck() bool {
 	return false
 }
 
+func (x *Selection) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 // ListItems asks for the next messages, activities and reminders. The answer is ItemList.
 type ListItems struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -974,7 +1070,7 @@ type ListItems struct {
 
 func (x *ListItems) Reset() {
 	*x = ListItems{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[13]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1082,7 @@ func (x *ListItems) String() string {
 func (*ListItems) ProtoMessage() {}
 
 func (x *ListItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[13]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1095,7 @@ func (x *ListItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListItems.ProtoReflect.Descriptor instead.
 func (*ListItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{13}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListItems) GetSelection() *Selection {
@@ -1034,7 +1130,7 @@ type ItemList struct {
 
 func (x *ItemList) Reset() {
 	*x = ItemList{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[14]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1142,7 @@ func (x *ItemList) String() string {
 func (*ItemList) ProtoMessage() {}
 
 func (x *ItemList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[14]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1155,7 @@ func (x *ItemList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemList.ProtoReflect.Descriptor instead.
 func (*ItemList) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{14}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ItemList) GetPending() []*PendingView {
@@ -1090,20 +1186,30 @@ type PendingView struct {
 	SinceMs    int64                  `protobuf:"varint,10,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	DueMs      *int64                 `protobuf:"varint,11,opt,name=due_ms,json=dueMs,proto3,oneof" json:"due_ms,omitempty"`
 	// The number of the message in the inbox that it waits for.
-	WaitsFor      uint64 `protobuf:"varint,12,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
-	Failures      uint32 `protobuf:"varint,13,opt,name=failures,proto3" json:"failures,omitempty"`
-	Error         string `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
-	Stuck         bool   `protobuf:"varint,15,opt,name=stuck,proto3" json:"stuck,omitempty"`
-	Name          string `protobuf:"bytes,16,opt,name=name,proto3" json:"name,omitempty"`
-	EveryMs       int64  `protobuf:"varint,17,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
-	Cron          string `protobuf:"bytes,18,opt,name=cron,proto3" json:"cron,omitempty"`
+	WaitsFor uint64 `protobuf:"varint,12,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	Failures uint32 `protobuf:"varint,13,opt,name=failures,proto3" json:"failures,omitempty"`
+	Error    string `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
+	Stuck    bool   `protobuf:"varint,15,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	Name     string `protobuf:"bytes,16,opt,name=name,proto3" json:"name,omitempty"`
+	EveryMs  int64  `protobuf:"varint,17,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
+	Cron     string `protobuf:"bytes,18,opt,name=cron,proto3" json:"cron,omitempty"`
+	// A leader below feature level 4 sets none of the rest.
+	// A WorkID, or the id of an activity.
+	Id         string `protobuf:"bytes,19,opt,name=id,proto3" json:"id,omitempty"`
+	WaitsForId string `protobuf:"bytes,20,opt,name=waits_for_id,json=waitsForId,proto3" json:"waits_for_id,omitempty"`
+	State      string `protobuf:"bytes,21,opt,name=state,proto3" json:"state,omitempty"`
+	// That runs the activity, if the leader knows it.
+	Node          uint64 `protobuf:"varint,22,opt,name=node,proto3" json:"node,omitempty"`
+	Tenant        string `protobuf:"bytes,23,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	DeadlineMs    *int64 `protobuf:"varint,24,opt,name=deadline_ms,json=deadlineMs,proto3,oneof" json:"deadline_ms,omitempty"`
+	RequestId     string `protobuf:"bytes,25,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PendingView) Reset() {
 	*x = PendingView{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[15]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1221,7 @@ func (x *PendingView) String() string {
 func (*PendingView) ProtoMessage() {}
 
 func (x *PendingView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[15]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1234,7 @@ func (x *PendingView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingView.ProtoReflect.Descriptor instead.
 func (*PendingView) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{15}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PendingView) GetRef() *Ref {
@@ -1257,6 +1363,55 @@ func (x *PendingView) GetCron() string {
 	return ""
 }
 
+func (x *PendingView) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PendingView) GetWaitsForId() string {
+	if x != nil {
+		return x.WaitsForId
+	}
+	return ""
+}
+
+func (x *PendingView) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *PendingView) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *PendingView) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PendingView) GetDeadlineMs() int64 {
+	if x != nil && x.DeadlineMs != nil {
+		return *x.DeadlineMs
+	}
+	return 0
+}
+
+func (x *PendingView) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
 // ResolveItems retries or drops the next selected records that are stuck. The answer is
 // ResolvedItems.
 type ResolveItems struct {
@@ -1270,7 +1425,7 @@ type ResolveItems struct {
 
 func (x *ResolveItems) Reset() {
 	*x = ResolveItems{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[16]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1282,7 +1437,7 @@ func (x *ResolveItems) String() string {
 func (*ResolveItems) ProtoMessage() {}
 
 func (x *ResolveItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[16]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1295,7 +1450,7 @@ func (x *ResolveItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveItems.ProtoReflect.Descriptor instead.
 func (*ResolveItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{16}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResolveItems) GetSelection() *Selection {
@@ -1330,7 +1485,7 @@ type ResolvedItems struct {
 
 func (x *ResolvedItems) Reset() {
 	*x = ResolvedItems{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[17]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1497,7 @@ func (x *ResolvedItems) String() string {
 func (*ResolvedItems) ProtoMessage() {}
 
 func (x *ResolvedItems) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[17]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1510,7 @@ func (x *ResolvedItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedItems.ProtoReflect.Descriptor instead.
 func (*ResolvedItems) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{17}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResolvedItems) GetCount() uint32 {
@@ -1383,7 +1538,7 @@ type Resolve struct {
 
 func (x *Resolve) Reset() {
 	*x = Resolve{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[18]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1550,7 @@ func (x *Resolve) String() string {
 func (*Resolve) ProtoMessage() {}
 
 func (x *Resolve) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[18]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1563,7 @@ func (x *Resolve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolve.ProtoReflect.Descriptor instead.
 func (*Resolve) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{18}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Resolve) GetNumber() uint64 {
@@ -1436,7 +1591,7 @@ type ResolveReminder struct {
 
 func (x *ResolveReminder) Reset() {
 	*x = ResolveReminder{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[19]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1603,7 @@ func (x *ResolveReminder) String() string {
 func (*ResolveReminder) ProtoMessage() {}
 
 func (x *ResolveReminder) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[19]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1616,7 @@ func (x *ResolveReminder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReminder.ProtoReflect.Descriptor instead.
 func (*ResolveReminder) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{19}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResolveReminder) GetRef() *Ref {
@@ -1488,7 +1643,7 @@ type DeleteKey struct {
 
 func (x *DeleteKey) Reset() {
 	*x = DeleteKey{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[20]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1655,7 @@ func (x *DeleteKey) String() string {
 func (*DeleteKey) ProtoMessage() {}
 
 func (x *DeleteKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[20]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1668,7 @@ func (x *DeleteKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKey.ProtoReflect.Descriptor instead.
 func (*DeleteKey) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{20}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteKey) GetKey() string {
@@ -1538,7 +1693,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[21]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1705,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[21]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1718,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{21}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KeyRecord) GetKey() string {
@@ -1615,7 +1770,7 @@ type ReminderRecord struct {
 
 func (x *ReminderRecord) Reset() {
 	*x = ReminderRecord{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[22]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1627,7 +1782,7 @@ func (x *ReminderRecord) String() string {
 func (*ReminderRecord) ProtoMessage() {}
 
 func (x *ReminderRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[22]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1640,7 +1795,7 @@ func (x *ReminderRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReminderRecord.ProtoReflect.Descriptor instead.
 func (*ReminderRecord) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{22}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReminderRecord) GetName() string {
@@ -1696,7 +1851,7 @@ type ExportKeys struct {
 
 func (x *ExportKeys) Reset() {
 	*x = ExportKeys{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[23]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1863,7 @@ func (x *ExportKeys) String() string {
 func (*ExportKeys) ProtoMessage() {}
 
 func (x *ExportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[23]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1876,7 @@ func (x *ExportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportKeys.ProtoReflect.Descriptor instead.
 func (*ExportKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{23}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExportKeys) GetPrefix() string {
@@ -1749,7 +1904,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[24]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1761,7 +1916,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[24]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1774,7 +1929,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{24}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExportPage) GetRecords() []*KeyRecord {
@@ -1808,7 +1963,7 @@ type ImportKeys struct {
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[25]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1975,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[25]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +1988,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{25}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ImportKeys) GetRecords() []*KeyRecord {
@@ -1881,7 +2036,7 @@ type ImportedKeys struct {
 
 func (x *ImportedKeys) Reset() {
 	*x = ImportedKeys{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[26]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +2048,7 @@ func (x *ImportedKeys) String() string {
 func (*ImportedKeys) ProtoMessage() {}
 
 func (x *ImportedKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[26]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2061,7 @@ func (x *ImportedKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedKeys.ProtoReflect.Descriptor instead.
 func (*ImportedKeys) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{26}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ImportedKeys) GetDone() uint32 {
@@ -1960,7 +2115,7 @@ type GetStats struct {
 
 func (x *GetStats) Reset() {
 	*x = GetStats{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[27]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2127,7 @@ func (x *GetStats) String() string {
 func (*GetStats) ProtoMessage() {}
 
 func (x *GetStats) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[27]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2140,7 @@ func (x *GetStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStats.ProtoReflect.Descriptor instead.
 func (*GetStats) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{27}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{28}
 }
 
 type Stats struct {
@@ -2005,14 +2160,17 @@ type Stats struct {
 	Latencies []uint64    `protobuf:"varint,10,rep,packed,name=latencies,proto3" json:"latencies,omitempty"`
 	HotKeys   []*KeyTurns `protobuf:"bytes,11,rep,name=hot_keys,json=hotKeys,proto3" json:"hot_keys,omitempty"`
 	// The items of all collections, with those that are being removed.
-	StoredItems   uint64 `protobuf:"varint,12,opt,name=stored_items,json=storedItems,proto3" json:"stored_items,omitempty"`
+	StoredItems uint64 `protobuf:"varint,12,opt,name=stored_items,json=storedItems,proto3" json:"stored_items,omitempty"`
+	// Set if the whole kind is paused here.
+	PausedSinceMs *int64 `protobuf:"varint,13,opt,name=paused_since_ms,json=pausedSinceMs,proto3,oneof" json:"paused_since_ms,omitempty"`
+	PausedKeys    uint64 `protobuf:"varint,14,opt,name=paused_keys,json=pausedKeys,proto3" json:"paused_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stats) Reset() {
 	*x = Stats{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[28]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2182,7 @@ func (x *Stats) String() string {
 func (*Stats) ProtoMessage() {}
 
 func (x *Stats) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[28]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2195,7 @@ func (x *Stats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stats.ProtoReflect.Descriptor instead.
 func (*Stats) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{28}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Stats) GetKeys() uint64 {
@@ -2124,6 +2282,20 @@ func (x *Stats) GetStoredItems() uint64 {
 	return 0
 }
 
+func (x *Stats) GetPausedSinceMs() int64 {
+	if x != nil && x.PausedSinceMs != nil {
+		return *x.PausedSinceMs
+	}
+	return 0
+}
+
+func (x *Stats) GetPausedKeys() uint64 {
+	if x != nil {
+		return x.PausedKeys
+	}
+	return 0
+}
+
 type KeyTurns struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -2134,7 +2306,7 @@ type KeyTurns struct {
 
 func (x *KeyTurns) Reset() {
 	*x = KeyTurns{}
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[29]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +2318,7 @@ func (x *KeyTurns) String() string {
 func (*KeyTurns) ProtoMessage() {}
 
 func (x *KeyTurns) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[29]
+	mi := &file_ringactor_internal_protocol_inspect_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +2331,7 @@ func (x *KeyTurns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyTurns.ProtoReflect.Descriptor instead.
 func (*KeyTurns) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{29}
+	return file_ringactor_internal_protocol_inspect_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *KeyTurns) GetKey() string {
@@ -2185,16 +2357,20 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x12\n" +
 	"\x04json\x18\x02 \x01(\fR\x04json\x12\x1b\n" +
 	"\x06binary\x18\x03 \x01(\fH\x00R\x06binary\x88\x01\x01B\t\n" +
-	"\a_binary\"\xca\x01\n" +
+	"\a_binary\"\x8a\x02\n" +
 	"\x03Ref\x12/\n" +
 	"\x04list\x18\x01 \x01(\x0e2\x1b.rivven.effects.v1.Ref.ListR\x04list\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x15\n" +
-	"\x06due_ms\x18\x03 \x01(\x03R\x05dueMs\"c\n" +
+	"\x06due_ms\x18\x03 \x01(\x03R\x05dueMs\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\x86\x01\n" +
 	"\x04List\x12\x0f\n" +
 	"\vLIST_OUTBOX\x10\x00\x12\x10\n" +
 	"\fLIST_PENDING\x10\x01\x12\x1b\n" +
 	"\x17LIST_ABSOLUTE_REMINDERS\x10\x02\x12\x1b\n" +
-	"\x17LIST_RELATIVE_REMINDERS\x10\x03\"\xb1\x02\n" +
+	"\x17LIST_RELATIVE_REMINDERS\x10\x03\x12\x0e\n" +
+	"\n" +
+	"LIST_CALLS\x10\x04\x12\x11\n" +
+	"\rLIST_DEFERRED\x10\x05\"\xde\x02\n" +
 	"\bBookmark\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12,\n" +
 	"\x05after\x18\x02 \x01(\v2\x16.rivven.effects.v1.RefR\x05after\x12\x10\n" +
@@ -2206,7 +2382,13 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"collection\x12\x12\n" +
 	"\x04item\x18\a \x01(\fR\x04item\x12\x18\n" +
 	"\amodulus\x18\b \x01(\rR\amodulus\x121\n" +
-	"\x05later\x18\t \x03(\v2\x1b.rivven.effects.v1.BookmarkR\x05later\"N\n" +
+	"\x05later\x18\t \x03(\v2\x1b.rivven.effects.v1.BookmarkR\x05later\x12+\n" +
+	"\x04step\x18\n" +
+	" \x01(\v2\x17.rivven.effects.v1.StepR\x04step\"L\n" +
+	"\x04Step\x12\x14\n" +
+	"\x05stage\x18\x01 \x01(\rR\x05stage\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\fR\bposition\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\x04R\x04last\"N\n" +
 	"\bListKeys\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
@@ -2242,19 +2424,20 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"\n" +
 	"NamedValue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
-	"\x05value\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05value\"]\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05value\"m\n" +
 	"\tSelection\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x12\n" +
 	"\x04type\x18\x03 \x01(\tR\x04type\x12\x14\n" +
-	"\x05stuck\x18\x04 \x01(\bR\x05stuck\"\x8b\x01\n" +
+	"\x05stuck\x18\x04 \x01(\bR\x05stuck\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\"\x8b\x01\n" +
 	"\tListItems\x12:\n" +
 	"\tselection\x18\x01 \x01(\v2\x1c.rivven.effects.v1.SelectionR\tselection\x12,\n" +
 	"\x05after\x18\x02 \x01(\v2\x16.rivven.effects.v1.RefR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"p\n" +
 	"\bItemList\x128\n" +
 	"\apending\x18\x01 \x03(\v2\x1e.rivven.effects.v1.PendingViewR\apending\x12*\n" +
-	"\x04next\x18\x02 \x01(\v2\x16.rivven.effects.v1.RefR\x04next\"\x8c\x04\n" +
+	"\x04next\x18\x02 \x01(\v2\x16.rivven.effects.v1.RefR\x04next\"\xd5\x05\n" +
 	"\vPendingView\x12(\n" +
 	"\x03ref\x18\x01 \x01(\v2\x16.rivven.effects.v1.RefR\x03ref\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x10\n" +
@@ -2276,8 +2459,19 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"\x05stuck\x18\x0f \x01(\bR\x05stuck\x12\x12\n" +
 	"\x04name\x18\x10 \x01(\tR\x04name\x12\x19\n" +
 	"\bevery_ms\x18\x11 \x01(\x03R\aeveryMs\x12\x12\n" +
-	"\x04cron\x18\x12 \x01(\tR\x04cronB\t\n" +
-	"\a_due_ms\"\x8f\x01\n" +
+	"\x04cron\x18\x12 \x01(\tR\x04cron\x12\x0e\n" +
+	"\x02id\x18\x13 \x01(\tR\x02id\x12 \n" +
+	"\fwaits_for_id\x18\x14 \x01(\tR\n" +
+	"waitsForId\x12\x14\n" +
+	"\x05state\x18\x15 \x01(\tR\x05state\x12\x12\n" +
+	"\x04node\x18\x16 \x01(\x04R\x04node\x12\x16\n" +
+	"\x06tenant\x18\x17 \x01(\tR\x06tenant\x12$\n" +
+	"\vdeadline_ms\x18\x18 \x01(\x03H\x01R\n" +
+	"deadlineMs\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x19 \x01(\tR\trequestIdB\t\n" +
+	"\a_due_msB\x0e\n" +
+	"\f_deadline_ms\"\x8f\x01\n" +
 	"\fResolveItems\x12:\n" +
 	"\tselection\x18\x01 \x01(\v2\x1c.rivven.effects.v1.SelectionR\tselection\x12/\n" +
 	"\x04from\x18\x02 \x01(\v2\x1b.rivven.effects.v1.BookmarkR\x04from\x12\x12\n" +
@@ -2333,7 +2527,7 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"\x04text\x18\x05 \x01(\tR\x04text\x12\x16\n" +
 	"\x06stored\x18\x06 \x01(\bR\x06stored\"\n" +
 	"\n" +
-	"\bGetStats\"\xfc\x02\n" +
+	"\bGetStats\"\xde\x03\n" +
 	"\x05Stats\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x18\n" +
@@ -2349,7 +2543,11 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"\tlatencies\x18\n" +
 	" \x03(\x04R\tlatencies\x126\n" +
 	"\bhot_keys\x18\v \x03(\v2\x1b.rivven.effects.v1.KeyTurnsR\ahotKeys\x12!\n" +
-	"\fstored_items\x18\f \x01(\x04R\vstoredItems\"2\n" +
+	"\fstored_items\x18\f \x01(\x04R\vstoredItems\x12+\n" +
+	"\x0fpaused_since_ms\x18\r \x01(\x03H\x00R\rpausedSinceMs\x88\x01\x01\x12\x1f\n" +
+	"\vpaused_keys\x18\x0e \x01(\x04R\n" +
+	"pausedKeysB\x12\n" +
+	"\x10_paused_since_ms\"2\n" +
 	"\bKeyTurns\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05turns\x18\x02 \x01(\x04R\x05turnsB@Z>github.com/hupe1980/rivven-cluster/ringactor/internal/protocolb\x06proto3"
@@ -2367,74 +2565,76 @@ func file_ringactor_internal_protocol_inspect_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_internal_protocol_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_internal_protocol_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_ringactor_internal_protocol_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_ringactor_internal_protocol_inspect_proto_goTypes = []any{
 	(Ref_List)(0),            // 0: rivven.effects.v1.Ref.List
 	(ImportKeys_Existing)(0), // 1: rivven.effects.v1.ImportKeys.Existing
 	(*Payload)(nil),          // 2: rivven.effects.v1.Payload
 	(*Ref)(nil),              // 3: rivven.effects.v1.Ref
 	(*Bookmark)(nil),         // 4: rivven.effects.v1.Bookmark
-	(*ListKeys)(nil),         // 5: rivven.effects.v1.ListKeys
-	(*KeyList)(nil),          // 6: rivven.effects.v1.KeyList
-	(*KeySize)(nil),          // 7: rivven.effects.v1.KeySize
-	(*ShowState)(nil),        // 8: rivven.effects.v1.ShowState
-	(*ShowCollections)(nil),  // 9: rivven.effects.v1.ShowCollections
-	(*CollectionList)(nil),   // 10: rivven.effects.v1.CollectionList
-	(*ReadCollection)(nil),   // 11: rivven.effects.v1.ReadCollection
-	(*CollectionView)(nil),   // 12: rivven.effects.v1.CollectionView
-	(*NamedValue)(nil),       // 13: rivven.effects.v1.NamedValue
-	(*Selection)(nil),        // 14: rivven.effects.v1.Selection
-	(*ListItems)(nil),        // 15: rivven.effects.v1.ListItems
-	(*ItemList)(nil),         // 16: rivven.effects.v1.ItemList
-	(*PendingView)(nil),      // 17: rivven.effects.v1.PendingView
-	(*ResolveItems)(nil),     // 18: rivven.effects.v1.ResolveItems
-	(*ResolvedItems)(nil),    // 19: rivven.effects.v1.ResolvedItems
-	(*Resolve)(nil),          // 20: rivven.effects.v1.Resolve
-	(*ResolveReminder)(nil),  // 21: rivven.effects.v1.ResolveReminder
-	(*DeleteKey)(nil),        // 22: rivven.effects.v1.DeleteKey
-	(*KeyRecord)(nil),        // 23: rivven.effects.v1.KeyRecord
-	(*ReminderRecord)(nil),   // 24: rivven.effects.v1.ReminderRecord
-	(*ExportKeys)(nil),       // 25: rivven.effects.v1.ExportKeys
-	(*ExportPage)(nil),       // 26: rivven.effects.v1.ExportPage
-	(*ImportKeys)(nil),       // 27: rivven.effects.v1.ImportKeys
-	(*ImportedKeys)(nil),     // 28: rivven.effects.v1.ImportedKeys
-	(*GetStats)(nil),         // 29: rivven.effects.v1.GetStats
-	(*Stats)(nil),            // 30: rivven.effects.v1.Stats
-	(*KeyTurns)(nil),         // 31: rivven.effects.v1.KeyTurns
+	(*Step)(nil),             // 5: rivven.effects.v1.Step
+	(*ListKeys)(nil),         // 6: rivven.effects.v1.ListKeys
+	(*KeyList)(nil),          // 7: rivven.effects.v1.KeyList
+	(*KeySize)(nil),          // 8: rivven.effects.v1.KeySize
+	(*ShowState)(nil),        // 9: rivven.effects.v1.ShowState
+	(*ShowCollections)(nil),  // 10: rivven.effects.v1.ShowCollections
+	(*CollectionList)(nil),   // 11: rivven.effects.v1.CollectionList
+	(*ReadCollection)(nil),   // 12: rivven.effects.v1.ReadCollection
+	(*CollectionView)(nil),   // 13: rivven.effects.v1.CollectionView
+	(*NamedValue)(nil),       // 14: rivven.effects.v1.NamedValue
+	(*Selection)(nil),        // 15: rivven.effects.v1.Selection
+	(*ListItems)(nil),        // 16: rivven.effects.v1.ListItems
+	(*ItemList)(nil),         // 17: rivven.effects.v1.ItemList
+	(*PendingView)(nil),      // 18: rivven.effects.v1.PendingView
+	(*ResolveItems)(nil),     // 19: rivven.effects.v1.ResolveItems
+	(*ResolvedItems)(nil),    // 20: rivven.effects.v1.ResolvedItems
+	(*Resolve)(nil),          // 21: rivven.effects.v1.Resolve
+	(*ResolveReminder)(nil),  // 22: rivven.effects.v1.ResolveReminder
+	(*DeleteKey)(nil),        // 23: rivven.effects.v1.DeleteKey
+	(*KeyRecord)(nil),        // 24: rivven.effects.v1.KeyRecord
+	(*ReminderRecord)(nil),   // 25: rivven.effects.v1.ReminderRecord
+	(*ExportKeys)(nil),       // 26: rivven.effects.v1.ExportKeys
+	(*ExportPage)(nil),       // 27: rivven.effects.v1.ExportPage
+	(*ImportKeys)(nil),       // 28: rivven.effects.v1.ImportKeys
+	(*ImportedKeys)(nil),     // 29: rivven.effects.v1.ImportedKeys
+	(*GetStats)(nil),         // 30: rivven.effects.v1.GetStats
+	(*Stats)(nil),            // 31: rivven.effects.v1.Stats
+	(*KeyTurns)(nil),         // 32: rivven.effects.v1.KeyTurns
 }
 var file_ringactor_internal_protocol_inspect_proto_depIdxs = []int32{
 	0,  // 0: rivven.effects.v1.Ref.list:type_name -> rivven.effects.v1.Ref.List
 	3,  // 1: rivven.effects.v1.Bookmark.after:type_name -> rivven.effects.v1.Ref
 	4,  // 2: rivven.effects.v1.Bookmark.later:type_name -> rivven.effects.v1.Bookmark
-	7,  // 3: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
-	12, // 4: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
-	13, // 5: rivven.effects.v1.CollectionView.items:type_name -> rivven.effects.v1.NamedValue
-	2,  // 6: rivven.effects.v1.NamedValue.value:type_name -> rivven.effects.v1.Payload
-	14, // 7: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
-	3,  // 8: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
-	17, // 9: rivven.effects.v1.ItemList.pending:type_name -> rivven.effects.v1.PendingView
-	3,  // 10: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
-	3,  // 11: rivven.effects.v1.PendingView.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 12: rivven.effects.v1.PendingView.message:type_name -> rivven.effects.v1.Payload
-	14, // 13: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
-	4,  // 14: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
-	4,  // 15: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
-	3,  // 16: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
-	2,  // 17: rivven.effects.v1.KeyRecord.state:type_name -> rivven.effects.v1.Payload
-	24, // 18: rivven.effects.v1.KeyRecord.reminders:type_name -> rivven.effects.v1.ReminderRecord
-	12, // 19: rivven.effects.v1.KeyRecord.collections:type_name -> rivven.effects.v1.CollectionView
-	2,  // 20: rivven.effects.v1.ReminderRecord.message:type_name -> rivven.effects.v1.Payload
-	4,  // 21: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
-	23, // 22: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
-	4,  // 23: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
-	23, // 24: rivven.effects.v1.ImportKeys.records:type_name -> rivven.effects.v1.KeyRecord
-	1,  // 25: rivven.effects.v1.ImportKeys.existing:type_name -> rivven.effects.v1.ImportKeys.Existing
-	31, // 26: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	5,  // 3: rivven.effects.v1.Bookmark.step:type_name -> rivven.effects.v1.Step
+	8,  // 4: rivven.effects.v1.KeyList.keys:type_name -> rivven.effects.v1.KeySize
+	13, // 5: rivven.effects.v1.CollectionList.collections:type_name -> rivven.effects.v1.CollectionView
+	14, // 6: rivven.effects.v1.CollectionView.items:type_name -> rivven.effects.v1.NamedValue
+	2,  // 7: rivven.effects.v1.NamedValue.value:type_name -> rivven.effects.v1.Payload
+	15, // 8: rivven.effects.v1.ListItems.selection:type_name -> rivven.effects.v1.Selection
+	3,  // 9: rivven.effects.v1.ListItems.after:type_name -> rivven.effects.v1.Ref
+	18, // 10: rivven.effects.v1.ItemList.pending:type_name -> rivven.effects.v1.PendingView
+	3,  // 11: rivven.effects.v1.ItemList.next:type_name -> rivven.effects.v1.Ref
+	3,  // 12: rivven.effects.v1.PendingView.ref:type_name -> rivven.effects.v1.Ref
+	2,  // 13: rivven.effects.v1.PendingView.message:type_name -> rivven.effects.v1.Payload
+	15, // 14: rivven.effects.v1.ResolveItems.selection:type_name -> rivven.effects.v1.Selection
+	4,  // 15: rivven.effects.v1.ResolveItems.from:type_name -> rivven.effects.v1.Bookmark
+	4,  // 16: rivven.effects.v1.ResolvedItems.next:type_name -> rivven.effects.v1.Bookmark
+	3,  // 17: rivven.effects.v1.ResolveReminder.ref:type_name -> rivven.effects.v1.Ref
+	2,  // 18: rivven.effects.v1.KeyRecord.state:type_name -> rivven.effects.v1.Payload
+	25, // 19: rivven.effects.v1.KeyRecord.reminders:type_name -> rivven.effects.v1.ReminderRecord
+	13, // 20: rivven.effects.v1.KeyRecord.collections:type_name -> rivven.effects.v1.CollectionView
+	2,  // 21: rivven.effects.v1.ReminderRecord.message:type_name -> rivven.effects.v1.Payload
+	4,  // 22: rivven.effects.v1.ExportKeys.from:type_name -> rivven.effects.v1.Bookmark
+	24, // 23: rivven.effects.v1.ExportPage.records:type_name -> rivven.effects.v1.KeyRecord
+	4,  // 24: rivven.effects.v1.ExportPage.next:type_name -> rivven.effects.v1.Bookmark
+	24, // 25: rivven.effects.v1.ImportKeys.records:type_name -> rivven.effects.v1.KeyRecord
+	1,  // 26: rivven.effects.v1.ImportKeys.existing:type_name -> rivven.effects.v1.ImportKeys.Existing
+	32, // 27: rivven.effects.v1.Stats.hot_keys:type_name -> rivven.effects.v1.KeyTurns
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_protocol_inspect_proto_init() }
@@ -2443,14 +2643,15 @@ func file_ringactor_internal_protocol_inspect_proto_init() {
 		return
 	}
 	file_ringactor_internal_protocol_inspect_proto_msgTypes[0].OneofWrappers = []any{}
-	file_ringactor_internal_protocol_inspect_proto_msgTypes[15].OneofWrappers = []any{}
+	file_ringactor_internal_protocol_inspect_proto_msgTypes[16].OneofWrappers = []any{}
+	file_ringactor_internal_protocol_inspect_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_protocol_inspect_proto_rawDesc), len(file_ringactor_internal_protocol_inspect_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3,6 +3,7 @@
 package reach
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,8 +31,10 @@ const (
 // Kind is a durable kind as one node reaches it.
 type Kind struct {
 	keymap.Kind
-	Name   string
-	system *actor.ActorSystem
+	Name string
+	// Patience limits each request, if it is above 0 and below the usual limit.
+	Patience time.Duration
+	system   *actor.ActorSystem
 }
 
 // Open looks a kind up.
@@ -44,6 +47,12 @@ func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error)
 	k.Kind = *info
 	return k, nil
 }
+
+// Other looks another kind up through the same node.
+func (k Kind) Other(ctx context.Context, name string) (Kind, error) { return Open(ctx, k.system, name) }
+
+// Sleep waits on the clock of the node.
+func (k Kind) Sleep(ctx context.Context, d time.Duration) error { return live.Sleep(ctx, k.system, d) }
 
 // IsSplit reports whether a request had no effect because its Kind is outdated by a split.
 func IsSplit(err error) bool {
@@ -63,14 +72,14 @@ func Retry[T any](ctx context.Context, k *Kind, f func() (T, error)) (T, error) 
 			return result, err
 		}
 		if next.ID == k.ID { // otherwise the request says that it was deleted
-			*k = next
+			k.Kind = next.Kind
 		}
 	}
 }
 
 // Change sends a request that may have an effect to a partition. It takes effect at most once.
 func Change[T proto.Message](ctx context.Context, k Kind, index uint32, request proto.Message) (T, error) {
-	limit := min(live.Remaining(ctx, timeout), timeout)
+	limit := min(live.Remaining(ctx, timeout), cmp.Or(k.Patience, timeout), timeout)
 	return ask[T](ctx, k, "", &protocol.ToPartition{Kind: k.Kind, Partition: index, Request: request, Timeout: max(limit, time.Millisecond)})
 }
 

@@ -6,6 +6,7 @@
 package reminders
 
 import (
+	"cmp"
 	"iter"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
@@ -17,6 +18,9 @@ const (
 	Max = 1_000_000
 	// MaxName is the longest name of a reminder, in bytes.
 	MaxName = 256
+	// HeldMs is the time in the id of a reminder that is due while its key is paused. It is later than any
+	// that a turn can set, and is a stored format.
+	HeldMs = 1 << 62
 )
 
 var (
@@ -91,6 +95,15 @@ func ByTime(tx *store.Tx, relative bool) iter.Seq[*Reminder] {
 	return Table.Range(tx, keyOf(&ReminderID{Relative: relative})[:1], "")
 }
 
+// Held iterates over those of them that are held and have numbers above after, in the order of the numbers.
+func Held(tx *store.Tx, relative bool, after uint64) iter.Seq[*Reminder] {
+	from := keyOf(&ReminderID{Relative: relative, DueMs: HeldMs, Number: after + 1})
+	return Table.Range(tx, from[:1], from)
+}
+
+// Origin returns the number that the reminder had first.
+func (x *Reminder) Origin() uint64 { return cmp.Or(x.GetFirstNumber(), x.GetId().GetNumber()) }
+
 // Next returns the first of the relative reminders or of the others, nil if there is none.
 func Next(tx *store.Tx, relative bool) *Reminder {
 	for r := range ByTime(tx, relative) {
@@ -143,6 +156,9 @@ func PrefetchCancel(p *store.Prefetch, key string) {
 func WallMs(r *Reminder) int64 {
 	if r.GetId().GetRelative() {
 		return r.GetExpectedMs()
+	}
+	if r.GetId().GetDueMs() == HeldMs {
+		return r.GetHeldDueMs()
 	}
 	return r.GetId().GetDueMs()
 }

@@ -34,9 +34,13 @@ type Reminder struct {
 	ExpectedMs int64 `protobuf:"varint,5,opt,name=expected_ms,json=expectedMs,proto3" json:"expected_ms,omitempty"`
 	// Feature level 3. A key has one reminder of each name. It repeats if it has an interval or a
 	// cron expression.
-	Name          string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
-	EveryMs       int64  `protobuf:"varint,7,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
-	Cron          string `protobuf:"bytes,8,opt,name=cron,proto3" json:"cron,omitempty"`
+	Name    string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
+	EveryMs int64  `protobuf:"varint,7,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
+	Cron    string `protobuf:"bytes,8,opt,name=cron,proto3" json:"cron,omitempty"`
+	// Feature level 4. The number that it had first, if it has failed, repeated or been held since.
+	FirstNumber uint64 `protobuf:"varint,12,opt,name=first_number,json=firstNumber,proto3" json:"first_number,omitempty"`
+	// Feature level 4. While it is held for a paused key: the due_ms that its id had before.
+	HeldDueMs     int64 `protobuf:"varint,13,opt,name=held_due_ms,json=heldDueMs,proto3" json:"held_due_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -127,6 +131,20 @@ func (x *Reminder) GetCron() string {
 	return ""
 }
 
+func (x *Reminder) GetFirstNumber() uint64 {
+	if x != nil {
+		return x.FirstNumber
+	}
+	return 0
+}
+
+func (x *Reminder) GetHeldDueMs() int64 {
+	if x != nil {
+		return x.HeldDueMs
+	}
+	return 0
+}
+
 type ReminderID struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	DueMs  int64                  `protobuf:"varint,1,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
@@ -192,7 +210,7 @@ var File_ringactor_internal_reminders_reminders_proto protoreflect.FileDescripto
 
 const file_ringactor_internal_reminders_reminders_proto_rawDesc = "" +
 	"\n" +
-	",ringactor/internal/reminders/reminders.proto\x12\x11rivven.durable.v1\x1a\x19google/protobuf/any.proto\"\xfb\x01\n" +
+	",ringactor/internal/reminders/reminders.proto\x12\x11rivven.durable.v1\x1a\x19google/protobuf/any.proto\"\xbe\x02\n" +
 	"\bReminder\x12-\n" +
 	"\x02id\x18\x01 \x01(\v2\x1d.rivven.durable.v1.ReminderIDR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
@@ -202,7 +220,9 @@ const file_ringactor_internal_reminders_reminders_proto_rawDesc = "" +
 	"expectedMs\x12\x12\n" +
 	"\x04name\x18\x06 \x01(\tR\x04name\x12\x19\n" +
 	"\bevery_ms\x18\a \x01(\x03R\aeveryMs\x12\x12\n" +
-	"\x04cron\x18\b \x01(\tR\x04cron\"W\n" +
+	"\x04cron\x18\b \x01(\tR\x04cron\x12!\n" +
+	"\ffirst_number\x18\f \x01(\x04R\vfirstNumber\x12\x1e\n" +
+	"\vheld_due_ms\x18\r \x01(\x03R\theldDueMs\"W\n" +
 	"\n" +
 	"ReminderID\x12\x15\n" +
 	"\x06due_ms\x18\x01 \x01(\x03R\x05dueMs\x12\x16\n" +

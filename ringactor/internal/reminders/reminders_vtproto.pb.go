@@ -50,6 +50,16 @@ func (m *Reminder) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HeldDueMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.HeldDueMs))
+		i--
+		dAtA[i] = 0x68
+	}
+	if m.FirstNumber != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FirstNumber))
+		i--
+		dAtA[i] = 0x60
+	}
 	if len(m.Cron) > 0 {
 		i -= len(m.Cron)
 		copy(dAtA[i:], m.Cron)
@@ -196,6 +206,12 @@ func (m *Reminder) SizeVT() (n int) {
 	l = len(m.Cron)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.FirstNumber != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.FirstNumber))
+	}
+	if m.HeldDueMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.HeldDueMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -474,6 +490,44 @@ func (m *Reminder) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Cron = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstNumber", wireType)
+			}
+			m.FirstNumber = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstNumber |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HeldDueMs", wireType)
+			}
+			m.HeldDueMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.HeldDueMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

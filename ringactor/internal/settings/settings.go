@@ -46,6 +46,7 @@ type Settings struct {
 	OutboxLimit int
 	EventTime   time.Duration
 	EventBytes  int
+	History     History
 }
 
 // Activity runs the messages of one type that turns start.
@@ -97,7 +98,7 @@ func (s *Settings) Limits() (all []limits.Limit) {
 
 // Validate returns all faults at once.
 func (s *Settings) Validate() error {
-	var faults []error
+	faults := []error{s.History.validate()}
 	if s.OutboxLimit < 0 || s.OutboxLimit > MaxOutboxLimit {
 		faults = append(faults, fmt.Errorf("the limit of the outbox is %d: want 1 to %d", s.OutboxLimit, MaxOutboxLimit))
 	}

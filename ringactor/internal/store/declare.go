@@ -55,7 +55,11 @@ const (
 	Follows SplitRule = iota // each goes with its owner's key
 	Both                     // the child gets a copy of all
 	Stays                    // the parent keeps all
+	// FollowsOrBoth is Follows for the records that have an owner, and Both for the others.
+	FollowsOrBoth
 )
+
+func (r SplitRule) hasOwners() bool { return r == Follows || r == FollowsOrBoth }
 
 // Format is how the first releases store a table. New tables have none.
 type Format[R Record] struct {

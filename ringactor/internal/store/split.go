@@ -4,22 +4,25 @@ import "github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 
 // GoesTo reports whether a split copies a record to the child with a share.
 func (d *Declaration) GoesTo(child *keymap.Share, at string, encoded []byte) bool {
-	if d.split != Follows {
+	if !d.split.hasOwners() {
 		return d.split == Both
 	}
 	owner := d.owner(at, encoded)
-	return owner != "" && child.Owns(owner)
+	if owner == "" {
+		return d.split == FollowsOrBoth
+	}
+	return child.Owns(owner)
 }
 
 // Keeps reports whether a partition with a share keeps a record. A child that is about to be filled
 // keeps none.
 func (d *Declaration) Keeps(share *keymap.Share, at string, encoded []byte) bool {
-	return d.KeepsAll(share) || d.split == Follows && share.Owns(d.owner(at, encoded))
+	return d.KeepsAll(share) || d.split.hasOwners() && share.Owns(d.owner(at, encoded))
 }
 
 // KeepsAll reports whether a sweep can skip the table.
 func (d *Declaration) KeepsAll(share *keymap.Share) bool {
-	return d.split != Follows && share.GetFilledBy() == 0
+	return !d.split.hasOwners() && share.GetFilledBy() == 0
 }
 
 // GoesTo reports whether a valid change is passed on to a child that is being filled. A delete doesn't

@@ -50,7 +50,7 @@ func (x *Index[R]) Rows(tx *Tx) *table.Table { return tx.rows(x.slot) }
 // Declare adds a table to every partition of the program. Call it only to initialize a variable of a
 // package.
 func Declare[T any, R pointer[T]](spec Spec[R]) *Table[R] {
-	if spec.Split == Follows && spec.Owner == nil && spec.OwnerAt == nil {
+	if spec.Split.hasOwners() && spec.Owner == nil && spec.OwnerAt == nil {
 		panic(fmt.Sprintf("store: table %d needs an owner for its records, or another rule for splits", spec.ID))
 	}
 	plain := spec.Format == nil

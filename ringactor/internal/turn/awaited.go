@@ -82,10 +82,7 @@ func (b *Batch) Expire(r *Request, position string) {
 		return // the other half of a split has it
 	}
 	if a.IsCall() {
-		failure := failureOf(a.GetMessage(), messages.ReasonTimeout, "no answer has come in time, but the call may still take effect")
-		b.receiveOwn(r, &messages.Pending{
-			Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(), Message: failure, SinceMs: b.Entry.TimeMs,
-		})
+		b.receiveOwn(r, b.inPlaceOfAnswer(a, messages.ReasonTimeout, "no answer has come in time, but the call may still take effect"))
 		return
 	}
 	reason, text := messages.ReasonTimeout, "the activity has not finished in time"
@@ -94,6 +91,14 @@ func (b *Batch) Expire(r *Request, position string) {
 	}
 	if it := messages.Get(b.tx, a.GetId()); it.GetPlace() == messages.Activities {
 		b.endActivity(r, it, failureOf(it.GetMessage(), reason, text))
+	}
+}
+
+// inPlaceOfAnswer returns the message with the Failure of a call.
+func (b *Batch) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *messages.Pending {
+	return &messages.Pending{
+		Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(),
+		Message: failureOf(a.GetMessage(), reason, text), SinceMs: b.Entry.TimeMs,
 	}
 }
 

@@ -53,6 +53,10 @@ type Runner interface {
 	BeginTurn(r *Request)
 	// TimeIsUp reports whether such a request should leave its other turns for a later batch.
 	TimeIsUp() bool
+	// Reported tells on which node the present attempt of an activity runs.
+	Reported(activity, node uint64)
+	// SendsRemoved reports whether a delivery is in flight with a message that has left the outbox.
+	SendsRemoved() bool
 }
 
 // Start is what a batch begins with.
@@ -89,6 +93,8 @@ type Batch struct {
 	Released []uint64
 	// Replied has the tokens of the deferred requests from outside that have got their answers.
 	Replied []string
+	// PausesChanged says that an operator has paused or resumed something.
+	PausesChanged bool
 
 	p         *Partition
 	base      replica.State

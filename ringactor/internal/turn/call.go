@@ -34,6 +34,7 @@ type changes struct {
 
 	before, after []byte // the state of the key
 	answer        *anypb.Any
+	deleted       bool // the handler has deleted the key
 
 	added     []*reminders.Reminder
 	cancelled bool     // the earlier reminders of the key are removed
@@ -62,6 +63,9 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 	case r.Caller != nil && protocol.IsReport(r.Message):
 		return nil, b.takeReport(r)
 	}
+	if failed := b.refusePaused(r.Key); failed != nil {
+		return nil, failed
+	}
 	if b.p.Screen != nil {
 		if failed := b.p.Screen(r); failed != nil {
 			return nil, failed
@@ -80,7 +84,9 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 	if err := b.admit(r, e); err != nil {
 		return nil, protocol.FailedFrom(r.Key, err)
 	}
+	edits := b.edits
 	b.addTurn(r.Key, e)
+	b.noteTurn(r, &e, b.edits != edits)
 	r.deferred = e.deferred
 	return e.answer, nil
 }
@@ -149,7 +155,7 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	if err != nil {
 		return e, err
 	}
-	e.tx, e.draft = turn.tx, turn.draft
+	e.tx, e.draft, e.deleted = turn.tx, turn.draft, turn.deleted
 	if !turn.deleted {
 		e.after = next
 	}

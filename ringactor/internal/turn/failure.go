@@ -29,6 +29,7 @@ type Failure struct {
 	//	crashed        the activity or the receiver's handler kept ending its process; an activity may have had effects
 	//	blocked        the receiver's handler never returns from the message
 	//	dropped        an operator has dropped it; an activity may have had effects
+	//	purged         an operator has purged the receiver's work before it answered
 	Reason string
 	// Text is for people.
 	Text string

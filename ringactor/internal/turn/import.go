@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
@@ -229,7 +230,7 @@ func (b *Batch) isUsed(key string) bool {
 }
 
 func (b *Batch) deleteKey(key string) error {
-	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 {
+	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 && !history.Has(b.tx, key) {
 		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state, items or reminders", key)}
 	}
 	e := changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork()}
@@ -238,5 +239,6 @@ func (b *Batch) deleteKey(key string) error {
 		return err
 	}
 	b.rejectAll(&e, key, nil)
+	history.Clear(e.tx, key)
 	return b.store(key, e)
 }

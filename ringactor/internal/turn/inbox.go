@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
@@ -144,6 +145,9 @@ func (b *Batch) dequeue(it *messages.Pending) *messages.Pending {
 // attempt calls the handler for a message, and answers the sender. It returns nil if the message is
 // done with, and otherwise the record with which it waits in the inbox.
 func (b *Batch) attempt(r *Request, it *messages.Pending) *messages.Pending {
+	if pauses.Holds(b.tx, it.GetKey()) {
+		return held(it)
+	}
 	turn := &Request{Key: it.GetKey(), Message: it.GetMessage(), Pending: it, Trace: actors.ParseTraceContext(it.GetTrace()), Refusal: r.Refusal}
 	if r.Trace == "" {
 		r.Trace = turn.Trace
@@ -187,7 +191,7 @@ func (b *Batch) refuse(it *messages.Pending, why *partition.Failed) bool {
 	if !messages.HasRoom(b.tx, messages.DeadLetters) {
 		return false
 	}
-	dead := it.Moved(messages.DeadLetters)
+	dead := b.move(it, messages.DeadLetters)
 	dead.Error = protocol.Encodable(why.GetReason()+": "+why.GetMessage(), maxErrorText)
 	b.add(dead)
 	return true

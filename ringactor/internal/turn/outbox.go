@@ -65,6 +65,15 @@ func (b *Batch) add(it *messages.Pending) {
 	b.Change(entry.Put(it))
 }
 
+// move is messages.Pending.Moved for a message that operators go on knowing under the same id.
+func (b *Batch) move(it *messages.Pending, to messages.Place) *messages.Pending {
+	moved := it.Moved(to)
+	if b.hasWork() {
+		moved.FirstNumber = it.Origin()
+	}
+	return moved
+}
+
 // post adds a message to the outbox.
 func (b *Batch) post(it *messages.Pending) {
 	b.bindIfKnown(it)

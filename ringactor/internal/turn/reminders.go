@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 )
@@ -37,6 +38,10 @@ func (b *Batch) remind(r *Request) *protocol.Reply {
 		b.removeReminders(r.Reminder)
 		return nil
 	}
+	if pauses.Holds(b.tx, r.Key) {
+		b.holdReminder(waiting)
+		return nil
+	}
 	r.Message, r.Delivered = waiting.GetMessage(), waiting
 	// A handler that compares the time with a deadline in its state must find that it has come,
 	// although clocks drift. Without a bound, a periodic reminder would keep a wrong time for ever.
@@ -52,7 +57,7 @@ func (b *Batch) remind(r *Request) *protocol.Reply {
 	delay := reminderPause.At(int(waiting.GetFailures()))
 	again := b.newReminder(r.Key, r.Message, b.Entry.TimeMs+delay.Milliseconds(), true)
 	again.Failures = waiting.GetFailures() + 1
-	reminders.Inherit(again, waiting)
+	b.inherit(again, waiting)
 	b.addReminder(again)
 	return &protocol.Reply{Failed: failed}
 }
@@ -128,8 +133,16 @@ func (b *Batch) repetition(delivered *reminders.Reminder) (*reminders.Reminder, 
 	default:
 		return nil, nil
 	}
-	reminders.Inherit(next, delivered)
+	b.inherit(next, delivered)
 	return next, nil
+}
+
+// inherit is reminders.Inherit, and lets operators go on knowing the reminder under the same id.
+func (b *Batch) inherit(r, from *reminders.Reminder) {
+	reminders.Inherit(r, from)
+	if b.hasWork() {
+		r.FirstNumber = from.Origin()
+	}
 }
 
 // isNew reports whether this batch has added a reminder.

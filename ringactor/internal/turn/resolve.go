@@ -28,10 +28,22 @@ func (b *Batch) resolve(m *protocol.Resolve) error {
 	return b.retry(it)
 }
 
+const droppedText = "an operator has dropped it"
+
 // drop removes a pending record. A key that waits for it gets a Failure.
 func (b *Batch) drop(it *messages.Pending) {
-	const text = "an operator has dropped it"
-	failure := failureOf(it.GetMessage(), messages.ReasonDropped, text)
+	failure := failureOf(it.GetMessage(), messages.ReasonDropped, droppedText)
+	b.remove(it)
+	switch {
+	case it.GetPlace() == messages.Activities:
+		b.enqueue(resultOf(it, failure))
+	case it.GetCall():
+		b.answerCall(it, failure)
+	}
+}
+
+// remove removes a pending record, and tells nobody.
+func (b *Batch) remove(it *messages.Pending) {
 	switch it.GetPlace() {
 	case messages.Inbox:
 		b.dequeue(it)
@@ -39,12 +51,6 @@ func (b *Batch) drop(it *messages.Pending) {
 		b.removeActivity(it)
 	default:
 		b.Change(entry.Remove(it.GetNumber()))
-	}
-	switch {
-	case it.GetPlace() == messages.Activities:
-		b.enqueue(resultOf(it, failure))
-	case it.GetCall():
-		b.answerCall(it, failure)
 	}
 }
 
@@ -60,12 +66,12 @@ func (b *Batch) retry(it *messages.Pending) error {
 		return protocol.Invalid("dead letter %d only reports a gap: drop it", it.GetNumber())
 	case it.GetOutgoing():
 		b.Change(entry.Remove(it.GetNumber()))
-		b.post(it.Moved(messages.Outbox))
+		b.post(b.move(it, messages.Outbox))
 	case !b.room().inboxTakes() && messages.HasRoom(b.tx, messages.DeadLetters): // if both are full, one must move
 		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: "the partition's inbox is full: retry or drop its messages first"}
 	default:
 		b.Change(entry.Remove(it.GetNumber()))
-		b.enqueue(it.Moved(messages.Inbox))
+		b.enqueue(b.move(it, messages.Inbox))
 	}
 	return nil
 }
@@ -121,7 +127,7 @@ func (b *Batch) resolveReminder(ref *protocol.Ref, drop bool) error {
 	r := b.earlierReminder(views.ReminderID(ref))
 	switch {
 	case r == nil || !b.base.Share.Owns(r.GetKey()):
-		return &partition.Error{Code: partition.CodeNotFound, Message: "there is no such reminder: it has ended, or has a new id after another attempt; select it by its key"}
+		return &partition.Error{Code: partition.CodeNotFound, Message: "there is no such reminder: it has ended, or has just had another attempt"}
 	case !drop && r.GetFailures() == 0:
 		return protocol.Invalid("the reminder has not failed, and waits for its time")
 	}
@@ -129,7 +135,7 @@ func (b *Batch) resolveReminder(ref *protocol.Ref, drop bool) error {
 	if !drop {
 		again := b.newReminder(r.GetKey(), r.GetMessage(), b.Entry.TimeMs, true)
 		again.Failures = r.GetFailures()
-		reminders.Inherit(again, r)
+		b.inherit(again, r)
 		b.addReminder(again)
 	}
 	return nil

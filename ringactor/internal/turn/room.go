@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
@@ -166,6 +167,10 @@ func (b *Batch) crowded(m *messages.Deliver) (numbers []uint64) {
 func (b *Batch) GiveUpWaiting(r *Request, number uint64) {
 	it := b.headOfPair(r, number)
 	if !it.GetNeedsRoom() {
+		return
+	}
+	if pauses.Holds(b.tx, it.GetKey()) {
+		b.Change(entry.Put(held(it)))
 		return
 	}
 	why := protocol.NewFailed(partition.CodeBusy, messages.ReasonOutboxFull, "the queues have stayed full, so the turn could not add its messages or activities")

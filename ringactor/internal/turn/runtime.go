@@ -79,6 +79,12 @@ func (b *Batch) operate(r *Request) (*anypb.Any, *partition.Failed) {
 		answer, err = b.resolveSelected(r, m)
 	case *protocol.ResolveReminder:
 		err = b.resolveReminder(m.GetRef(), m.GetDrop())
+	case *protocol.DropOpen:
+		err = b.dropOpen(m.GetRef())
+	case *protocol.SetPause:
+		answer, err = b.setPause(m)
+	case *protocol.Purge:
+		answer, err = b.purge(r, m)
 	case *protocol.DeleteKey:
 		err = b.deleteKey(m.GetKey())
 	case *protocol.ImportKeys:

@@ -65,7 +65,7 @@ func (t *Turn) Key() string { return t.key }
 // by as much as their clocks differ.
 func (t *Turn) Time() time.Time { return t.now }
 
-// Delete removes the key's state, its items and its reminders. A later request finds the key as if it
+// Delete removes the key's state, its items, its reminders and its history. A later request finds the key as if it
 // had never been used, unless this turn goes on to put items or set reminders. Its messages and
 // activities go on, and its events stay for their time. The requests that it has deferred and that this
 // turn doesn't answer are rejected, with the reason "deleted".

@@ -21,7 +21,7 @@ func (b *Batch) Bind(kind string, id uint64) bool {
 			break
 		}
 		if it.GetKindId() == 0 && it.GetOtherKind() == kind {
-			bound := it.Moved(messages.Outbox)
+			bound := b.move(it, messages.Outbox)
 			bound.KindId = id
 			b.Change(entry.Remove(it.GetNumber()))
 			if b.base.Share.Owns(it.GetKey()) { // else the other half does
@@ -50,10 +50,7 @@ func (b *Batch) FailOrphan(position string) {
 	}
 	b.stopAwaiting(position)
 	if b.base.Share.Owns(a.GetKey()) { // else the other half of a split reports it
-		failure := failureOf(a.GetMessage(), messages.ReasonNoSuchKind, fmt.Sprintf("kind %q was deleted before it answered", a.GetOtherKind()))
-		b.enqueue(&messages.Pending{
-			Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(), Message: failure, SinceMs: b.Entry.TimeMs,
-		})
+		b.enqueue(b.inPlaceOfAnswer(a, messages.ReasonNoSuchKind, fmt.Sprintf("kind %q was deleted before it answered", a.GetOtherKind())))
 	}
 }
 
@@ -83,7 +80,7 @@ func (b *Batch) GiveUpDeleted(kind string, id uint64) bool {
 // failOutgoing ends a message whose receiver doesn't exist, with a Failure or as a dead letter. It
 // returns false, and changes nothing, if there is no room for that.
 func (b *Batch) failOutgoing(it *messages.Pending, text string) bool {
-	ended := it.Moved(messages.DeadLetters)
+	ended := b.move(it, messages.DeadLetters)
 	ended.Outgoing, ended.Error = true, messages.ReasonNoSuchKind+": "+text
 	if it.GetCall() {
 		ended = it.Moved(messages.Inbox)

@@ -86,7 +86,7 @@ func (v *Partition) candidates(selection *protocol.Selection, after *protocol.Re
 		if !pending(protocol.Ref_LIST_OUTBOX, messages.Outgoing) || !pending(protocol.Ref_LIST_PENDING, messages.Kept) {
 			return
 		}
-		if (place == "" || place == messages.PlaceReminders) && (reminders.Failing.Get(v.tx()) > 0 || !selection.GetStuck()) {
+		if (place == "" && selection.GetId() == "" || place == messages.PlaceReminders) && (reminders.Failing.Get(v.tx()) > 0 || !selection.GetStuck()) {
 			v.remindersAfter(selection.GetKey(), after)(func(r *reminders.Reminder) bool { return yield(Waiting{Reminder: r}) })
 		}
 	}
@@ -100,13 +100,13 @@ func (v *Partition) isStuck(p Waiting) bool {
 	case messages.Outbox:
 		return v.TimeMs-p.Pending.GetSinceMs() >= messages.OutboxPatience.Milliseconds()
 	}
-	return p.Pending.GetFailures() > 0 || p.Pending.GetWaits() || p.Reminder.GetFailures() > 0
+	return p.Pending.GetFailures() > 0 || p.Pending.GetWaits() && !v.onlyWaitsForResume(p.Pending) || p.Reminder.GetFailures() > 0
 }
 
 func (v *Partition) selects(s *protocol.Selection, p Waiting) bool {
 	key, place, message := p.parts()
 	return v.State.Share.Owns(key) && (s.GetKey() == "" || s.GetKey() == key) && (s.GetPlace() == "" || s.GetPlace() == place) && (!s.GetStuck() || v.isStuck(p)) &&
-		(s.GetType() == "" || s.GetType() == string(v.Settings.Renames.Current(message).MessageName()))
+		v.hasType(s, message) && (s.GetId() == "" || s.GetId() == p.ID())
 }
 
 // EachSelected calls take for what is selected, until it returns false for one
@@ -133,7 +133,7 @@ func (v *Partition) listPending(m *protocol.ListPending) *protocol.PendingList {
 		if len(list.Pending) == pageLimit(m.GetLimit()) || size > shownPageBytes {
 			return false
 		}
-		view := v.viewOf(p)
+		view := v.describeWork(p, v.viewOf(p))
 		list.Pending = append(list.Pending, view)
 		size += view.SizeVT()
 		return true

@@ -45,6 +45,8 @@ type Leader interface {
 	DescribeLoad(stats *protocol.Stats)
 	// ErrorOf returns why the handler has last failed on a reminder, "" if that is unknown.
 	ErrorOf(r *reminders.Reminder) string
+	// RunsOn reports whether an activity has an attempt, and on which node. That is 0 if it is unknown.
+	RunsOn(activity uint64) (node uint64, running bool)
 }
 
 func (v *Partition) tx() *store.Tx { return v.State.Tx() }
@@ -66,7 +68,13 @@ func (v *Partition) Answer(request proto.Message) (proto.Message, *partition.Fai
 	case *protocol.ReadCollection:
 		return v.readCollection(m)
 	case *protocol.ListPending:
-		return v.listPending(m), nil
+		return v.listPlace(m), nil
+	case *protocol.ListPauses:
+		return v.listPauses(m), nil
+	case *protocol.AwaitOutbox:
+		return v.awaitOutbox(m), nil
+	case *protocol.ReadHistory:
+		return v.readHistory(m), nil
 	case *protocol.ExportKeys:
 		return v.exportKeys(m), nil
 	case *protocol.GetStats:
@@ -84,6 +92,7 @@ func (v *Partition) stats() *protocol.Stats {
 		stats.Pending = append(stats.Pending, uint64(messages.UsageOf(tx, place).Count))
 	}
 	stats.Pending = append(stats.Pending, uint64(reminders.Table.Len(tx)))
+	v.countPauses(stats)
 	v.Leader.DescribeLoad(stats)
 	return stats
 }

@@ -10,7 +10,7 @@ const pageSize = 20;
 const maxMessage = 300; // characters that are shown without a click
 
 const views = { keys: "Keys", hot: "Hottest keys", stuck: "Stuck", pending: "Pending" };
-const places = { outbox: "Outbox", inbox: "Inbox", activities: "Activity", dead_letters: "Dead letter", reminders: "Reminder" };
+const places = { outbox: "Outbox", inbox: "Inbox", activities: "Activity", dead_letters: "Dead letter", reminders: "Reminder", calls: "Unanswered call", deferred: "Deferred request" };
 
 const pathOf = (inside, rest, query = {}) => `v1/kinds/${encodeURIComponent(inside.kind)}/${rest}?${new URLSearchParams(query)}`;
 
@@ -128,13 +128,16 @@ function payload({ value, base64 }, indent) {
 function work(kind, it, withKey) {
   const other = it.from ?? it.to;
   const details = [
+    it.state && `${it.state.replaceAll("_", " ")}${it.node ? ` on node ${it.node}` : ""}`,
     other && `${it.call ? "call " : ""}${it.from ? "from" : "to"} ${other.kind} ${JSON.stringify(other.key)}`,
     it.name && `named ${JSON.stringify(it.name)}`,
+    it.tenant && `for ${JSON.stringify(it.tenant)}`,
     it.every_ms && `every ${count(it.every_ms / 1000)} s`,
     it.cron,
     it.activity_id && `id ${it.activity_id}`,
     it.since && `since ${moment.format(new Date(it.since))}`,
     it.due && `due ${moment.format(new Date(it.due))}`,
+    it.deadline && `deadline ${moment.format(new Date(it.deadline))}`,
     it.waits_for && `waits for ${it.waits_for}`,
     it.failures > 0 && `failed ${it.failures === 1 ? "once" : `${count(it.failures)} times`}`,
   ];
@@ -190,12 +193,12 @@ function itemPage({ answer, error }) {
 
 function keyPane(kind, { name, answer, error, items }) {
   const content = () => [
-    h("p", { class: "quiet" }, `Partition ${answer.partition} · `, answer.state ? h("code", {}, answer.state.type ?? "a type that the leader doesn't know") : "no state"),
+    h("p", { class: "quiet" }, `Partition ${answer.partition} · `, answer.state ? h("code", {}, answer.state.type ?? "a type that the leader doesn't know") : "no state", answer.paused && " · paused"),
     answer.state && payload(answer.state, 2),
     answer.collections.length > 0 && collectionTable(answer.collections, items?.collection),
     items && itemPage(items),
     answer.collections.length > 0 && answer.pending.length > 0 && h("p", { class: "quiet" }, "Pending"),
-    pendingList(kind, answer.pending, false),
+    pendingList(kind, [...answer.pending, ...(answer.calls?.pending ?? []), ...(answer.deferred?.pending ?? [])], false),
     answer.next && h("p", { class: "quiet" }, "More may be pending: run ", command(`rivven-node kinds pending ${kind} --key KEY --limit 0`)),
   ];
   return h("div", { class: "detail", "data-key": "detail", "aria-live": "polite" }, h("h3", {}, name), answer ? content() : error ? fault(error) : reading());

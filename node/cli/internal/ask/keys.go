@@ -25,7 +25,10 @@ const (
 
 // inspection returns the commands that look into a durable kind.
 func (a kindCommands) inspection(o *command.Connection) []*cobra.Command {
-	return []*cobra.Command{a.stats(o), a.keys(o), a.get(o), a.items(o), a.deleteKey(o), a.pending(o), a.retry(o), a.drop(o), a.export(o), a.importKeys(o)}
+	return []*cobra.Command{
+		a.stats(o), a.keys(o), a.get(o), a.items(o), a.history(o), a.deleteKey(o), a.pending(o), a.retry(o), a.drop(o),
+		a.pause(o), a.resume(o), a.paused(o), a.purge(o), a.export(o), a.importKeys(o),
+	}
 }
 
 // rowsLeft returns the limit of the next page. A limit of 0 is none.
@@ -71,13 +74,14 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 
 func (a kindCommands) get(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "get NAME KEY", Short: "Show the state of a key, its collections, and what is pending", Args: cobra.ExactArgs(2),
+		Use: "get NAME KEY", Short: "Show the state of a key, its collections, its pending work and its last turns", Args: cobra.ExactArgs(2),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			key, err := c.Durable(args[0]).Key(ctx, args[1])
 			if err != nil {
 				return err
 			}
 			return a.Print(key, func(b *bytes.Buffer) {
+				writePause(b, key.Paused)
 				fmt.Fprintf(b, "key %q in partition %d has ", key.Key, key.Partition)
 				writeState(b, key.State)
 				if len(key.Collections) > 0 {
@@ -91,6 +95,7 @@ func (a kindCommands) get(o *command.Connection) *cobra.Command {
 				if key.Next != "" {
 					fmt.Fprintf(b, "more may be pending: list it with \"rivven-node kinds pending %s --key KEY --limit 0\"\n", args[0])
 				}
+				a.writeWork(b, args[0], key)
 			})
 		}),
 	}
@@ -113,9 +118,9 @@ func writeState(b *bytes.Buffer, state *client.Payload) {
 func (a kindCommands) deleteKey(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "delete-key NAME KEY", Short: "Delete the state, the items and the reminders of a key", Args: cobra.ExactArgs(2),
-		Long: `Delete the state, the items and the reminders of a key. The handler is not
-called. The key's messages and activities go on, and their turns may give it a
-new state.`,
+		Long: `Delete the state, the items, the reminders and the history of a key. The handler
+is not called. The key's messages and activities go on, and their turns may give
+it a new state: "kinds purge" removes them.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := c.Durable(args[0]).DeleteKey(ctx, args[1]); err != nil {
 				return err
@@ -148,7 +153,10 @@ answer. The hottest keys need the permission to read states.`,
 			} else if !errors.Is(err, client.CodeForbidden) {
 				return err
 			}
-			return a.Print(out, func(b *bytes.Buffer) { a.writeStats(b, out) })
+			return a.Print(out, func(b *bytes.Buffer) {
+				a.writeStats(b, out)
+				writePaused(b, args[0], &stats.Paused)
+			})
 		}),
 	}
 }

@@ -120,7 +120,8 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 					return p.Filling || p.Partition != router.PartitionOf(key, cmp.Or(p.Modulus, kind.Partitions))
 				})
 			}
-			return a.Print(kind, func(b *bytes.Buffer) {
+			described := withPauses(ctx, c, kind)
+			return a.Print(described, func(b *bytes.Buffer) {
 				kindTable(b, []client.KindStatus{kind.KindStatus}, a.Color)
 				b.WriteByte('\n')
 				t := command.Table{Header: []string{"PARTITION", "LEADER", "VOTERS", "WANTED", "DOWN", "MOVE", "CAUGHT-UP", "STATE"}}
@@ -140,6 +141,7 @@ func (a kindCommands) describe(o *command.Connection) *cobra.Command {
 				}
 				t.Write(b, a.Color)
 				a.describeSplits(b, kind)
+				writePaused(b, kind.Name, described.Paused)
 			})
 		}),
 	}

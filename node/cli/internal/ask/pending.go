@@ -17,7 +17,7 @@ import (
 
 func filterFlags(c *cobra.Command, f *client.PendingFilter) {
 	c.Flags().StringVar(&f.Key, "key", "", "only what belongs to this key")
-	c.Flags().StringVar((*string)(&f.Place), "place", "", "only what is in reminders, outbox, inbox, activities\nor dead_letters")
+	c.Flags().StringVar((*string)(&f.Place), "place", "", "only what is in reminders, outbox, inbox, activities,\ndead_letters, calls or deferred")
 	c.Flags().StringVar(&f.Type, "type", "", "only messages of this type, such as shop.Charge")
 }
 
@@ -27,7 +27,8 @@ func (a kindCommands) pending(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "pending NAME", Short: "List reminders, open messages, activities and dead letters", Args: cobra.ExactArgs(1),
 		Long: `List the reminders, open messages, activities and dead letters of a durable
-kind, with their last errors. "-o json" has the whole messages.
+kind, with their last errors. "-o json" has the whole messages. Unanswered calls
+and deferred requests are listed with --place calls and --place deferred.
 
 Each is stuck if it is a dead letter, has failed, waits for a message that has
 failed, or has been in the outbox for a minute.`,
@@ -70,45 +71,67 @@ func (a kindCommands) writePending(b *bytes.Buffer, all []client.Pending) {
 		if it.Stuck {
 			heading = command.Cell{Text: heading.Text + ", stuck", Color: command.Yellow}
 		}
-		b.WriteString(heading.Paint(a.Color) + "\n")
-		for _, row := range pendingRows(it) {
-			fmt.Fprintf(b, "  %-9s %s\n", row[0], command.Escape(row[1]))
-		}
+		a.writeBlock(b, heading, pendingRows(it))
 	}
 }
 
-func pendingRows(it client.Pending) (rows [][2]string) {
-	add := func(present bool, name, format string, args ...any) {
-		if present {
-			rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
-		}
+// rows are the names and the values in a block.
+type rows [][2]string
+
+func (r *rows) add(present bool, name, format string, args ...any) {
+	if present {
+		*r = append(*r, [2]string{name, fmt.Sprintf(format, args...)})
 	}
-	add(it.Key != "", "key", "%q", it.Key)
-	if it.From != nil {
-		add(true, "from", "%s %q", it.From.Kind, it.From.Key)
-	}
-	if it.To != nil {
-		add(true, "to", "%s %q", it.To.Kind, it.To.Key)
-	}
-	add(it.Name != "", "name", "%q", it.Name)
-	add(it.ActivityID != "", "activity", "%s", it.ActivityID)
-	add(!it.Call, "message", "%s", shortMessage(it.Message))
-	add(it.Call, "call", "%s", shortMessage(it.Message))
-	if it.Since != nil {
-		add(true, "since", "%s", it.Since.Format(time.RFC3339))
-	}
-	if it.Due != nil {
-		add(true, "due", "%s", it.Due.Format(time.RFC3339))
-	}
-	add(it.EveryMs > 0, "every", "%v", time.Duration(it.EveryMs)*time.Millisecond)
-	add(it.Cron != "", "cron", "%s", it.Cron)
-	add(it.WaitsFor != "", "waits for", "%s", it.WaitsFor)
-	add(it.Failures > 0, "failures", "%d", it.Failures)
-	add(it.Error != "", "error", "%s", it.Error)
-	return rows
 }
 
-func shortMessage(p client.Payload) string { return p.Type + " " + shortValue(p.Value, p.Base64) }
+func (r *rows) addKey(name string, key *client.KeyAddress) {
+	if key != nil {
+		r.add(true, name, "%s %q", key.Kind, key.Key)
+	}
+}
+
+func (r *rows) addTime(name string, t *time.Time) {
+	if t != nil {
+		r.add(true, name, "%s", t.Format(time.RFC3339))
+	}
+}
+
+func (a kindCommands) writeBlock(b *bytes.Buffer, heading command.Cell, r rows) {
+	b.WriteString(heading.Paint(a.Color) + "\n")
+	for _, row := range r {
+		fmt.Fprintf(b, "  %-9s %s\n", command.Escape(row[0]), command.Escape(row[1]))
+	}
+}
+
+func pendingRows(it client.Pending) (r rows) {
+	r.add(it.State != "" && it.Node == 0, "state", "%s", strings.ReplaceAll(string(it.State), "_", " "))
+	r.add(it.Node != 0, "state", "%s on node %d", it.State, it.Node)
+	r.add(it.Key != "", "key", "%q", it.Key)
+	r.addKey("from", it.From)
+	r.addKey("to", it.To)
+	r.add(it.Name != "", "name", "%q", it.Name)
+	r.add(it.Tenant != "", "tenant", "%q", it.Tenant)
+	r.add(it.RequestID != "", "request", "%q", it.RequestID)
+	r.add(it.ActivityID != "" && it.ActivityID != it.ID, "activity", "%s", it.ActivityID)
+	r.add(!it.Call, "message", "%s", shortMessage(it.Message))
+	r.add(it.Call, "call", "%s", shortMessage(it.Message))
+	r.addTime("since", it.Since)
+	r.addTime("due", it.Due)
+	r.addTime("deadline", it.Deadline)
+	r.add(it.EveryMs > 0, "every", "%v", time.Duration(it.EveryMs)*time.Millisecond)
+	r.add(it.Cron != "", "cron", "%s", it.Cron)
+	r.add(it.WaitsFor != "", "waits for", "%s", it.WaitsFor)
+	r.add(it.Failures > 0, "failures", "%d", it.Failures)
+	r.add(it.Error != "", "error", "%s", it.Error)
+	return r
+}
+
+func shortMessage(p client.Payload) string {
+	if p.Value == nil && p.Base64 == nil { // only its type is kept
+		return p.Type
+	}
+	return p.Type + " " + shortValue(p.Value, p.Base64)
+}
 
 // shortValue returns the start of a value's JSON, or its size if it has none.
 func shortValue(value, encoded []byte) string {

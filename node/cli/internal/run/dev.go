@@ -161,6 +161,7 @@ func (a program) startCluster(ctx context.Context, o devOptions) (started *clust
 	} else if c.traces, err = otlp.FromEnvironment(app.Name, os.Getenv, terminal.Logger); err != nil {
 		return nil, command.Usage("%w", err)
 	}
+	app.Kinds = withHistory(app.Kinds)
 	var addresses []string
 	for i, cfg := range configs {
 		log, err := a.devLogger(c, cfg)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 const devAppHelp = `Run the app on a cluster of full nodes in this process, on loopback, with certificates made on the spot and state on
@@ -21,6 +22,15 @@ and is also a page for browsers. A port that is taken is replaced by a free one.
 
 With -o json it prints the status once all nodes are alive and all partitions have their replicas. It fails where that takes longer
 than --exit-after and 15 s.`
+
+// withHistory returns copies of the kinds that keep a history, unless they have said otherwise.
+func withHistory(kinds []ringactor.Kind) []ringactor.Kind {
+	kinds = slices.Clone(kinds)
+	for i := range kinds {
+		kinds[i] = kinds[i].With(ringactor.DefaultHistory())
+	}
+	return kinds
+}
 
 // checkAppPort checks the port at which the app listens on node 1.
 func (a program) checkAppPort(o devOptions) error {

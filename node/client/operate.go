@@ -1,0 +1,129 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// PauseSet is the outcome of pausing or resuming.
+type PauseSet struct {
+	Changed bool `json:"changed"` // false if it was so already
+	Paused  bool `json:"paused"`  // afterwards; a key that is resumed stays paused with its kind
+}
+
+// Pause stops the turns of all keys of the kind until [Durable.Resume]. Requests then fail without an
+// effect, while messages, results, reminders and activities wait. Attempts that are running go on.
+//
+// After CodeUnknownOutcome only some partitions may be paused. It is safe to repeat.
+func (d Durable) Pause(ctx context.Context) (*PauseSet, error) {
+	return d.setPause(ctx, "/pause", wholeKind())
+}
+
+// Resume lifts the pause of the kind. Keys that were paused one by one stay so.
+func (d Durable) Resume(ctx context.Context) (*PauseSet, error) {
+	return d.setPause(ctx, "/resume", wholeKind())
+}
+
+// PauseKey is [Durable.Pause] for one key, which need not exist.
+func (d Durable) PauseKey(ctx context.Context, key string) (*PauseSet, error) {
+	return d.setPause(ctx, "/pause", url.Values{"key": {key}})
+}
+
+// ResumeKey lifts the pause of one key.
+func (d Durable) ResumeKey(ctx context.Context, key string) (*PauseSet, error) {
+	return d.setPause(ctx, "/resume", url.Values{"key": {key}})
+}
+
+func wholeKind() url.Values { return url.Values{"all": {"true"}} }
+
+func (d Durable) setPause(ctx context.Context, action string, query url.Values) (*PauseSet, error) {
+	return send[PauseSet](ctx, d.client, call{method: http.MethodPost, path: d.path + action, query: query})
+}
+
+// Pause is the pause of a key or of its kind.
+type Pause struct {
+	Key   string    `json:"key,omitempty"` // empty for the whole kind
+	Since time.Time `json:"since"`
+	// ForPurge says that a purge has set it, which is still running or was interrupted.
+	ForPurge bool `json:"for_purge,omitempty"`
+}
+
+// Pauses is a page of the keys that are paused one by one, in the order of their bytes.
+type Pauses struct {
+	Pauses []Pause `json:"pauses"`
+	More   bool    `json:"more"`
+}
+
+// Pauses returns the paused keys after one: by default up to 100, and at most 1,000.
+func (d Durable) Pauses(ctx context.Context, after string, limit int) (*Pauses, error) {
+	return get[Pauses](ctx, d.client, d.path+"/pauses", url.Values{"after": {after}, "limit": {strconv.Itoa(limit)}})
+}
+
+// KindPaused says what is paused in a kind.
+type KindPaused struct {
+	// Partitions counts those that are paused with all their keys. After [Durable.Pause] that is all of them.
+	Partitions int        `json:"partitions"`
+	Since      *time.Time `json:"since,omitempty"` // the first of those was paused
+	Keys       uint64     `json:"keys"`            // that are paused one by one
+}
+
+// PurgeOptions are the options of [Durable.Purge] and [Durable.PurgeKey].
+type PurgeOptions struct {
+	KeepReminders bool
+	// Progress is called after each step with what has been removed so far. It may be nil.
+	Progress func(Purged)
+}
+
+// Purged says what a purge has done.
+type Purged struct {
+	// Removed lacks the places where it found nothing. A call may count in PlaceOutbox and in PlaceCalls.
+	Removed map[Place]uint64 `json:"removed"`
+	// Unreached has the kinds whose outboxes did not answer or deliver. Their messages may still arrive.
+	Unreached []string `json:"unreached"`
+	// Paused says that the keys are still paused, because an operator had paused them before.
+	Paused bool `json:"paused"`
+}
+
+// Purge removes the pending work of all keys of the kind for good, with the messages that are on their way
+// to them. States, items and events stay. The keys are not told, but other keys that have called them get a
+// Failure, and deferred requests are rejected, both with the reason "purged".
+//
+// The keys are paused meanwhile. After an error they stay so, until the purge is repeated or they are
+// resumed. The result then says what was removed before the error.
+func (d Durable) Purge(ctx context.Context, o PurgeOptions) (Purged, error) {
+	return d.purge(ctx, wholeKind(), o)
+}
+
+// PurgeKey is [Durable.Purge] for one key.
+func (d Durable) PurgeKey(ctx context.Context, key string, o PurgeOptions) (Purged, error) {
+	return d.purge(ctx, url.Values{"key": {key}}, o)
+}
+
+func (d Durable) purge(ctx context.Context, query url.Values, o PurgeOptions) (Purged, error) {
+	query.Set("keep_reminders", strconv.FormatBool(o.KeepReminders))
+	total := Purged{Removed: map[Place]uint64{}, Unreached: []string{}}
+	for {
+		page, err := send[struct {
+			Purged
+			Next string `json:"next"`
+		}](ctx, d.client, call{method: http.MethodPost, path: d.path + "/purge", query: query})
+		if err != nil {
+			return total, err
+		}
+		for place, count := range page.Removed {
+			total.Removed[place] += count
+		}
+		total.Unreached, total.Paused = slices.Compact(append(total.Unreached, page.Unreached...)), page.Paused
+		if o.Progress != nil {
+			o.Progress(total)
+		}
+		if page.Next == "" {
+			return total, nil
+		}
+		query.Set("after", page.Next)
+	}
+}

@@ -1,0 +1,111 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+// PauseSet is the outcome of pausing or resuming.
+type PauseSet struct {
+	Changed bool `json:"changed"`
+	Paused  bool `json:"paused"`
+}
+
+// SetPause pauses or resumes a key, or with "" the whole kind. After an error some of the kind's
+// partitions may have changed, and it can be repeated.
+func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*PauseSet, error) {
+	return k.setPause(ctx, &protocol.SetPause{Key: key, Paused: paused})
+}
+
+// setPause needs no care for splits but to begin again after one: a child gets the pause of its parent.
+func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*PauseSet, error) {
+	if err := checkText("key", m.GetKey()); err != nil {
+		return nil, err
+	}
+	out := &PauseSet{}
+	_, err := reach.Retry(ctx, &k.reach, func() (*PauseSet, error) {
+		partitions := k.reach.All()
+		if m.GetKey() != "" {
+			partitions = []uint32{k.reach.Of(m.GetKey())}
+		}
+		answers := make([]*protocol.PauseSet, len(partitions))
+		faults := together(len(partitions), func(i int) (err error) {
+			answers[i], err = reach.Change[*protocol.PauseSet](ctx, k.reach, partitions[i], m)
+			return err
+		})
+		for _, answer := range answers {
+			out.Changed, out.Paused = out.Changed || answer.GetChanged(), answer.GetPaused()
+		}
+		return out, cmp.Or(faults...)
+	})
+	switch {
+	case err == nil:
+		return out, nil
+	case out.Changed:
+		return nil, failf(partition.CodeUnknownOutcome, "only some partitions of kind %s have taken the change, so repeat it: %v", k.reach.Name, err)
+	}
+	return nil, err
+}
+
+// Pause is that of a key, or without one that of the kind.
+type Pause struct {
+	Key      string    `json:"key,omitempty"`
+	Since    time.Time `json:"since"`
+	ForPurge bool      `json:"for_purge,omitempty"`
+}
+
+func pauseOf(v *protocol.PauseView) Pause {
+	return Pause{v.GetKey(), timeOf(v.GetSinceMs()), v.GetForPurge()}
+}
+
+// Pauses is a page of paused keys.
+type Pauses struct {
+	Pauses []Pause `json:"pauses"`
+	More   bool    `json:"more"`
+}
+
+// Pauses returns in order the next keys that are paused one by one.
+func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*Pauses, error) {
+	if err := checkText("after", after); err != nil {
+		return nil, err
+	}
+	limit = pageLimit(limit)
+	lists, err := readAll[*protocol.PauseList](ctx, &k, func(int) proto.Message { return &protocol.ListPauses{After: after, Limit: limit} })
+	if err != nil {
+		return nil, err
+	}
+	views, more := merge(lists, (*protocol.PauseList).GetPauses, limit)
+	out := &Pauses{Pauses: []Pause{}, More: more}
+	for _, view := range views {
+		out.Pauses = append(out.Pauses, pauseOf(view))
+	}
+	return out, nil
+}
+
+// Paused says what is paused in a kind.
+type Paused struct {
+	Partitions int        `json:"partitions"`
+	Since      *time.Time `json:"since,omitempty"`
+	Keys       uint64     `json:"keys"`
+}
+
+func pausedOf(all []*protocol.Stats) (out Paused) {
+	for _, p := range all {
+		out.Keys += p.GetPausedKeys()
+		if p == nil || p.PausedSinceMs == nil {
+			continue
+		}
+		out.Partitions++
+		if since := timeOf(p.GetPausedSinceMs()); out.Since == nil || since.Before(*out.Since) {
+			out.Since = &since
+		}
+	}
+	return out
+}

@@ -1,0 +1,122 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+)
+
+// shownTurns is how many turns are shown with a key.
+const shownTurns = 5
+
+// Work is what a key waits for, who waits for it, and what it has done lately.
+type Work struct {
+	Paused   *Pause       `json:"paused,omitempty"`
+	Calls    *PendingPage `json:"calls,omitempty"`
+	Deferred *PendingPage `json:"deferred,omitempty"`
+	History  []Turn       `json:"history,omitempty"`
+}
+
+// isEmpty ignores the pause of the kind, which every key has.
+func (w Work) isEmpty() bool {
+	return (w.Paused == nil || w.Paused.Key == "") && w.Calls == nil && w.Deferred == nil && len(w.History) == 0
+}
+
+func (k Kind) workOf(ctx context.Context, key string) (out Work, _ error) {
+	pause, err := readAt[*protocol.PauseList](ctx, &k, key, &protocol.ListPauses{Key: key})
+	if errors.Is(err, partition.ErrInvalid) { // an older leader doesn't know the request, and has none of this
+		return out, nil
+	} else if err != nil {
+		return out, err
+	}
+	for _, view := range pause.GetPauses() {
+		out.Paused = new(pauseOf(view))
+	}
+	open := func(place string) (*PendingPage, error) {
+		page, err := k.Select(key, place, "").Pending(ctx, false, "", 0)
+		if err != nil || len(page.Pending) == 0 && page.Next == "" {
+			return nil, err
+		}
+		return page, nil
+	}
+	if out.Calls, err = open(messages.PlaceCalls); err != nil {
+		return out, err
+	}
+	if out.Deferred, err = open(messages.PlaceDeferred); err != nil {
+		return out, err
+	}
+	history, err := k.History(ctx, key, 0, shownTurns)
+	if err != nil {
+		return out, err
+	}
+	out.History = history.Turns
+	return out, nil
+}
+
+// History is a page of the turns of a key. Package node/client describes it.
+type History struct {
+	Turns     []Turn `json:"turns"`
+	More      bool   `json:"more"`
+	KeptTurns uint32 `json:"kept_turns"`
+	KeptMs    int64  `json:"kept_ms"`
+}
+
+// Turn is a turn that has changed something.
+type Turn struct {
+	Number       uint64    `json:"number"`
+	Time         time.Time `json:"time"`
+	Trigger      string    `json:"trigger"`
+	From         *Address  `json:"from,omitempty"`
+	Name         string    `json:"name,omitempty"`
+	Message      *Payload  `json:"message"`
+	Answer       *Payload  `json:"answer,omitempty"`
+	Deferred     bool      `json:"deferred,omitempty"`
+	ChangedState bool      `json:"changed_state"`
+	ChangedItems bool      `json:"changed_items"`
+	Effects      []Effect  `json:"effects"`
+	EffectCount  uint32    `json:"effect_count"`
+}
+
+// Effect is something that a turn has asked for.
+type Effect struct {
+	Action string   `json:"action"`
+	Type   string   `json:"type,omitempty"`
+	To     *Address `json:"to,omitempty"`
+	Name   string   `json:"name,omitempty"`
+}
+
+// History returns the turns of a key with numbers below before, or the last ones for 0. The newest is first.
+func (k Kind) History(ctx context.Context, key string, before uint64, limit uint32) (*History, error) {
+	if err := checkText("key", key); err != nil {
+		return nil, err
+	}
+	page, err := readAt[*protocol.HistoryPage](ctx, &k, key, &protocol.ReadHistory{Key: key, Before: before, Limit: pageLimit(limit)})
+	if err != nil {
+		return nil, err
+	}
+	out := &History{Turns: []Turn{}, More: page.GetMore(), KeptTurns: page.GetKeptTurns(), KeptMs: page.GetKeptMs()}
+	for _, v := range page.GetTurns() {
+		t := Turn{
+			Number: v.GetNumber(), Time: timeOf(v.GetTimeMs()), Trigger: v.GetTrigger(), From: addressOf(v.GetSenderKind(), v.GetSenderKey()), Name: v.GetName(),
+			Message: cmp.Or(messageOf(v.GetMessage()), &Payload{}), Answer: messageOf(v.GetAnswer()), Deferred: v.GetDeferred(),
+			ChangedState: v.GetChangedState(), ChangedItems: v.GetChangedItems(), Effects: []Effect{}, EffectCount: v.GetEffectCount(),
+		}
+		for _, e := range v.GetEffects() {
+			t.Effects = append(t.Effects, Effect{e.GetAction(), e.GetType(), addressOf(e.GetKind(), e.GetKey()), e.GetName()})
+		}
+		out.Turns = append(out.Turns, t)
+	}
+	return out, nil
+}
+
+func addressOf(kind, key string) *Address {
+	if kind == "" {
+		return nil
+	}
+	return &Address{kind, key}
+}

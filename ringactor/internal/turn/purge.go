@@ -1,0 +1,175 @@
+package turn
+
+import (
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
+)
+
+const purgedText = "an operator has purged the work of the key"
+
+// purge is one step of a purge in one partition. The keys are paused, so they add nothing meanwhile.
+//
+// A purged key is not told of what it has lost, because a handler that tries again after a Failure would
+// start the work anew. Everybody else who waits for it is told.
+type purge struct {
+	*step
+	key     string // "" for all
+	at      *protocol.Step
+	removed []uint32
+}
+
+func (b *Batch) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) {
+	key, from := m.GetKey(), m.GetFrom()
+	owns := b.base.Share.Owns(key)
+	if owns && !pauses.Holds(b.tx, key) {
+		return nil, &partition.Error{Code: partition.CodeRefused, Message: "somebody has resumed what was being purged, so the purge has stopped"}
+	}
+	p := &purge{step: b.newStep(r), key: key, at: &protocol.Step{Last: epochs.Last.Get(b.tx)}, removed: make([]uint32, len(messages.AllPlaceNames))}
+	if from != nil {
+		p.at.Stage, p.at.Position, p.at.Last = from.GetStage(), from.GetPosition(), from.GetLast()
+	}
+	// Both halves of a split have the outbox, so a partition may have messages of a key that it doesn't own.
+	stages := []func() bool{
+		func() bool { return walk(p, messages.OutboxTable, "", p.removeOutgoing) },
+		func() bool { return !owns || walk(p, messages.KeptTable, "", p.removeKept) },
+		func() bool { return !owns || m.GetKeepReminders() || walk(p, reminders.Table, "", p.removeReminder) },
+		func() bool { return !owns || walk(p, awaited.Table, p.prefix(), p.removeAwaited) },
+		func() bool { return !owns || walk(p, replies.Table, p.prefix(), p.rejectOpen) },
+		p.hasLeft,
+	}
+	for ; int(p.at.Stage) < len(stages); p.at.Stage, p.at.Position = p.at.Stage+1, nil {
+		if !stages[p.at.Stage]() {
+			return &protocol.Stepped{Next: p.at, Removed: p.removed}, nil
+		}
+	}
+	return &protocol.Stepped{Removed: p.removed}, nil
+}
+
+// walk visits the next records of a table, until visit returns false. It reports whether it has ended.
+func walk[R store.Record](p *purge, t *store.Table[R], prefix string, visit func(R) bool) bool {
+	for at, encoded := range t.Rows(p.b.tx).Range(prefix, string(p.at.GetPosition())) {
+		if !p.goesOn() {
+			p.at.Position = []byte(at)
+			return false
+		}
+		if !visit(t.Decode(encoded)) {
+			break
+		}
+	}
+	return true
+}
+
+func (p *purge) prefix() string {
+	if p.key == "" {
+		return ""
+	}
+	return table.Prefix(p.key).String()
+}
+
+// covers reports whether a key of this kind is being purged. The report of a gap has no key, and stays.
+func (p *purge) covers(key string) bool { return key != "" && (p.key == "" || p.key == key) }
+
+func (p *purge) takes(key string) bool { return p.covers(key) && p.b.base.Share.Owns(key) }
+
+// coversOther reports whether the other key of a message is being purged, too.
+func (p *purge) coversOther(it *messages.Pending) bool {
+	return it.GetOtherKind() == p.b.p.Group.Kind && p.covers(it.GetOtherKey())
+}
+
+func (p *purge) count(place string) { p.removed[messages.IndexOfPlace(place)]++ }
+
+// removeOutgoing spares the answers that other keys are waiting for.
+func (p *purge) removeOutgoing(it *messages.Pending) bool {
+	if it.GetNumber() > p.at.GetLast() {
+		return false
+	}
+	if p.covers(it.GetKey()) && (!it.IsAnswer() || p.coversOther(it)) {
+		p.b.Change(entry.Remove(it.GetNumber()))
+		if p.takes(it.GetKey()) {
+			p.count(messages.Outbox.Name())
+		}
+	}
+	return true
+}
+
+// removeKept leaves the messages that arrive after the first step, or it might never end.
+func (p *purge) removeKept(it *messages.Pending) bool {
+	if it.GetNumber() > p.at.GetLast() {
+		return false
+	}
+	if p.takes(it.GetKey()) {
+		p.b.remove(it)
+		if it.GetCall() && !p.coversOther(it) {
+			p.b.answerCall(it, failureOf(it.GetMessage(), messages.ReasonPurged, purgedText))
+		}
+		p.count(it.GetPlace().Name())
+	}
+	return true
+}
+
+func (p *purge) removeReminder(r *reminders.Reminder) bool {
+	if p.takes(r.GetKey()) {
+		p.b.removeReminders(r.GetId())
+		p.count(messages.PlaceReminders)
+	}
+	return true
+}
+
+// removeAwaited makes sure that the answer to a call is dropped if it still comes.
+func (p *purge) removeAwaited(a *awaited.Awaited) bool {
+	if p.takes(a.GetKey()) && a.IsCall() {
+		p.b.stopAwaiting(a.Position())
+		p.count(messages.PlaceCalls)
+	}
+	return true
+}
+
+func (p *purge) rejectOpen(open *replies.OpenRequest) bool {
+	if p.takes(open.GetKey()) {
+		p.b.reject(open, messages.ReasonPurged, purgedText)
+		p.count(messages.PlaceDeferred)
+	}
+	return true
+}
+
+// hasLeft reports whether nothing that the keys sent before the purge is still on its way. Whatever
+// its receivers have sent back is in their outboxes then, where the purge looks next.
+func (p *purge) hasLeft() bool {
+	if p.hasChanged() || p.b.p.Runner.SendsRemoved() { // the courier goes by what is committed
+		return false
+	}
+	return views.HaveLeft(p.b.tx, p.at, func(it *messages.Pending) bool { return p.covers(it.GetKey()) })
+}
+
+// reject ends a deferred request for an operator.
+func (b *Batch) reject(open *replies.OpenRequest, reason, text string) {
+	var e changes
+	b.fork(&e)
+	b.closeRequest(&e, open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
+	b.addTurn(open.GetKey(), e)
+}
+
+// dropOpen rejects a deferred request, or gives the key of an unanswered call a Failure.
+func (b *Batch) dropOpen(ref *protocol.Ref) error {
+	position := string(ref.GetPosition())
+	if open := replies.Table.Get(b.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && b.base.Share.Owns(open.GetKey()) {
+		b.reject(open, messages.ReasonDropped, droppedText)
+		return nil
+	}
+	if a := awaited.Table.Get(b.tx, position); ref.GetList() == protocol.Ref_LIST_CALLS && a.IsCall() && b.base.Share.Owns(a.GetKey()) {
+		b.stopAwaiting(position)
+		b.enqueue(b.inPlaceOfAnswer(a, messages.ReasonDropped, droppedText+", but the call may still take effect"))
+		return nil
+	}
+	return &partition.Error{Code: partition.CodeNotFound, Message: "it has been answered in the meantime"}
+}
