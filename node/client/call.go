@@ -111,9 +111,8 @@ func (m Call) request(left time.Duration) call {
 	}
 	if m.Wait > 0 {
 		const longest = 30 * time.Minute // that a node waits
-		seconds := max(min(left, longest)+time.Second-1, time.Second) / time.Second
-		r.wait = seconds * time.Second
-		r.header.Set("Prefer", fmt.Sprintf("wait=%d", seconds))
+		r.wait = max(min(left, longest)+time.Second-1, time.Second).Truncate(time.Second)
+		r.header.Set("Prefer", fmt.Sprintf("wait=%.0f", r.wait.Seconds()))
 	}
 	return r
 }
