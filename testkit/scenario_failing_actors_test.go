@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // fragile is app code that fails on some nodes.
@@ -152,6 +153,22 @@ func TestScenarioSingletonThatFailsEverywhereSettles(t *testing.T) {
 		w.Require("the status reports where it still fails", slices.Equal(failingNodes(w), []int{f.last()}), "%v", f.starts)
 		w.RunFor(time.Minute)
 		w.Require("the others are tried again after ten minutes", f.last() == first.ID(), "%v", f.starts)
+	})
+}
+
+func TestScenarioSingletonReturnsToItsNodeAfterAnHour(t *testing.T) {
+	t.Parallel()
+	await.Long(t)
+	playFragile(t, (*fragile).function, func(w *testkit.World, f *fragile, first *testkit.Node) {
+		f.broken = map[int]bool{first.ID(): true}
+		restartSingleton(w, first)
+		f.starts = []int{first.ID()}
+		w.RunFor(10 * time.Second)
+		f.broken = nil
+		w.RunFor(59 * time.Minute)
+		w.Require("it stays away", len(f.starts) == 2, "%v", f.starts)
+		w.RunFor(2 * time.Minute)
+		w.Require("the balancer brings it back", len(f.starts) == 3 && f.last() == first.ID(), "%v", f.starts)
 	})
 }
 
