@@ -135,7 +135,8 @@ func Renamed(from, to string) KindOption {
 // The encoded state of a key is at most 1 MiB, and is written as a whole with each change. Keep
 // what grows in [Items].
 // The state, the answer and all that one turn asks for have at most 3 MiB together. A handler that
-// blocks stops all keys of its partition; the log and the status then name its key and its stack.
+// blocks holds up all keys of its partition for five seconds, until the call is left behind and has no effect.
+// The log and the status then name its key and its stack.
 func Durable[S proto.Message](name string, handler func(turn *Turn, state S, message proto.Message) (proto.Message, error), options ...KindOption) Kind {
 	k := Kind{Name: name, Type: metadata.KindDurable, Partitions: 1, ReplicationFactor: 3, autoSplit: true, handler: wrapHandler(handler)}
 	k.settings.State = typeOf[S]{}

@@ -35,7 +35,7 @@ var fragile = ringactor.Durable("fragile", func(t *ringactor.Turn, reason *wrapp
 	switch how.GetValue() {
 	case "overflow":
 		debug.SetMaxStack(1 << 20) // a gigabyte takes long
-		recurse(0)
+		return wrapperspb.Int64(int64(recurse(0))), nil
 	case "exit":
 		os.Exit(3)
 	case "goroutine":
