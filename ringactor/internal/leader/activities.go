@@ -80,7 +80,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 				x.startAttempt(ctx, l, it, awaited.For(applied, it), nowMs)
 			}
 		}
-		l.settle()
+		l.settle(!x.held.isFull())
 		if l.later.Len() > 0 {
 			x.wakeIn(ctx, time.Duration(l.later.First().dueMs-nowMs)*time.Millisecond)
 		}

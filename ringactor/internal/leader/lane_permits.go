@@ -47,8 +47,9 @@ func (l *lane) takePermit(it activity) *limits.Permit {
 	return permit
 }
 
-// settle gives back the permits that are left, and tells the pool what waits.
-func (l *lane) settle() {
+// settle gives back the permits that are left, and tells the pool what waits. A server that couldn't use
+// permits asks for none, or they would go back and forth without a pause.
+func (l *lane) settle(canStart bool) {
 	if l.queue == nil {
 		return
 	}
@@ -59,7 +60,11 @@ func (l *lane) settle() {
 		l.place(t)
 	}
 	l.changed = nil
-	l.queue.Settle(demands, max(l.limit-l.running, 0))
+	room := 0
+	if canStart {
+		room = max(l.limit-l.running, 0)
+	}
+	l.queue.Settle(demands, room)
 }
 
 // waitsFor returns the name of the limit that keeps activities from starting, or "".

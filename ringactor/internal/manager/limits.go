@@ -29,9 +29,9 @@ func limitsOf(kinds ...Kind) (all []limits.Limit) {
 }
 
 // withLimiters adds the one kind that serves all limits, if there are any. It has as many replicas as
-// the best kept kind that depends on it.
+// the best replicated kind that depends on it.
 func withLimiters(kinds []Kind, meta *actor.PID) []Kind {
-	k := Kind{Name: limiter.Kind, Type: metadata.KindActors, Partitions: 1, Ordinary: ordinary.Settings{Props: limiter.Props(meta), IdleTimeout: -1}}
+	k := Kind{Name: limiter.Kind, Type: metadata.KindActors, Partitions: 1, Ordinary: ordinary.Settings{Props: limiter.Props(meta), IdleTimeout: -1, OfRuntime: true}}
 	for _, user := range kinds {
 		if len(limitsOf(user)) > 0 {
 			k.ReplicationFactor = max(k.ReplicationFactor, user.ReplicationFactor)

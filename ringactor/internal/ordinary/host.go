@@ -43,6 +43,9 @@ type Settings struct {
 	IdleTimeout  time.Duration // below 0: never
 	MaxActors    int
 	MailboxLimit int
+
+	// OfRuntime says that the actors are no code of the app, so they are neither paused nor suspected of crashes.
+	OfRuntime bool
 }
 
 // IsZero reports whether nothing is set.

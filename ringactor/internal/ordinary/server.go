@@ -144,7 +144,10 @@ func (s *server) Receive(ctx actor.Context) {
 
 func (s *server) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
-	s.env, s.crashes = sys.Env(), crashes.Of(ctx.ActorSystem())
+	s.env = sys.Env()
+	if !s.host.settings.OfRuntime {
+		s.crashes = crashes.Of(ctx.ActorSystem())
+	}
 	s.log = sys.Log().Named("ordinary").With(zap.String("group", s.name))
 	s.metrics = newInstruments(sys.Metrics(), s.id.Kind)
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
