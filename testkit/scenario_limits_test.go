@@ -172,9 +172,7 @@ func (s *service) transferAll(r *rand.Rand) {
 func (s *service) restartAll() {
 	for _, n := range s.w.Nodes() {
 		n.Leave(30 * time.Second)
-		for n.Up() {
-			s.w.RunFor(100 * time.Millisecond)
-		}
+		s.w.RunUntil(func() bool { return !n.Up() }, time.Minute)
 		n.Restart()
 		s.w.RunFor(3 * time.Second)
 	}
@@ -293,7 +291,8 @@ func TestScenarioLostPermitIsNoFailedAttempt(t *testing.T) {
 		w.RunFor(time.Second)
 		table := w.View().Table()
 		group := actors.RaftName(table.Kind(limitersKind).Group(table.KindPartition(limitersKind, 0)).Name())
-		for until := w.Now() + 15*time.Second; w.Now() < until; w.RunFor(20 * time.Millisecond) {
+		for range 15 * 50 {
+			w.RunFor(20 * time.Millisecond)
 			for _, n := range w.Nodes() {
 				if _, runs := n.System().ProcessRegistry.GetLocal(group); runs {
 					n.System().Root.Stop(n.System().NewLocalPID(group))
