@@ -67,5 +67,5 @@ const windowSteps = 128
 // attempt's goroutine runs.
 func stampFor(now, per time.Duration) time.Duration {
 	step := per / windowSteps
-	return (now+min(step, 10*time.Millisecond))/step*step + step
+	return (now + min(step, 10*time.Millisecond)).Truncate(step) + step
 }
