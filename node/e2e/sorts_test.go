@@ -51,6 +51,11 @@ var stateSorts = []stateSort{
 	{name: "scan", level: 3, items: 1, write: writeScanned, check: checkScanned},
 	{name: "lease", level: 3, items: 2, write: writeLease, check: checkLease, increment: incrementLocked},
 	{name: "items", level: 3, items: 8, write: addTo("append"), check: checkAppended, increment: incrementAt("append")},
+	{name: "deferred", level: 4, items: 2, write: deferredRequest.write, check: deferredRequest.check},
+	{name: "awaited-call", level: 4, items: 2, write: awaitedCall.write, check: awaitedCall.check},
+	{name: "awaited-activity", level: 4, items: 2, write: awaitedActivity.write, check: awaitedActivity.check},
+	{name: "pause", level: 4, items: 2, write: pausedReceiver.write, check: pausedReceiver.check},
+	{name: "history", level: 4, items: 2, write: writeHistory, check: checkHistory},
 }
 
 // batch is a set of items of all sorts that a feature level has.

@@ -15,10 +15,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
+var endlessWork = ringactor.Activity(work, ringactor.AttemptTimeout(24*time.Hour), ringactor.Concurrency(1024))
+
 // Since feature level 3, counters also send messages, run an activity, publish events and keep items.
 func init() {
-	kinds[0] = ringactor.Durable(counters.Name, countWithEffects, ringactor.Partitions(counters.Partitions),
-		ringactor.Activity(work, ringactor.AttemptTimeout(24*time.Hour), ringactor.Concurrency(1024)))
+	kinds[0] = ringactor.Durable(counters.Name, countWithEffects, ringactor.Partitions(counters.Partitions), endlessWork)
 	for name, message := range map[string]func(request) proto.Message{
 		"transfer": func(request) proto.Message { return &Transfer{} },
 		"align":    func(request) proto.Message { return &Align{} },

@@ -207,6 +207,8 @@ func run() error {
 	case <-n.Done():
 		return n.Err()
 	case <-ctx.Done():
-		return errors.Join(server.Shutdown(context.Background()), n.Shutdown(context.Background()))
+		return errors.Join(server.Shutdown(context.Background()), shutDown(n))
 	}
 }
+
+var shutDown = func(n *node.Node) error { return n.Shutdown(context.Background()) }
