@@ -71,19 +71,24 @@ func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
 	if err := checkText("key", p.key); err != nil {
 		return nil, err
 	}
-	for n := 0; n < pageRequests && p.waited < purgePageWait; n++ {
-		if err := p.step(ctx); err != nil && len(p.out.Removed)+len(p.out.Unreached) == 0 {
-			return nil, err
-		} else if err != nil {
-			break // the next page meets the error again
-		}
-		if p.cursor.Phase == protocol.PurgeCursor_PHASE_DONE {
-			return p.out, nil
+	// A page that has something to report ends before an error, which the next one meets again.
+	if err := p.takeSteps(ctx); len(p.out.Removed)+len(p.out.Unreached) == 0 && err != nil {
+		return nil, err
+	}
+	if p.cursor.Phase != protocol.PurgeCursor_PHASE_DONE {
+		encoded, _ = p.cursor.MarshalVT() // it never fails
+		p.out.Next = base64.RawURLEncoding.EncodeToString(encoded)
+	}
+	return p.out, nil
+}
+
+func (p *purge) takeSteps(ctx context.Context) error {
+	for n := 0; n < pageRequests && p.waited < purgePageWait && p.cursor.Phase != protocol.PurgeCursor_PHASE_DONE; n++ {
+		if err := p.step(ctx); err != nil {
+			return err
 		}
 	}
-	encoded, _ = p.cursor.MarshalVT() // it never fails
-	p.out.Next = base64.RawURLEncoding.EncodeToString(encoded)
-	return p.out, nil
+	return nil
 }
 
 func (p *purge) hasValidCursor() bool {
