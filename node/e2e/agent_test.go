@@ -104,7 +104,7 @@ func openAgentPage(t *testing.T) *agentPage {
 		return conn, err
 	}
 	balancer := httptest.NewServer(&httputil.ReverseProxy{
-		Director:  func(r *http.Request) { r.URL.Scheme, r.URL.Host = "http", r.Host },
+		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host },
 		Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, ErrorLog: log.New(io.Discard, "", 0),
 	})
 	t.Cleanup(func() {
