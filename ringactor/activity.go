@@ -58,6 +58,10 @@ func Activity[In, Out proto.Message](run func(ctx context.Context, id string, me
 			return out, nil
 		}
 	}
+	return withActivity(a, options)
+}
+
+func withActivity(a settings.Activity, options []ActivityOption) KindOption {
 	for _, option := range options {
 		option.apply(&a)
 	}

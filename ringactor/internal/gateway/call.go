@@ -62,8 +62,8 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 	if reserved > 0 {
 		defer h.limits.decodedBytes.release(reserved)
 	}
-	request := m.request.New().Interface()
-	if f := decode(body, request); f != nil {
+	request, f := decodeAs(m.request, body)
+	if f != nil {
 		return f
 	}
 	ctx, cancel := waitingContext(w, r)
@@ -75,7 +75,7 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 	if got := fullName(answer.ProtoReflect().Type()); got != fullName(m.answer) {
 		return failf(codeInternal, "the request was handled, but its answer is %s, and kind %s exposes it as %s", got, k.Name, fullName(m.answer))
 	}
-	if body, err = encode(answer); err != nil {
+	if body, err = encodeAs(m.answer, answer); err != nil {
 		return failf(codeInternal, "the request was handled, but its answer can't be written as JSON: %s", causeOf(err))
 	}
 	if server := serverOf(r); server != nil && server.WriteTimeout == 0 { // or a client that doesn't read keeps its slot
@@ -218,12 +218,19 @@ func (h *handler) reserve(body []byte, m message) (int, *failure) {
 	}
 }
 
-func decode(body []byte, into proto.Message) *failure {
+func checkText(body []byte) *failure {
 	switch {
 	case len(bytes.TrimSpace(body)) == 0:
 		return failf(codeInvalid, "the body is empty: send {} for a message without fields")
 	case !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0:
 		return failf(codeInvalid, "the body is not UTF-8 text: convert it, and give bytes as base64")
+	}
+	return nil
+}
+
+func decode(body []byte, into proto.Message) *failure {
+	if f := checkText(body); f != nil {
+		return f
 	}
 	if err := (protojson.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(body, into); err != nil {
 		return failf(codeInvalid, "the body is no JSON of %s: %.300s", into.ProtoReflect().Descriptor().FullName(), causeOf(err))

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/hupe1980/rivven-cluster/internal/sse"
 	"github.com/hupe1980/rivven-cluster/internal/stopping"
 )
@@ -145,7 +147,7 @@ func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Dura
 				continue
 			default:
 				var f *failure
-				if frame, f = frameOf(next.event); f != nil {
+				if frame, f = frameOf(next.event, s.exposed.event(next.event.Message.ProtoReflect().Type())); f != nil {
 					return f
 				}
 				s.unsent = nil
@@ -158,9 +160,9 @@ func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Dura
 	}
 }
 
-func frameOf(e Event) (sse.Frame, *failure) {
+func frameOf(e Event, exposed protoreflect.MessageType) (sse.Frame, *failure) {
 	name := fullName(e.Message.ProtoReflect().Type())
-	data, err := encode(e.Message)
+	data, err := encodeAs(exposed, e.Message)
 	if err == nil {
 		data, err = json.Marshal(eventJSON{Key: e.Key, Sequence: e.Sequence, Time: e.Time.UTC(), Type: name, Message: data})
 	}

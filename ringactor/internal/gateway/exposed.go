@@ -63,8 +63,14 @@ func (e Exposed) messageNames() []string {
 	return names
 }
 
-func (e Exposed) hasEvent(event protoreflect.MessageType) bool {
-	return slices.ContainsFunc(e.events, func(t protoreflect.MessageType) bool { return fullName(t) == fullName(event) })
+func (e Exposed) hasEvent(event protoreflect.MessageType) bool { return e.event(event) != nil }
+
+// event returns the exposed type with the name of another one, or nil.
+func (e Exposed) event(like protoreflect.MessageType) protoreflect.MessageType {
+	if i := slices.IndexFunc(e.events, func(t protoreflect.MessageType) bool { return fullName(t) == fullName(like) }); i >= 0 {
+		return e.events[i]
+	}
+	return nil
 }
 
 func fullName(t protoreflect.MessageType) string { return string(t.Descriptor().FullName()) }

@@ -117,7 +117,7 @@ func callOperation(k Kind, m message, types schemas) object {
 		"tags":        []string{k.Name},
 		"summary":     "Send " + fullName(m.request) + " to a key.",
 		"parameters":  parameters,
-		"requestBody": object{"required": true, "content": content("application/json", types.message(m.request.Descriptor()))},
+		"requestBody": object{"required": true, "content": content("application/json", types.request(m.request.Descriptor()))},
 		"responses": object{
 			"200":     object{"description": "The handler's answer.", "content": content("application/json", types.message(m.answer.Descriptor()))},
 			"409":     errorResponse("The handler refused the request, which had no effect."),

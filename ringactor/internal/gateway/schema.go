@@ -31,6 +31,9 @@ func (s schemas) message(d protoreflect.MessageDescriptor) object {
 
 // wellKnown returns the schema of a type with a JSON form of its own, or nil.
 func (s schemas) wellKnown(d protoreflect.MessageDescriptor) object {
+	if plain, ok := d.(plainType); ok {
+		return plain.JSONSchema(true)
+	}
 	if d.FullName().Parent() != "google.protobuf" {
 		return nil
 	}

@@ -47,6 +47,10 @@ type Settings struct {
 	EventTime   time.Duration
 	EventBytes  int
 	History     History
+	// Removed has the paths of the fields that plain values no longer have.
+	Removed []string
+	// Checks return further faults of the kind. They run late, because package variables add to a kind after it is made.
+	Checks []func() error
 }
 
 // Activity runs the messages of one type that turns start.
@@ -116,6 +120,9 @@ func (s *Settings) Validate() error {
 			faults = append(faults, fmt.Errorf("the activity for %s has a backoff from %v to %v: want at least 1ms, and the shorter time first",
 				a.Message.Descriptor().FullName(), a.Backoff.Min, a.Backoff.Max))
 		}
+	}
+	for _, check := range s.Checks {
+		faults = append(faults, check())
 	}
 	for _, r := range s.Renames {
 		if !r.Old.IsValid() || !isKnown(r.New) && protoregistry.GlobalFiles.NumFilesByPackage(r.New) == 0 {

@@ -108,6 +108,15 @@ func (localRunner) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlo
 	return messages.BacklogOf(tx, place)
 }
 
+// IsLocal reports whether a turn runs in a [Local], and so in a test.
+func IsLocal(t *Turn) bool {
+	if t.batch == nil {
+		return false
+	}
+	_, local := t.batch.p.Runner.(localRunner)
+	return local
+}
+
 // Now returns the time of the clock.
 func (l *Local) Now() time.Time { return time.UnixMilli(l.nowMs) }
 

@@ -24,6 +24,17 @@ func TxOf(t *Turn) *store.Tx {
 	return t.tx
 }
 
+// RemovedOf returns Settings.Removed of a turn's kind.
+func RemovedOf(t *Turn) []string {
+	if t.batch == nil {
+		return nil
+	}
+	return t.batch.p.Settings.Removed
+}
+
+// EncodedMessageOf returns the message of a turn as it has arrived, with the fields that the program doesn't know.
+func EncodedMessageOf(t *Turn) []byte { return t.request.Message.GetValue() }
+
 // ItemsOf returns the items of a turn's key.
 func ItemsOf(t *Turn) *items.Draft {
 	switch tx := TxOf(t); {

@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"errors"
 	"time"
 	"unicode/utf8"
 
@@ -59,6 +60,18 @@ func (t *Turn) configure(all *map[int]*work, index int, options []Option) *work 
 	}
 	(*all)[index] = w
 	return w
+}
+
+// CheckOptions returns the error with which options would fail a turn.
+func CheckOptions(options []Option, ofCall bool) error {
+	t := &Turn{}
+	if w := t.configure(&t.sentWith, 0, options); ofCall && w.tenant != "" {
+		t.fail("a call has a tenant, which only activities have")
+	}
+	if t.fault != "" {
+		return errors.New(t.fault)
+	}
+	return nil
 }
 
 func (t *Turn) checkName(what, text string) {

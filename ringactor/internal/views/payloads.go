@@ -79,7 +79,15 @@ func withMessage(t protoreflect.MessageType, use func(proto.Message) ([]byte, er
 	return out, nil
 }
 
+// plainType is the type of a plain Go value, whose encoding is JSON.
+type plainType interface {
+	StoredJSON(text []byte) ([]byte, error)
+}
+
 func toJSON(t protoreflect.MessageType, encoded []byte) ([]byte, error) {
+	if _, ok := t.(plainType); ok && json.Valid(encoded) {
+		return encoded, nil
+	}
 	return withMessage(t, func(m proto.Message) ([]byte, error) {
 		if err := proto.Unmarshal(encoded, m); err != nil {
 			return nil, err
@@ -96,6 +104,9 @@ func toJSON(t protoreflect.MessageType, encoded []byte) ([]byte, error) {
 
 func fromJSON(t protoreflect.MessageType, text []byte) ([]byte, error) {
 	return withMessage(t, func(m proto.Message) ([]byte, error) {
+		if plain, ok := t.(plainType); ok {
+			return plain.StoredJSON(text)
+		}
 		if err := protojson.Unmarshal(text, m); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,45 @@
+package gateway
+
+import (
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// plainType is the type of a plain Go value, which has JSON of its own.
+type plainType interface {
+	ParseJSON(text []byte) (proto.Message, error)
+	CompleteJSON(m proto.Message) ([]byte, error)
+	JSONSchema(complete bool) object
+}
+
+func decodeAs(t protoreflect.MessageType, body []byte) (proto.Message, *failure) {
+	plain, ok := t.(plainType)
+	if !ok {
+		m := t.New().Interface()
+		return m, decode(body, m)
+	}
+	if f := checkText(body); f != nil {
+		return nil, f
+	}
+	m, err := plain.ParseJSON(body)
+	if err != nil {
+		return nil, failf(codeInvalid, "the body is no JSON of %s: %.300s", t.Descriptor().Name(), err)
+	}
+	return m, nil
+}
+
+// encodeAs is encode for a message that is exposed as a type.
+func encodeAs(t protoreflect.MessageType, m proto.Message) ([]byte, error) {
+	if plain, ok := t.(plainType); ok {
+		return plain.CompleteJSON(m)
+	}
+	return encode(m)
+}
+
+// request is [schemas.message] for the body of a request, in which a plain value may lack any field.
+func (s schemas) request(d protoreflect.MessageDescriptor) object {
+	if plain, ok := d.(plainType); ok {
+		s[string(d.FullName())] = plain.JSONSchema(false)
+	}
+	return s.message(d)
+}

@@ -1,0 +1,192 @@
+package plain
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// maxDepth is below the depth that package json can decode. It also ends a value that contains itself.
+const maxDepth = 1000
+
+// encoder writes JSON that package json reads. That package's own encoder keeps zero values, and
+// replaces invalid UTF-8 silently.
+type encoder struct {
+	out []byte
+	// complete keeps zero values, for readers who don't have the type.
+	complete bool
+	depth    int
+}
+
+// fault is why a value can't be encoded. Its path grows on the way out.
+type fault struct{ path, why string }
+
+func (f *fault) Error() string { return f.path + " " + f.why }
+
+func (f *fault) within(step string) *fault {
+	if f != nil && len(f.path) < maxPath {
+		f.path = step + f.path
+	}
+	return f
+}
+
+const maxPath = 200
+
+func (e *encoder) value(s *shape, v reflect.Value) *fault {
+	if e.depth == maxDepth {
+		return &fault{why: fmt.Sprintf("is nested more than %d times, or contains itself", maxDepth)}
+	}
+	e.depth++
+	defer func() { e.depth-- }()
+	isNil := s.form != opaque && (v.Kind() == reflect.Pointer || v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.IsNil()
+	switch {
+	case isNil && (s.form == pointer || !e.complete):
+		e.out = append(e.out, "null"...)
+	case s.form == scalar:
+		return e.scalar(v)
+	case s.form == binary:
+		e.out = append(base64.StdEncoding.AppendEncode(append(e.out, '"'), v.Bytes()), '"')
+	case s.form == opaque:
+		return e.opaque(v)
+	case s.form == pointer:
+		return e.value(s.elem, v.Elem())
+	case s.form == list:
+		return e.list(s, v)
+	case s.form == dictionary:
+		return e.dictionary(s, v)
+	default:
+		return e.object(s, v)
+	}
+	return nil
+}
+
+func (e *encoder) scalar(v reflect.Value) *fault {
+	switch {
+	case v.Kind() == reflect.Bool:
+		e.out = strconv.AppendBool(e.out, v.Bool())
+	case v.Kind() == reflect.String:
+		return e.text(v.String())
+	case v.CanInt():
+		e.out = strconv.AppendInt(e.out, v.Int(), 10)
+	case v.CanUint():
+		e.out = strconv.AppendUint(e.out, v.Uint(), 10)
+	case math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0):
+		return &fault{why: fmt.Sprintf("is %v, which JSON can't hold", v.Float())}
+	default:
+		e.out = strconv.AppendFloat(e.out, v.Float(), 'g', -1, v.Type().Bits())
+	}
+	return nil
+}
+
+func (e *encoder) text(s string) *fault {
+	if !utf8.ValidString(s) {
+		return &fault{why: "is not valid UTF-8: use a []byte"}
+	}
+	e.out = append(e.out, '"')
+	for i := range len(s) {
+		switch c := s[i]; {
+		case c == '"' || c == '\\':
+			e.out = append(e.out, '\\', c)
+		case c == '\n':
+			e.out = append(e.out, `\n`...)
+		case c < ' ':
+			e.out = fmt.Appendf(e.out, `\u%04x`, c)
+		default:
+			e.out = append(e.out, c)
+		}
+	}
+	e.out = append(e.out, '"')
+	return nil
+}
+
+func (e *encoder) opaque(v reflect.Value) *fault {
+	p := reflect.New(v.Type()) // its methods may need a pointer
+	p.Elem().Set(v)
+	if t, ok := p.Interface().(*time.Time); ok {
+		if _, offset := t.Zone(); offset%60 != 0 { // the format would cut the seconds, and so move the instant
+			*t = t.UTC()
+		}
+	}
+	var encoded bytes.Buffer
+	to := json.NewEncoder(&encoded)
+	to.SetEscapeHTML(false) // which would make a text up to six times as long
+	if err := to.Encode(p.Interface()); err != nil {
+		return &fault{why: fmt.Sprintf("can't be encoded: %v", err)}
+	}
+	e.out = append(e.out, bytes.TrimSpace(encoded.Bytes())...)
+	return nil
+}
+
+// separate adds a comma unless a list or an object has just begun.
+func (e *encoder) separate() {
+	if last := e.out[len(e.out)-1]; last != '[' && last != '{' {
+		e.out = append(e.out, ',')
+	}
+}
+
+func (e *encoder) list(s *shape, v reflect.Value) *fault {
+	e.out = append(e.out, '[')
+	for i := range v.Len() {
+		e.separate()
+		if f := e.value(s.elem, v.Index(i)); f != nil {
+			return f.within(fmt.Sprintf("[%d]", i))
+		}
+	}
+	e.out = append(e.out, ']')
+	return nil
+}
+
+func (e *encoder) member(name string, s *shape, v reflect.Value) *fault {
+	e.separate()
+	if f := e.text(name); f != nil {
+		return f
+	}
+	e.out = append(e.out, ':')
+	return e.value(s, v)
+}
+
+func keyText(key reflect.Value) string {
+	switch {
+	case key.CanInt():
+		return strconv.FormatInt(key.Int(), 10)
+	case key.CanUint():
+		return strconv.FormatUint(key.Uint(), 10)
+	}
+	return key.String()
+}
+
+func (e *encoder) dictionary(s *shape, v reflect.Value) *fault {
+	keys := v.MapKeys()
+	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(keyText(a), keyText(b)) })
+	e.out = append(e.out, '{')
+	for _, key := range keys {
+		if f := e.member(keyText(key), s.elem, v.MapIndex(key)); f != nil {
+			return f.within(fmt.Sprintf("[%.50q]", keyText(key)))
+		}
+	}
+	e.out = append(e.out, '}')
+	return nil
+}
+
+func (e *encoder) object(s *shape, v reflect.Value) *fault {
+	e.out = append(e.out, '{')
+	for _, f := range s.fields {
+		value := v.FieldByIndex(f.index)
+		if value.IsZero() && !e.complete {
+			continue
+		}
+		if fault := e.member(f.name, f.shape, value); fault != nil {
+			return fault.within("." + f.name)
+		}
+	}
+	e.out = append(e.out, '}')
+	return nil
+}

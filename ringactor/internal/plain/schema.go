@@ -1,0 +1,106 @@
+package plain
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// Schema is a JSON Schema, which is only written.
+type Schema = map[string]any
+
+// Schema implements [Form]. With complete, it describes what [Codec.Complete] returns.
+func (c *Codec[T]) Schema(complete bool) Schema {
+	if c.shape == nil {
+		return Schema{"description": "The protobuf JSON of " + nameOf(reflect.TypeFor[T]()) + "."}
+	}
+	return c.shape.schema(complete, nil)
+}
+
+func (s *shape) schema(complete bool, within []*shape) Schema {
+	if slices.Contains(within, s) {
+		return Schema{"description": "Another " + nameOf(s.t) + "."}
+	}
+	within = append(slices.Clip(within), s)
+	switch s.form {
+	case pointer:
+		return Schema{"anyOf": []Schema{s.elem.schema(complete, within), {"type": "null"}}}
+	case list:
+		return Schema{"type": "array", "items": s.elem.schema(complete, within)}
+	case dictionary:
+		return Schema{"type": "object", "additionalProperties": s.elem.schema(complete, within)}
+	case object:
+		properties, names := Schema{}, []string{}
+		for _, f := range s.fields {
+			properties[f.name], names = f.schema(complete, within), append(names, f.name)
+		}
+		if complete {
+			return Schema{"type": "object", "properties": properties, "required": names}
+		}
+		return Schema{"type": "object", "properties": properties, "additionalProperties": false}
+	}
+	switch name := s.leaf(); name {
+	case "bytes":
+		return Schema{"type": "string", "contentEncoding": "base64"}
+	case "time.Time":
+		return Schema{"type": "string", "format": "date-time"}
+	case "boolean", "string", "integer", "number":
+		return Schema{"type": name}
+	default:
+		return Schema{"description": "The JSON of " + name + "."}
+	}
+}
+
+// leaf names a shape that contains no other.
+func (s *shape) leaf() string {
+	switch kind := s.t.Kind(); {
+	case s.form == binary:
+		return "bytes"
+	case s.form == opaque:
+		return s.t.String()
+	case kind == reflect.Bool:
+		return "boolean"
+	case kind == reflect.String:
+		return "string"
+	case isInteger(kind):
+		return "integer"
+	}
+	return "number"
+}
+
+// Fields implements [Form].
+func (c *Codec[T]) Fields() []Field {
+	if c.shape == nil {
+		return nil
+	}
+	return c.shape.describe("", "", nil)
+}
+
+// Field is a place within a type, and what is stored there.
+type Field struct {
+	// Path has the names of fields with dots between them. It is empty for the type itself.
+	Path string
+	Form string
+}
+
+func (s *shape) describe(path, form string, within []*shape) []Field {
+	if slices.Contains(within, s) {
+		return []Field{{path, form + "object"}}
+	}
+	within = append(slices.Clip(within), s)
+	switch s.form {
+	case pointer:
+		return s.elem.describe(path, form, within)
+	case list:
+		return s.elem.describe(path, form+"list of ", within)
+	case dictionary:
+		return s.elem.describe(path, form+"map of ", within)
+	case object:
+		all := []Field{{path, form + "object"}}
+		for _, f := range s.fields {
+			all = append(all, f.describe(strings.TrimPrefix(path+"."+f.name, "."), "", within)...)
+		}
+		return all
+	}
+	return []Field{{path, form + s.leaf()}}
+}

@@ -1,0 +1,162 @@
+package plain
+
+import (
+	"cmp"
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// shape is how the values of a Go type are stored.
+type shape struct {
+	t    reflect.Type
+	form form
+	// elem is set for a pointer, a list and a map, and fields for a struct.
+	elem   *shape
+	fields []field // by name
+}
+
+type form uint8
+
+const (
+	scalar form = iota
+	binary      // a []byte, in base64
+	opaque      // it encodes itself
+	pointer
+	list
+	dictionary
+	object
+)
+
+type field struct {
+	name  string
+	index []int
+	*shape
+}
+
+var (
+	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
+	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
+	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
+	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+	protoMessage    = reflect.TypeFor[proto.Message]()
+)
+
+// shapes has the types that were seen, so that a type may contain itself.
+type shapes map[reflect.Type]*shape
+
+// of returns the shape of a type, or why its values would not come back as they were. path names the
+// place of the type, for that error.
+func (seen shapes) of(t reflect.Type, path string) (*shape, error) {
+	if s := seen[t]; s != nil {
+		return s, nil
+	}
+	s := &shape{t: t}
+	seen[t] = s
+	var err error
+	s.form, err = formOf(t)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s can't be stored: %w", path, err)
+	case s.form == pointer:
+		s.elem, err = seen.of(t.Elem(), path)
+	case s.form == list, s.form == dictionary:
+		s.elem, err = seen.of(t.Elem(), path+"[]")
+	case s.form == object:
+		err = seen.addFields(s, t, nil, path)
+		slices.SortFunc(s.fields, func(a, b field) int { return strings.Compare(a.name, b.name) })
+	}
+	return s, err
+}
+
+func formOf(t reflect.Type) (form, error) {
+	p := reflect.PointerTo(t)
+	writes, reads := p.Implements(jsonMarshaler) || p.Implements(textMarshaler), p.Implements(jsonUnmarshaler) || p.Implements(textUnmarshaler)
+	switch kind := t.Kind(); {
+	case writes != reads:
+		return 0, fmt.Errorf("%v has only one of the methods that write and read its JSON or text", t)
+	case writes && hidesFields(t):
+		return 0, fmt.Errorf("%v embeds a type that writes its own JSON, which would drop the other fields: give that field a name", t)
+	case writes, t == reflect.TypeFor[json.Number]():
+		return opaque, nil
+	case p.Implements(protoMessage):
+		return 0, fmt.Errorf("%v is a protobuf message, which can only be a whole message or event: use Durable and Items to store one", t)
+	case kind == reflect.Bool, kind == reflect.String, kind == reflect.Float32, kind == reflect.Float64, isInteger(kind):
+		return scalar, nil
+	case kind == reflect.Slice && t.Elem() == reflect.TypeFor[byte]():
+		return binary, nil
+	case kind == reflect.Slice, kind == reflect.Array:
+		return list, nil
+	case kind == reflect.Struct:
+		return object, nil
+	case kind == reflect.Pointer && t.Elem().Kind() != reflect.Pointer:
+		return pointer, nil
+	case kind == reflect.Map && (t.Key().Kind() == reflect.String || isInteger(t.Key().Kind())) && !reflect.PointerTo(t.Key()).Implements(textUnmarshaler):
+		return dictionary, nil
+	case kind == reflect.Map:
+		return 0, fmt.Errorf("the keys of %v must be plain strings or integers", t)
+	}
+	return 0, fmt.Errorf("JSON has no form from which a %v comes back", t)
+}
+
+func isInteger(kind reflect.Kind) bool { return kind >= reflect.Int && kind <= reflect.Uint64 }
+
+// hidesFields reports whether a struct with several fields has its methods from an embedded one.
+func hidesFields(t reflect.Type) bool {
+	for i := 0; t.Kind() == reflect.Struct && t.NumField() > 1 && i < t.NumField(); i++ {
+		if f, p := t.Field(i), reflect.PointerTo(t.Field(i).Type); f.Anonymous && (p.Implements(jsonMarshaler) || p.Implements(textMarshaler)) {
+			return true
+		}
+	}
+	return false
+}
+
+// addFields adds the fields of a struct and of those that it embeds, under the names that package json gives them.
+func (seen shapes) addFields(s *shape, t reflect.Type, index []int, path string) error {
+	for i := range t.NumField() {
+		f, at := t.Field(i), append(slices.Clip(index), i)
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		embedded := f.Anonymous && name == ""
+		name = cmp.Or(name, f.Name)
+		var err error
+		switch {
+		case f.Tag.Get("json") == "-" || f.Name == "_":
+		case embedded && f.Type.Kind() == reflect.Struct:
+			err = seen.addFields(s, f.Type, at, path)
+		case embedded && f.Type.Kind() == reflect.Pointer:
+			err = fmt.Errorf("%s.%s can't be stored: embed the struct instead of a pointer, or give the field a name", path, f.Name)
+		case !f.IsExported():
+			err = fmt.Errorf(`%s.%s can't be stored, because it isn't exported: rename it, or tag it json:"-"`, path, f.Name)
+		case slices.Contains(strings.Split(options, ","), "string") || !fieldName.MatchString(name):
+			err = fmt.Errorf(`%s.%s can't be stored with the tag %q: want a name of letters, digits, _ and -, and not the option "string"`, path, f.Name, f.Tag.Get("json"))
+		case s.field(name) != nil:
+			err = fmt.Errorf("%s.%s can't be stored, because JSON can't tell it from the field %s", path, f.Name, s.field(name).name)
+		default:
+			var of *shape
+			of, err = seen.of(f.Type, path+"."+f.Name)
+			s.fields = append(s.fields, field{name, at, of})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var fieldName = regexp.MustCompile(`^[\pL\pN_-]+$`)
+
+// field returns the field that package json would decode a name into, or nil.
+func (s *shape) field(name string) *field {
+	for i := range s.fields {
+		if strings.EqualFold(s.fields[i].name, name) {
+			return &s.fields[i]
+		}
+	}
+	return nil
+}

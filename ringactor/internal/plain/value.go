@@ -1,0 +1,197 @@
+package plain
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/runtime/protoiface"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// Form is a [Codec] without the type of its values.
+type Form interface {
+	Check() error
+	// Parse returns the stable encoding of a text from outside. It refuses unknown fields.
+	Parse(text []byte) ([]byte, error)
+	// Complete returns a stored text with all zero values written out.
+	Complete(stored []byte) ([]byte, error)
+	Schema(complete bool) Schema
+	Fields() []Field
+}
+
+// Type is a named sort of [Value]. It is its own protobuf descriptor and message type: those of a
+// BytesValue under another name.
+type Type struct {
+	protoreflect.MessageDescriptor
+	name protoreflect.FullName
+	// Form is nil for the type under which a name is registered, because several Go types may share one.
+	Form Form
+	// Accept checks a text that an operator imports. It may be nil.
+	Accept func(text []byte) error
+}
+
+var registering sync.Mutex
+
+// Name returns the name of a type. Names are stored: "go", and then the parts with dots between them.
+// A dash becomes an underscore, and a part that begins with a digit gets one before it.
+func Name(parts ...string) protoreflect.FullName {
+	name := "go"
+	for _, part := range parts {
+		if part == "" || part[0] >= '0' && part[0] <= '9' {
+			part = "_" + part
+		}
+		name += "." + strings.ReplaceAll(part, "-", "_")
+	}
+	return protoreflect.FullName(name)
+}
+
+// NewType returns a type, and lets the program unpack values of its name.
+func NewType(name protoreflect.FullName, form Form) *Type {
+	registered := &Type{MessageDescriptor: (*wrapperspb.BytesValue)(nil).ProtoReflect().Descriptor(), name: name}
+	registering.Lock()
+	defer registering.Unlock()
+	if _, err := protoregistry.GlobalTypes.FindMessageByName(name); err != nil {
+		_ = protoregistry.GlobalTypes.RegisterMessage(registered) // the name is free
+	}
+	return &Type{MessageDescriptor: registered.MessageDescriptor, name: name, Form: form}
+}
+
+// Item is the type of all values in collections, and of a nil *Value.
+var Item = NewType(Name("Value"), nil)
+
+// FullName is stored with each message.
+func (t *Type) FullName() protoreflect.FullName { return t.name }
+
+// Name is the last part of the full name.
+func (t *Type) Name() protoreflect.Name { return t.name.Name() }
+
+// Descriptor implements protoreflect.MessageType.
+func (t *Type) Descriptor() protoreflect.MessageDescriptor { return t }
+
+// New implements protoreflect.MessageType.
+func (t *Type) New() protoreflect.Message { return (&Value{t: t}).ProtoReflect() }
+
+// Zero implements protoreflect.MessageType.
+func (t *Type) Zero() protoreflect.Message { return t.New() }
+
+// Of returns a value with a text. If err isn't nil, encoding the value fails with it.
+func (t *Type) Of(text []byte, err error) *Value {
+	return &Value{t: t, json: wrapperspb.BytesValue{Value: text}, err: err}
+}
+
+// TextOf returns the JSON in a message of this type, and false for any other message.
+func (t *Type) TextOf(m proto.Message) ([]byte, bool) {
+	v, ok := m.(*Value)
+	return v.JSON(), ok && v.typ().name == t.name
+}
+
+// The gateway and the views for operators find the next four methods through interfaces of their own.
+
+// ParseJSON returns the value in a text from outside.
+func (t *Type) ParseJSON(text []byte) (proto.Message, error) {
+	stored, err := t.Form.Parse(text)
+	return t.Of(stored, nil), err
+}
+
+// CompleteJSON returns the text of a value for readers outside.
+func (t *Type) CompleteJSON(m proto.Message) ([]byte, error) {
+	text, _ := t.TextOf(m)
+	return t.Form.Complete(text)
+}
+
+// JSONSchema describes what ParseJSON takes, or with complete what CompleteJSON returns.
+func (t *Type) JSONSchema(complete bool) Schema { return t.Form.Schema(complete) }
+
+// StoredJSON returns what is stored for a text that an operator imports. That may have unknown fields.
+func (t *Type) StoredJSON(text []byte) ([]byte, error) {
+	var compact bytes.Buffer
+	err := json.Compact(&compact, text)
+	if err == nil && t.Accept != nil {
+		err = t.Accept(compact.Bytes())
+	}
+	return compact.Bytes(), err
+}
+
+// Value is a protobuf message whose whole encoding is a JSON text.
+type Value struct {
+	t    *Type
+	json wrapperspb.BytesValue
+	err  error
+}
+
+// JSON returns the text, nil for a nil Value.
+func (v *Value) JSON() []byte {
+	if v == nil {
+		return nil
+	}
+	return v.json.GetValue()
+}
+
+func (v *Value) typ() *Type {
+	if v == nil || v.t == nil {
+		return Item
+	}
+	return v.t
+}
+
+func (v *Value) String() string { return fmt.Sprintf("%s %s", v.typ().name, v.JSON()) }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Value) IgnoreDeadLetterLogging() {}
+
+// ProtoReflect implements proto.Message.
+func (v *Value) ProtoReflect() protoreflect.Message {
+	if v == nil {
+		return reflected{(*wrapperspb.BytesValue)(nil).ProtoReflect(), nil}
+	}
+	return reflected{v.json.ProtoReflect(), v}
+}
+
+type reflected struct {
+	protoreflect.Message
+	v *Value
+}
+
+func (r reflected) Descriptor() protoreflect.MessageDescriptor { return r.v.typ() }
+func (r reflected) Type() protoreflect.MessageType             { return r.v.typ() }
+func (r reflected) New() protoreflect.Message                  { return r.v.typ().New() }
+func (r reflected) Interface() protoreflect.ProtoMessage       { return r.v }
+func (reflected) ProtoMethods() *protoiface.Methods            { return methods }
+
+func valueIn(m protoreflect.Message) *Value { return m.Interface().(*Value) }
+
+var methods = &protoiface.Methods{
+	Flags: protoiface.SupportMarshalDeterministic | protoiface.SupportUnmarshalDiscardUnknown,
+	Size: func(in protoiface.SizeInput) protoiface.SizeOutput {
+		return protoiface.SizeOutput{Size: len(valueIn(in.Message).JSON())}
+	},
+	Marshal: func(in protoiface.MarshalInput) (protoiface.MarshalOutput, error) {
+		v := valueIn(in.Message)
+		return protoiface.MarshalOutput{Buf: append(in.Buf, v.JSON()...)}, v.failure()
+	},
+	Unmarshal: func(in protoiface.UnmarshalInput) (protoiface.UnmarshalOutput, error) {
+		valueIn(in.Message).json.Value = bytes.Clone(in.Buf)
+		return protoiface.UnmarshalOutput{Flags: protoiface.UnmarshalInitialized}, nil
+	},
+	Merge: func(in protoiface.MergeInput) protoiface.MergeOutput {
+		from, to := valueIn(in.Source), valueIn(in.Destination)
+		to.json.Value, to.err = from.JSON(), from.failure() // nothing changes a text in place
+		return protoiface.MergeOutput{Flags: protoiface.MergeComplete}
+	},
+	CheckInitialized: func(protoiface.CheckInitializedInput) (protoiface.CheckInitializedOutput, error) {
+		return protoiface.CheckInitializedOutput{}, nil
+	},
+}
+
+func (v *Value) failure() error {
+	if v == nil {
+		return nil
+	}
+	return v.err
+}

@@ -1,0 +1,70 @@
+package ringactor
+
+import (
+	"context"
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+)
+
+// TypedEvent is a sort of event that the keys of a [Typed] kind publish. See [DefineEvent].
+type TypedEvent[E any] struct {
+	t      *plain.Type
+	kind   *Kind
+	expose func(exposure)
+}
+
+// DefineEvent adds a sort of event to a kind. Its name follows the rules of [Handle].
+//
+//	var added = ringactor.DefineEvent[Added](carts, "Added")
+func DefineEvent[E, S any](k *Typed[S], name string) *TypedEvent[E] {
+	return &TypedEvent[E]{k.declare(plain.For[E](), name), &k.Kind, func(add exposure) { k.open = append(k.open, add) }}
+}
+
+// Expose lets HTTP clients follow these events, as [ExposeEvent] does. It returns e.
+func (e *TypedEvent[E]) Expose() *TypedEvent[E] {
+	e.expose(func(x gateway.Exposed) gateway.Exposed { return x.WithEvent(e.t) })
+	return e
+}
+
+// Message returns an event as a message, for [Attempt.Emit].
+func (e *TypedEvent[E]) Message(event E) proto.Message { return e.t.Of(plain.For[E]().Encode(&event)) }
+
+// Publish is Turn.Publish for an event, with the value that it has now.
+func (e *TypedEvent[E]) Publish(t *Turn, event E) { t.Publish(e.Message(event)) }
+
+// Of returns the value in a message, such as that of an [Event]. It returns false for any other message.
+func (e *TypedEvent[E]) Of(message proto.Message) (event E, ok bool) {
+	if _, ok := e.t.TextOf(message); !ok {
+		return event, false
+	}
+	event, err := decodePlain[E](e.t, message)
+	return event, err == nil
+}
+
+// Published is an [Event] with its plain Value.
+type Published[E any] struct {
+	Event
+	Value E
+}
+
+// Watch is [Watch] for these events of a key, or of all keys if key is empty. It skips the other sorts.
+func (e *TypedEvent[E]) Watch(ctx context.Context, n Node, key string, options ...WatchOption) iter.Seq2[Published[E], error] {
+	return func(yield func(Published[E], error) bool) {
+		for event, err := range follow(ctx, n, *e.kind, key, key == "", options) {
+			next := Published[E]{Event: event}
+			if _, wanted := e.t.TextOf(event.Message); err == nil && !wanted {
+				continue
+			}
+			if err == nil {
+				next.Value, err = decodePlain[E](e.t, event.Message)
+			}
+			if !yield(next, err) || err != nil {
+				return
+			}
+		}
+	}
+}

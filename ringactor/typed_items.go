@@ -1,0 +1,83 @@
+package ringactor
+
+import (
+	"iter"
+	"reflect"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+)
+
+// TypedItems is a [Collection] of plain Go values. See [DefineItems].
+type TypedItems[N ItemName, V any] struct{ stored Collection[N, *plain.Value] }
+
+// DefineItems is [Items] for plain Go values, which are stored as the state of [Define] is. The kind
+// refuses to start if they can't be.
+//
+//	var lines = ringactor.DefineItems[uint64, Line](rooms, "lines")
+func DefineItems[N ItemName, V, S any](k *Typed[S], name string) TypedItems[N, V] {
+	k.declared = append(k.declared, plain.NewType(plain.Name(k.Name, "items", name), plain.For[V]()))
+	k.faults = append(k.faults, plain.For[V]().Check())
+	return TypedItems[N, V]{Items[N, *plain.Value](name)}
+}
+
+// Get returns an item's value, or the zero value and false if there is no such item.
+func (c TypedItems[N, V]) Get(t *Turn, name N) (V, bool) {
+	stored, ok := c.stored.Get(t, name)
+	return c.decode(t, name, stored), ok
+}
+
+// Put adds or replaces an item. It keeps the fields of the old value that this program doesn't know.
+func (c TypedItems[N, V]) Put(t *Turn, name N, value V) {
+	stored, _ := c.stored.Get(t, name)
+	codec := plain.For[V]()
+	text, err := codec.Encode(&value)
+	if old, unreadable := codec.Open(stored.JSON()); stored != nil && unreadable == nil {
+		old.Value = value
+		text, _, err = old.Encode(turn.RemovedOf(t))
+	}
+	c.stored.Put(t, name, plain.Item.Of(text, err))
+}
+
+// Delete removes an item, and reports whether there was one.
+func (c TypedItems[N, V]) Delete(t *Turn, name N) bool { return c.stored.Delete(t, name) }
+
+// Len returns the number of items, without reading them.
+func (c TypedItems[N, V]) Len(t *Turn) int { return c.stored.Len(t) }
+
+// Clear removes all items, without reading them.
+func (c TypedItems[N, V]) Clear(t *Turn) { c.stored.Clear(t) }
+
+// All is [Collection.All].
+func (c TypedItems[N, V]) All(t *Turn) iter.Seq2[N, V] { return c.decodeAll(t, c.stored.All(t)) }
+
+// From is [Collection.From].
+func (c TypedItems[N, V]) From(t *Turn, first N) iter.Seq2[N, V] {
+	return c.decodeAll(t, c.stored.From(t, first))
+}
+
+// Backward is [Collection.Backward].
+func (c TypedItems[N, V]) Backward(t *Turn) iter.Seq2[N, V] {
+	return c.decodeAll(t, c.stored.Backward(t))
+}
+
+// Before is [Collection.Before].
+func (c TypedItems[N, V]) Before(t *Turn, end N) iter.Seq2[N, V] {
+	return c.decodeAll(t, c.stored.Before(t, end))
+}
+
+func (c TypedItems[N, V]) decodeAll(t *Turn, all iter.Seq2[N, *plain.Value]) iter.Seq2[N, V] {
+	return func(yield func(N, V) bool) {
+		all(func(name N, stored *plain.Value) bool { return yield(name, c.decode(t, name, stored)) })
+	}
+}
+
+func (c TypedItems[N, V]) decode(t *Turn, name N, stored *plain.Value) V {
+	value, err := plain.For[V]().Decode(stored.JSON())
+	if err != nil {
+		durable.ItemsOf(t).Fail(partition.CodeInvalid, c.stored.name, "item %.100q can't be read as %v: %v", textOf(name), reflect.TypeFor[V](), err)
+	}
+	return value
+}

@@ -1,0 +1,219 @@
+package ringactor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+)
+
+// Signature is what a [Method] and a [TypedActivity] have in common: a named input, and a result.
+type Signature[In, Out any] struct {
+	in, out *plain.Type
+}
+
+// Operation is a [Method] or a [TypedActivity].
+type Operation[In, Out any] interface {
+	signature() *Signature[In, Out]
+}
+
+func (s *Signature[In, Out]) signature() *Signature[In, Out] { return s }
+
+// Name returns the name that the input is stored and shown under, such as go.cart.Add.
+func (s *Signature[In, Out]) Name() string { return string(s.in.FullName()) }
+
+// Message returns an input as a message, with the value that it has now. That is how it goes to any method
+// of a turn, such as a reminder, or from an actor to [Kind.PID]:
+//
+//	t.Remind("expiry", 24*time.Hour, expire.Message(struct{}{}))
+func (s *Signature[In, Out]) Message(in In) proto.Message {
+	return s.in.Of(plain.For[In]().Encode(&in))
+}
+
+// Result returns the result in a message that a handler of [Durable] or an actor has received. It returns
+// false if the message is something else.
+func (s *Signature[In, Out]) Result(message proto.Message) (out Out, ok bool) {
+	text, ok := s.out.TextOf(message)
+	if !ok {
+		return out, false
+	}
+	out, err := plain.For[Out]().Decode(text)
+	return out, err == nil
+}
+
+func (s *Signature[In, Out]) result(out Out) proto.Message {
+	return s.out.Of(plain.For[Out]().Encode(&out))
+}
+
+func decodePlain[T any](t *plain.Type, message proto.Message) (T, error) {
+	text, _ := t.TextOf(message)
+	value, err := plain.For[T]().Decode(text)
+	if err != nil {
+		return value, protocol.Invalid("%s can't be read as %v: %v", t.FullName(), reflect.TypeFor[T](), err)
+	}
+	return value, nil
+}
+
+// Method is a message that the keys of a [Typed] kind take, with the type of their answer. Use struct{}
+// where there is nothing to say.
+type Method[S, In, Out any] struct {
+	Signature[In, Out]
+	of *Typed[S]
+}
+
+// Handle adds a message to a kind. The name is stored, and is the last part of the path over HTTP, so it
+// must stay. It has up to 64 letters, digits and underscores. The Go types can be renamed freely.
+//
+// The function changes the state and returns the answer, as the handler of [Durable] does.
+func Handle[S, In, Out any](k *Typed[S], name string, handle func(t *Turn, state *S, in In) (Out, error)) *Method[S, In, Out] {
+	m := Declare[In, Out](k, name)
+	m.Implement(handle)
+	return m
+}
+
+// Declare is [Handle] without the function, for handlers that send to each other or to themselves. Go
+// would refuse those as an initialization cycle.
+//
+//	var ping = ringactor.Declare[int, struct{}](players, "Ping")
+//
+//	func init() { ping.Implement(handlePing) }
+func Declare[In, Out, S any](k *Typed[S], name string) *Method[S, In, Out] {
+	m := &Method[S, In, Out]{Signature[In, Out]{k.declare(plain.For[In](), name), k.declare(plain.For[Out](), name, "Result")}, k}
+	k.handlers[m.in.FullName()] = nil
+	return m
+}
+
+// Implement gives a declared method its function.
+func (m *Method[S, In, Out]) Implement(handle func(t *Turn, state *S, in In) (Out, error)) {
+	m.of.handlers[m.in.FullName()] = func(t *Turn, state *S, message proto.Message) (proto.Message, error) {
+		in, err := decodePlain[In](m.in, message)
+		if err != nil {
+			return nil, err
+		}
+		out, err := handle(t, state, in)
+		if err != nil {
+			return nil, err
+		}
+		return m.result(out), nil
+	}
+}
+
+// Expose lets HTTP clients send the message, as [Expose] does for a protobuf message. It returns m.
+func (m *Method[S, In, Out]) Expose() *Method[S, In, Out] {
+	m.of.open = append(m.of.open, func(e gateway.Exposed) gateway.Exposed { return e.WithMessage(m.in, m.out) })
+	return m
+}
+
+// Kind returns the kind whose keys take the message.
+func (m *Method[S, In, Out]) Kind() Kind { return m.of.Kind }
+
+// Request sends the message to a key and returns the answer. It is [Request] in all else.
+func (m *Method[S, In, Out]) Request(ctx context.Context, n Node, key string, in In, options ...RequestOption) (out Out, _ error) {
+	answer, err := Request[proto.Message](ctx, n, m.of.Kind, key, m.Message(in), options...)
+	if err != nil {
+		return out, err
+	}
+	out, ok := m.Result(answer)
+	if !ok {
+		return out, fmt.Errorf("%w: the request was handled, but its answer, a %s, can't be read as %v", ErrUnknownOutcome, proto.MessageName(answer), reflect.TypeFor[Out]())
+	}
+	return out, nil
+}
+
+// Send is Turn.Send for the message.
+func (m *Method[S, In, Out]) Send(t *Turn, key string, in In) { t.Send(m.of.Name, key, m.Message(in)) }
+
+// Call is Turn.CallWith for the message. The caller's kind takes the answer with [OnResult].
+func (m *Method[S, In, Out]) Call(t *Turn, key string, in In, options ...WorkOption) {
+	if len(options) == 0 {
+		t.Call(m.of.Name, key, m.Message(in))
+		return
+	}
+	t.CallWith(m.of.Name, key, m.Message(in), options...)
+}
+
+// Reply is Turn.Reply for a request of this method that its key has deferred.
+func (m *Method[S, In, Out]) Reply(t *Turn, token string, out Out) { t.Reply(token, m.result(out)) }
+
+// TypedActivity is an [Activity] over plain Go values. See [DefineActivity].
+type TypedActivity[In, Out any] struct {
+	Signature[In, Out]
+	name string
+}
+
+// DefineActivity names an activity. Handlers and workflows start it through the result, and nodes get its
+// function separately. So that function can be a method of your client, and a test can give a fake:
+//
+//	var charge = ringactor.DefineActivity[Charge, Receipt]("Charge")
+//
+//	kind := orders.With(charge.Implement(payments.Charge))
+func DefineActivity[In, Out any](name string) *TypedActivity[In, Out] {
+	in, out := plain.NewType(plain.Name(name), plain.For[In]()), plain.NewType(plain.Name(name, "Result"), plain.For[Out]())
+	return &TypedActivity[In, Out]{Signature[In, Out]{in: in, out: out}, name}
+}
+
+// Implement returns the option that gives a kind the activity's function. [Activity] describes how it runs.
+func (a *TypedActivity[In, Out]) Implement(run func(ctx context.Context, id string, in In) (Out, error), options ...ActivityOption) KindOption {
+	activity := settings.Activity{Message: a.in}
+	if run != nil {
+		activity.Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error) {
+			in, err := decodePlain[In](a.in, message)
+			if err != nil {
+				return nil, err
+			}
+			out, err := run(ctx, id, in)
+			return a.result(out), err
+		}
+	}
+	check := func() error { return errors.Join(checkIdentifier(a.name), a.in.Form.Check(), a.out.Form.Check()) }
+	add := withActivity(activity, options)
+	return func(k *Kind) {
+		add(k)
+		k.settings.Checks = append(slices.Clip(k.settings.Checks), check)
+	}
+}
+
+// Run is Turn.RunWith for the activity. The kind takes the result with [OnResult].
+func (a *TypedActivity[In, Out]) Run(t *Turn, in In, options ...WorkOption) {
+	if len(options) == 0 {
+		t.Run(a.Message(in))
+		return
+	}
+	t.RunWith(a.Message(in), options...)
+}
+
+// OnResult gives a kind the handler for the outcomes of a method that its keys call, or of an activity that
+// they run. If there is a [Failure] instead of a result, failed is not nil. Turn.Cause and Turn.Sender say
+// which one it is.
+//
+//	func init() {
+//		ringactor.OnResult(orders, charge, func(t *ringactor.Turn, o *Order, r Receipt, failed *ringactor.Failure) error {
+func OnResult[S, In, Out any](k *Typed[S], of Operation[In, Out], handle func(t *Turn, state *S, result Out, failed *Failure) error) {
+	s := of.signature()
+	if k.outcomes[s.in.FullName()] != nil {
+		k.fail("it has two handlers for the results of %s", s.in.FullName())
+	}
+	k.outcomes[s.in.FullName()] = func(t *Turn, state *S, message proto.Message) (proto.Message, error) {
+		failure, failed := message.(*Failure)
+		if !failed { // the input itself, which this kind doesn't take
+			return nil, Unhandled(message)
+		}
+		var none Out
+		return nil, handle(t, state, none, failure)
+	}
+	k.outcomes[s.out.FullName()] = func(t *Turn, state *S, message proto.Message) (proto.Message, error) {
+		result, err := decodePlain[Out](s.out, message)
+		if err != nil {
+			return nil, err
+		}
+		return nil, handle(t, state, result, nil)
+	}
+}
