@@ -49,6 +49,7 @@ func TestHunt(t *testing.T) {
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
 	t.Run("work", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyWork, Parallel: true}) })
+	t.Run("workflows", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyWorkflows, Parallel: true}) })
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
 	t.Run("fills", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryFills}) })

@@ -1,0 +1,164 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+)
+
+// Phase says how far a run has got. The values are stored.
+type Phase string
+
+// The phases. The last four are final.
+const (
+	Running Phase = "running"
+	// Parked waits for a corrected function. It still keeps all that arrives.
+	Parked    Phase = "parked"
+	Completed Phase = "completed"
+	Failed    Phase = "failed"
+	Cancelled Phase = "cancelled"
+	Killed    Phase = "killed"
+)
+
+func (p Phase) isOpen() bool   { return p == Running || p == Parked }
+func (p Phase) hasEnded() bool { return p != "" && !p.isOpen() }
+
+// Status describes a run.
+type Status struct {
+	ID    string
+	Phase Phase
+	// Text is that of [Run.SetStatus].
+	Text string
+	// Problem says why the run is parked, and Error why it has not completed.
+	Problem string
+	Error   *Error
+	Version int
+	Steps   int
+	// Ended is zero until it has.
+	Started, Ended time.Time
+	// Lifetime changes when the run is retried, or its id is used again.
+	Lifetime int64
+}
+
+// Step describes one step of a run. Long texts are cut.
+type Step struct {
+	Sort StepSort
+	Name string
+	// Key is that of a call or a child.
+	Key string
+	// Ended is zero until the step has a result, as JSON, or an error.
+	Ended  time.Time
+	Result string
+	Error  *Error
+}
+
+// Handle reaches one run through a node. It holds nothing else, so any node can make one for any run.
+//
+// The errors of its methods are those of ringactor.Request. ringactor.ErrNotFound means that the run
+// doesn't exist, or has expired. After ringactor.ErrUnknownOutcome each of them can simply be repeated.
+type Handle[Out any] struct {
+	d      *definition
+	result *ringactor.Method[state, nothing, Out]
+	n      ringactor.Node
+	id     string
+}
+
+func (h Handle[Out]) target() (*definition, ringactor.Node, string) { return h.d, h.n, h.id }
+
+// Run returns the handle of a run, whether or not that exists.
+func (w *Workflow[In, Out]) Run(n ringactor.Node, id string) Handle[Out] {
+	return Handle[Out]{w.definition, w.shared, n, id}
+}
+
+// Start starts a run, and returns once that is stored. The id has 1 to 1,024 bytes of UTF-8. A run starts
+// only once: another Start with the same id and input does nothing, and one with another input fails with
+// [ErrConflict].
+func (w *Workflow[In, Out]) Start(ctx context.Context, n ringactor.Node, id string, in In) (Handle[Out], error) {
+	_, err := w.begin.Request(ctx, n, id, in)
+	return w.Run(n, id), asError(err)
+}
+
+// Execute is [Workflow.Start] and then [Handle.Result].
+func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id string, in In) (out Out, _ error) {
+	run, err := w.Start(ctx, n, id, in)
+	if err != nil {
+		return out, err
+	}
+	return run.Result(ctx)
+}
+
+// Result waits for the run to end, and returns its result or its *[Error]. It waits as long as a request
+// does, which is until the deadline of ctx or for 10 s. After that it fails with
+// ringactor.ErrUnknownOutcome, and the run goes on.
+func (h Handle[Out]) Result(ctx context.Context) (out Out, _ error) {
+	status, err := h.Status(ctx)
+	switch {
+	case err != nil:
+		return out, err
+	case status.Error != nil:
+		return out, status.Error
+	case status.Phase == Completed:
+		return h.result.Request(ctx, h.n, h.id, nothing{})
+	}
+	// With one id for all callers, those that give up and come back leave nothing behind.
+	out, err = h.result.Request(ctx, h.n, h.id, nothing{}, ringactor.WithRequestID(fmt.Sprint("result/", status.Lifetime)))
+	return out, asError(err)
+}
+
+// Status describes the run.
+func (h Handle[Out]) Status(ctx context.Context) (Status, error) {
+	return h.d.status.Request(ctx, h.n, h.id, nothing{})
+}
+
+// Steps returns the steps that the run has taken since its start or its last [Continue].
+func (h Handle[Out]) Steps(ctx context.Context) ([]Step, error) {
+	return h.d.describe.Request(ctx, h.n, h.id, nothing{})
+}
+
+// Cancel asks the run to end. Its open activities, children and timers are cancelled, and the function gets
+// [ErrCancelled] once, where it waits. If it returns that, its compensations run. Cancel doesn't wait.
+func (h Handle[Out]) Cancel(ctx context.Context) error { return h.command(ctx, h.d.cancel) }
+
+// Kill ends the run and its children at once, without compensations. It also ends a parked run.
+func (h Handle[Out]) Kill(ctx context.Context) error { return h.command(ctx, h.d.kill) }
+
+// Retry takes the steps again that have failed at the end of a failed run, and lets the run go on from there.
+// A step after whose failure the run has taken others, such as compensations, is never taken again. Retry a
+// failed child before its parent. For a parked run, Retry replays the function at once.
+func (h Handle[Out]) Retry(ctx context.Context) error { return h.command(ctx, h.d.retry) }
+
+func (h Handle[Out]) command(ctx context.Context, m *ringactor.Method[state, nothing, nothing]) error {
+	_, err := m.Request(ctx, h.n, h.id, nothing{})
+	return err
+}
+
+// Runs iterates over all runs that are kept, in the order of their ids. It is a ringactor.Scan.
+func (w *Workflow[In, Out]) Runs(ctx context.Context, n ringactor.Node, options ...ringactor.ScanOption) iter.Seq2[Status, error] {
+	return func(yield func(Status, error) bool) {
+		for run, err := range w.kind.Scan(ctx, n, options...) {
+			if (err != nil || run.State.Phase != "") && !yield(run.State.status(run.Key), err) {
+				return
+			}
+		}
+	}
+}
+
+// Schedule starts a run at each time of a cron expression, which is as in ringactor's Turn.Cron. It replaces
+// the schedule of that name, and an empty expression removes it. The id of each run is the name, a slash,
+// and the minute in UTC, such as nightly/2026-03-01T02:00Z.
+func (w *Workflow[In, Out]) Schedule(ctx context.Context, n ringactor.Node, name, cron string, in In) error {
+	if len(name) > maxName {
+		return fmt.Errorf("%w: the name of a schedule has at most %d bytes", ringactor.ErrInvalid, maxName)
+	}
+	input, err := plain.For[In]().Encode(&in)
+	if err != nil || len(input) > maxValue {
+		return fmt.Errorf("%w: the input can't be stored, or has more than %d bytes: %w", ringactor.ErrInvalid, maxValue, cmp.Or(err, ringactor.ErrTooLarge))
+	}
+	_, err = w.schedule.Request(ctx, n, name, state{Cron: cron, Input: input})
+	return asError(err)
+}

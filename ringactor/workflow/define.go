@@ -1,0 +1,180 @@
+package workflow
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+)
+
+// DefaultRetention is for how long a run is kept after it has ended.
+const DefaultRetention = 7 * 24 * time.Hour
+
+// nothing is the input or the answer of a method that needs none.
+type nothing = struct{}
+
+// definition is a workflow without the types of its input and result.
+type definition struct {
+	kind      *ringactor.Typed[state]
+	steps     ringactor.TypedItems[uint64, step]
+	arrivals  ringactor.TypedItems[uint64, arrival]
+	functions map[int]function // by version
+	version   int
+	retention time.Duration
+	signals   map[string]*plain.Type
+	public    []func() // each exposes a method
+	exposed   bool
+
+	cancel, kill, retry, resume, expire, tick *ringactor.Method[state, nothing, nothing]
+
+	status   *ringactor.Method[state, nothing, Status]
+	describe *ringactor.Method[state, nothing, []Step]
+	schedule *ringactor.Method[state, state, nothing]
+	// reply gives a waiter the result, and start starts another run.
+	reply func(t *ringactor.Turn, to waiter, result []byte)
+	start *plain.Type
+}
+
+// Workflow is a function that runs durably. See [Define].
+type Workflow[In, Out any] struct {
+	// Kind is what nodes run. Kind.With adds their activities.
+	ringactor.Kind
+
+	*definition
+	begin   *ringactor.Method[state, In, nothing]
+	execute *ringactor.Method[state, In, Out]
+	result  *ringactor.Method[state, nothing, Out]
+	shared  *ringactor.Method[state, nothing, Out] // result, for callers that share a request id
+}
+
+// Option configures a workflow.
+type Option struct{ apply func(*definition) }
+
+// Signals lists the signals that a workflow takes.
+func Signals(signals ...AnySignal) Option {
+	return Option{func(d *definition) {
+		for _, s := range signals {
+			s.addTo(d)
+		}
+	}}
+}
+
+// Retention sets for how long a run is kept after it has ended, which is at least a minute. Until then its
+// id can't be used again.
+func Retention(d time.Duration) Option {
+	return Option{func(w *definition) { w.retention = max(d, time.Minute) }}
+}
+
+// Expose lets HTTP clients send Start, Execute, Result, Status, Steps, Cancel, Kill, Retry and the signals
+// to a run, through ringactor.Handler and the admin API.
+func Expose() Option { return Option{func(d *definition) { d.exposed = true }} }
+
+// Earlier keeps the function of an earlier version for the runs that have begun with it. A workflow has
+// version 1 at first, and then the one after the highest that is given here. [Workflow.Runs] tells when a
+// version has no open runs any more.
+func Earlier[In, Out any](version int, f func(*Run, In) (Out, error)) Option {
+	return Option{func(d *definition) { d.functions[version], d.version = overJSON(f), max(d.version, version+1) }}
+}
+
+func overJSON[In, Out any](f func(*Run, In) (Out, error)) function {
+	return func(w *Run, input []byte) ([]byte, error) {
+		in, err := plain.For[In]().Decode(input)
+		if err != nil {
+			w.park("the input can't be read as %v: %v", reflect.TypeFor[In](), err)
+		}
+		out, err := f(w, in)
+		if err != nil {
+			return nil, err
+		}
+		result, err := plain.For[Out]().Encode(&out)
+		if err != nil {
+			w.park("the result can't be stored: %v", err)
+		}
+		return result, nil
+	}
+}
+
+// Define returns a workflow. Its name is that of its kind. The input and the result are plain Go values, as
+// in ringactor.Define, of up to 512 KiB each.
+//
+// An error of the function fails the run, after its compensations. A panic, or a function that no longer
+// takes the steps in a run's journal, parks the run instead. The status of the cluster reports that, and
+// the run goes on within a minute once a corrected function is deployed.
+func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), options ...Option) *Workflow[In, Out] {
+	d := newDefinition(name)
+	w := &Workflow[In, Out]{Kind: d.kind.Kind, definition: d}
+	answer := func(t *ringactor.Turn, run *state, method string) (out Out, _ error) {
+		result, err := d.await(t, run, method)
+		if err != nil {
+			return out, err
+		}
+		return plain.For[Out]().Decode(result)
+	}
+	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) { return nothing{}, d.begin(t, run) })
+	w.execute = ringactor.Handle(d.kind, executeName, func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
+		if err := d.begin(t, run); err != nil {
+			return out, err
+		}
+		return answer(t, run, executeName)
+	})
+	w.result = ringactor.Handle(d.kind, "Result", func(t *ringactor.Turn, run *state, _ nothing) (Out, error) { return answer(t, run, "") })
+	w.shared = ringactor.Handle(d.kind, awaitName, func(t *ringactor.Turn, run *state, _ nothing) (Out, error) { return answer(t, run, awaitName) })
+	d.reply = func(t *ringactor.Turn, to waiter, result []byte) {
+		out, err := plain.For[Out]().Decode(result)
+		switch {
+		case err != nil: // of an earlier version
+			t.Reject(to.Token, newError("", err.Error()))
+		case to.Method == executeName:
+			w.execute.Reply(t, to.Token, out)
+		case to.Method == awaitName:
+			w.shared.Reply(t, to.Token, out)
+		default:
+			w.result.Reply(t, to.Token, out)
+		}
+	}
+	d.public = append(d.public, func() { w.begin.Expose() }, func() { w.execute.Expose() }, func() { w.result.Expose() })
+	for _, option := range options {
+		option.apply(d)
+	}
+	d.functions[d.version] = overJSON(f)
+	for _, expose := range d.public {
+		if d.exposed {
+			expose()
+		}
+	}
+	return w
+}
+
+// The names of the methods that are sent or answered without knowing their types.
+const (
+	startName   = "Start"
+	executeName = "Execute"
+	awaitName   = "Await"
+	killName    = "Kill"
+)
+
+func newDefinition(name string) *definition {
+	k := ringactor.Define[state](name)
+	d := &definition{
+		kind: k, steps: ringactor.DefineItems[uint64, step](k, stepsName), arrivals: ringactor.DefineItems[uint64, arrival](k, arrivalsName),
+		functions: map[int]function{}, version: 1, retention: DefaultRetention, signals: map[string]*plain.Type{},
+		start: plain.NewType(plain.Name(name, startName), nil),
+	}
+	command := func(name string, obey func(*ringactor.Turn, *state) error) *ringactor.Method[state, nothing, nothing] {
+		return ringactor.Handle(k, name, func(t *ringactor.Turn, run *state, _ nothing) (nothing, error) { return nothing{}, obey(t, run) })
+	}
+	d.cancel, d.kill, d.retry = command("Cancel", d.onCancel), command(killName, d.onKill), command("Retry", d.onRetry)
+	d.resume, d.expire, d.tick = command("Resume", d.onResume), command("Expire", d.onExpire), command("Tick", d.onTick)
+	d.status, d.describe = ringactor.Handle(k, "Status", d.onStatus), ringactor.Handle(k, "Steps", d.onSteps)
+	d.schedule = ringactor.Handle(k, "Schedule", d.onSchedule)
+	k.Otherwise(d.onOutcome)
+	d.public = []func(){func() {
+		d.cancel.Expose()
+		d.kill.Expose()
+		d.retry.Expose()
+		d.status.Expose()
+		d.describe.Expose()
+	}}
+	return d
+}

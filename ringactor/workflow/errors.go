@@ -1,0 +1,64 @@
+package workflow
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// Error is why a step or a run has failed. It is the same in every replay, so a function may depend on it.
+// errors.Is compares the reasons, and ringactor.RefusalReason returns the reason.
+type Error struct {
+	// Reason is that of ringactor.Refuse or of a ringactor.Failure. It is "failed" for any other error.
+	Reason string
+	Text   string
+}
+
+// The errors with a reason of the runtime.
+var (
+	// ErrCancelled means that a run or a step was cancelled.
+	ErrCancelled = &Error{Reason: "cancelled", Text: "it was cancelled"}
+	// ErrTimeout means that a signal or an outcome has not come in time.
+	ErrTimeout = &Error{Reason: "timeout", Text: "nothing has come in time"}
+	// ErrKilled is the result of a run that was killed.
+	ErrKilled = &Error{Reason: "killed", Text: "the run was killed"}
+	// ErrConflict means that a run with the id exists, and was started with another input.
+	ErrConflict = &Error{Reason: "conflict", Text: "a run with this id was started with another input"}
+)
+
+func (e *Error) Error() string { return e.Text }
+
+// Is reports whether target is an *Error with the same reason.
+func (e *Error) Is(target error) bool {
+	other, ok := target.(*Error)
+	return ok && other.Reason == e.Reason
+}
+
+// Unwrap returns the same error as a refusal.
+func (e *Error) Unwrap() error { return ringactor.Refuse(e.Reason, "%s", e.Text) }
+
+// badResult is the reason of a step that has succeeded, but whose result can't be kept.
+const badResult = "bad_result"
+
+// maxErrorText bounds the text of a stored error, in bytes.
+const maxErrorText = 2 << 10
+
+func newError(reason, text string) *Error {
+	return &Error{Reason: cmp.Or(shortened(reason, maxErrorText), "failed"), Text: shortened(text, maxErrorText)}
+}
+
+func shortened(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "…"
+	}
+	return strings.ToValidUTF8(text, "")
+}
+
+// asError turns the failure of a run, as a request reports it, back into an *Error.
+func asError(err error) error {
+	if reason := ringactor.RefusalReason(err); reason != "" {
+		return newError(reason, err.Error())
+	}
+	return err
+}

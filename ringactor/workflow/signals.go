@@ -1,0 +1,92 @@
+package workflow
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+)
+
+// Signal is a sort of message that a running workflow can wait for. Each takes effect once, and a run keeps
+// those that come before it waits for them.
+//
+//	var approved = workflow.DefineSignal[Approval]("Approved")
+//
+// List it with [Signals] in the workflows that take it.
+type Signal[T any] struct{ name string }
+
+// DefineSignal names a signal. The name follows the rules of ringactor.Handle.
+func DefineSignal[T any](name string) Signal[T] { return Signal[T]{name} }
+
+// AnySignal is a [Signal] of any type.
+type AnySignal interface{ addTo(*definition) }
+
+func (s Signal[T]) addTo(d *definition) {
+	method := ringactor.Handle(d.kind, s.name, func(t *ringactor.Turn, run *state, _ T) (nothing, error) {
+		return nothing{}, d.signal(t, run, s.name)
+	})
+	d.signals[s.name], d.public = plain.NewType(plain.Name(d.kind.Name, s.name), nil), append(d.public, func() { method.Expose() })
+}
+
+// Target is a [Handle] of any workflow.
+type Target interface {
+	target() (*definition, ringactor.Node, string)
+}
+
+// Send gives a run the signal, and returns once that is stored. It fails with ringactor.ErrNotFound if the
+// run doesn't exist, and with the reason "ended" if it has ended. With a request id it can be repeated.
+func (s Signal[T]) Send(ctx context.Context, run Target, value T, options ...ringactor.RequestOption) error {
+	d, n, id := run.target()
+	t := d.signals[s.name]
+	if t == nil {
+		return fmt.Errorf("%w: workflow %q takes no signal %s; it takes %q", ringactor.ErrInvalid, d.kind.Name, s.name, slices.Sorted(maps.Keys(d.signals)))
+	}
+	_, err := ringactor.Request[proto.Message](ctx, n, d.kind.Kind, id, t.Of(plain.For[T]().Encode(&value)), options...)
+	return err
+}
+
+// Next returns the oldest signal that the run has not taken, once there is one. Cancel the future if
+// something else was [First], or it takes that signal away from later waits.
+func (s Signal[T]) Next(w *Run) Future[T] {
+	w.enter()
+	f := &future{run: w, signal: s.name}
+	w.receivers = append(w.receivers, f)
+	w.deliverSignals()
+	return Future[T]{f}
+}
+
+// Receive waits for the next signal, or fails with [ErrTimeout]. A timeout of 0 waits for ever.
+func (s Signal[T]) Receive(w *Run, timeout time.Duration) (none T, _ error) {
+	next := s.Next(w)
+	if next.f.done || timeout == 0 {
+		return next.Get()
+	}
+	timer := w.After(timeout)
+	first, err := First(w, next, timer)
+	next.Cancel()
+	timer.Cancel()
+	switch {
+	case err != nil:
+		return none, err
+	case first == 1:
+		return none, newError(ErrTimeout.Reason, fmt.Sprintf("the signal %s has not come within %v", s.name, timeout))
+	}
+	return next.Get()
+}
+
+func (w *Run) deliverSignals() {
+	w.receivers = slices.DeleteFunc(w.receivers, func(f *future) bool {
+		i := slices.IndexFunc(w.unread, func(a arrival) bool { return a.Signal == f.signal })
+		if i >= 0 {
+			f.resolve(w.unread[i].Value, nil)
+			w.unread = slices.Delete(w.unread, i, i+1)
+		}
+		return i >= 0
+	})
+}
