@@ -43,11 +43,18 @@ func (w *Window) Count(now, per time.Duration) int {
 // ShrinksAt returns when the count falls next. The window must not be empty.
 func (w *Window) ShrinksAt(per time.Duration) time.Duration { return w.stamps[0].at + per }
 
-// fill uses up a rate, in such a way that it comes back evenly, and no faster than the known starts allow.
+// maxPause is the longest period that passes without a start after starts were lost.
+const maxPause = time.Minute
+
+// fill uses up a rate after starts were lost. It comes back when the period is over, which keeps the rate
+// whatever those were. A long period comes back evenly instead, and no faster than the known starts allow.
 func (w *Window) fill(now time.Duration, r Rule) {
 	known := *w
 	*w = Window{}
 	steps := int64(min(r.Starts, windowSteps))
+	if r.Per <= maxPause {
+		steps = min(steps, 1)
+	}
 	used := max(r.Starts, known.Count(now, r.Per))
 	for i := int64(1); i <= steps; i++ {
 		freeAt := now + r.Per*time.Duration(i)/time.Duration(steps)
