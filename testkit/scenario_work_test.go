@@ -275,9 +275,7 @@ func TestScenarioAttemptsOutlastARollingRestart(t *testing.T) {
 			s.start(w, w.NodesWithout(leader)[0])
 			w.RunFor(time.Second)
 			leader.Leave(30 * time.Second)
-			for leader.Up() {
-				w.RunFor(100 * time.Millisecond)
-			}
+			w.RunUntil(func() bool { return !leader.Up() }, time.Minute)
 			leader.Restart()
 			w.RunFor(3 * time.Second)
 		}

@@ -34,6 +34,11 @@ func readDesk(state string) *desk {
 }
 
 func (o *office) newKind(r *rand.Rand) ringactor.Kind {
+	partitions, outbox := 1+r.Uint32N(2), []int{0, fanOut/2 + 1}[r.IntN(2)]
+	options := []ringactor.ActivityOption{ringactor.Concurrency(o.concurrency), ringactor.AttemptTimeout(time.Second), ringactor.Backoff(10*time.Millisecond, time.Second)}
+	if o.limited = r.IntN(3) == 0; o.limited {
+		options = append(options, ringactor.Under(ringactor.Limit("office", ringactor.Running(o.concurrency))))
+	}
 	return ringactor.Durable("office", func(t *ringactor.Turn, state *wrapperspb.StringValue, message proto.Message) (proto.Message, error) {
 		l := readDesk(state.GetValue())
 		var err error
@@ -53,9 +58,7 @@ func (o *office) newKind(r *rand.Rand) ringactor.Kind {
 		encoded, _ := json.Marshal(l)
 		state.Value = string(encoded)
 		return state, err
-	},
-		ringactor.Partitions(1+r.Uint32N(2)), ringactor.OutboxLimit([]int{0, fanOut/2 + 1}[r.IntN(2)]),
-		ringactor.Activity(o.attempt, ringactor.Concurrency(o.concurrency), ringactor.AttemptTimeout(time.Second), ringactor.Backoff(10*time.Millisecond, time.Second)))
+	}, ringactor.Partitions(partitions), ringactor.OutboxLimit(outbox), ringactor.History(r.IntN(2)*3, time.Minute), ringactor.Activity(o.attempt, options...))
 }
 
 func sayTo(verb string, number int) *wrapperspb.StringValue {
@@ -150,6 +153,7 @@ func (o *office) reply(t *ringactor.Turn, l *desk, number int, outcome string) {
 func (o *office) attempt(ctx context.Context, _ string, m *wrapperspb.Int64Value) (*wrapperspb.BoolValue, error) {
 	o.running++
 	defer func() { o.running-- }()
+	o.Require(workLimited, !o.calm || !o.limited || o.running <= o.concurrency, "%d attempts run under a limit of %d", o.running, o.concurrency)
 	if o.calm && !o.splits {
 		partitions := len(slices.Collect(o.View().Table().KindPartitionsOf(o.kind.Name)))
 		o.Require(workLimited, o.running <= partitions*o.concurrency, "%d attempts run in %d partitions", o.running, partitions)

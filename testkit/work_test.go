@@ -1,6 +1,7 @@
 package testkit_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -35,8 +36,8 @@ const (
 )
 
 // TestWork has clients wait for deferred replies, behind which keys run activities, call each other and
-// broadcast. Three quarters of the worlds have the faults of TestSplits. The others only have planned
-// moves, and one key with a backlog.
+// broadcast. Three quarters of the worlds have the faults of TestSplits, and half of those an operator
+// who pauses keys. The others only have planned moves, and one key with a backlog.
 func TestWork(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyWork, Parallel: true}) }
 
 func varyWork(r *rand.Rand, s *testkit.Scenario) {
@@ -65,12 +66,14 @@ type office struct {
 	rand         *rand.Rand
 	kind         ringactor.Kind
 	calm, splits bool
+	limited      bool // the concurrency holds for the whole cluster
 	concurrency  int
 	keys         int
 
 	orders  []*order
 	running int  // attempts
 	over    bool // no further orders are placed
+	audited bool
 }
 
 // order is one request of a client. Only its number travels through the cluster.
@@ -105,6 +108,8 @@ func (o *office) start(w *testkit.World) {
 		if o.splits {
 			w.After(2*time.Second+o.upTo(3*time.Second), o.split)
 		}
+	} else if o.rand.IntN(2) == 0 {
+		w.After(2*time.Second, o.operate)
 	}
 	w.Eventually(workSettles, 4*time.Minute, o.settled())
 	w.Eventually("kinds: the replicas are the wanted ones", 7*time.Minute, testkit.Placed)
@@ -127,6 +132,26 @@ func (o *office) transfer() {
 		o.anyNode().Request(actors.RaftName(group.Name()), &consensus.TransferLeadership{}, time.Second, func(any, error) {})
 	}
 	o.After(o.upTo(3*time.Second), o.transfer)
+}
+
+// operate pauses and resumes some keys. In the end it keeps resuming all of them,
+// because a pause whose outcome was unknown may still arrive.
+func (o *office) operate() {
+	for _, key := range []string{"desk/0", "relay/0", "counter"} {
+		paused := !o.over && o.rand.IntN(3) == 0
+		if n := o.anyNode(); n.Up() && (o.over || o.rand.IntN(2) == 0) {
+			n.Go("operate", func(ctx context.Context, n *node.Node) error {
+				if kind, err := ringactor.Inspect(ctx, n, o.kind.Name); err == nil {
+					_, err = kind.SetPause(ctx, key, paused)
+					o.Sometimes("work: an operator pauses work", paused && err == nil)
+				}
+				return nil
+			})
+		}
+	}
+	if !o.audited {
+		o.After(time.Second+o.upTo(2*time.Second), o.operate)
+	}
 }
 
 func (o *office) upTo(d time.Duration) time.Duration {
@@ -245,6 +270,7 @@ func (o *office) audit(index int, done func(error)) {
 			done(fmt.Errorf("%d of %d broadcast messages have arrived", l.Counted, spread))
 		default:
 			o.Require(workOnce, l.Counted == spread, "%d broadcast messages have arrived, want %d", l.Counted, spread)
+			o.audited = true
 			done(nil)
 		}
 	})
