@@ -32,6 +32,7 @@ func WireTypes() map[string][]proto.Message {
 		actors.NameNode:         nil,
 		actors.NameRemote:       nil,
 		actors.NameStore:        nil,
+		actors.NameAttempts:     nil,
 		actors.NameBootstrap:    bootstrap.WireTypes(),
 		actors.NameSnapshots:    snapshots.WireTypes(),
 		backup.Name:             backup.WireTypes(),

@@ -51,7 +51,7 @@ func (f openNotes) Clear() error {
 }
 
 func (f openNotes) WriteAt(b []byte, offset int64) (int, error) {
-	if notes := &f.node.notes; f.node.host.Life() == f.life {
+	if notes := f.node.notes; f.node.host.Life() == f.life {
 		missing := max(int(offset)+len(b)-len(notes.contents), 0)
 		notes.contents = append(notes.contents, make([]byte, missing)...)
 		copy(notes.contents[offset:], b)

@@ -25,9 +25,9 @@ type Node struct {
 	host        *world.Host
 	endpoint    *network.Endpoint
 	disk        *Disk
-	notes       crashNotes
-	nodeID      int // that its certificates name; another node's for a clone
-	certificate int // counts its certificates
+	notes       *crashNotes // a pointer, because programs may compare nodes
+	nodeID      int         // that its certificates name; another node's for a clone
+	certificate int         // counts its certificates
 	running     *node.Node
 	snapshots   int // files that were written
 	leaving     bool
@@ -44,7 +44,7 @@ type Node struct {
 func (w *World) add(nodeID int) *Node {
 	name := "n" + strconv.Itoa(len(w.nodes)+1)
 	main, gossip := name+":9093", name+":7946"
-	n := &Node{world: w, nodeID: nodeID, host: w.NewHost(main, gossip)}
+	n := &Node{world: w, notes: &crashNotes{}, nodeID: nodeID, host: w.NewHost(main, gossip)}
 	n.endpoint = w.net.Add(n.host, uint64(nodeID), main, gossip)
 	n.disk = disk.New(n.host, uint64(nodeID), w.scenario.Disk, w.observed.disk(n))
 	w.nodes, w.load.Nodes = append(w.nodes, n), append(w.load.Nodes, loadNode{n})
