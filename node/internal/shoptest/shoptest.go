@@ -117,13 +117,19 @@ func Start(t *testing.T) *Shop {
 // StartWithBudget is [Start] for a node with these budgets.
 func StartWithBudget(t *testing.T, budget config.Budget) *Shop {
 	t.Helper()
-	return start(t, budget)
+	return start(t, budget, nil)
+}
+
+// StartWithKind is [Start] with one more kind, which may not answer yet.
+func StartWithKind(t *testing.T, kind ringactor.Kind) *Shop {
+	t.Helper()
+	return start(t, config.Budget{}, []ringactor.Kind{kind})
 }
 
 // StartWithLimit is [Start] with the activity under a limit, which operators can see already.
 func StartWithLimit(t *testing.T, limit ringactor.ClusterLimit) *Shop {
 	t.Helper()
-	s := start(t, config.Budget{}, ringactor.Under(limit))
+	s := start(t, config.Budget{}, nil, ringactor.Under(limit))
 	s.Until("the limit is declared", func() bool {
 		list, err := s.Admin.Limits(t.Context())
 		return err == nil && len(list.Limits) == 1 && list.Limits[0].Declared != client.LimitValues{}
@@ -131,7 +137,7 @@ func StartWithLimit(t *testing.T, limit ringactor.ClusterLimit) *Shop {
 	return s
 }
 
-func start(t *testing.T, budget config.Budget, charging ...ringactor.ActivityOption) *Shop {
+func start(t *testing.T, budget config.Budget, others []ringactor.Kind, charging ...ringactor.ActivityOption) *Shop {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -153,7 +159,7 @@ func start(t *testing.T, budget config.Budget, charging ...ringactor.ActivityOpt
 	s := &Shop{t: t, charging: charging, AuditFile: filepath.Join(dir, "audit")}
 	tokens := "admin alice " + AdminToken + "\nread-only grafana " + ViewerToken + "\nread-only+states support " + SupportToken + "\n"
 	tokens += "keys:jobs/ worker " + WorkerToken + "\nread-only+keys:jobs/ watcher " + WatcherToken + "\n"
-	kinds := s.Kinds(1)
+	kinds := append(s.Kinds(1), others...)
 	s.order = kinds[0]
 	s.Node, err = node.Start(t.Context(), live.NewSystem().ActorSystem, node.Config{
 		ID: 1, NodeName: "node1", Bind: "127.0.0.1:0", DataDir: filepath.Join(dir, "data"), Gossip: config.Gossip{BindPort: config.AnyPort},

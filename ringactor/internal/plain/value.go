@@ -91,7 +91,7 @@ func (t *Type) TextOf(m proto.Message) ([]byte, bool) {
 	return v.JSON(), ok && v.typ().name == t.name
 }
 
-// The gateway and the views for operators find the next four methods through interfaces of their own.
+// The gateway and the views for operators find the next five methods through interfaces of their own.
 
 // ParseJSON returns the value in a text from outside.
 func (t *Type) ParseJSON(text []byte) (proto.Message, error) {
@@ -112,10 +112,15 @@ func (t *Type) JSONSchema(complete bool) Schema { return t.Form.Schema(complete)
 func (t *Type) StoredJSON(text []byte) ([]byte, error) {
 	var compact bytes.Buffer
 	err := json.Compact(&compact, text)
-	if err == nil && t.Accept != nil {
-		err = t.Accept(compact.Bytes())
-	}
 	return compact.Bytes(), err
+}
+
+// CheckImport returns why a stored text may not be imported.
+func (t *Type) CheckImport(stored []byte) error {
+	if t.Accept == nil {
+		return nil
+	}
+	return t.Accept(stored)
 }
 
 // Value is a protobuf message whose whole encoding is a JSON text.

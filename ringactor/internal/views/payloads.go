@@ -82,6 +82,7 @@ func withMessage(t protoreflect.MessageType, use func(proto.Message) ([]byte, er
 // plainType is the type of a plain Go value, whose encoding is JSON.
 type plainType interface {
 	StoredJSON(text []byte) ([]byte, error)
+	CheckImport(stored []byte) error
 }
 
 func toJSON(t protoreflect.MessageType, encoded []byte) ([]byte, error) {
@@ -139,6 +140,11 @@ func ParseState(s *settings.Settings, p *protocol.Payload) ([]byte, error) {
 		what = fmt.Sprintf("the state is no %s", want)
 	}
 	state, err := EncodingOf(p, known)
+	if plain, ok := known.(plainType); ok && err == nil {
+		if _, err := withMessage(known, func(proto.Message) ([]byte, error) { return nil, plain.CheckImport(state) }); err != nil {
+			return nil, protocol.Prefixed("the state is refused", err)
+		}
+	}
 	return state, protocol.Prefixed(what, err)
 }
 

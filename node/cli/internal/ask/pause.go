@@ -97,6 +97,10 @@ func (a kindCommands) paused(o *command.Connection) *cobra.Command {
 					t.Row(p.Key, p.Since.Format(time.RFC3339), pausedBy(p))
 				}
 				t.Write(b, a.Color)
+				if stats, err := c.Durable(args[0]).Stats(ctx); err == nil {
+					stats.Paused.Keys = 0 // they are in the table
+					writePaused(b, args[0], &stats.Paused)
+				}
 			})
 		}),
 	}

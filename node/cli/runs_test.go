@@ -1,0 +1,73 @@
+package cli_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+)
+
+func TestCommandsShowAndSteerRuns(t *testing.T) {
+	var open atomic.Bool
+	post, note := ringactor.DefineActivity[string, string]("Post"), workflow.DefineSignal[string]("Note")
+	flow := workflow.Define("letter", func(w *workflow.Run, _ int) (string, error) {
+		text, err := note.Receive(w, 0)
+		if err != nil {
+			return "", err
+		}
+		return workflow.Do(w, post, text).Get()
+	}, workflow.Signals(note), workflow.Expose())
+	shop := shoptest.StartWithKind(t, flow.With(ringactor.Replicas(1), post.Implement(func(_ context.Context, _, text string) (string, error) {
+		if !open.Load() {
+			return "", ringactor.Refuse("closed", "not \x1b[1mtoday")
+		}
+		return text, nil
+	})))
+	expect := commandsFor(t, shop)
+	for _, id := range []string{"a", "b", "c"} {
+		shop.Until("the run starts", func() bool {
+			_, err := flow.Start(t.Context(), shop.Node, id, 0)
+			return err == nil
+		})
+	}
+	ends := func(id string, want error) {
+		t.Helper()
+		if _, err := flow.Run(shop.Node, id).Result(t.Context()); !errors.Is(err, want) {
+			t.Fatalf("run %s ends with %v, want %v", id, err, want)
+		}
+	}
+	expect("runs list letter --limit 2", 0, "running", "more runs follow")
+	expect("runs signal letter a Note hello", 2, "no JSON")
+	expect("runs signal letter a Note 5", 2, "no JSON of Note")
+	expect(`runs signal letter a Note "hello"`, 0, "has the signal")
+	ends("a", &workflow.Error{Reason: "closed"})
+	expect("runs show letter a", 0, `run "a" is failed`, "go.Post", `closed: not \u001b[1mtoday`)
+	open.Store(true)
+	expect("runs retry letter a", 0)
+	ends("a", nil)
+	expect("runs show letter a -o json", 0, `"phase": "completed"`, `"result": "\"hello\""`)
+	expect("runs cancel letter b", 0)
+	ends("b", workflow.ErrCancelled)
+	expect("runs kill letter c", 0)
+	if out, _, _ := run(t, "runs", "list", "letter", "--phase", "killed"); strings.Count(out, "\n") != 2 || !strings.Contains(out, "\nc ") {
+		t.Errorf("the killed runs are:\n%s", out)
+	}
+	expect("runs list letter --phase dead", 2, "want one of")
+	expect("runs show letter d", 3, `has no run "d"`)
+
+	var export strings.Builder
+	_, err := flow.Start(t.Context(), shop.Node, "open", 0)
+	if _, failure := shop.Admin.Durable("letter").Export(t.Context(), &export, "open"); errors.Join(err, failure) != nil {
+		t.Fatal(err, failure)
+	}
+	copied := strings.NewReader(strings.Replace(export.String(), `"open"`, `"copy"`, 1))
+	if _, err := shop.Admin.Durable("letter").Import(t.Context(), copied, client.ImportOptions{}); err == nil || !strings.Contains(err.Error(), "restore a backup") {
+		t.Errorf("the import of an open run: %v", err)
+	}
+}
