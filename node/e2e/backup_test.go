@@ -19,18 +19,19 @@ func TestBackupDuringAnUpgrade(t *testing.T) {
 	c.start(c.members...)
 	c.wait(c.members[0], 5)
 	c.store(batch{"before", metadata.LevelKinds})
+	for i, m := range c.members {
+		c.command(m, "backup", "save", fmt.Sprintf("old-%d.backup", i))
+	}
+	c.programs = next // the release doesn't say what a backup lacks
 	// If two nodes join late, the other three have all partitions for a while.
 	at := slices.IndexFunc(c.members, func(m *member) bool {
-		file := fmt.Sprintf("old-%d.backup", slices.Index(c.members, m))
-		c.command(m, "backup", "save", file)
-		out, _ := c.try(m, "backup", "inspect", file)
-		return !strings.Contains(string(out), "has every partition")
+		out, _ := c.try(m, "backup", "inspect", fmt.Sprintf("old-%d.backup", slices.Index(c.members, m)))
+		return strings.Contains(string(out), "the backup lacks")
 	})
 	if at < 0 {
 		t.Fatal("all five nodes have every partition")
 	}
 	first, others := c.members[at], slices.Delete(slices.Clone(c.members), at, at+1)
-	c.programs = next
 	says := func(succeeds bool, text string, args ...string) {
 		t.Helper()
 		out, err := c.try(first, args...)
@@ -44,7 +45,6 @@ func TestBackupDuringAnUpgrade(t *testing.T) {
 		c.start(m)
 		c.ready(m)
 	}
-	says(true, "the backup lacks", "backup", "inspect", fmt.Sprintf("old-%d.backup", at))
 	says(false, "sends only its own", "backup", "save", "new.backup")
 	upgrade(first)
 	says(false, "can't send its groups to another node: upgrade it", "backup", "save", "new.backup")
