@@ -254,6 +254,34 @@ func TestScenarioAttemptsOutlastTransfers(t *testing.T) {
 	playSlowWork(t, transferDuringWork)
 }
 
+// The node of such an attempt learns of a cancellation only with its next report.
+func TestScenarioACancelledAttemptOnAnotherNodeKeepsItsPlace(t *testing.T) {
+	t.Parallel()
+	var started, running, most int
+	kind := ringactor.Durable("job", func(t *ringactor.Turn, _ *wrapperspb.Int64Value, m proto.Message) (proto.Message, error) {
+		if _, ok := m.(*wrapperspb.StringValue); ok {
+			t.CancelRun("job")
+			t.RunWith(wrapperspb.Bool(true), ringactor.Named("job"))
+		}
+		return wrapperspb.Int64(0), nil
+	}, ringactor.Activity(func(ctx context.Context, _ string, _ *wrapperspb.BoolValue) (*wrapperspb.Int64Value, error) {
+		started, running, most = started+1, running+1, max(most, running+1)
+		defer func() { running-- }()
+		return nil, testkit.Sleep(ctx, time.Hour)
+	}, ringactor.Concurrency(1), ringactor.AttemptTimeout(time.Hour)))
+	once(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
+		started, running, most = 0, 0, 0
+		w.Await("the kind is placed", 30*time.Second, placed(kind, w.Nodes()...))
+		for range 3 {
+			mustCommand(w, w.Node(1), kind, "a", "replace")
+			w.RunFor(5 * time.Second)
+			askPartition(w, kind.Name, 0, &consensus.TransferLeadership{})
+			w.RunFor(500 * time.Millisecond)
+		}
+		w.Require("work: no limit is exceeded", most == 1 && started == 3, "%d of %d attempts ran at once", most, started)
+	})
+}
+
 func transferDuringWork(w *testkit.World, s *slowWork) {
 	r := w.Rand("transfers")
 	for range 2 {

@@ -38,7 +38,9 @@ type activities struct {
 	// own has the attempts that this server has started, until their function returns or the keeper gets them.
 	own      map[*attempts.Running]*attempt
 	takeover takeover
-	held     held
+	// lingering has the attempts under a lease whose activity has ended, until their node has learned that.
+	lingering []*attempt
+	held      held
 	// onPermits sends the server a permitsReady, from any goroutine.
 	onPermits func()
 }
@@ -55,6 +57,7 @@ type attempt struct {
 
 	leaseEnd time.Duration // on Env.Boot
 	node     uint64        // that has renewed the lease, 0 before the first report
+	returned bool          // that node has reported the outcome
 }
 
 // start starts those that are due, as far as their limits allow. It reads the state that
@@ -62,6 +65,7 @@ type attempt struct {
 func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 	x.scan(ctx, applied)
 	x.releaseHeld(ctx)
+	x.releaseLingering(ctx)
 	if x.awaitsHandover(ctx, applied) || len(x.lanes) == 0 || x.cluster.Attempts.Draining() {
 		return
 	}
@@ -212,9 +216,14 @@ func (x *activities) close(a *attempt) {
 	delete(x.open, a.activity.GetNumber())
 	if a.running != nil {
 		a.running.Finish()
-	} else {
-		a.lane.count(a.activity, -1)
+		return
 	}
+	if now := x.env.Boot(); x.serving && !a.returned && now < a.leaseEnd && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil {
+		a.leaseEnd = now + attempts.HandoverPatience // its next report is refused
+		x.lingering = append(x.lingering, a)
+		return
+	}
+	a.lane.count(a.activity, -1)
 }
 
 // check ends the attempts whose lease has lapsed, and counts those as failed that ignore their context.

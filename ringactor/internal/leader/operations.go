@@ -93,9 +93,9 @@ func (p *pipeline) RunsOn(activity uint64) (node uint64, running bool) {
 }
 
 // Reported implements turn.Runner.
-func (p *pipeline) Reported(activity, node uint64) {
+func (p *pipeline) Reported(activity, node uint64, returned bool) {
 	if a := p.activities.open[activity]; a != nil {
-		a.node = node
+		a.node, a.returned = node, returned
 	}
 }
 

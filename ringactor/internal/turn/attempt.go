@@ -128,7 +128,7 @@ func (b *Batch) takeReport(r *Request) *partition.Failed {
 	if succeeded := ending != nil && ending.GetFailed() == nil; !succeeded && !b.claim(it, m.GetOf()) {
 		return protocol.Superseded
 	}
-	b.p.Runner.Reported(it.GetNumber(), r.Caller.Node)
+	b.p.Runner.Reported(it.GetNumber(), r.Caller.Node, ending != nil)
 	switch {
 	case ending != nil:
 		b.Conclude(r, it, Outcome{Result: ending.GetResult(), Failed: ending.GetFailed(), Final: ending.GetFinal()})

@@ -53,8 +53,8 @@ type Runner interface {
 	BeginTurn(r *Request)
 	// TimeIsUp reports whether such a request should leave its other turns for a later batch.
 	TimeIsUp() bool
-	// Reported tells on which node the present attempt of an activity runs.
-	Reported(activity, node uint64)
+	// Reported tells on which node the present attempt of an activity runs, and whether it has returned.
+	Reported(activity, node uint64, returned bool)
 	// SendsRemoved reports whether a delivery is in flight with a message that has left the outbox.
 	SendsRemoved() bool
 }

@@ -97,7 +97,7 @@ func (localRunner) IsCrowded(*messages.Pending) bool     { return false }
 func (localRunner) ErrorOf(*reminders.Reminder) string   { return "" }
 
 func (localRunner) RunsOn(uint64) (uint64, bool) { return 0, false }
-func (localRunner) Reported(_, _ uint64)         {}
+func (localRunner) Reported(_, _ uint64, _ bool) {}
 func (localRunner) SendsRemoved() bool           { return false }
 
 // BacklogOf leaves out the inbox, because a Local doesn't tell senders of it.
