@@ -26,6 +26,7 @@ const (
 	minChunk    = 4 << 10
 	maxReceived = 3 // snapshots per group that were received from peers and not installed yet
 	keepBefore  = 2 // intact snapshots that are kept besides the one that the log begins after
+	maxRefusals = 5 // by a busy receiver, after which a Send fails if others wait for its place
 	maxAttempts = 3 // of one Send, if the receiver reports a wrong checksum or an I/O error
 )
 

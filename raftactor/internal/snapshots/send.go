@@ -37,6 +37,7 @@ type sendJob struct {
 	to       *actor.PID
 	child    *actor.PID
 	peer     uint64 // node id of the receiver, 0 until its first answer
+	refusals int    // as busy, in a row
 	waiters  []sendWaiter
 	size     *atomic.Uint64 // of the data, once the child has opened it
 }
@@ -144,6 +145,12 @@ func (s *manager) forwardToSender(ctx actor.Context, peer *actors.PeerInfo, tran
 	if ack, ok := msg.(*snapshotpb.Ack); ok {
 		job.acknowledged(ack.GetOffset())
 	}
+	if refusal, _ := msg.(*snapshotpb.Refuse); refusal.GetReason() != snapshotpb.Reason_REASON_BUSY {
+		job.refusals = 0
+	} else if job.refusals++; job.refusals >= maxRefusals && len(s.sendQueue) > 0 {
+		ctx.Send(job.child, &RefusedError{Reason: refusal.GetReason(), Message: refusal.GetMessage()})
+		return
+	}
 	ctx.Send(job.child, msg)
 }
 
@@ -201,6 +208,8 @@ func (s *sender) Receive(ctx actor.Context) {
 		s.end(ctx, nil)
 	case *snapshotpb.Refuse:
 		s.refused(ctx, msg)
+	case *RefusedError: // it gives way to another transfer
+		s.end(ctx, msg)
 	case *actor.Stopping:
 		if s.file != nil {
 			_ = s.file.Close()

@@ -396,6 +396,22 @@ func TestSnapshotReceiverBoundsTransfersAndWindow(t *testing.T) {
 }
 
 // A transfer whose sender is gone gives way to another one, long before it would end by itself.
+func TestARefusedTransferGivesWayToOthers(t *testing.T) {
+	net := newTestNetwork(t, Config{MaxSends: 1}, "a", "b", "c")
+	a, data := net.nodes["a"], testData(5000)
+	ref := a.save(t, 10, data)
+	net.onWire = func(from, _ string, msg proto.Message) proto.Message {
+		if accept, ok := msg.(*snapshotpb.Accept); ok && from == "b" {
+			return &snapshotpb.Refuse{Transfer: accept.GetTransfer(), Reason: snapshotpb.Reason_REASON_BUSY}
+		}
+		return msg
+	}
+	a.sendTo("b", ref, 1)
+	a.sendTo("c", ref, 2)
+	net.advance(15 * time.Second)
+	net.nodes["c"].mustHave(t, ref, data)
+}
+
 func TestReceiverReplacesASilentTransfer(t *testing.T) {
 	net := newTestNetwork(t, Config{MaxReceives: 1}, "a", "b", "c")
 	a, b, c := net.nodes["a"], net.nodes["b"], net.nodes["c"]
