@@ -6,7 +6,7 @@ import (
 )
 
 func TestARateComesBackAfterStartsWereLost(t *testing.T) {
-	for per, halfway := range map[time.Duration]int{time.Minute: 40, time.Hour: 20} {
+	for per, halfway := range map[time.Duration]int{15 * time.Second: 40, time.Minute: 20} {
 		var w Window
 		const now = 2 * time.Hour
 		w.fill(now, Rule{Starts: 40, Per: per})

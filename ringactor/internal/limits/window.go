@@ -44,7 +44,7 @@ func (w *Window) Count(now, per time.Duration) int {
 func (w *Window) ShrinksAt(per time.Duration) time.Duration { return w.stamps[0].at + per }
 
 // maxPause is the longest period that passes without a start after starts were lost.
-const maxPause = time.Minute
+const maxPause = 15 * time.Second
 
 // fill uses up a rate after starts were lost. It comes back when the period is over, which keeps the rate
 // whatever those were. A long period comes back evenly instead, and no faster than the known starts allow.
