@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,8 +20,18 @@ func TestBackupDuringAnUpgrade(t *testing.T) {
 	c.start(c.members...)
 	c.wait(c.members[0], 5)
 	c.store(batch{"before", metadata.LevelKinds})
+	// A backup fails if a replica moves away meanwhile, which they do until the partitions are spread.
+	saves := func(m *member, file string, succeeds bool, text string) {
+		t.Helper()
+		c.until("the backup ends as it should", patience, func(context.Context) error {
+			if out, err := c.try(m, "backup", "save", file); (err == nil) != succeeds || !strings.Contains(string(out), text) {
+				return fmt.Errorf("it has succeeded: %t, want %t and %q in:\n%s", err == nil, succeeds, text, out)
+			}
+			return nil
+		})
+	}
 	for i, m := range c.members {
-		c.command(m, "backup", "save", fmt.Sprintf("old-%d.backup", i))
+		saves(m, fmt.Sprintf("old-%d.backup", i), true, "")
 	}
 	c.programs = next // the release doesn't say what a backup lacks
 	// If two nodes join late, the other three have all partitions for a while.
@@ -32,24 +43,17 @@ func TestBackupDuringAnUpgrade(t *testing.T) {
 		t.Fatal("all five nodes have every partition")
 	}
 	first, others := c.members[at], slices.Delete(slices.Clone(c.members), at, at+1)
-	says := func(succeeds bool, text string, args ...string) {
-		t.Helper()
-		out, err := c.try(first, args...)
-		if (err == nil) != succeeds || !strings.Contains(string(out), text) {
-			t.Fatalf("%v: %v, want %q in:\n%s", args, err, text, out)
-		}
-	}
 	upgrade := func(m *member) {
 		t.Helper()
 		c.stop(m)
 		c.start(m)
 		c.ready(m)
 	}
-	says(false, "sends only its own", "backup", "save", "new.backup")
+	saves(first, "new.backup", false, "sends only its own")
 	upgrade(first)
-	says(false, "can't send its groups to another node: upgrade it", "backup", "save", "new.backup")
+	saves(first, "new.backup", false, "can't send its groups to another node: upgrade it")
 	upgrade(others[0])
 	upgrade(others[1])
-	says(true, "has every partition", "backup", "save", "new.backup")
+	saves(first, "new.backup", true, "has every partition")
 	c.noPanics()
 }
