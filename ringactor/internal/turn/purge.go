@@ -20,7 +20,7 @@ const purgedText = "an operator has purged the work of the key"
 // purge is one step of a purge in one partition. The keys are paused, so they add nothing meanwhile.
 //
 // A purged key is not told of what it has lost, because a handler that tries again after a Failure would
-// start the work anew. Everybody else who waits for it is told.
+// start the work again. Its callers do get a Failure or a rejection.
 type purge struct {
 	*step
 	key     string // "" for all

@@ -19,8 +19,8 @@ type Answer struct {
 // and give it to [Turn.Reply] or [Turn.Reject] in a later turn of the same key. The turn takes effect as
 // usual, but the answer that the handler returns is discarded, and the caller goes on waiting.
 //
-// The token is empty if nobody waits for an answer, as in the turn of a reminder or of [Turn.Send]. A
-// key can have 1,024 deferred requests. A further one fails with ErrBusy.
+// The token is empty if the turn has no caller, because it handles a reminder or a message from
+// [Turn.Send]. A key can have 1,024 deferred requests. A further one fails with ErrBusy.
 func (t *Turn) Defer() string {
 	switch r := t.request; {
 	case t.ended:
