@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
@@ -165,7 +166,7 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 // has one.
 func (k Kind) importAll(ctx context.Context, shares []share, rule protocol.ImportKeys_Existing, p pass) (_ *Imported, stored bool, _ *partition.Error) {
 	shares = slices.Clone(shares)
-	together(len(shares), func(i int) error {
+	fanout.Wait(len(shares), atOnce, func(i int) error {
 		k.importShare(ctx, &shares[i], rule, p)
 		return nil
 	})

@@ -185,15 +185,7 @@ func readAt[T proto.Message](ctx context.Context, k *Kind, key string, request p
 // each calls ask for all partitions, several at once, and returns their errors. i counts them.
 func (k Kind) each(ask func(i int, index uint32) error) []error {
 	partitions := k.reach.All()
-	return together(len(partitions), func(i int) error { return ask(i, partitions[i]) })
-}
-
-// together calls ask for 0 to n-1, several at once, and returns their errors.
-func together(n int, ask func(i int) error) []error {
-	if n == 1 { // a simulated task may start no goroutine
-		return []error{ask(0)}
-	}
-	return fanout.Wait(n, atOnce, ask)
+	return fanout.Wait(len(partitions), atOnce, func(i int) error { return ask(i, partitions[i]) })
 }
 
 func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
@@ -36,7 +37,7 @@ func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*PauseSet, e
 			partitions = []uint32{k.reach.Of(m.GetKey())}
 		}
 		answers := make([]*protocol.PauseSet, len(partitions))
-		faults := together(len(partitions), func(i int) (err error) {
+		faults := fanout.Wait(len(partitions), atOnce, func(i int) (err error) {
 			answers[i], err = reach.Change[*protocol.PauseSet](ctx, k.reach, partitions[i], m)
 			return err
 		})

@@ -39,8 +39,9 @@ type activities struct {
 	own      map[*attempts.Running]*attempt
 	takeover takeover
 	// lingering has the attempts under a lease whose activity has ended, until their node has learned that.
-	lingering []*attempt
-	held      held
+	lingering delayed[*attempt]
+	// held has the numbers of the activities that wait because of a trial: for their own, or for the end of another.
+	held delayed[uint64]
 	// onPermits sends the server a permitsReady, from any goroutine.
 	onPermits func()
 }
@@ -64,8 +65,8 @@ type attempt struct {
 // is applied, because an entry in flight may have no effect.
 func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 	x.scan(ctx, applied)
-	x.releaseHeld(ctx)
-	x.releaseLingering(ctx)
+	x.held.release(ctx, x.shared, x.reschedule)
+	x.lingering.release(ctx, x.shared, func(a *attempt) { a.lane.count(a.activity, -1) })
 	if x.awaitsHandover(ctx, applied) || len(x.lanes) == 0 || x.cluster.Attempts.Draining() {
 		return
 	}
@@ -73,7 +74,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 		l := x.lanes[name]
 		l.promote(nowMs)
 		l.collect(x.env.Boot())
-		for !x.held.isFull() {
+		for len(x.held) < maxHeld {
 			s := l.next()
 			if s == nil {
 				break
@@ -84,7 +85,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 				x.startAttempt(ctx, l, it, awaited.For(applied, it), nowMs)
 			}
 		}
-		l.settle(!x.held.isFull())
+		l.settle(len(x.held) < maxHeld)
 		if l.later.Len() > 0 {
 			x.wakeIn(ctx, time.Duration(l.later.First().dueMs-nowMs)*time.Millisecond)
 		}
@@ -137,7 +138,7 @@ func (x *activities) reschedule(number uint64) {
 
 // forget makes the next call of start read all activities again.
 func (x *activities) forget() {
-	x.scanned, x.held = 0, held{}
+	x.scanned, x.held = 0, nil
 	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
 		x.lanes[name].forget()
 	}
@@ -218,9 +219,8 @@ func (x *activities) close(a *attempt) {
 		a.running.Finish()
 		return
 	}
-	if now := x.env.Boot(); x.serving && !a.returned && now < a.leaseEnd && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil {
-		a.leaseEnd = now + attempts.HandoverPatience // its next report is refused
-		x.lingering = append(x.lingering, a)
+	if x.serving && !a.returned && x.env.Boot() < a.leaseEnd && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil {
+		x.lingering.add(x.shared, a, attempts.HandoverPatience) // its next report is refused
 		return
 	}
 	a.lane.count(a.activity, -1)

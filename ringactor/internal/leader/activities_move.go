@@ -72,18 +72,6 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 	return true
 }
 
-// releaseLingering frees the places of the attempts whose nodes must have ended them by now.
-func (x *activities) releaseLingering(ctx actor.Context) {
-	for ; len(x.lingering) > 0; x.lingering = x.lingering[1:] {
-		a := x.lingering[0]
-		if left := a.leaseEnd - x.env.Boot(); left > 0 {
-			x.wakeIn(ctx, left)
-			return
-		}
-		a.lane.count(a.activity, -1)
-	}
-}
-
 // handOver gives up the attempts of the keys that a partition has now. term is that of protocol.Handover.
 func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves func(key string) bool) {
 	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()

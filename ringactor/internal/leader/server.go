@@ -290,7 +290,7 @@ func (s *server) advance(ctx actor.Context) {
 		s.expiry.checkEvents(nowMs)
 	}
 	s.splits.tend(ctx)
-	s.waiting.resumePutOff(ctx)
+	s.waiting.later.release(ctx, &s.shared, s.waiting.unpark)
 	s.pipeline.flush(ctx)
 }
 

@@ -40,8 +40,7 @@ type waiting struct {
 	cold []*keyQueue // parked keys that the pool doesn't have yet
 	pool fetch.Pool
 
-	later      []*keyQueue // keys that are parked until laterUntil, because their next request is put off
-	laterUntil time.Duration
+	later delayed[*keyQueue] // keys that are parked because their next request is put off
 }
 
 // enqueue queues a request, and parks its key if its turn would wait for the disk.
@@ -93,25 +92,8 @@ func (w *waiting) fetch(ctx actor.Context) {
 
 // putOff parks the key whose turn it is for a short time.
 func (w *waiting) putOff(ctx actor.Context) {
-	if len(w.later) == 0 {
-		w.laterUntil = w.env.Boot() + putOffRecheck
-		w.wakeIn(ctx, putOffRecheck)
-	}
-	w.later = append(w.later, w.parkFirst())
-}
-
-func (w *waiting) resumePutOff(ctx actor.Context) {
-	if len(w.later) == 0 {
-		return
-	}
-	if left := w.laterUntil - w.env.Boot(); left > 0 {
-		w.wakeIn(ctx, left)
-		return
-	}
-	for _, k := range w.later {
-		w.unpark(k)
-	}
-	w.later = nil
+	w.later.add(w.shared, w.parkFirst(), putOffRecheck)
+	w.wakeIn(ctx, putOffRecheck)
 }
 
 func (w *waiting) endTerm() {
