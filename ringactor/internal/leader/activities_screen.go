@@ -30,9 +30,9 @@ func (x *activities) admit(ctx actor.Context, l *lane, it *messages.Pending) (ru
 	return run, verdict == crashes.Proceed
 }
 
-// setAside ends an activity with a Failure. Until that is committed, it looks like an attempt under a lease.
+// setAside ends an activity with a Failure. Until that is committed, it looks like an attempt under a lease that has returned.
 func (x *activities) setAside(l *lane, it *messages.Pending) {
-	a := &attempt{activity: it, lane: l, ended: true, leaseEnd: x.env.Boot() + attempts.Lease}
+	a := &attempt{activity: it, lane: l, ended: true, returned: true, leaseEnd: x.env.Boot() + attempts.Lease}
 	x.open[it.GetNumber()] = a
 	l.count(it, 1)
 	x.queueOutcome(a, turn.Outcome{Failed: failedCrashed, Final: true})

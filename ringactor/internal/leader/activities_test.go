@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
@@ -101,6 +102,23 @@ func TestARetriedActivityRunsAtOnce(t *testing.T) {
 	}
 	if w.RunFor(2 * time.Minute); w.results["a"] != 1 {
 		t.Errorf("it has %d results in the end", w.results["a"])
+	}
+}
+
+func TestAnActivityThatIsSetAsideFreesItsPlaceAtOnce(t *testing.T) {
+	w := newWorking(t, settings.Activity{Concurrency: 1}, func(_ context.Context, key string) error {
+		if key == "bad" {
+			return errors.New("down")
+		}
+		return nil
+	})
+	w.start("bad", 1) // it waits for its second attempt
+	for it := range messages.Kept(w.replica.State().Tx(), 0) {
+		w.actor.activities.setAside(w.actor.activities.laneOf(it), it)
+	}
+	w.start("good", 1)
+	if w.results["bad"] != 1 || w.results["good"] != 1 {
+		t.Errorf("the keys have the results %v, want one each", w.results)
 	}
 }
 
