@@ -63,11 +63,13 @@ func Add(tx *store.Tx, a *Answered, nowMs int64) {
 		Close(tx, node)
 	}
 	Table.Put(tx, session)
+	answers := make([]*Answer, 0, len(a.GetReplies()))
 	for _, r := range a.GetReplies() {
 		if r.GetNumber() > session.UpTo {
-			Answers.Put(tx, &Answer{NodeId: node, Reply: r})
+			answers = append(answers, &Answer{NodeId: node, Reply: r})
 		}
 	}
+	Answers.PutAll(tx, answers)
 }
 
 // Close removes a session and its answers.

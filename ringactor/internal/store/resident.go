@@ -60,6 +60,33 @@ func (t *Resident[R]) Put(tx *Tx, r R) {
 	t.count(tx, r, 1)
 }
 
+// PutAll is Put for each record. A run that is sorted and falls between two positions goes into the tree
+// at once, which copies a few paths instead of one for each record.
+func (t *Resident[R]) PutAll(tx *Tx, all []R) {
+	const shortestRun = 4
+	at, values := make([]position, len(all)), make([]Record, len(all))
+	for i, r := range all {
+		at[i], values[i] = position(t.key(r)), r
+	}
+	for first, end := 0, 0; first < len(all); first = end {
+		next, _, bounded := tx.resident[t.slot].Ceiling(at[first])
+		end = first + 1
+		for end < len(all) && at[end-1] < at[end] && (!bounded || at[end] < next) {
+			end++
+		}
+		if end-first < shortestRun {
+			for _, r := range all[first:end] {
+				t.Put(tx, r)
+			}
+			continue
+		}
+		tx.resident[t.slot] = tx.resident[t.slot].Replace(at[first], at[first], at[first:end], values[first:end])
+		for _, r := range values[first:end] {
+			t.count(tx, r, 1)
+		}
+	}
+}
+
 // Delete removes the record at a position, if there is one.
 func (t *Resident[R]) Delete(tx *Tx, at string) {
 	if old, had := tx.resident[t.slot].Get(position(at)); had {

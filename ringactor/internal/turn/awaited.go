@@ -62,10 +62,11 @@ func (b *Batch) stopAwaiting(position string) {
 // messages, which may not all fit into this entry, so [Batch.Expire] ends them one by one.
 func (b *Batch) cancelRuns(turn *Turn, e *changes) {
 	for _, name := range turn.cancelledRuns {
-		for a := range awaited.Named(b.fork(e), turn.key, name) {
+		tx := b.fork(e)
+		for a := range awaited.Named(tx, turn.key, name) {
 			if !a.IsCall() && !a.IsOverdue(b.nowMs()) {
 				a.Cancelled, a.DeadlineMs, a.Progress = true, b.deadlineNow(), nil
-				awaited.Table.Put(e.tx, a)
+				awaited.Table.Put(tx, a)
 			}
 		}
 	}

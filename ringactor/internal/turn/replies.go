@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/anypb"
@@ -78,7 +79,8 @@ func (b *Batch) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
 		return
 	}
 	deleted, size := protocol.NewFailed(partition.CodeRejected, replies.ReasonDeleted, "the key was deleted before it answered"), 0
-	for open := range replies.Of(b.fork(e), key) {
+	// The body of a loop over an iterator is a closure, which would move the changes of every turn to the heap.
+	for _, open := range slices.Collect(replies.Of(b.fork(e), key)) {
 		if spared != nil && open.GetNonce() == spared.GetNonce() {
 			continue
 		}
