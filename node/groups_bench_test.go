@@ -5,6 +5,7 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -14,14 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"os"
-
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/raftactor"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 // addGroups spawns the same groups on each node until there are count of them, and appends their PIDs.
@@ -107,6 +108,33 @@ func benchmarkGroups(b *testing.B, groups int) {
 	b.ReportMetric(took[len(took)/2].Seconds()*1000, "ms-p50")
 	b.ReportMetric(took[len(took)*99/100].Seconds()*1000, "ms-p99")
 	b.ReportMetric(took[len(took)-1].Seconds()*1000, "ms-max")
+}
+
+// BenchmarkIdleKinds runs three nodes in one process with 300 durable kinds, each of which has served one request.
+func BenchmarkIdleKinds(b *testing.B) {
+	const idleFor = 5 * time.Second
+	kinds, f, started := manyKinds(300, 16), newFleet(b, 3), time.Now()
+	for i := range f.nodes {
+		f.start(i, node.WithKinds(kinds...))
+	}
+	for _, kind := range kinds {
+		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+		_, err := ringactor.Request[*wrapperspb.Int64Value](ctx, f.nodes[0], kind, "a", wrapperspb.Int64(1))
+		cancel()
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	served := time.Since(started)
+	<-time.After(2 * idleFor) // until the groups have quiesced
+	debug.FreeOSMemory()
+	before := cpu(b)
+	for b.Loop() {
+		<-time.After(idleFor) // what is measured
+	}
+	b.ReportMetric(100*(cpu(b)-before).Seconds()/b.Elapsed().Seconds(), "%core-idle")
+	b.ReportMetric(served.Seconds(), "s-to-serve")
+	b.ReportMetric(resident(b), "MB-resident")
 }
 
 // cpu returns the processor time that this process has used.

@@ -16,6 +16,7 @@ import (
 type prometheusMetrics struct {
 	registry    prometheus.Registerer
 	refused     func(error) // called for a metric that conflicts with one of the app
+	most        int         // series of one metric
 	mu          sync.Mutex
 	instruments map[string]prometheus.Collector
 	series      map[string]map[string]bool // the values of labels that each metric has
@@ -25,10 +26,13 @@ type prometheusMetrics struct {
 // further gauges don't appear. Only apps with very many Raft groups of their own reach it.
 const seriesMax = 1024
 
+// seriesPerKind is how many more a metric may have for each kind, so that no kind goes unobserved.
+const seriesPerKind = 16
+
 const otherSeries = "other"
 
-func newMetrics(registry prometheus.Registerer, refused func(error)) actors.Metrics {
-	return &prometheusMetrics{registry: registry, refused: refused, instruments: make(map[string]prometheus.Collector), series: make(map[string]map[string]bool)}
+func newMetrics(registry prometheus.Registerer, kinds int, refused func(error)) actors.Metrics {
+	return &prometheusMetrics{registry: registry, refused: refused, most: seriesMax + kinds*seriesPerKind, instruments: make(map[string]prometheus.Collector), series: make(map[string]map[string]bool)}
 }
 
 func (p *prometheusMetrics) Counter(name, help string, labels ...string) actors.Counter {
@@ -70,7 +74,7 @@ func (p *prometheusMetrics) limit(name string, values []string) bool {
 	}
 	switch known := p.series[name]; {
 	case known[key]:
-	case len(known) < seriesMax:
+	case len(known) < p.most:
 		known[key] = true
 	default:
 		for i := range values {

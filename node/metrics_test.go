@@ -69,6 +69,23 @@ func TestSeriesAreBounded(t *testing.T) {
 	}
 }
 
+// Each of hundreds of kinds serves, and has series of its own.
+func TestHundredsOfKinds(t *testing.T) {
+	t.Parallel()
+	const count, seriesOfAKind = 300, 150
+	kinds := manyKinds(count, 64)
+	f, registry := newFleet(t, 1), prometheus.NewRegistry()
+	n := f.start(0, node.WithKinds(kinds...), node.WithMetrics(registry, registry))
+	for _, kind := range kinds {
+		wantSum(t, n, kind, "a", 1, 1)
+	}
+	series, labels := countSeries(t, registry)
+	t.Logf("%d series", series)
+	if series > count*seriesOfAKind || labels["kind=other"] || labels["group=other"] {
+		t.Errorf("%d series, want at most %d for each kind, and none that kinds share", series, seriesOfAKind)
+	}
+}
+
 // lockedBuffer is written by the node's actors.
 type lockedBuffer struct {
 	mu sync.Mutex

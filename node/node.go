@@ -150,7 +150,7 @@ func (n *Node) props() *actor.Props {
 // install adds an environment, the logger and the metrics to the system, as far as they are missing.
 func (n *Node) install(system *actor.ActorSystem) {
 	if n.opts.metrics == nil {
-		n.opts.metrics = newMetrics(n.opts.registry, func(err error) {
+		n.opts.metrics = newMetrics(n.opts.registry, len(n.opts.kinds), func(err error) {
 			n.system.Log().Named("node").Warn("metric not exported", zap.Error(err))
 		})
 	}

@@ -66,8 +66,8 @@ func (o *options) check(cfg Config) error {
 	}
 	tags := memberTags(cfg, BuildVersion().Version, o.kinds)
 	if err := swim.ValidateTags(tags); err != nil && o.components.swim {
-		faults = append(faults, fmt.Errorf("the node announces its version, its feature level, zone, rack "+
-			"and each kind as a tag, beside those of the setting tags: %w", err))
+		faults = append(faults, fmt.Errorf("the node announces its version, its feature level, zone and rack "+
+			"as tags, beside those of the setting tags: %w", err))
 	}
 	return errors.Join(faults...)
 }
@@ -121,9 +121,7 @@ func WithMetrics(registry prometheus.Registerer, gatherer prometheus.Gatherer) O
 // WithInstruments replaces the Prometheus metrics. /metrics is then empty.
 func WithInstruments(m actors.Metrics) Option { return func(o *options) { o.metrics = m } }
 
-// WithKinds registers kinds of replicated actors that this node runs. Each is announced as a tag
-// of the member, which has at most 64 tags of 2 KiB together. That is room for 62 kinds with names
-// of 12 bytes, less one for Config.Zone, Config.Rack and each of Config.Tags.
+// WithKinds registers kinds of replicated actors that this node runs, up to 1,000.
 func WithKinds(kinds ...ringactor.Kind) Option {
 	return func(o *options) { o.kinds = append(o.kinds, kinds...) }
 }

@@ -11,7 +11,7 @@ import (
 func TestSeriesOfAMetricAreBounded(t *testing.T) {
 	const groups = 3 * seriesMax
 	registry := prometheus.NewRegistry()
-	metrics := newMetrics(registry, func(err error) { t.Error(err) })
+	metrics := newMetrics(registry, 0, func(err error) { t.Error(err) })
 	for range 2 { // an actor that restarts makes its metrics again
 		for i := range groups {
 			metrics.Counter("counter_total", "", "group", fmt.Sprint(i)).Add(1)
@@ -43,7 +43,7 @@ func TestSeriesOfAMetricAreBounded(t *testing.T) {
 
 func TestBuildInfoHasTheVersion(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	publishBuildInfo(newMetrics(registry, func(err error) { t.Error(err) }))
+	publishBuildInfo(newMetrics(registry, 0, func(err error) { t.Error(err) }))
 	families, err := registry.Gather()
 	if err != nil || len(families) != 1 || families[0].GetMetric()[0].GetLabel()[1].GetValue() != BuildVersion().Version {
 		t.Errorf("got %v and %v, want one metric with the version %s", families, err, BuildVersion().Version)

@@ -54,8 +54,8 @@ func TestPropsRefuseWhatCannotRun(t *testing.T) {
 		"shortest retention":  {kinds: one("a", ringactor.RequestIDRetention(time.Second))},
 		"retention too short": {kinds: one("a", ringactor.RequestIDRetention(time.Second-1)), fault: "1s"},
 		"a kind twice":        {kinds: append(manyKinds(1, 1), manyKinds(1, 1)...), fault: "twice"},
-		"too many kinds":      {kinds: manyKinds(63, 2), fault: "65 tags"},
-		"many long names":     {kinds: manyKinds(26, 64), fault: "at most 2048"},
+		"most kinds":          {kinds: append(manyKinds(1000, 64), sumKind("rivven-hidden"))},
+		"too many kinds":      {kinds: manyKinds(1001, 4), fault: "1001 kinds: want at most 1000"},
 		"large tag":           {tag: 1900},
 		"no room beside tags": {tag: 2047, fault: "at most 2048"},
 	} {
@@ -78,17 +78,6 @@ func TestStartRaftRefusesAWrongNameBeforeItStoresIt(t *testing.T) {
 	})
 	if files, _ := os.ReadDir(cfg.DataDir); err == nil || len(files) != 1 {
 		t.Errorf("got %v and %v, want an error and only the certificates", err, files)
-	}
-}
-
-func TestNodeRunsTheMostKinds(t *testing.T) {
-	t.Parallel()
-	kinds := manyKinds(62, 12)
-	f := newFleet(t, 1)
-	n := f.start(0, node.WithKinds(kinds...))
-	f.ready(n)
-	for _, kind := range kinds {
-		wantSum(t, n, kind, "a", 1, 1)
 	}
 }
 

@@ -66,7 +66,6 @@ func TestInvalidLimitsAreRefused(t *testing.T) {
 		"want only one":         one(under("l", ringactor.Running(1)), under("m", ringactor.Running(1))),
 		"declared twice":        append(one(under("l", ringactor.Running(1))), limited("other", nil, under("l", ringactor.Running(2)))),
 		"registered twice":      {limited("rivven-limits", nil, under("l", ringactor.Running(1)))},
-		"counts towards":        many[:64],
 		"65 limits":             many,
 	} {
 		cfg := ringactor.Config{NodeID: 1, Kinds: kinds}

@@ -19,6 +19,8 @@ const (
 	TagWeight = manager.TagWeight
 	// TagFeatureLevel is the highest level of metadata commands that a node can apply, an integer. The default is 1.
 	TagFeatureLevel = manager.TagFeatureLevel
+	// TagManyKinds is set on a node whose tags have no room for its kinds. See Config.CheckTags.
+	TagManyKinds = manager.TagManyKinds
 )
 
 // Config of a partition manager. Package node fills it in, so apps don't need it.
@@ -37,6 +39,9 @@ type Config struct {
 	Draining *actors.Members
 	// Kinds are the kinds that this node runs. Its membership must announce them with [KindTags].
 	Kinds []Kind
+	// CheckTags is set if the tags have no room for the kinds, and returns an error for tags that the membership
+	// would refuse. The member then starts with [TagManyKinds] in their place, and the manager announces them.
+	CheckTags func(tags map[string]string) error
 	// InitialVoters is the number of nodes that formed the cluster. A new kind waits up to 7 s for as many nodes as it has replicas, but not for more than that. Default 0: no such
 	// limit.
 	InitialVoters int
@@ -110,6 +115,7 @@ func (c *Config) forManager() *manager.Config {
 		Members:           c.Members,
 		Draining:          c.Draining,
 		Kinds:             kindsForManager(c.Kinds),
+		CheckTags:         c.CheckTags,
 		TopicKinds:        topicKindsForManager(c.Kinds),
 		InitialVoters:     c.InitialVoters,
 		Groups:            c.Groups,

@@ -59,7 +59,7 @@ func (b *bootstrap) addObserver(ctx actor.Context, peer *actors.PeerInfo, m *Joi
 }
 
 func (b *bootstrap) registerObserver(ctx actor.Context, peer *actors.PeerInfo, c *Candidate, n *metadata.Node, members []*consensus.Peer) {
-	actors.Ask(ctx, b.cfg.Group, consensus.NewPropose(&metadata.RegisterNode{Node: n}), joinTimeout-2*askTimeout, func(res any, err error) {
+	actors.Ask(ctx, b.cfg.Group, consensus.NewPropose(metadata.Registration(n)), joinTimeout-2*askTimeout, func(res any, err error) {
 		proposed, _ := res.(*consensus.Proposed)
 		if _, err := consensus.Reply[*metadata.NodeChanged](res, err); err != nil {
 			b.refuseJoin(ctx, peer, &JoinRefused{Message: "registration in the metadata: " + err.Error(), Temporary: true})

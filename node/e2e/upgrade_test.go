@@ -21,7 +21,8 @@ import (
 // TestUpgrade replaces the processes of a release one by one with those of this version, as
 // docs/upgrades.md tells operators. Before the last one it takes a node back, which is possible
 // until then. If the release can split partitions, one splits at each step. Callers write all the
-// time: no request may fail, be lost or take effect twice.
+// time: no request may fail, be lost or take effect twice. The new program also has more
+// kinds than the release allows, which must wait for the last node.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -55,8 +56,8 @@ func upgradeFrom(t *testing.T, last release) {
 			c.command(m, "kinds", "split", "counter", "--to", strconv.Itoa(3+len(batches)))
 		}
 		c.stop(m)
-		load.served() // so that the node has to catch up
-		c.programs = with
+		load.served()                                                  // so that the node has to catch up
+		c.programs, m.environment = with, []string{"APP_NEW_KINDS=30"} // releases ignore it
 		c.start(m)
 		c.wait(m, 3)
 		load.served()
@@ -73,6 +74,7 @@ func upgradeFrom(t *testing.T, last release) {
 	if got := c.featureLevel(c.members[0]); got != metadata.FeatureLevel {
 		t.Errorf("feature level %d after the upgrade, want %d", got, metadata.FeatureLevel)
 	}
+	c.command(c.members[0], "kinds", "describe", fmt.Sprintf("%064d", 29))
 	c.healthy(c.members[0])
 	load.end()
 	t.Logf("%d increments", load.answers())

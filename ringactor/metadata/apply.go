@@ -38,6 +38,10 @@ const LevelPrivateProblems = 4
 // LevelCancelSplits is the feature level at which a split that has begun can be cancelled.
 const LevelCancelSplits = 4
 
+// LevelManyKinds is the feature level at which a node can run more than MaxNodeKinds kinds, and those of the
+// runtime don't count towards MaxKinds.
+const LevelManyKinds = 4
+
 // validator is a command with rules that don't depend on the state.
 type validator interface{ validate() error }
 
@@ -58,6 +62,9 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 	case *StopSplits, *CancelSplit:
 		return LevelCancelSplits, true
 	case *CreateKind:
+		if c.GetManyKinds() {
+			return LevelManyKinds, true
+		}
 		if c.GetAutoSplit() {
 			return LevelSplits, true
 		}
@@ -72,6 +79,9 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 	case *SettleKindPartition:
 		return levelForChild(c.GetChildGroupId()), true
 	case *RegisterNode:
+		if c.GetManyKinds() {
+			return LevelManyKinds, true
+		}
 		if len(c.GetNode().GetKinds()) > 0 {
 			return LevelKinds, true
 		}

@@ -60,8 +60,8 @@ func (s *transition) createKind(c *CreateKind) (proto.Message, error) {
 	switch total := s.kindPartitions.Len(); {
 	case s.Kind(k.Name) != nil:
 		return nil, refuse(ReasonAlreadyExists, "kind %q already exists", k.Name)
-	case s.kinds.Len() >= MaxKinds:
-		return nil, refuse(ReasonLimit, "there are %d kinds, which is the limit: delete one first", s.kinds.Len())
+	case s.kinds.Len() >= MaxKinds && (!c.ManyKinds || s.countKindsLike(k.Name) >= MaxKinds):
+		return nil, refuse(ReasonLimit, "there are %d kinds, which is the limit: delete one first", MaxKinds)
 	case total+len(c.Partitions) > MaxKindPartitionsTotal:
 		return nil, refuse(ReasonLimit, "%d partitions of kinds and %d new ones exceed the limit of %d", total, len(c.Partitions), MaxKindPartitionsTotal)
 	}
@@ -73,6 +73,16 @@ func (s *transition) createKind(c *CreateKind) (proto.Message, error) {
 		}
 	}
 	return &KindChanged{Kind: s.kindView(k)}, nil
+}
+
+// countKindsLike counts the kinds of the runtime if kind is one of them, and otherwise those of apps.
+func (s State) countKindsLike(kind string) (count int) {
+	for k := range s.Kinds() {
+		if IsRuntimeKind(k.Name) == IsRuntimeKind(kind) {
+			count++
+		}
+	}
+	return count
 }
 
 // ValidKind returns an error unless the settings of a kind are valid. It doesn't check the id.

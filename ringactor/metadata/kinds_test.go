@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -107,6 +109,35 @@ func TestKindIDsAreNeverReused(t *testing.T) {
 	next := w.index + 1
 	create, del := consensus.Pack(carts()), consensus.Pack(&DeleteKind{Name: "cart", Id: next})
 	w.refused(ReasonInvalid, &Batch{Commands: []*anyMessage{create, del, create}})
+}
+
+func TestManyKinds(t *testing.T) {
+	w, n := newWorld(t, 1), node(1)
+	create := func(name string, many bool) *CreateKind {
+		return &CreateKind{Name: name, Type: KindMachine, ReplicationFactor: 1, Partitions: []*KindReplicas{{Replicas: on(1)}}, ManyKinds: many}
+	}
+	w.must(create("rivven-first", false))
+	for i := range MaxKinds {
+		n.Kinds = append(n.Kinds, fmt.Sprintf("%04d", i))
+		if i == MaxKinds-1 {
+			w.refused(ReasonLimit, create(n.Kinds[i], false))
+		}
+		w.must(create(n.Kinds[i], i == MaxKinds-1))
+	}
+	w.refused(ReasonLimit, create("another", true))
+	w.must(create("rivven-second", true))
+
+	w.refused(ReasonInvalid, &RegisterNode{Node: n})
+	w.must(Registration(n))
+	w.must(&UpdateNode{NodeId: 1, Generation: 1, Drain: proto.Bool(true)})
+	for _, command := range []proto.Message{Registration(n), create("a", true)} {
+		if level, _ := CommandLevel(command); level != LevelManyKinds {
+			t.Errorf("%T has level %d, want %d", command, level, LevelManyKinds)
+		}
+	}
+	if restored, err := ReadState(bytes.NewReader(written(t, w.state))); err != nil || restored.Digest() != w.state.Digest() {
+		t.Errorf("the restored state differs: %v", err)
+	}
 }
 
 func TestNodeKinds(t *testing.T) {

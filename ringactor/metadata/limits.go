@@ -29,11 +29,12 @@ const (
 	MaxPage              = 1_000  // records in one answer to a list
 	TopicIDSize          = 16     // bytes
 
-	MaxKindName            = 64 // bytes; the name of a partition's group is that of the kind and two numbers
-	MaxKinds               = 1_000
+	MaxKindName            = 64    // bytes; the name of a partition's group is that of the kind and two numbers
+	MaxKinds               = 1_000 // of apps; the runtime may have as many of its own
+	MaxAllKinds            = 2 * MaxKinds
 	MaxKindPartitions      = 1_024   // of one kind
 	MaxKindPartitionsTotal = 100_000 // of all kinds
-	MaxNodeKinds           = 64      // that a node runs; the membership allows as many tags
+	MaxNodeKinds           = 64      // that a node runs below LevelManyKinds
 
 	MaxTxnParts   = 128       // conditions of a transaction, and operations
 	MaxTxnBytes   = 512 << 10 // of its keys and values
@@ -67,6 +68,9 @@ func ValidKindName(kind string) error {
 	}
 	return checkCharacters("kind", kind, "")
 }
+
+// IsRuntimeKind reports whether a name is one of those that the runtime gives its own kinds.
+func IsRuntimeKind(kind string) bool { return strings.HasPrefix(kind, "rivven-") }
 
 // checkCharacters refuses a name with other characters than letters, digits, underscore, dash and those of more.
 func checkCharacters(what, name, more string) error {

@@ -53,7 +53,7 @@ func (l *loader) checkRecord(typ byte, m orderedRecord) error {
 }
 
 func (s *draft) loadNode(n *Node) error {
-	if err := checkNode(n); err != nil {
+	if err := checkNode(n, true); err != nil {
 		return err
 	}
 	s.putNode(n)

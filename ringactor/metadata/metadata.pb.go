@@ -890,8 +890,10 @@ func (x *ConfigEntry) GetLease() uint64 {
 
 // RegisterNode adds a node, or updates it after a restart. The command's state and drain flag are ignored: a registered node is alive, and keeps its drain flag when it restarts.
 type RegisterNode struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// Allows the node more than 64 kinds. Feature level 4.
+	ManyKinds     bool `protobuf:"varint,2,opt,name=many_kinds,json=manyKinds,proto3" json:"many_kinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -931,6 +933,13 @@ func (x *RegisterNode) GetNode() *Node {
 		return x.Node
 	}
 	return nil
+}
+
+func (x *RegisterNode) GetManyKinds() bool {
+	if x != nil {
+		return x.ManyKinds
+	}
+	return false
 }
 
 type UpdateNode struct {
@@ -1837,7 +1846,9 @@ type CreateKind struct {
 	ReplicationFactor uint32                 `protobuf:"varint,3,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
 	Partitions        []*KindReplicas        `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// Feature level 3.
-	AutoSplit     bool `protobuf:"varint,5,opt,name=auto_split,json=autoSplit,proto3" json:"auto_split,omitempty"`
+	AutoSplit bool `protobuf:"varint,5,opt,name=auto_split,json=autoSplit,proto3" json:"auto_split,omitempty"`
+	// Counts the kinds of apps and those of the runtime separately. Feature level 4.
+	ManyKinds     bool `protobuf:"varint,6,opt,name=many_kinds,json=manyKinds,proto3" json:"many_kinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1903,6 +1914,13 @@ func (x *CreateKind) GetPartitions() []*KindReplicas {
 func (x *CreateKind) GetAutoSplit() bool {
 	if x != nil {
 		return x.AutoSplit
+	}
+	return false
+}
+
+func (x *CreateKind) GetManyKinds() bool {
+	if x != nil {
+		return x.ManyKinds
 	}
 	return false
 }
@@ -4273,9 +4291,11 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x14\n" +
-	"\x05lease\x18\x04 \x01(\x04R\x05lease\"<\n" +
+	"\x05lease\x18\x04 \x01(\x04R\x05lease\"[\n" +
 	"\fRegisterNode\x12,\n" +
-	"\x04node\x18\x01 \x01(\v2\x18.rivven.metadata.v1.NodeR\x04node\"\xf5\x03\n" +
+	"\x04node\x18\x01 \x01(\v2\x18.rivven.metadata.v1.NodeR\x04node\x12\x1d\n" +
+	"\n" +
+	"many_kinds\x18\x02 \x01(\bR\tmanyKinds\"\xf5\x03\n" +
 	"\n" +
 	"UpdateNode\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12\x1e\n" +
@@ -4368,7 +4388,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\fleader_epoch\x18\x03 \x01(\x04R\vleaderEpoch\x12'\n" +
 	"\x0fpartition_epoch\x18\x04 \x01(\x04R\x0epartitionEpoch\x12\x1a\n" +
 	"\breplicas\x18\x05 \x03(\x04R\breplicas\x12:\n" +
-	"\x06leader\x18\x06 \x01(\v2\".rivven.metadata.v1.NodeGenerationR\x06leader\"\xe2\x01\n" +
+	"\x06leader\x18\x06 \x01(\v2\".rivven.metadata.v1.NodeGenerationR\x06leader\"\x81\x02\n" +
 	"\n" +
 	"CreateKind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
@@ -4378,7 +4398,9 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"partitions\x18\x04 \x03(\v2 .rivven.metadata.v1.KindReplicasR\n" +
 	"partitions\x12\x1d\n" +
 	"\n" +
-	"auto_split\x18\x05 \x01(\bR\tautoSplit\"K\n" +
+	"auto_split\x18\x05 \x01(\bR\tautoSplit\x12\x1d\n" +
+	"\n" +
+	"many_kinds\x18\x06 \x01(\bR\tmanyKinds\"K\n" +
 	"\fKindReplicas\x12;\n" +
 	"\breplicas\x18\x01 \x03(\v2\x1f.rivven.metadata.v1.KindReplicaR\breplicas\"0\n" +
 	"\n" +

@@ -6,13 +6,18 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// Registration returns the command that registers a node, at the lowest feature level that allows its kinds.
+func Registration(n *Node) *RegisterNode {
+	return &RegisterNode{Node: n, ManyKinds: len(n.GetKinds()) > MaxNodeKinds}
+}
+
 func (s *transition) registerNode(c *RegisterNode) (proto.Message, error) {
 	if c.Node == nil {
 		return nil, refuse(ReasonInvalid, "the node is missing")
 	}
 	n := proto.CloneOf(c.Node)
 	n.State, n.Drain, n.Revision = NodeAlive, false, s.index
-	if err := checkNode(n); err != nil {
+	if err := checkNode(n, c.ManyKinds); err != nil {
 		return nil, err
 	}
 	if old := s.Node(n.NodeId); old != nil {
@@ -30,7 +35,7 @@ func (s *transition) registerNode(c *RegisterNode) (proto.Message, error) {
 	return &NodeChanged{Node: n}, nil
 }
 
-func checkNode(n *Node) error {
+func checkNode(n *Node, manyKinds bool) error {
 	switch {
 	case n.NodeId == 0 || n.Replica == 0 || n.Generation == 0:
 		return refuse(ReasonInvalid, "node %d has replica id %d and generation %d, none may be 0", n.NodeId, n.Replica, n.Generation)
@@ -49,8 +54,12 @@ func checkNode(n *Node) error {
 			return err
 		}
 	}
-	if len(n.Kinds) > MaxNodeKinds {
-		return refuse(ReasonInvalid, "node %d runs %d kinds, want at most %d", n.NodeId, len(n.Kinds), MaxNodeKinds)
+	most := MaxNodeKinds
+	if manyKinds {
+		most = MaxAllKinds
+	}
+	if len(n.Kinds) > most {
+		return refuse(ReasonInvalid, "node %d runs %d kinds, want at most %d", n.NodeId, len(n.Kinds), most)
 	}
 	for i, kind := range n.Kinds {
 		if err := ValidKindName(kind); err != nil {
@@ -93,7 +102,7 @@ func (s *transition) updateNode(c *UpdateNode) (proto.Message, error) {
 	if c.Kinds != nil {
 		n.Kinds = slices.Clone(c.Kinds.Names)
 	}
-	if err := checkNode(n); err != nil {
+	if err := checkNode(n, c.Kinds == nil); err != nil {
 		return nil, err
 	}
 	s.putNode(n)

@@ -25,7 +25,7 @@ var tables = []table{
 	declare(recordConfig, MaxConfigKeys, "config keys", (*draft).loadConfig,
 		func(s State) iter.Seq[*ConfigEntry] { return values(s.config.All()) },
 		func(e *Export) *[]*ConfigEntry { return &e.Config }),
-	declare(recordKind, MaxKinds, "kinds", (*draft).loadKind,
+	declare(recordKind, MaxAllKinds, "kinds", (*draft).loadKind,
 		State.Kinds,
 		func(e *Export) *[]*Kind { return &e.Kinds }),
 	declare(recordKindPartition, MaxKindPartitionsTotal, "partitions of kinds", (*draft).loadKindPartition,

@@ -127,8 +127,11 @@ func (k *kindRoute) replicas(index uint32) []*metadata.KindReplica {
 	return k.r.table.KindPartition(k.name, index).GetReplicas()
 }
 
-// announced reports whether a registered node runs the kind, so that the controller will create it.
+// announced reports whether this node or a registered one runs the kind, so that the controller will create it.
 func (k *kindRoute) announced() bool {
+	if own, ok := k.r.table.(interface{ Expects(kind string) bool }); ok && own.Expects(k.name) {
+		return true
+	}
 	table, ok := k.r.table.(interface {
 		Nodes() iter.Seq[*metadata.Node]
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -74,13 +75,26 @@ func (v *View) uncreated() string {
 		if n.meta == nil || n.record.GetWeight() == 0 || n.record.GetDrain() {
 			continue
 		}
-		for _, tag := range slices.Sorted(maps.Keys(n.member.GetTags())) {
-			if name, ok := strings.CutPrefix(tag, kindTag); ok && !exists[name] && metadata.ValidKindName(name) == nil {
+		if n.member.GetTags()[ringactor.TagManyKinds] != "" && len(n.record.GetKinds()) == 0 {
+			return fmt.Sprintf("node %d has not reported its kinds yet", n.id)
+		}
+		for _, name := range n.announcedKinds() {
+			if !exists[name] {
 				return fmt.Sprintf("kind %s is not created yet", name)
 			}
 		}
 	}
 	return ""
+}
+
+// announcedKinds returns the kinds in the node's tags, and those that it is registered with.
+func (n *node) announcedKinds() (names []string) {
+	for _, tag := range slices.Sorted(maps.Keys(n.member.GetTags())) {
+		if name, ok := strings.CutPrefix(tag, kindTag); ok && metadata.ValidKindName(name) == nil {
+			names = append(names, name)
+		}
+	}
+	return append(names, n.record.GetKinds()...)
 }
 
 // Redundancy says whether all groups have the voters that they should have.

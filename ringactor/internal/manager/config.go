@@ -19,6 +19,7 @@ const (
 	TagZone         = membership.TagZone
 	TagWeight       = "weight"
 	TagFeatureLevel = "feature-level"
+	TagManyKinds    = "many-kinds"
 )
 
 // Config of a partition manager. ringactor.Config describes the fields.
@@ -30,6 +31,7 @@ type Config struct {
 	Members           *actors.Members
 	Draining          *actors.Members
 	Kinds             []Kind
+	CheckTags         func(map[string]string) error
 	TopicKinds        []TopicKind
 	InitialVoters     int
 	Groups            *actor.PID
@@ -115,5 +117,5 @@ func stopChild(supervisor actor.Supervisor, child *actor.PID, _, _ any) {
 
 // WireTypes returns the messages that the partition manager accepts from other nodes.
 func WireTypes() []proto.Message {
-	return []proto.Message{&partition.CreateTopic{}, &partition.DeleteTopic{}, &partition.ListTopics{}, &partition.DescribeTopic{}, &partition.ReportSettled{}, &partition.ReportLoad{}, &partition.GetPlan{}}
+	return []proto.Message{&partition.CreateTopic{}, &partition.DeleteTopic{}, &partition.ListTopics{}, &partition.DescribeTopic{}, &partition.ReportSettled{}, &partition.ReportLoad{}, &partition.GetPlan{}, &ReportKinds{}}
 }

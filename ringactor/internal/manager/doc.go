@@ -9,6 +9,7 @@
 //	swim ────── Joined, Died, Left, … ───────▶ ring ── Propose(plan) ──▶ raft/meta     on the controller
 //	raft/meta ─ Applied, LeaderChanged ──────▶ ring ── HostGroups ─────▶ groups        which runs the replicas of kinds
 //	groups ──── GroupSettled ────────────────▶ ring ── ReportSettled ──▶ ring of the controller
+//	ring ────── ReportKinds, if tags have no room for them ────────────▶ ring of the controller
 //	clients ─── CreateTopic, ListTopics, … ──▶ ring ── forward once ───▶ ring of the controller
 //
 // The controller is the node whose replica leads the metadata group. It registers nodes, creates kinds, plans with package placement, and proposes each plan as one batch of

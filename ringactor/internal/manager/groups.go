@@ -77,7 +77,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 		g.syncServers(ctx)
 	}
 	ctx.Request(g.m.cfg.Groups, g.sentGroups)
-	ctx.Send(g.m.cfg.Router, &router.Table{State: *g.sentState})
+	ctx.Send(g.m.cfg.Router, &router.Table{State: g.m.reporter.routerTable(*g.sentState)})
 }
 
 // wantedGroups derives from one state of the metadata which groups should exist, and with which replicas. It is immutable.

@@ -94,8 +94,9 @@ func (k *Kind) toMetadata() *metadata.Kind {
 // validateKinds returns all faults of the kinds that a node runs.
 func validateKinds(kinds []Kind) []error {
 	var faults []error
-	if len(kinds) > metadata.MaxNodeKinds {
-		faults = append(faults, fmt.Errorf("ring: %d kinds: want at most %d", len(kinds), metadata.MaxNodeKinds))
+	ofApp := len(slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return metadata.IsRuntimeKind(k.Name) }))
+	if most := max(ofApp, len(kinds)-ofApp); most > metadata.MaxKinds {
+		faults = append(faults, fmt.Errorf("ring: %d kinds: want at most %d", most, metadata.MaxKinds))
 	}
 	seen := map[string]bool{}
 	for i, k := range kinds {

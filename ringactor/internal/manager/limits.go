@@ -49,9 +49,6 @@ func validateLimits(kinds []Kind) (faults []error) {
 	if len(all) > maxLimits {
 		faults = append(faults, fmt.Errorf("ring: %d limits: want at most %d", len(all), maxLimits))
 	}
-	if len(all) > 0 && len(kinds) == metadata.MaxNodeKinds {
-		faults = append(faults, fmt.Errorf("ring: limits need the kind %q, which counts towards the kinds of a node", limiter.Kind))
-	}
 	for i, l := range all {
 		err := l.Rule.Validate()
 		switch {

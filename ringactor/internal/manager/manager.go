@@ -53,6 +53,7 @@ type manager struct {
 	cache      metadataCache
 	freshness  freshness
 	monitor    nodeMonitor
+	reporter   kindReporter
 	controller controller
 	requests   topicRequests
 	groups     kindGroups
@@ -65,7 +66,8 @@ type tick struct{ _ byte }
 func newManager(cfg Config, opened *openedReplicas) *manager {
 	m := &manager{cfg: cfg, tick: &tick{}}
 	m.cache = metadataCache{m: m}
-	m.monitor = nodeMonitor{m: m, downSince: map[uint64]time.Duration{}, deadOrLeftSince: map[uint64]time.Duration{}}
+	m.monitor = nodeMonitor{m: m, downSince: map[uint64]time.Duration{}, deadOrLeftSince: map[uint64]time.Duration{}, reports: map[uint64]*ReportKinds{}}
+	m.reporter = newKindReporter(m)
 	m.controller = controller{m: m, retryDelay: planRetries.Min, kinds: newKindPlanner(m)}
 	m.requests = topicRequests{m: m}
 	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
@@ -182,6 +184,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.confirmFreshness(ctx)
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
+	m.reporter.announce(ctx)
 	m.actors.onTick(ctx)
 	if m.ticks%loadTicks == 0 {
 		m.reportLoad(ctx)
@@ -210,6 +213,7 @@ func (m *manager) onTableChanged(ctx actor.Context) {
 	m.confirmFreshness(ctx)
 	m.groups.update(ctx, false)
 	m.actors.sync(ctx)
+	m.reporter.announce(ctx)
 }
 
 func (m *manager) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) {

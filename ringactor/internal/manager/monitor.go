@@ -21,6 +21,8 @@ type nodeMonitor struct {
 	downSince map[uint64]time.Duration
 	// deadOrLeftSince has the nodes that are registered as dead or left, and when that was first noticed.
 	deadOrLeftSince map[uint64]time.Duration
+	// reports has the last one of each node that has sent any while this node was the controller.
+	reports map[uint64]*ReportKinds
 }
 
 // planDue is the timer that starts a plan when a grace period or another delay ends.
@@ -94,7 +96,7 @@ func (n *nodeMonitor) commands() []proto.Message {
 		switch {
 		case member.Up():
 			if want := n.nodeOf(member); want != nil && !sameNode(registered, want) {
-				commands = append(commands, &metadata.RegisterNode{Node: want})
+				commands = append(commands, metadata.Registration(want))
 			}
 		case member.GetState() == membership.StateLeft && registered != nil && registered.State != metadata.NodeLeft:
 			commands = append(commands, setState(registered, metadata.NodeLeft))
@@ -113,7 +115,7 @@ func setState(n *metadata.Node, state metadata.NodeState) *metadata.UpdateNode {
 	return &metadata.UpdateNode{NodeId: n.NodeId, Generation: n.Generation, State: state.Enum()}
 }
 
-// nodeOf returns the record to register for a member, or nil if the member's directory id is invalid.
+// nodeOf returns the record to register for a member, or nil if the member's directory id is invalid, or the report of its kinds has to come first.
 func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 	directory, ok := actors.IDFromBytes(member.GetDirectoryId())
 	if !ok || directory.IsZero() {
@@ -126,12 +128,16 @@ func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 		Zone: member.GetTags()[TagZone], State: metadata.NodeAlive,
 		Weight: numberTag(member, TagWeight), FeatureLevel: numberTag(member, TagFeatureLevel),
 	}
-	if state := n.m.cache.state; state.MinFeatureLevel() >= metadata.LevelKinds {
-		for _, k := range announcedKinds(member) {
-			if created := state.Kind(k.Name); created == nil || created.Type == k.Type {
-				registered.Kinds = append(registered.Kinds, k.Name)
-			}
-		}
+	state := n.m.cache.state
+	kinds, known := n.kindsOf(member)
+	switch before := state.Node(member.GetNodeId()); {
+	case state.MinFeatureLevel() < metadata.LevelKinds:
+	case known:
+		registered.Kinds = runnable(state, kinds)
+	case before.GetGeneration() == member.GetGeneration():
+		registered.Kinds = before.GetKinds()
+	default: // without its kinds it would lose its replicas
+		return nil
 	}
 	return registered
 }

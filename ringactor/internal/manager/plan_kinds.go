@@ -259,7 +259,8 @@ func (k *kindPlanner) nextKind(ctx actor.Context, state metadata.State, nodes []
 		if !member.Up() || state.Node(member.GetNodeId()) == nil {
 			continue
 		}
-		for _, kind := range announcedKinds(member) {
+		kinds, _ := k.m.monitor.kindsOf(member)
+		for _, kind := range kinds {
 			level, _ := metadata.CommandLevel(&metadata.CreateKind{Type: kind.Type})
 			if missing[kind.Name] == nil && state.Kind(kind.Name) == nil && level <= state.MinFeatureLevel() {
 				missing[kind.Name] = kind
@@ -299,6 +300,7 @@ func (k *kindPlanner) create(t *commandBatch, kind *metadata.Kind, moves []place
 	}
 	command := &metadata.CreateKind{Name: kind.Name, Type: kind.Type, ReplicationFactor: kind.ReplicationFactor, Partitions: make([]*metadata.KindReplicas, kind.Partitions)}
 	command.AutoSplit = kind.AutoSplit && t.state.MinFeatureLevel() >= metadata.LevelSplits
+	command.ManyKinds = t.state.KindCount() >= metadata.MaxKinds
 	fewest := int(kind.ReplicationFactor)
 	for i := range moves {
 		if m := &moves[i]; m.Name == kind.Name {

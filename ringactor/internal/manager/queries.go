@@ -42,6 +42,10 @@ func (m *manager) onRequest(ctx actor.Context, request any, peer *actors.PeerInf
 		if peer != nil {
 			m.controller.kinds.onLoad(peer.NodeID, request)
 		}
+	case *ReportKinds:
+		if peer != nil {
+			m.onKinds(ctx, peer.NodeID, request)
+		}
 	case *partition.GetPlan:
 		m.previewPlan(ctx, request, done)
 	case *partition.ListTopics:

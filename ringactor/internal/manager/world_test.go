@@ -56,6 +56,7 @@ type node struct {
 	observers   []*actor.PID // of the membership
 	seen        membership.View
 	kinds       []Kind
+	checkTags   func(map[string]string) error
 	running     map[string]bool // servers, by the name of the group
 	diskFree    *uint64
 	directories int             // earlier data directories
@@ -125,7 +126,7 @@ func (n *node) start() {
 	n.meta = n.spawn(actor.PropsFromFunc(n.group, actors.Named(actors.RaftName(actors.GroupMeta))))
 	cfg := n.w.cfg
 	cfg.NodeID = n.id
-	cfg.Kinds = n.kinds
+	cfg.Kinds, cfg.CheckTags = n.kinds, n.checkTags
 	props, err := Props(cfg)
 	if err != nil {
 		n.w.t.Fatal(err)
@@ -170,6 +171,10 @@ func (w *world) announce(event any) {
 }
 
 func (n *node) membership(c actor.Context) {
+	if update, ok := c.Message().(*membership.UpdateTags); ok {
+		n.tags = update.Tags
+		n.w.announce(&membership.Updated{Member: n.directory(membership.StateAlive)})
+	}
 	if _, ok := c.Message().(*membership.Subscribe); ok {
 		if !slices.ContainsFunc(n.observers, c.Sender().Equal) {
 			n.observers = append(n.observers, c.Sender())

@@ -1,0 +1,148 @@
+package manager
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
+)
+
+// A node announces its kinds in its tags, which have room for about 60. A node with more has the tag
+// TagManyKinds instead, and sends the list to the controller.
+
+// kindReporter announces the kinds of a node whose tags have no room for them.
+type kindReporter struct {
+	m     *manager
+	kinds []*metadata.Kind // in the order of their names; nil if the tags have room
+	// nextTick is the first tick in which another report may be sent.
+	nextTick int
+	warned   bool
+}
+
+func newKindReporter(m *manager) kindReporter {
+	r := kindReporter{m: m}
+	if m.cfg.CheckTags == nil {
+		return r
+	}
+	for i := range m.cfg.Kinds {
+		r.kinds = append(r.kinds, m.cfg.Kinds[i].toMetadata())
+	}
+	slices.SortFunc(r.kinds, func(a, b *metadata.Kind) int { return strings.Compare(a.Name, b.Name) })
+	return r
+}
+
+// announce does what is missing for the cluster to know the kinds.
+func (r *kindReporter) announce(ctx actor.Context) {
+	m := r.m
+	self, state := m.monitor.view[m.cfg.NodeID], m.cache.state
+	if r.kinds == nil || self == nil || !m.cache.loaded {
+		return
+	}
+	if tags := r.tags(self, state); !maps.Equal(tags, self.GetTags()) {
+		ctx.Send(m.cfg.Membership, &membership.UpdateTags{Tags: tags})
+	}
+	if m.leader == nil || m.ticks < r.nextTick || state.MinFeatureLevel() < metadata.LevelManyKinds || r.isKnown(self, state) {
+		return
+	}
+	r.nextTick = m.ticks + 1
+	report := &ReportKinds{Generation: self.GetGeneration(), Kinds: r.kinds}
+	if m.isController() {
+		m.onKinds(ctx, m.cfg.NodeID, report)
+	} else {
+		ctx.Send(m.toController(report))
+	}
+}
+
+// isKnown reports whether this generation of the node is registered with its kinds, and they all exist.
+func (r *kindReporter) isKnown(self *membership.Member, state metadata.State) bool {
+	registered := state.Node(self.GetNodeId())
+	return registered.GetGeneration() == self.GetGeneration() && slices.Equal(registered.GetKinds(), runnable(state, r.kinds)) &&
+		!slices.ContainsFunc(r.kinds, func(k *metadata.Kind) bool { return state.Kind(k.Name) == nil })
+}
+
+// tags returns the tags that the node should have. An older controller reads nothing else, so during an upgrade
+// they have the kinds that exist, the oldest first. Those keep being served, and the new ones wait.
+func (r *kindReporter) tags(self *membership.Member, state metadata.State) map[string]string {
+	tags := map[string]string{}
+	maps.Copy(tags, self.GetTags())
+	maps.DeleteFunc(tags, func(tag, _ string) bool { return tag == TagManyKinds || strings.HasPrefix(tag, kindTag) })
+	level := state.MinFeatureLevel()
+	if level == 0 || level >= metadata.LevelManyKinds || len(state.Node(self.GetNodeId()).GetKinds()) > metadata.MaxNodeKinds {
+		tags[TagManyKinds] = "1"
+		return tags
+	}
+	if !r.warned && r.m.freshness.confirmed {
+		r.warned = true
+		r.m.log.Warn("new kinds wait until all nodes are upgraded, because this node has more kinds than older versions allow", zap.Int("kinds", len(r.kinds)))
+	}
+	existing := slices.DeleteFunc(slices.Clone(r.kinds), func(k *metadata.Kind) bool { return state.Kind(k.Name) == nil })
+	slices.SortStableFunc(existing, func(a, b *metadata.Kind) int { return cmp.Compare(state.Kind(a.Name).Id, state.Kind(b.Name).Id) })
+	for _, k := range existing {
+		if tags[kindTag+k.Name] = kindTagValue(k); r.m.cfg.CheckTags(tags) != nil {
+			delete(tags, kindTag+k.Name)
+		}
+	}
+	return tags
+}
+
+// routerTable returns what the router reads.
+func (r *kindReporter) routerTable(state metadata.State) router.Metadata {
+	if r.kinds == nil {
+		return state
+	}
+	return tableWithOwnKinds{state, r.m.groups.opened}
+}
+
+// tableWithOwnKinds lets requests wait for the kinds of this node that it has not been able to announce yet.
+type tableWithOwnKinds struct {
+	metadata.State
+	opened *openedReplicas
+}
+
+func (t tableWithOwnKinds) Expects(kind string) bool { return t.opened.kinds[kind] != nil }
+
+// onKinds takes a report on the controller. Kinds that only a newer version knows are ignored, as in tags.
+func (m *manager) onKinds(ctx actor.Context, from uint64, report *ReportKinds) {
+	n := &m.monitor
+	if !m.isController() || len(report.GetKinds()) > metadata.MaxAllKinds || n.view[from] == nil || n.view[from].GetGeneration() != report.GetGeneration() {
+		return
+	}
+	var kinds []*metadata.Kind
+	for _, k := range report.GetKinds() {
+		k = &metadata.Kind{Name: k.GetName(), Type: k.GetType(), Partitions: k.GetPartitions(), ReplicationFactor: k.GetReplicationFactor(), AutoSplit: k.GetAutoSplit()}
+		if metadata.ValidKind(k) == nil && (len(kinds) == 0 || kinds[len(kinds)-1].Name < k.Name) {
+			kinds = append(kinds, k)
+		}
+	}
+	maps.DeleteFunc(n.reports, func(id uint64, _ *ReportKinds) bool { return !n.view[id].Up() })
+	n.reports[from] = &ReportKinds{Generation: report.GetGeneration(), Kinds: kinds}
+	m.controller.schedulePlan(ctx)
+}
+
+// kindsOf returns the kinds that a member runs, in the order of their names, and false if its report is missing.
+func (n *nodeMonitor) kindsOf(member *membership.Member) ([]*metadata.Kind, bool) {
+	if member.GetTags()[TagManyKinds] == "" {
+		return announcedKinds(member), true
+	}
+	if report := n.reports[member.GetNodeId()]; report != nil && report.Generation == member.GetGeneration() {
+		return report.Kinds, true
+	}
+	return nil, false
+}
+
+// runnable returns the names of those kinds that don't exist with another type.
+func runnable(state metadata.State, kinds []*metadata.Kind) (names []string) {
+	for _, k := range kinds {
+		if created := state.Kind(k.Name); created == nil || created.Type == k.Type {
+			names = append(names, k.Name)
+		}
+	}
+	return names
+}
