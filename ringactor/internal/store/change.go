@@ -61,6 +61,11 @@ func (t *Table[R]) checkEncoded(encoded []byte) error {
 		at, _ := x.Key(r)
 		longest = max(longest, len(at))
 	}
+	for _, x := range t.lists {
+		for _, at := range x.Keys(r) {
+			longest = max(longest, len(at))
+		}
+	}
 	if longest > MaxPosition {
 		return fmt.Errorf("a record of table %d has a key of %d bytes, allowed are %d", t.id, longest, MaxPosition)
 	}

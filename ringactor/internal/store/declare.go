@@ -24,6 +24,8 @@ type Spec[R Record] struct {
 	Key func(R) string
 	// Indexes are kept up to date by Put and Delete.
 	Indexes []*Index[R]
+	// Lists are, too. Only a plain table can have any.
+	Lists []*List[R]
 
 	// Split says which half of a split gets a record.
 	Split SplitRule
@@ -121,7 +123,7 @@ type Declaration struct {
 
 // These bound what can be declared. A Tx has a slot for each, so raising them makes it larger.
 const (
-	maxTables   = 32 // with indexes
+	maxTables   = 43 // with indexes
 	maxResident = 8
 	maxCounters = 20
 )

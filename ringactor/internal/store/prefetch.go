@@ -84,7 +84,7 @@ func (t *Table[R]) PrefetchPut(p *Prefetch, r R) {
 // read that finds it on the disk goes on with those.
 func (t *Table[R]) PrefetchDelete(p *Prefetch, at string) {
 	switch rows := t.Rows(p.Tx); {
-	case len(t.indexes) == 0:
+	case len(t.indexes)+len(t.lists) == 0:
 		p.Row(rows, at)
 	case rows.Warm(at):
 		t.prefetchStored(p, at)
@@ -105,6 +105,11 @@ func (t *Table[R]) prefetchStored(p *Prefetch, at string) {
 func (t *Table[R]) prefetchIndexes(p *Prefetch, r R) {
 	for _, x := range t.indexes {
 		if at, ok := x.Key(r); ok {
+			p.Row(x.Rows(p.Tx), at)
+		}
+	}
+	for _, x := range t.lists {
+		for _, at := range x.Keys(r) {
 			p.Row(x.Rows(p.Tx), at)
 		}
 	}

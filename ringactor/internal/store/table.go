@@ -27,6 +27,7 @@ type Table[R Record] struct {
 	*Declaration
 	key     func(R) string
 	indexes []*Index[R]
+	lists   []*List[R]
 	tally   func(*Tx, R, int64)
 	empty   func() R
 }
@@ -58,8 +59,11 @@ func Declare[T any, R pointer[T]](spec Spec[R]) *Table[R] {
 	for _, x := range spec.Indexes {
 		x.slot = reserve(x.ID, plain)
 	}
+	for _, x := range spec.Lists {
+		x.slot = reserve(x.ID, plain)
+	}
 	d := declare(spec.ID, spec.Format)
-	t := &Table[R]{Declaration: d, key: spec.Key, indexes: spec.Indexes, empty: func() R { return new(T) }}
+	t := &Table[R]{Declaration: d, key: spec.Key, indexes: spec.Indexes, lists: spec.Lists, empty: func() R { return new(T) }}
 	var takes func(R) bool
 	if !plain {
 		t.tally, takes = spec.Format.Tally, spec.Format.Takes
@@ -133,6 +137,7 @@ func (t *Table[R]) Put(tx *Tx, r R) (old []byte, had bool) {
 	}
 	tx.count(t.Declaration, 1, at, records.HashEncoded(t.kind, encoded), len(encoded))
 	t.derive(tx, r, 1)
+	t.relist(tx, old, r)
 	if tx.journals(t.Declaration) {
 		tx.journal.add(t.PutOf(encoded))
 	}
@@ -149,13 +154,14 @@ func (t *Table[R]) Delete(tx *Tx, at string) (old []byte, had bool) {
 		return nil, false
 	}
 	t.forget(tx, at, old)
+	t.unlist(tx, old)
 	if tx.journals(t.Declaration) {
 		tx.journal.add(t.DeleteOf(at))
 	}
 	return old, true
 }
 
-// forget undoes all that a record has added beside its row.
+// forget undoes what a record has added to the sums, the indexes and the counters.
 func (t *Table[R]) forget(tx *Tx, at string, encoded []byte) {
 	tx.count(t.Declaration, -1, at, records.HashEncoded(t.kind, encoded), len(encoded))
 	if len(t.indexes) > 0 || t.tally != nil {
