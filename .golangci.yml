@@ -481,7 +481,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/node/client$
-            - github.com/hupe1980/rivven-cluster/node/internal/keyhistory$
+            - github.com/hupe1980/rivven-cluster/node/internal/configkeys$
             - github.com/hupe1980/rivven-cluster/internal/clientsession$
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/priority$
@@ -501,7 +501,7 @@ linters:
           files: ["**/node/events/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/node/internal/keyhistory$
+            - github.com/hupe1980/rivven-cluster/node/internal/configkeys$
             - github.com/hupe1980/rivven-cluster/node/internal/plural$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$

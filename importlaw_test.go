@@ -71,7 +71,7 @@ var laws = []law{
 	{"internal/backoff", nil, nil, "it is arithmetic, and reads no clock"},
 	{"internal/fanout", nil, nil, "it calls functions, and knows no work"},
 	{"internal/priority", nil, nil, "it is a pure data structure"},
-	{"internal/clientsession", allow([]string{"actors", "actors/consensus"}, protobuf), nil, "it judges answers, and sends nothing"},
+	{"internal/clientsession", allow([]string{"actors", "actors/consensus"}, protobuf), nil, "its callers send and wait for it"},
 	{"internal/origin", nil, nil, "it looks at headers"},
 	{"internal/jsonsplit", nil, nil, "it knows the grammar of JSON, and no format"},
 	{"internal/serving", nil, nil, "it has two messages"},
@@ -173,8 +173,8 @@ var laws = []law{
 	{"node/access", allow([]string{"actors"}, zap), nil, "tokens and the audit stream know neither the API nor the node"},
 	{"node/enroll", []string{"node/client", "remote/certs"}, nil, "certificates are issued without a node"},
 	{"node/coord", []string{"node/internal/coordapi"}, nil, "leases and locks are the same in a node and over HTTP"},
-	{"node/internal/coordinator", allow(actors, []string{"internal/clientsession", "actors/live", "node/client", "node/events", "node/internal/keyhistory", "node/internal/coordapi", "ringactor/metadata", "ringactor/observer"}, protoactor, protobuf, zap), nil, "the coordinator knows the metadata group by its messages; its service waits"},
-	{"node/internal/keyhistory", []string{"actors/consensus", "node/client", "ringactor/metadata"}, nil, "it turns commands into changes, and knows no reader"},
+	{"node/internal/coordinator", allow(actors, []string{"internal/clientsession", "actors/live", "node/client", "node/events", "node/internal/configkeys", "node/internal/coordapi", "ringactor/metadata", "ringactor/observer"}, protoactor, protobuf, zap), nil, "the coordinator knows the metadata group by its messages; its service waits"},
+	{"node/internal/configkeys", []string{"actors/consensus", "node/client", "node/internal/coordapi", "ringactor/metadata"}, nil, "it knows neither the admin API nor the coordinator"},
 	{"node/internal/coordapi", nil, nil, "the client of the HTTP API implements it without linking a node"},
 	{"node/internal/coordwire", []string{"node/internal/coordapi"}, nil, "the server and the client share the JSON of coordination"},
 	{"node/internal/strictjson", nil, nil, "it decodes JSON"},
@@ -182,7 +182,7 @@ var laws = []law{
 	{"node/internal/plural", nil, nil, "it formats counts"},
 	{"node/diagnose", []string{"node/internal/plural", "node/client"}, nil, "the diagnosis is a pure function of facts"},
 	{"node/internal/survey", allow(actors, []string{"internal/serving", "node/internal/plural", "node/bootstrap", "node/client", "node/diagnose", "raftactor/hosting", "remote", "ringactor", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "the survey knows the subsystems by their messages, and never waits"},
-	{"node/events", allow(actors, []string{"node/internal/keyhistory", "node/internal/plural", "node/bootstrap", "node/client", "remote", "ringactor/metadata"}, protoactor, protobuf), nil, "the recorder knows the subsystems by their messages"},
+	{"node/events", allow(actors, []string{"node/internal/configkeys", "node/internal/plural", "node/bootstrap", "node/client", "remote", "ringactor/metadata"}, protoactor, protobuf), nil, "the recorder knows the subsystems by their messages"},
 	{"node/bootstrap", allow([]string{"actors", "actors/consensus", "actors/live", "raftactor/logstore", "ringactor/metadata"}, protoactor, zap, protobuf), nil, "bootstrap reaches the group and the remote through messages"},
 	{"testkit", anything, []string{"node/cli/...", "testkit/versus/..."}, "the kit simulates nodes, not the command line"},
 	{"testkit/internal/load", allow([]string{"internal/lowered", "internal/stored"}, actors, []string{"actors/live", "ringactor", "ringactor/durable", "ringactor/metadata", "ringactor/router", "testkit/check", "testkit/world"}, protoactor, protobuf), nil, "clients use a cluster through its messages"},
@@ -204,7 +204,7 @@ var testsOf = map[string][]string{
 	"testkit/world":        {"actors/live"},         // their tasks wait in it
 	"ringactor/observer":   {"node"},                // they observe whole clusters that the test kit simulates
 
-	"node/internal/keyhistory":      {"node/events"},                       // its example fills a real log
+	"node/internal/configkeys":      {"node/events"},                       // its example fills a real log
 	"ringactor/internal/footprint":  {"ringactor/internal/gateway/testpb"}, // it has a field of every sort
 	"internal/checkpoint/statefile": {"golang.org/x/sys/unix"},             // they look at the cache of the system
 

@@ -3,6 +3,7 @@ package clientsession_test
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -10,17 +11,31 @@ import (
 )
 
 func Example() {
-	var sessions clientsession.Pool
-	sessions.Add(7) // from the answer to consensus.OpenSession
-
-	var r clientsession.Request
-	proposal := sessions.Number(&r, consensus.Pack(wrapperspb.String("add 1")))
-	defer r.Release()
-	for _, answer := range []any{consensus.NewFailed(consensus.CodeUnknownOutcome, "", nil), &consensus.Proposed{}} {
-		next, err := r.Judge(answer, nil)
-		fmt.Println("number", proposal.GetId().GetSequence(), "again:", next == clientsession.Retry, "error:", err)
+	var sessions clientsession.Sessions
+	var answer func(any, error) // of the attempt that is under way
+	call := &clientsession.Call{Command: consensus.Pack(wrapperspb.String("add 1"))}
+	call.Ask = func(message proto.Message, then func(any, error)) {
+		if proposal, ok := message.(*consensus.Propose); ok {
+			fmt.Println("number", proposal.GetId().GetSequence())
+		}
+		answer = then
 	}
+	var resume func() // after a pause
+	call.Retry = func(again func()) bool {
+		fmt.Println("again after:", call.Err)
+		resume = again
+		return true
+	}
+	call.Done = func() { fmt.Println("done with the error", call.Err) }
+
+	sessions.Send(call)
+	answer(&consensus.Session{Id: 7}, nil)
+	answer(consensus.NewFailed(consensus.CodeUnknownOutcome, "", nil), nil)
+	resume()
+	answer(&consensus.Proposed{}, nil)
 	// Output:
-	// number 1 again: true error: outcome unknown
-	// number 1 again: false error: <nil>
+	// number 1
+	// again after: outcome unknown
+	// number 1
+	// done with the error <nil>
 }

@@ -21,20 +21,14 @@ import (
 const maxReason = 255
 
 func (s blockHandlers) listBlocked(w http.ResponseWriter, r *http.Request) error {
+	entries, err := s.keys.All(r.Context(), bootstrap.BlockedPrefix)
+	if err != nil {
+		return err
+	}
 	out := client.Blocked{Nodes: []client.BlockedNode{}}
-	for after := ""; ; {
-		list, err := backend.Query[*metadata.ConfigList](r.Context(), s.backend, &metadata.ListConfig{Prefix: bootstrap.BlockedPrefix, After: after}, false)
-		if err != nil {
-			return err
-		}
-		for _, e := range list.GetEntries() {
-			after = e.GetKey()
-			if node, ok := bootstrap.BlockedNode(after); ok {
-				out.Nodes = append(out.Nodes, client.BlockedNode{ID: node, Reason: string(e.GetValue())})
-			}
-		}
-		if !list.GetMore() {
-			break
+	for _, e := range entries {
+		if node, ok := bootstrap.BlockedNode(e.Key); ok {
+			out.Nodes = append(out.Nodes, client.BlockedNode{ID: node, Reason: string(e.Value)})
 		}
 	}
 	slices.SortFunc(out.Nodes, func(a, b client.BlockedNode) int { return cmp.Compare(a.ID, b.ID) })

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -24,11 +24,11 @@ func (s configHandlers) getConfig(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
-	entry, err := backend.Query[*metadata.ConfigEntry](r.Context(), s.backend, &metadata.GetConfig{Key: key}, stale)
+	entry, err := s.keys.Get(r.Context(), key, stale)
 	if err != nil {
 		return err
 	}
-	w.Header().Set("ETag", etag(entry.GetRevision()))
+	w.Header().Set("ETag", etag(entry.Revision))
 	return s.answer(w, http.StatusOK, encodeEntry(entry))
 }
 
@@ -40,28 +40,31 @@ func (s configHandlers) readKeys(w http.ResponseWriter, r *http.Request) error {
 		return invalid("parameter keys is given %d times, want 1 to %d", len(keys), coordwire.MaxReads)
 	}
 	out := coordwire.Reads[client.Error]{Results: make([]coordwire.Read[client.Error], len(keys))}
-	var queries []proto.Message
-	var results []*coordwire.Read[client.Error]
-	for i, key := range keys {
-		if err := cmp.Or(allowed.check(key), metadata.ValidConfigKey(key)); err != nil {
-			out.Results[i].Error = backend.APIError(err)
-			continue
+	faults := fanout.Wait(len(keys), len(keys), func(i int) error { // at the same time, so that they share a round of the group
+		result := &out.Results[i]
+		if err := cmp.Or(allowed.check(keys[i]), metadata.ValidConfigKey(keys[i])); err != nil {
+			result.Error = backend.APIError(err)
+			return nil
 		}
-		queries, results = append(queries, &metadata.GetConfig{Key: key}), append(results, &out.Results[i])
-	}
-	entries, faults := backend.QueryAll[*metadata.ConfigEntry](r.Context(), s.backend, queries)
-	for i, result := range results {
-		if faults[i] == nil {
-			result.Entry = encodeEntry(entries[i])
-		} else if result.Error = backend.APIError(faults[i]); result.Error.Code != client.CodeNotFound {
-			return result.Error
+		entry, err := s.keys.Get(r.Context(), keys[i], false)
+		if err == nil {
+			result.Entry = encodeEntry(entry)
+			return nil
 		}
+		result.Error = backend.APIError(err)
+		if result.Error.Code == client.CodeNotFound {
+			return nil
+		}
+		return result.Error
+	})
+	if err := cmp.Or(faults...); err != nil {
+		return err
 	}
 	return s.answer(w, http.StatusOK, out)
 }
 
-func encodeEntry(e *metadata.ConfigEntry) coordwire.Entry {
-	return coordwire.Entry{Key: e.GetKey(), Value: coordwire.EncodeValue(e.GetValue()), Revision: e.GetRevision(), Lease: e.GetLease()}
+func encodeEntry(e coordapi.Entry) coordwire.Entry {
+	return coordwire.Entry{Key: e.Key, Value: coordwire.EncodeValue(e.Value), Revision: e.Revision, Lease: e.Lease}
 }
 
 func (s configHandlers) putConfig(w http.ResponseWriter, r *http.Request) error {
@@ -115,13 +118,13 @@ func (s configHandlers) listConfig(w http.ResponseWriter, r *http.Request) error
 	if err := scopeOf(r).check(p.prefix); err != nil {
 		return err
 	}
-	list, revision, err := backend.QueryAt[*metadata.ConfigList](r.Context(), s.backend, &metadata.ListConfig{Prefix: p.prefix, After: p.after, Limit: p.limit}, p.stale)
+	list, err := s.keys.List(r.Context(), &metadata.ListConfig{Prefix: p.prefix, After: p.after, Limit: p.limit}, p.stale)
 	if err != nil {
 		return err
 	}
-	out := client.ConfigList{Entries: []client.ConfigEntry{}, More: list.GetMore(), Revision: revision, Cluster: s.cfg.Self.ClusterID()}
-	for _, e := range list.GetEntries() {
-		out.Entries = append(out.Entries, entryOf(e))
+	out := client.ConfigList{Entries: []client.ConfigEntry{}, More: list.More, Revision: list.Revision, Cluster: s.cfg.Self.ClusterID()}
+	for _, e := range list.Entries {
+		out.Entries = append(out.Entries, client.ConfigEntry(e))
 	}
 	return s.answer(w, http.StatusOK, out)
 }
@@ -141,10 +144,6 @@ func configKey(r *http.Request) (string, error) {
 		return "", err
 	}
 	return key, metadata.ValidConfigKey(key)
-}
-
-func entryOf(e *metadata.ConfigEntry) client.ConfigEntry {
-	return client.ConfigEntry{Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}
 }
 
 func etag(revision uint64) string { return `"` + strconv.FormatUint(revision, 10) + `"` }

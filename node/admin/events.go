@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -194,7 +194,7 @@ func (q watch) sendEntries(ctx context.Context, out *streams.Stream) (listing, e
 		request.Limit = 1 // the key itself comes first
 	}
 	for {
-		list, index, err := q.appliedConfig(ctx, request)
+		list, err := q.appliedConfig(ctx, request)
 		if err != nil {
 			return nil, err
 		}
@@ -203,27 +203,27 @@ func (q watch) sendEntries(ctx context.Context, out *streams.Stream) (listing, e
 				return nil, err
 			}
 		}
-		for _, e := range list.GetEntries() {
-			request.After = e.GetKey()
-			if !q.selects(e.GetKey()) {
+		for _, e := range list.Entries {
+			request.After = e.Key
+			if !q.selects(e.Key) {
 				continue
 			}
-			if err := out.Send("", client.ConfigEvent{Type: client.ConfigPut, Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}); err != nil {
+			if err := out.Send("", client.ConfigEvent{Type: client.ConfigPut, Key: e.Key, Value: e.Value, Revision: e.Revision, Lease: e.Lease}); err != nil {
 				return nil, err
 			}
 		}
-		if list.GetMore() && q.key == "" {
-			pages = append(pages, listedPage{request.After, index})
+		if list.More && q.key == "" {
+			pages = append(pages, listedPage{request.After, list.Revision})
 			continue
 		}
-		pages = append(pages, listedPage{"", index})
+		pages = append(pages, listedPage{"", list.Revision})
 		first := pages[0].index // changes since then may follow
 		return pages, out.Send(q.positions.id(ctx, first), client.ConfigEvent{Type: client.ConfigCurrent, Revision: first, Cluster: q.cfg.Self.ClusterID()})
 	}
 }
 
-func (q watch) appliedConfig(ctx context.Context, request *metadata.ListConfig) (*metadata.ConfigList, uint64, error) {
+func (q watch) appliedConfig(ctx context.Context, request *metadata.ListConfig) (coordapi.Page, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.cfg.RequestTimeout)
 	defer cancel()
-	return backend.QueryAt[*metadata.ConfigList](ctx, q.backend, request, true)
+	return q.keys.List(ctx, request, true)
 }

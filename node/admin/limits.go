@@ -17,18 +17,15 @@ type limitHandlers struct{ *Server }
 
 func (s limitHandlers) listLimits(w http.ResponseWriter, r *http.Request) error {
 	limits := ringactor.InspectLimits(systemNode{s.cfg.System})
-	var entries []*metadata.ConfigEntry
-	for after, more := "", true; more; {
-		list, err := backend.Query[*metadata.ConfigList](r.Context(), s.backend, &metadata.ListConfig{Prefix: limits.KeyPrefix(), After: after}, false)
-		if err != nil {
-			return err
-		}
-		for _, e := range list.GetEntries() {
-			entries, after = append(entries, e), e.GetKey()
-		}
-		more = list.GetMore()
+	entries, err := s.keys.All(r.Context(), limits.KeyPrefix())
+	if err != nil {
+		return err
 	}
-	return s.answer(w, http.StatusOK, limits.Describe(r.Context(), entries))
+	var notes []*metadata.ConfigEntry
+	for _, e := range entries {
+		notes = append(notes, &metadata.ConfigEntry{Key: e.Key, Value: e.Value})
+	}
+	return s.answer(w, http.StatusOK, limits.Describe(r.Context(), notes))
 }
 
 // namedLimit returns the name in the path, if a node has ever declared such a limit.
@@ -38,7 +35,7 @@ func (s limitHandlers) namedLimit(r *http.Request) (string, error) {
 		return "", invalid("%.70q is not the name of a limit: want 1 to 64 of a-z, A-Z, 0-9, underscore and dash", name)
 	}
 	key := ringactor.InspectLimits(systemNode{s.cfg.System}).KeyPrefix() + name
-	_, err := backend.Query[*metadata.ConfigEntry](r.Context(), s.backend, &metadata.GetConfig{Key: key}, false)
+	_, err := s.keys.Get(r.Context(), key, false)
 	if err != nil && backend.APIError(err).Code == client.CodeNotFound {
 		err = &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no limit %q: apps declare limits with ringactor.Limit", name)}
 	}

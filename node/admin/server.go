@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
+	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 )
 
 // Server serves the admin API of one node. It is safe for concurrent use.
@@ -29,6 +30,7 @@ type Server struct {
 	metrics actors.Metrics
 	tracer  trace.Tracer
 	backend *backend.Client
+	keys    configkeys.Reader
 	cluster *cluster
 
 	kindRoutes []kindRoute
@@ -60,6 +62,7 @@ func New(cfg Config) (*Server, error) {
 	s.bodies.gauge = s.metrics.Gauge("rivven_admin_body_bytes", "Bytes that count for the bodies of running requests to the admin API; at most 64 MiB.")
 	s.currency = &streams.Currency{Check: s.checkCurrent, Patience: cfg.RequestTimeout}
 	s.streams = streams.New(s.metrics, s.currency)
+	s.keys = s.backend.Read
 	s.cluster = &cluster{cfg: &s.cfg, backend: s.backend}
 	if cfg.PIDs.Health == nil {
 		s.cluster.startSurvey()

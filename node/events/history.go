@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/keyhistory"
+	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 )
 
 const maxEvents = 4096
@@ -33,7 +33,7 @@ type History struct {
 func NewHistory(env actors.Env, metrics actors.Metrics) *History {
 	id := env.NewID()
 	return &History{
-		Events: NewLog[client.Event](maxEvents), Config: NewLog[[]client.ConfigEvent](keyhistory.MaxBytes),
+		Events: NewLog[client.Event](maxEvents), Config: NewLog[[]client.ConfigEvent](configkeys.MaxBytes),
 		env: env, metrics: metrics, id: hex.EncodeToString(id[:4]),
 	}
 }

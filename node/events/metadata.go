@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/keyhistory"
+	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -43,7 +43,7 @@ func (r *recorder) onApplied(m *consensus.Applied) {
 			}
 		}
 	}
-	for _, change := range keyhistory.Record(r.history.Config, m) {
+	for _, change := range configkeys.Record(r.history.Config, m) {
 		record(configEvent(change), true)
 	}
 	if m.Err == nil {

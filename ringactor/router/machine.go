@@ -37,19 +37,14 @@ type machineRoute struct {
 	failedAt time.Duration
 	lastErr  error
 
-	sessions clientsession.Pool // at most one
-	opening  bool
-	queue    []*request // proposals that wait for a number
+	sessions clientsession.Sessions
 }
 
-// attempt is the timer after which a request is sent again, or a session is opened where request is nil.
-type attempt struct {
-	machine *machineRoute
-	request *request
-}
+// retry is the timer after which a request is sent again.
+type retry struct{ again func() }
 
 func newMachineRoute(k *kindRoute, index uint32) *machineRoute {
-	return &machineRoute{r: k.r, kind: k, index: index, group: k.groupName(index)}
+	return &machineRoute{r: k.r, kind: k, index: index, group: k.groupName(index), sessions: clientsession.Sessions{Single: true}}
 }
 
 func (m *machineRoute) String() string  { return m.kind.partitionName(m.index) }
@@ -65,54 +60,48 @@ func (m *machineRoute) whyWaiting() string {
 }
 
 func (m *machineRoute) add(ctx actor.Context, q *request) {
+	c := &clientsession.Call{Command: q.content, Abandoned: func() bool { return q.answered || q.to != destination(m) }}
 	if q.operation == query {
-		m.ask(ctx, q)
-		return
+		c.Command, c.Message = nil, &consensus.Query{Request: q.content}
 	}
-	m.queue = append(m.queue, q)
-	m.propose(ctx)
-}
-
-func (m *machineRoute) forget(ctx actor.Context, q *request, _ time.Duration) {
-	q.call.Release()
-	m.propose(ctx)
-}
-
-// propose sends the proposals that wait, as many as the session allows.
-func (m *machineRoute) propose(ctx actor.Context) {
-	for len(m.queue) > 0 {
-		if q := m.queue[0]; m.serves(q) {
-			if q.proposal = m.sessions.Number(&q.call, q.content); q.proposal == nil {
-				m.openSession(ctx)
-				return
+	choice, timeouts := m.failures, 0
+	c.Ask = func(message proto.Message, then func(any, error)) {
+		choice, q.ambiguous = m.failures, q.operation == propose && !c.LacksSession()
+		actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, message), attemptTimeouts.At(timeouts), func(res any, err error) {
+			if err != nil { // also callers with short deadlines get to another replica
+				m.giveUp(choice)
 			}
-			m.ask(ctx, q)
-		}
-		m.queue = m.queue[1:]
+			if errors.Is(err, actors.ErrTimeout) {
+				timeouts++
+			}
+			then(res, err)
+		})
 	}
-}
-
-// serves reports whether a request still waits for this partition.
-func (m *machineRoute) serves(q *request) bool { return !q.answered && q.to == destination(m) }
-
-// openSession opens a session unless there is one. If its window is full, proposals wait.
-func (m *machineRoute) openSession(ctx actor.Context) {
-	if m.opening || m.sessions.Len() > 0 {
-		return
-	}
-	m.opening = true
-	choice := m.failures
-	actors.Ask(ctx, m.replica(ctx), &consensus.OpenSession{}, attemptTimeouts.Min, func(res any, err error) {
-		session, err := consensus.Reply[*consensus.Session](res, err)
-		if err != nil {
+	c.Retry = func(again func()) bool {
+		q.ambiguous = c.Unsure && q.operation == propose
+		if !errors.Is(c.Err, consensus.ErrSessionExpired) {
 			m.giveUp(choice)
-			m.retry(ctx, nil, m.failures, err)
+			m.failedAt, m.lastErr = m.r.env.Boot(), c.Err
+		}
+		pause := attemptPauses.At(c.Retries)
+		m.r.env.After(pause+time.Duration(m.r.rand.Int64N(int64(pause))), ctx.Self(), &retry{again})
+		return true // the request's deadline ends it
+	}
+	c.Done = func() {
+		q.ambiguous = c.Unsure && q.operation == propose
+		if q.ambiguous && !errors.Is(c.Err, consensus.ErrUnknownOutcome) {
+			m.r.fail(ctx, q, c.Err.Error()) // the answer would deny that an earlier attempt may have taken effect
 			return
 		}
-		m.sessions.Add(session.GetId())
-		m.opening = false
-		m.propose(ctx)
-	})
+		answer, _ := c.Answer.(proto.Message)
+		m.r.finish(ctx, q, answer)
+	}
+	q.call = c
+	m.sessions.Send(c)
+}
+
+func (m *machineRoute) forget(_ actor.Context, q *request, _ time.Duration) {
+	m.sessions.Release(q.call)
 }
 
 // replica returns the actor to ask: first that of this node, and another one after each failure.
@@ -154,61 +143,4 @@ func (m *machineRoute) tryLocal(ctx actor.Context, local *actor.PID) {
 			m.failures = 0
 		}
 	})
-}
-
-// ask sends a request to a replica.
-func (m *machineRoute) ask(ctx actor.Context, q *request) {
-	choice := m.failures
-	var request proto.Message = &consensus.Query{Request: q.content}
-	if q.operation == propose {
-		request, q.ambiguous = q.proposal, true
-	}
-	actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, request), attemptTimeouts.At(q.timeouts), func(res any, err error) {
-		if !m.serves(q) {
-			if err != nil { // also callers with short deadlines get to another replica
-				m.giveUp(choice)
-			}
-			return
-		}
-		m.onAnswer(ctx, q, choice, res, err)
-	})
-}
-
-// onAnswer passes an answer on if it settles the request.
-func (m *machineRoute) onAnswer(ctx actor.Context, q *request, choice int, res any, err error) {
-	next, err := q.call.Judge(res, err)
-	q.ambiguous = q.call.Unsure && q.operation == propose
-	answer, _ := res.(proto.Message)
-	switch {
-	case next == clientsession.Finish && q.ambiguous && !errors.Is(err, consensus.ErrUnknownOutcome):
-		m.r.fail(ctx, q, err.Error()) // the answer would deny that an earlier attempt may have taken effect
-	case next == clientsession.Finish && answer != nil:
-		m.r.finish(ctx, q, answer)
-	case next == clientsession.Renumber:
-		m.queue = append(m.queue, q)
-		m.propose(ctx)
-	default:
-		if errors.Is(err, actors.ErrTimeout) {
-			q.timeouts++
-		}
-		m.giveUp(choice)
-		m.retry(ctx, q, q.attempts, err)
-		q.attempts++
-	}
-}
-
-func (m *machineRoute) retry(ctx actor.Context, q *request, attempts int, err error) {
-	m.failedAt, m.lastErr = m.r.env.Boot(), err
-	pause := attemptPauses.At(attempts)
-	m.r.env.After(pause+time.Duration(m.r.rand.Int64N(int64(pause))), ctx.Self(), &attempt{m, q})
-}
-
-func (m *machineRoute) onAttempt(ctx actor.Context, q *request) {
-	switch {
-	case q == nil:
-		m.opening = false
-		m.propose(ctx)
-	case m.serves(q):
-		m.ask(ctx, q)
-	}
 }

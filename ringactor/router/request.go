@@ -72,9 +72,7 @@ type request struct {
 	waiter              *waiter       // nil unless its answer was deferred
 
 	// Of a proposal and a query.
-	call               clientsession.Request
-	proposal           *consensus.Propose // nil until it has a number
-	attempts, timeouts int
+	call *clientsession.Call
 }
 
 // destination is the route to one partition.

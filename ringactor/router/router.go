@@ -124,8 +124,8 @@ func (r *router) Receive(ctx actor.Context) {
 				r.onExited(ctx, m.Peer.NodeID)
 			}
 		}
-	case *attempt:
-		m.machine.onAttempt(ctx, m.request)
+	case *retry:
+		m.again()
 
 	case *actors.Inbound:
 		switch message := m.Message.(type) {
@@ -226,7 +226,7 @@ func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, n
 		r.tracer.Record(q.trace, "ring request", end.Add(q.arrived-now), end, "rivven.kind", q.kind)
 	}
 	r.respond(ctx, q, answer)
-	q.answered, q.content, q.proposal = true, nil, nil
+	q.answered, q.content = true, nil
 	if q.to != nil {
 		q.to.waiting().remove(q)
 		q.to.forget(ctx, q, now)

@@ -12,13 +12,13 @@ var _ coordapi.Service = (*Service)(nil)
 
 // Lease implements coordapi.Service.
 func (s *Service) Lease(ctx context.Context, id uint64) (coordapi.LeaseInfo, error) {
-	view, _, err := query[*metadata.LeaseView](ctx, s, &metadata.GetLease{Id: id})
+	view, err := query[*metadata.LeaseView](ctx, s, &metadata.GetLease{Id: id})
 	return leaseOf(view), err
 }
 
 // Leases implements coordapi.Service.
 func (s *Service) Leases(ctx context.Context, after uint64, limit int) (leases []coordapi.LeaseInfo, more bool, err error) {
-	list, _, err := query[*metadata.LeaseList](ctx, s, &metadata.ListLeases{After: after, Limit: pageLimit(limit)})
+	list, err := query[*metadata.LeaseList](ctx, s, &metadata.ListLeases{After: after, Limit: pageLimit(limit)})
 	for _, view := range list.GetLeases() {
 		leases = append(leases, leaseOf(view))
 	}
@@ -30,7 +30,7 @@ func (s *Service) Locks(ctx context.Context, prefix, after string, limit int) (l
 	if err := cmp.Or(checkBound(prefix), checkBound(after)); err != nil {
 		return nil, false, err
 	}
-	list, _, err := query[*metadata.LockList](ctx, s, &metadata.ListLocks{Prefix: prefix, After: after, Limit: pageLimit(limit)})
+	list, err := query[*metadata.LockList](ctx, s, &metadata.ListLocks{Prefix: prefix, After: after, Limit: pageLimit(limit)})
 	for _, view := range list.GetLocks() {
 		locks = append(locks, lockOf(view))
 	}

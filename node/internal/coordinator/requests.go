@@ -34,37 +34,38 @@ type requests struct {
 	supported bool // all nodes know the commands
 	inEpoch   bool // this cluster has begun its epoch
 
-	sessions       clientsession.Pool
-	withoutSession []func(clientsession.Next, error) // the writes that wait while a session is opened
+	sessions clientsession.Sessions
 }
 
-// repeat sends a message until the answer is definite, the call is over or its time is up.
-func (r *requests) repeat(ctx actor.Context, c *call, request *clientsession.Request, message any, then func(res any, next clientsession.Next, err error)) {
-	delay := retries.Min
-	var attempt func()
-	attempt = func() {
-		timeout := min(attemptTimeout, c.deadline-r.env.Boot()+retries.Min)
-		r.ask(ctx, r.cfg.Meta, actors.WithTrace(c.trace, message), timeout, func(res any, err error) {
-			next, err := request.Judge(res, err)
-			if next != clientsession.Retry || c.finished || r.env.Boot()+delay >= c.deadline {
-				then(res, next, err)
-				return
-			}
-			r.after(ctx, delay, attempt)
-			delay = retries.After(delay)
-		})
+// repeat sends a request until the answer is definite, the call is over or its time is up.
+func repeat[T proto.Message](ctx actor.Context, r *requests, c *call, request *clientsession.Call, then func(T)) {
+	request.Abandoned = func() bool { return c.finished }
+	request.Ask = func(message proto.Message, then func(any, error)) {
+		r.ask(ctx, r.cfg.Meta, actors.WithTrace(c.trace, message), min(attemptTimeout, max(c.deadline-r.env.Boot(), 0)+retries.Min), then)
 	}
-	attempt()
+	request.Retry = func(again func()) bool {
+		pause := retries.At(request.Retries)
+		if request.Elsewhere || r.env.Boot()+pause >= c.deadline {
+			return false
+		}
+		r.after(ctx, pause, again)
+		return true
+	}
+	request.Done = func() {
+		switch answer, ok := request.Answer.(T); {
+		case ok:
+			then(answer)
+		case request.Unsure && request.Command != nil:
+			r.fail(ctx, c, coordapi.Errorf(coordapi.ErrUnknownOutcome, "the write may or may not take effect, read before writing again: %v", request.Err))
+		default:
+			r.fail(ctx, c, withoutEffect(request.Err))
+		}
+	}
+	r.sessions.Send(request)
 }
 
 func (r *requests) query(ctx actor.Context, c *call, q *consensus.Query, then func(*consensus.Answer)) {
-	r.repeat(ctx, c, &clientsession.Request{}, q, func(res any, _ clientsession.Next, err error) {
-		if m, ok := res.(*consensus.Answer); ok {
-			then(m)
-			return
-		}
-		r.fail(ctx, c, withoutEffect(err))
-	})
+	repeat(ctx, r, c, &clientsession.Call{Message: q}, then)
 }
 
 // read is query for an answer that the actor itself needs.
@@ -106,68 +107,17 @@ func (r *requests) whenReady(ctx actor.Context, c *call, needsEpoch bool, then f
 	})
 }
 
+// beginEpoch needs no session, because its command may be applied twice.
 func (r *requests) beginEpoch(ctx actor.Context, c *call, then func()) {
-	r.repeat(ctx, c, &clientsession.Request{}, consensus.NewPropose(metadata.NewEpoch(r.cfg.ClusterID, r.env.Now())), func(_ any, _ clientsession.Next, err error) {
-		if err != nil {
-			r.fail(ctx, c, withoutEffect(err))
-			return
-		}
+	begin := consensus.NewPropose(metadata.NewEpoch(r.cfg.ClusterID, r.env.Now()))
+	repeat(ctx, r, c, &clientsession.Call{Message: begin}, func(*consensus.Proposed) {
 		r.inEpoch = true
 		then()
 	})
 }
 
 func (r *requests) write(ctx actor.Context, c *call, w write, then func(*consensus.Proposed)) {
-	r.whenReady(ctx, c, w.needsEpoch, func() { r.propose(ctx, c, w.command, then) })
-}
-
-func (r *requests) propose(ctx actor.Context, c *call, command *anypb.Any, then func(*consensus.Proposed)) {
-	if c.finished {
-		return
-	}
-	request := &clientsession.Request{}
-	proposal := r.sessions.Number(request, command)
-	if proposal == nil {
-		r.openSession(ctx, func(next clientsession.Next, err error) {
-			if err != nil && (next != clientsession.Retry || r.env.Boot()+retries.Max >= c.deadline) {
-				r.fail(ctx, c, withoutEffect(err))
-				return
-			}
-			r.propose(ctx, c, command, then)
-		})
-		return
-	}
-	r.repeat(ctx, c, request, proposal, func(res any, next clientsession.Next, err error) {
-		request.Release()
-		m, applied := res.(*consensus.Proposed)
-		switch {
-		case applied:
-			then(m)
-		case request.Unsure:
-			r.fail(ctx, c, coordapi.Errorf(coordapi.ErrUnknownOutcome, "the write may or may not take effect, read before writing again: %v", err))
-		case next == clientsession.Renumber && r.env.Boot() < c.deadline:
-			r.propose(ctx, c, command, then)
-		default:
-			r.fail(ctx, c, withoutEffect(err))
-		}
-	})
-}
-
-// openSession opens one session for all writes that wait for one.
-func (r *requests) openSession(ctx actor.Context, then func(clientsession.Next, error)) {
-	if r.withoutSession = append(r.withoutSession, then); len(r.withoutSession) > 1 {
-		return
-	}
-	r.repeat(ctx, &call{deadline: r.env.Boot() + attemptTimeout}, &clientsession.Request{}, &consensus.OpenSession{}, func(res any, next clientsession.Next, err error) {
-		if m, ok := res.(*consensus.Session); ok {
-			r.sessions.Add(m.GetId())
-		}
-		waiting := r.withoutSession
-		r.withoutSession = nil
-		for _, resume := range waiting {
-			resume(next, err)
-		}
-	})
+	r.whenReady(ctx, c, w.needsEpoch, func() { repeat(ctx, r, c, &clientsession.Call{Command: w.command}, then) })
 }
 
 var errorsByReason = map[string]error{

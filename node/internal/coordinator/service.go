@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -58,13 +59,16 @@ func send[T any](ctx context.Context, s *Service, request any) (none T, err erro
 	return none, err
 }
 
-func query[T proto.Message](ctx context.Context, s *Service, q proto.Message) (result T, index uint64, err error) {
-	m, err := send[*consensus.Answer](ctx, s, consensus.NewQuery(q))
+func (s *Service) read(ctx context.Context, q *consensus.Query) (*consensus.Answer, error) {
+	return send[*consensus.Answer](ctx, s, q)
+}
+
+func query[T proto.Message](ctx context.Context, s *Service, q proto.Message) (none T, err error) {
+	m, err := s.read(ctx, consensus.NewQuery(q))
 	if err != nil {
-		return result, 0, err
+		return none, err
 	}
-	result, err = consensus.Reply[T](m, nil)
-	return result, m.GetIndex(), err
+	return consensus.Reply[T](m, nil)
 }
 
 // newWrite checks a command before it is encoded, which would panic at a text that is not UTF-8.
@@ -111,17 +115,12 @@ func checkWait(wait time.Duration) error {
 
 func pageLimit(limit int) uint32 { return uint32(min(max(limit, 0), metadata.MaxPage)) }
 
-func entryOf(e *metadata.ConfigEntry) coordapi.Entry {
-	return coordapi.Entry{Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}
-}
-
 // Get implements coordapi.Backend.
 func (s *Service) Get(ctx context.Context, key string) (coordapi.Entry, error) {
 	if err := metadata.ValidConfigKey(key); err != nil {
 		return coordapi.Entry{}, invalid(err)
 	}
-	e, _, err := query[*metadata.ConfigEntry](ctx, s, &metadata.GetConfig{Key: key})
-	return entryOf(e), err
+	return configkeys.Reader(s.read).Get(ctx, key, false)
 }
 
 // List implements coordapi.Backend.
@@ -129,11 +128,8 @@ func (s *Service) List(ctx context.Context, prefix, after string, limit int) (co
 	if err := cmp.Or(checkBound(prefix), checkBound(after)); err != nil {
 		return coordapi.Page{}, err
 	}
-	list, index, err := query[*metadata.ConfigList](ctx, s, &metadata.ListConfig{Prefix: prefix, After: after, Limit: pageLimit(limit)})
-	page := coordapi.Page{More: list.GetMore(), Revision: index, Cluster: s.ClusterID()}
-	for _, e := range list.GetEntries() {
-		page.Entries = append(page.Entries, entryOf(e))
-	}
+	page, err := configkeys.Reader(s.read).List(ctx, &metadata.ListConfig{Prefix: prefix, After: after, Limit: pageLimit(limit)}, false)
+	page.Cluster = s.ClusterID()
 	return page, err
 }
 

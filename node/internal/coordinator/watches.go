@@ -12,8 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
-	"github.com/hupe1980/rivven-cluster/node/internal/keyhistory"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -41,7 +41,7 @@ type watch struct {
 }
 
 func newWatches(a *coordinator) watches {
-	history := cmp.Or(a.cfg.History, events.NewLog[[]client.ConfigEvent](keyhistory.MaxBytes))
+	history := cmp.Or(a.cfg.History, events.NewLog[[]client.ConfigEvent](configkeys.MaxBytes))
 	return watches{coordinator: a, history: history, waiting: list.New()}
 }
 
@@ -98,7 +98,7 @@ func (w *watches) onStatus(ctx actor.Context, status *consensus.Status) {
 }
 
 func (w *watches) onApplied(ctx actor.Context, m *consensus.Applied) {
-	if changes := keyhistory.Record(w.history, m); len(changes) > 0 {
+	if changes := configkeys.Record(w.history, m); len(changes) > 0 {
 		w.wake(ctx, m.Entry.Index, changes)
 	}
 }
@@ -135,7 +135,7 @@ func (w *watches) answer(ctx actor.Context, x *watch, inAnyCase bool) bool {
 				if x.selects(c) {
 					entry := coordapi.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, Lease: c.Lease}
 					update.Changes = append(update.Changes, coordapi.Change{Entry: entry, Deleted: c.Type == client.ConfigDelete})
-					size += keyhistory.Size(c)
+					size += configkeys.Size(c)
 				}
 			}
 			if len(update.Changes) > 0 {

@@ -1,10 +1,10 @@
-// Package keyhistory fills a node's history of the changes of configuration keys. Streams of the admin
-// API and the coordinator's watches read that one history.
+// Package configkeys is how a node serves configuration keys, to the admin API and to its app alike. A
+// [Reader] gets and lists them. [Record] fills the one history of their changes, which all watches read.
 //
 // A node may run the recorder of events, the coordinator, or both. Each of them records the commands
 // that it is told of. Both get them in the order of the log, and the history ignores a revision that
 // it already has. So it doesn't matter which comes first, and neither has to wait for the other.
-package keyhistory
+package configkeys
 
 import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"

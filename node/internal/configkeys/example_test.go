@@ -1,4 +1,4 @@
-package keyhistory_test
+package configkeys_test
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/events"
-	"github.com/hupe1980/rivven-cluster/node/internal/keyhistory"
+	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -16,9 +16,9 @@ func ExampleRecord() {
 	_, err := machine.Apply(entry)
 	applied := &consensus.Applied{Entry: entry, Err: err, State: machine.(consensus.Viewer).View()}
 
-	history := events.NewLog[[]client.ConfigEvent](keyhistory.MaxBytes)
-	keyhistory.Record(history, applied)
-	keyhistory.Record(history, applied)
+	history := events.NewLog[[]client.ConfigEvent](configkeys.MaxBytes)
+	configkeys.Record(history, applied)
+	configkeys.Record(history, applied)
 	for _, changes := range history.Read(0, 10).Values {
 		fmt.Printf("%s %s=%s\n", changes[0].Type, changes[0].Key, changes[0].Value)
 	}

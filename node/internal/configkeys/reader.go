@@ -1,0 +1,52 @@
+package configkeys
+
+import (
+	"context"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// A Reader reads keys with a function that has the metadata group answer a query. Its methods return
+// the errors of that function. With stale they read from the node's own replica.
+type Reader func(context.Context, *consensus.Query) (*consensus.Answer, error)
+
+// Get returns a key. The group refuses one that doesn't exist.
+func (read Reader) Get(ctx context.Context, key string, stale bool) (coordapi.Entry, error) {
+	answer, err := read(ctx, &consensus.Query{Request: consensus.Pack(&metadata.GetConfig{Key: key}), Stale: stale})
+	if err != nil {
+		return coordapi.Entry{}, err
+	}
+	e, err := consensus.Reply[*metadata.ConfigEntry](answer, nil)
+	return entryOf(e), err
+}
+
+// List returns a page of keys, without the id of the cluster.
+func (read Reader) List(ctx context.Context, q *metadata.ListConfig, stale bool) (coordapi.Page, error) {
+	answer, err := read(ctx, &consensus.Query{Request: consensus.Pack(q), Stale: stale})
+	if err != nil {
+		return coordapi.Page{}, err
+	}
+	list, err := consensus.Reply[*metadata.ConfigList](answer, nil)
+	page := coordapi.Page{More: list.GetMore(), Revision: answer.GetIndex()}
+	for _, e := range list.GetEntries() {
+		page.Entries = append(page.Entries, entryOf(e))
+	}
+	return page, err
+}
+
+// All returns the keys with a prefix. Its pages may have different revisions.
+func (read Reader) All(ctx context.Context, prefix string) (all []coordapi.Entry, _ error) {
+	for q := (&metadata.ListConfig{Prefix: prefix}); ; q.After = all[len(all)-1].Key {
+		page, err := read.List(ctx, q, false)
+		all = append(all, page.Entries...)
+		if err != nil || !page.More {
+			return all, err
+		}
+	}
+}
+
+func entryOf(e *metadata.ConfigEntry) coordapi.Entry {
+	return coordapi.Entry{Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}
+}
