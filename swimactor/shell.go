@@ -51,14 +51,13 @@ type shell struct {
 	core    *swim.Core
 	metrics *instruments
 
-	timer     actors.Timer
-	armed     *timerFired // what timer delivers
+	alarm     actors.Alarm
 	due       time.Duration
 	resolving map[string]struct{}
 }
 
-// timerFired is the message of the core's timer. Only that of the timer that was set last is handled.
-type timerFired struct{ at time.Duration }
+// timerFired is the alarm's message.
+type timerFired struct{}
 
 func (a *shell) Receive(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
@@ -67,15 +66,15 @@ func (a *shell) Receive(ctx actor.Context) {
 	case *actor.Stopping, *actor.Restarting:
 		a.stop()
 	case *timerFired:
-		a.tick(ctx, msg)
+		a.tick(ctx)
 	case *actors.Inbound:
 		a.receive(ctx, msg)
 	case *actors.PeerDown:
 		now := a.env.Boot()
-		a.perform(ctx, now, a.core.PeerDisconnected(now, msg.Peer.NodeID, msg.Peer.Generation))
+		a.perform(ctx, a.core.PeerDisconnected(now, msg.Peer.NodeID, msg.Peer.Generation))
 	case *actors.PeerUp:
 		now := a.env.Boot()
-		a.perform(ctx, now, a.core.PeerConnected(now, msg.Peer.NodeID, msg.Peer.Generation))
+		a.perform(ctx, a.core.PeerConnected(now, msg.Peer.NodeID, msg.Peer.Generation))
 	case *membership.Subscribe:
 		a.subscribe(ctx, ctx.Sender())
 	case *membership.Unsubscribe:
@@ -113,14 +112,14 @@ func (a *shell) start(ctx actor.Context) {
 	}
 	a.core, a.kept.core = core, core
 	now := a.env.Boot()
-	a.perform(ctx, now, core.Start(now))
-	a.perform(ctx, now, core.Join(now, seeds))
+	a.perform(ctx, core.Start(now))
+	a.perform(ctx, core.Join(now, seeds))
 	for _, sub := range a.kept.subscribers.all {
 		sub.window, sub.count, sub.behind = now, 0, false
 		ctx.Send(sub.pid, a.snapshot())
 	}
 	if a.kept.leaving {
-		a.perform(ctx, now, core.Leave(now))
+		a.perform(ctx, core.Leave(now))
 	}
 	a.metrics.read(core, now, true)
 	ctx.Request(ctx.ActorSystem().NewLocalPID(actors.NameRemote), &actors.SubscribePeers{})
@@ -142,9 +141,7 @@ func (a *shell) resume(before *swim.Core) []string {
 }
 
 func (a *shell) stop() {
-	if a.timer != nil {
-		a.timer.Stop()
-	}
+	a.alarm.Stop()
 	if a.core != nil {
 		a.metrics.read(a.core, a.env.Boot(), true)
 	}
@@ -152,31 +149,23 @@ func (a *shell) stop() {
 
 // tick runs the core if it is due. The timer may fire early, because it is only moved to earlier times; then it is armed
 // again.
-func (a *shell) tick(ctx actor.Context, msg *timerFired) {
-	if msg != a.armed {
-		return
-	}
-	a.armed = nil
+func (a *shell) tick(ctx actor.Context) {
+	a.alarm.Stop()
 	now := a.env.Boot()
 	a.metrics.subscribers.Set(float64(len(a.kept.subscribers.all)))
 	a.metrics.read(a.core, now, false)
 	if a.due >= 0 && now >= a.due {
-		a.perform(ctx, now, a.core.Tick(now))
+		a.perform(ctx, a.core.Tick(now))
 		return
 	}
-	a.arm(ctx, now)
+	a.arm(ctx)
 }
 
 // arm ensures that the timer fires when the core is due, or earlier.
-func (a *shell) arm(ctx actor.Context, now time.Duration) {
-	if a.due < 0 || a.armed != nil && a.armed.at <= a.due {
-		return
+func (a *shell) arm(ctx actor.Context) {
+	if a.due >= 0 {
+		a.alarm.Set(ctx, a.due, &timerFired{})
 	}
-	if a.armed != nil {
-		a.timer.Stop()
-	}
-	a.armed = &timerFired{at: a.due}
-	a.timer = a.env.After(a.due-now, ctx.Self(), a.armed)
 }
 
 // receive handles a message from another node. The sender is the node that the connection authenticated.
@@ -201,7 +190,7 @@ func (a *shell) receive(ctx actor.Context, in *actors.Inbound) {
 	}
 	now := a.env.Boot()
 	acked := a.core.Stats().ProbesAcked
-	a.perform(ctx, now, a.core.Receive(now, swim.Peer{ID: in.Peer.NodeID, Address: in.Peer.Address}, msg))
+	a.perform(ctx, a.core.Receive(now, swim.Peer{ID: in.Peer.NodeID, Address: in.Peer.Address}, msg))
 	if s := a.core.Stats(); s.ProbesAcked != acked {
 		a.metrics.rtt.Observe(s.LastRTT.Seconds())
 	}
@@ -213,7 +202,7 @@ func matchesPeer(peer *actors.PeerInfo, r *swim.Record) bool {
 }
 
 // perform performs the effects that the core returned.
-func (a *shell) perform(ctx actor.Context, now time.Duration, out swim.Output) {
+func (a *shell) perform(ctx actor.Context, out swim.Output) {
 	for i := range out.Sends {
 		s := &out.Sends[i]
 		msg := wire.Encode(s.Message)
@@ -227,7 +216,7 @@ func (a *shell) perform(ctx actor.Context, now time.Duration, out swim.Output) {
 		a.resolve(ctx, name)
 	}
 	a.due = out.Wake
-	a.arm(ctx, now)
+	a.arm(ctx)
 }
 
 // seedLookup is a lookup of a seed in progress.
@@ -292,7 +281,7 @@ func (a *shell) onSeedAnswer(ctx actor.Context, l *seedLookup, address string, r
 		l.peers = append(l.peers, peer)
 		if l.open > 0 {
 			now := a.env.Boot()
-			a.perform(ctx, now, a.core.Resolved(now, l.name, []swim.Peer{peer}))
+			a.perform(ctx, a.core.Resolved(now, l.name, []swim.Peer{peer}))
 		}
 	}
 }
@@ -301,13 +290,13 @@ func (a *shell) onSeedAnswer(ctx actor.Context, l *seedLookup, address string, r
 func (a *shell) resolved(ctx actor.Context, l *seedLookup) {
 	delete(a.resolving, l.name)
 	now := a.env.Boot()
-	a.perform(ctx, now, a.core.Resolved(now, l.name, l.peers))
+	a.perform(ctx, a.core.Resolved(now, l.name, l.peers))
 }
 
 func (a *shell) updateTags(ctx actor.Context, msg *membership.UpdateTags) {
 	now := a.env.Boot()
 	out, err := a.core.UpdateTags(now, msg.GetTags())
-	a.perform(ctx, now, out)
+	a.perform(ctx, out)
 	if ctx.Sender() == nil {
 		return
 	}
@@ -333,7 +322,7 @@ func (a *shell) leave(ctx actor.Context) {
 	}
 	a.kept.leaving = true
 	now := a.env.Boot()
-	a.perform(ctx, now, a.core.Leave(now))
+	a.perform(ctx, a.core.Leave(now))
 }
 
 func (a *shell) answerLeave(ctx actor.Context) {

@@ -28,8 +28,7 @@ type ticker struct {
 	groups       []*group // by PID
 	active       []*group // those that are not quiesced, by PID
 	interval     time.Duration
-	timer        actors.Timer // nil: not running
-	due          time.Duration
+	alarm        actors.Alarm
 	recountAsked bool
 	nodes        nodes
 }
@@ -149,7 +148,7 @@ func (t *ticker) recount(ctx actor.Context) {
 }
 
 func (t *ticker) fire(ctx actor.Context) {
-	t.timer = nil
+	t.alarm.Stop()
 	now := actors.EnvOf(ctx).Boot()
 	if now >= t.nodes.flushed+flushTicks*t.interval {
 		t.nodes.flush(ctx)
@@ -191,13 +190,9 @@ func (t *ticker) setTimer(ctx actor.Context) {
 	default: // their ticks are due at different times, and their heartbeats are gathered meanwhile
 		due = now + t.interval
 	}
-	if due = max(due, now); due == never || t.timer != nil && t.due <= due {
-		return
+	if due != never {
+		t.alarm.Set(ctx, max(due, now), &fire{})
 	}
-	if t.timer != nil {
-		t.timer.Stop()
-	}
-	t.timer, t.due = actors.EnvOf(ctx).After(due-now, ctx.Self(), &fire{}), due
 }
 
 // search returns the index of a group, or the one at which it belongs.

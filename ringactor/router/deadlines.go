@@ -3,7 +3,6 @@ package router
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -15,32 +14,22 @@ import (
 // deadlines holds all requests that are not answered yet. One timer serves them.
 type deadlines struct {
 	queue priority.Queue[*request]
-	timer actors.Timer
-	armed *deadlineReached // nil while no timer runs
+	alarm actors.Alarm
 }
 
-// deadlineReached is the timer's message. One that is not the armed one is ignored.
-type deadlineReached struct{ at time.Duration }
+// deadlineReached is the alarm's message.
+type deadlineReached struct{}
 
-func (d *deadlines) add(ctx actor.Context, r *router, q *request) {
+func (d *deadlines) add(ctx actor.Context, q *request) {
 	d.queue.Push(q)
-	d.arm(ctx, r)
+	d.arm(ctx)
 }
 
-// arm sets the timer to the first deadline. A timer that is too early stays, because most requests are answered long before their deadline.
-func (d *deadlines) arm(ctx actor.Context, r *router) {
-	if d.queue.Len() == 0 {
-		return
+// arm sets the alarm to the first deadline. One that is too early stays, because most requests are answered long before their deadline.
+func (d *deadlines) arm(ctx actor.Context) {
+	if d.queue.Len() > 0 {
+		d.alarm.Set(ctx, d.queue.First().deadline, &deadlineReached{})
 	}
-	first := d.queue.First().deadline
-	if d.armed != nil {
-		if d.armed.at <= first {
-			return
-		}
-		d.timer.Stop()
-	}
-	d.armed = &deadlineReached{first}
-	d.timer = r.env.After(first-r.env.Boot(), ctx.Self(), d.armed)
 }
 
 // all returns the requests in the order of their arrival.
@@ -50,11 +39,8 @@ func (d *deadlines) all() []*request {
 	return all
 }
 
-func (r *router) onDeadline(ctx actor.Context, m *deadlineReached) {
-	if m != r.deadlines.armed {
-		return
-	}
-	r.deadlines.armed = nil
+func (r *router) onDeadline(ctx actor.Context) {
+	r.deadlines.alarm.Stop()
 	now := r.env.Boot()
 	for r.deadlines.queue.Len() > 0 && r.deadlines.queue.First().deadline <= now {
 		q := r.deadlines.queue.First()
@@ -62,7 +48,7 @@ func (r *router) onDeadline(ctx actor.Context, m *deadlineReached) {
 		failure.Reason = partition.ReasonDeadline
 		r.finish(ctx, q, failure)
 	}
-	r.deadlines.arm(ctx, r)
+	r.deadlines.arm(ctx)
 }
 
 // cancelled says that the caller of a request no longer waits.

@@ -108,7 +108,7 @@ func (r *router) Receive(ctx actor.Context) {
 			r.sendChanged(ctx)
 		}
 	case *deadlineReached:
-		r.onDeadline(ctx, m)
+		r.onDeadline(ctx)
 	case *waiter:
 		r.onWaiterTimer(ctx, m)
 	case *graceEnded:
@@ -184,7 +184,7 @@ func (r *router) accept(ctx actor.Context, q *request) {
 	}
 	r.usage.add(q)
 	q.route.usage.add(q)
-	r.deadlines.add(ctx, r, q)
+	r.deadlines.add(ctx, q)
 	q.route.accept(ctx, q)
 }
 
