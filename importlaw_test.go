@@ -33,7 +33,7 @@ var (
 	anything   = []string{"..."}
 
 	// The sorts of records in a durable partition, and what they are built on.
-	sorts      = ring("awaited", "epochs", "events", "history", "holds", "items", "keystates", "messages", "pauses", "reminders", "replies", "requestids", "sessions")
+	sorts      = ring("awaited", "epochs", "events", "history", "holds", "indexes", "items", "keystates", "messages", "pauses", "reminders", "replies", "requestids", "sessions")
 	belowSorts = ring("keymap", "records", "store", "table")
 )
 
@@ -123,7 +123,7 @@ var laws = []law{
 	{"ringactor/internal/store", allow([]string{"internal/fetch", "internal/stored"}, ring("keymap", "records", "table", "tree"), protobuf), nil, "the store knows no sort of record"},
 	{"ringactor/internal/keymap", allow(protobuf, xxhash), nil, "the mapping from keys to partitions is pure"},
 	{"ringactor/internal/protocol", allow([]string{"actors/consensus", "actors/partition"}, ring("keymap"), protobuf), nil, "routers and servers share these messages, and no state"},
-	{"ringactor/internal/settings", allow(ring("events", "limits"), protobuf), nil, "settings are plain data"},
+	{"ringactor/internal/settings", allow(ring("events", "indexes", "limits"), protobuf), nil, "settings are plain data"},
 	{"ringactor/internal/limits", protobuf, nil, "permits are counted without actors and clocks"},
 	{"ringactor/internal/limiter", allow([]string{"actors", "actors/consensus", "ringactor/metadata", "ringactor/router"}, ring("limits", "ordinary"), protoactor, protobuf, zap), nil, "the actors of a limit know permits, and no activity"},
 	{"ringactor/internal/keystates", allow(belowSorts, protobuf), nil, aSort},
@@ -136,6 +136,7 @@ var laws = []law{
 	{"ringactor/internal/messages", allow(belowSorts, ring("epochs"), protobuf), nil, aSort},
 	{"ringactor/internal/awaited", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
 	{"ringactor/internal/pauses", allow(belowSorts, protobuf), nil, aSort},
+	{"ringactor/internal/indexes", allow(belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/history", allow(belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/replies", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
 	{"ringactor/internal/attempts", allow([]string{"internal/crashes", "actors", "actors/live", "actors/partition"}, ring("limits", "protocol", "turn"), protoactor), nil, "an attempt reaches its key through requests, and knows no leader"},
@@ -152,8 +153,8 @@ var laws = []law{
 	{"ringactor/internal/watch", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol"}, protoactor, protobuf, xxhash), nil, "the hub reaches partitions through messages"},
 	{"ringactor/internal/ordinary", allow([]string{"internal/crashes", "internal/serving", "actors", "actors/consensus", "actors/partition", "ringactor/durable", "ringactor/metadata", "github.com/asynkron/protoactor-go/ctxext"}, protoactor, protobuf, zap), nil, "a server meets routers and groups through messages"},
 	{"ringactor/internal/pubsub", allow(actors, protoactor, protobuf, xxhash), nil, "a broker knows members and routers by their messages, and no kind"},
-	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol", "ringactor/internal/watch"}, protoactor, protobuf), nil, "its calls for callers outside actors wait"},
-	{"ringactor/internal/inspect", allow([]string{"internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/reach", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/metadata", "ringactor/router"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
+	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol", "ringactor/internal/watch"}, ring("indexes", "table"), protoactor, protobuf), nil, "its calls for callers outside actors wait"},
+	{"ringactor/internal/inspect", allow([]string{"internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/indexes", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/reach", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/metadata", "ringactor/router"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
 	{"ringactor/router", allow([]string{"internal/clientsession", "internal/lowered", "actors", "actors/consensus", "actors/partition", "actors/live", "ringactor/durable", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/ordinary", "ringactor/internal/pubsub", "ringactor/internal/watch", "ringactor/metadata"}, protoactor, protobuf, zap, xxhash), nil, "the router reaches servers through messages; its calls for callers outside actors wait"},
 	{"ringactor/observer", allow([]string{"actors", "actors/consensus", "actors/membership", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "an observer reaches replicas through messages"},
 	{"ringactor/internal/tree", nil, nil, "a persistent map is a pure data structure"},

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -140,6 +141,13 @@ func Renamed(from, to string) KindOption {
 func Durable[S proto.Message](name string, handler func(turn *Turn, state S, message proto.Message) (proto.Message, error), options ...KindOption) Kind {
 	k := Kind{Name: name, Type: metadata.KindDurable, Partitions: 1, ReplicationFactor: 3, autoSplit: true, handler: wrapHandler(handler)}
 	k.settings.State = typeOf[S]{}
+	decodeWith(&k, func(stored []byte) (S, error) {
+		state, _ := typeOf[S]{}.New().Interface().(S)
+		if err := proto.Unmarshal(stored, state); err != nil {
+			return state, protocol.Invalid("the state can't be decoded as %T: %v", state, err)
+		}
+		return state, nil
+	})
 	return k.With(options...)
 }
 

@@ -39,6 +39,7 @@ type Kind struct {
 	exposed     []exposure    // see Expose
 	settings    settings.Settings
 	handler     durable.Handler // nil unless Durable has made the kind
+	decoder     any             // a func([]byte) (*S, error) for the states of a durable kind, whose indexes know S
 }
 
 // With returns a copy of the kind with further options. Use it for those that belong to a node, such

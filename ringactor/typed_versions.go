@@ -82,6 +82,20 @@ func (k *Typed[S]) openState(stored []byte) (state *plain.Edit[S], err error) {
 	return state, nil
 }
 
+// readState is openState for a state that won't be changed, and quicker.
+func (k *Typed[S]) readState(stored []byte) (*S, error) {
+	if version, text := versionOf(stored); version == k.version {
+		if value, err := k.state.Decode(text); err == nil {
+			return &value, nil
+		}
+	}
+	state, err := k.openState(stored)
+	if err != nil {
+		return nil, err
+	}
+	return &state.Value, nil
+}
+
 // encodeState returns before if the turn has changed nothing, which makes it a read.
 func (k *Typed[S]) encodeState(state *plain.Edit[S], before []byte) ([]byte, error) {
 	text, changed, err := state.Encode(k.settings.Removed)

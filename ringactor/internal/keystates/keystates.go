@@ -37,6 +37,35 @@ func From(tx *store.Tx, first string) iter.Seq2[string, []byte] {
 	}
 }
 
+// With is like From, but also has other keys, with empty states. next returns the first of those that is not
+// below a key, and "" if there is none.
+func With(tx *store.Tx, first string, next func(from string) string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		other := next(first)
+		visit := func(key string, state []byte) bool {
+			if key == other {
+				other = next(key + "\x00")
+			}
+			return yield(key, state)
+		}
+		for key, state := range From(tx, first) {
+			for other != "" && other < key {
+				if !visit(other, nil) {
+					return
+				}
+			}
+			if !visit(key, state) {
+				return
+			}
+		}
+		for other != "" {
+			if !visit(other, nil) {
+				return
+			}
+		}
+	}
+}
+
 // Set replaces the state of a key. An empty state removes its record.
 func Set(tx *store.Tx, k *Key) {
 	if len(k.GetState()) == 0 {

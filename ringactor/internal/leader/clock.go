@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
@@ -137,7 +138,7 @@ func (c *clock) recheck(ctx actor.Context) {
 
 // set makes a wall clock the one that counts.
 func (c *clock) set(own, trusted int64) {
-	if !agree(trusted, c.trusted) && reminders.Next(c.head.Tx(), true) != nil {
+	if !agree(trusted, c.trusted) && (reminders.Next(c.head.Tx(), true) != nil || indexes.Stamps.Len(c.head.Tx()) > 0) {
 		if !c.started { // this process has not seen all the time since the last entry
 			c.missed += max(trusted-c.trusted, 0)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
@@ -223,7 +224,8 @@ func (f *findings) countPending(tx *store.Tx) {
 	for _, place := range messages.Places {
 		counts = append(counts, messages.UsageOf(tx, place).Count)
 	}
-	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx)) {
+	entries, marks := indexes.Count(tx)
+	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks) {
 		if count != f.counted[i] {
 			f.cluster.count(f.p.Group.Kind, i, count-f.counted[i], f.metrics.pending[i].Set)
 			f.counted[i] = count

@@ -10,8 +10,8 @@ import (
 var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
 
 // pendingPlaces is the number of gauges of pending work: one for each place, and those of deferred requests,
-// of awaited calls and activities, of pauses and of the history.
-const pendingPlaces = len(messages.Places) + 4
+// of awaited calls and activities, of pauses, of the history, and of the entries and marks in indexes.
+const pendingPlaces = len(messages.Places) + 6
 
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
@@ -23,6 +23,8 @@ type instruments struct {
 	fetches    actors.Counter
 
 	itemWrites actors.Counter
+
+	indexQueries, keysIndexed, keysExpired actors.Counter
 
 	splitAttempts actors.Counter
 	splitBytes    actors.Counter
@@ -55,6 +57,8 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 			pending("outbox"), pending("inbox"), pending("activities"), pending("dead_letters"), pending("replies"), pending("awaited"),
 			m.Gauge("rivven_durable_pauses", "Paused keys, and partitions that are paused with their whole kind, among those that this node leads.", "kind", kind),
 			m.Gauge("rivven_durable_history_turns", "Turns that the history keeps, in the partitions that this node leads.", "kind", kind),
+			m.Gauge("rivven_durable_index_entries", "Entries of all indexes, in the partitions that this node leads.", "kind", kind),
+			m.Gauge("rivven_durable_index_marks", "Keys that an index has to catch up with or fails on, in the partitions that this node leads.", "kind", kind),
 		},
 
 		requests:        counter("requests_total", "Requests that the leader answered."),
@@ -67,6 +71,9 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 		leftBehind:      m.Gauge("rivven_durable_handlers_left_behind", "Calls of handlers that their partitions no longer wait for, and that have not returned."),
 		fetches:         counter("fetches_total", "Times that a key waited until its state was read from the disk."),
 		itemWrites:      counter("item_writes_total", "Items that were put or deleted one by one."),
+		indexQueries:    counter("index_queries_total", "Pages of indexes that were asked for."),
+		keysIndexed:     counter("keys_indexed_total", "Keys that were indexed in the background: to fill or rebuild an index, or to catch up."),
+		keysExpired:     counter("keys_expired_total", "Keys that were deleted because they had not changed for the kind's time."),
 		splitAttempts:   counter("split_attempts_total", "Times that a partition has begun to copy half of its keys to a new one."),
 		splitBytes:      counter("split_bytes_total", "Bytes that partitions have copied to new ones."),
 		splitPauses:     m.Histogram("rivven_durable_split_pause_seconds", "Times for which a split has kept the requests of a partition waiting.", pauseBounds, "kind", kind),

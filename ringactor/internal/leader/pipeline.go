@@ -305,6 +305,7 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 	for _, number := range b.Released {
 		p.activities.release(number)
 	}
+	p.metrics.countDerived(b.Derived)
 	p.routers.answer(ctx, b)
 	for _, h := range b.Handled {
 		p.findings.noteMessage(ctx, h)

@@ -61,6 +61,7 @@ type server struct {
 	expiry     expiry
 	release    release
 	history    historyExpiry
+	deriving   deriving
 	splits     splits
 	load       load
 	findings   findings
@@ -102,11 +103,12 @@ func New(cfg Config) actor.Actor {
 	s.release = release{shared: c, waiting: &s.waiting}
 	s.history = historyExpiry{shared: c, waiting: &s.waiting, clock: &s.clock}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
+	s.deriving = deriving{shared: c, waiting: &s.waiting, clock: &s.clock, splits: &s.splits}
 	s.load = load{shared: c}
 	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox}
 	s.watcher = watcher{shared: c}
 	s.screen = screen{shared: c, watcher: &s.watcher}
-	s.p.Handler, s.p.Screen = s.watcher.wrapHandler(s.p.Handler), s.screen.admit
+	s.p.Handler, s.p.Screen, s.p.Watch = s.watcher.wrapHandler(s.p.Handler), s.screen.admit, s.watcher.watch
 	return s
 }
 
@@ -266,7 +268,7 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 	s.reminders.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
 	s.pipeline.confirmReads(ctx)
 	// So are jobs whose record has ended, and the steps of a sweep that find nothing.
-	if s.head.HasEffects() || s.head.Share.GetSweeps() {
+	if s.head.HasEffects() || s.head.Share.GetSweeps() || s.deriving.isNeeded() {
 		s.advance(ctx)
 	}
 }
@@ -289,6 +291,7 @@ func (s *server) advance(ctx actor.Context) {
 		s.courier.tend(ctx)
 		s.expiry.checkEvents(nowMs)
 	}
+	s.deriving.tend(ctx)
 	s.splits.tend(ctx)
 	s.waiting.later.release(ctx, &s.shared, s.waiting.unpark)
 	s.pipeline.flush(ctx)

@@ -107,6 +107,7 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.expiry.endTerm()
 	s.release.endTerm()
 	s.history.endTerm()
+	s.deriving.endTerm()
 	s.splits.endTerm()
 	s.load.endTerm()
 	s.findings.review(ctx)

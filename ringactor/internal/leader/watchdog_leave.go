@@ -41,20 +41,33 @@ func (*handlerReturned) IgnoreDeadLetterLogging() {}
 // wrapHandler returns a handler whose calls can be left behind.
 func (w *watcher) wrapHandler(handler turn.Handler) turn.Handler {
 	return func(t *turn.Turn, state []byte, message proto.Message) ([]byte, proto.Message, error) {
-		dog, pid := w.dog, w.pid
-		number := dog.calls.Load()
-		dog.inHandler.Store(number)
-		defer func() {
-			if dog.inHandler.CompareAndSwap(number, 0) {
-				return
-			}
-			_ = recover() // a panic must not reach the callers either
-			dog.left.returned(dog, number, dog.env.Boot(), dog.leftBehind)
-			dog.env.After(0, pid, &handlerReturned{})
-			runtime.Goexit()
-		}()
+		defer w.enter().exit()
 		return handler(t, state, message)
 	}
+}
+
+// appCall is a call of the app's code that can be left behind.
+type appCall struct {
+	dog    *watchdog
+	pid    *actor.PID
+	number uint64
+}
+
+func (w *watcher) enter() appCall {
+	c := appCall{w.dog, w.pid, w.dog.calls.Load()}
+	c.dog.inHandler.Store(c.number)
+	return c
+}
+
+// exit must be deferred. It ends the goroutine of a call that was left behind.
+func (c appCall) exit() {
+	if c.dog.inHandler.CompareAndSwap(c.number, 0) {
+		return
+	}
+	_ = recover() // a panic must not reach the callers either
+	c.dog.left.returned(c.dog, c.number, c.dog.env.Boot(), c.dog.leftBehind)
+	c.dog.env.After(0, c.pid, &handlerReturned{})
+	runtime.Goexit()
 }
 
 // leave leaves the present call behind, unless it has just returned or the node has too many.

@@ -121,6 +121,9 @@ func validateKinds(kinds []Kind) []error {
 		if s := k.Settings; k.Type != metadata.KindDurable && len(s.Activities)+len(s.Renames)+s.OutboxLimit+s.EventBytes+int(s.EventTime) != 0 {
 			faults = append(faults, fmt.Errorf("ring: kind %q has options for messages, activities or events: want a durable kind", k.Name))
 		}
+		if k.Type != metadata.KindDurable && k.Settings.ExpireAfter != 0 {
+			faults = append(faults, fmt.Errorf("ring: kind %q has keys that expire: want a durable kind", k.Name))
+		}
 		if seen[k.Name] {
 			faults = append(faults, fmt.Errorf("ring: kind %q is registered twice", k.Name))
 		}

@@ -55,10 +55,7 @@ func (k Kind) Other(ctx context.Context, name string) (Kind, error) { return Ope
 func (k Kind) Sleep(ctx context.Context, d time.Duration) error { return live.Sleep(ctx, k.system, d) }
 
 // IsSplit reports whether a request had no effect because its Kind is outdated by a split.
-func IsSplit(err error) bool {
-	failed, ok := errors.AsType[*partition.Error](err)
-	return ok && failed.Reason == keymap.ReasonSplit
-}
+func IsSplit(err error) bool { return ReasonOf(err) == keymap.ReasonSplit }
 
 // Retry calls f, and again with the kind's new partitions while that fails because of a split.
 func Retry[T any](ctx context.Context, k *Kind, f func() (T, error)) (T, error) {

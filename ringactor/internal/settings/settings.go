@@ -17,6 +17,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 )
 
@@ -47,6 +48,10 @@ type Settings struct {
 	EventTime   time.Duration
 	EventBytes  int
 	History     History
+	// Indexes is nil unless the kind is durable.
+	Indexes *indexes.Declared
+	// ExpireAfter is how long after its last change a key is deleted, 0 for never.
+	ExpireAfter time.Duration
 	// Removed has the paths of the fields that plain values no longer have.
 	Removed []string
 	// Checks return further faults of the kind. They run late, because package variables add to a kind after it is made.
@@ -102,7 +107,10 @@ func (s *Settings) Limits() (all []limits.Limit) {
 
 // Validate returns all faults at once.
 func (s *Settings) Validate() error {
-	faults := []error{s.History.validate()}
+	faults := []error{s.History.validate(), s.Indexes.Validate()}
+	if s.ExpireAfter != 0 && s.ExpireAfter < time.Second {
+		faults = append(faults, fmt.Errorf("keys expire after %v: want at least a second, or 0 for never", s.ExpireAfter))
+	}
 	if s.OutboxLimit < 0 || s.OutboxLimit > MaxOutboxLimit {
 		faults = append(faults, fmt.Errorf("the limit of the outbox is %d: want 1 to %d", s.OutboxLimit, MaxOutboxLimit))
 	}

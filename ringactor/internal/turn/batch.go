@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
@@ -38,6 +39,8 @@ type Partition struct {
 	// Screen, if set, is asked before each turn. A failure takes the place of the handler's. It has the code
 	// Panicked and sets Request.Final if the input must never run.
 	Screen func(*Request) *partition.Failed
+	// Watch, if set, runs code of the app other than the handler, so that it can be left behind if it blocks.
+	Watch  func(call func())
 	Runner Runner
 	Low    *lowered.Limits
 }
@@ -95,6 +98,7 @@ type Batch struct {
 	Replied []string
 	// PausesChanged says that an operator has paused or resumed something.
 	PausesChanged bool
+	Derived       Derived
 
 	p         *Partition
 	base      replica.State
@@ -111,6 +115,8 @@ type Batch struct {
 	keys   map[string]*keystates.Key // in the entry, which has each key once
 	stored map[*passive]bool         // answers without an effect that the entry adds to sessions
 	epoch  *epochs.Epoch             // nil until it is needed
+
+	derives *indexes.Catalog // see catalog
 }
 
 // NewBatch returns a batch without requests.

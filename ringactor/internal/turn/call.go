@@ -66,6 +66,9 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 	if failed := b.refusePaused(r.Key); failed != nil {
 		return nil, failed
 	}
+	if r.Reminder == nil { // remind has seen to that
+		b.expireIfDue(r.Key)
+	}
 	if b.p.Screen != nil {
 		if failed := b.p.Screen(r); failed != nil {
 			return nil, failed
@@ -74,6 +77,9 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 	e, failed := b.guarded(r)
 	if failed != nil {
 		return nil, failed
+	}
+	if err := b.derive(r.Key, &e, true); err != nil {
+		return nil, failDerive(r, err)
 	}
 	if err := b.checkLimits(r, e); err != nil {
 		return nil, protocol.FailedFrom(r.Key, err)

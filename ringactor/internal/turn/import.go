@@ -47,7 +47,7 @@ func (b *Batch) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
 			size += r.SizeVT()
 		}
 		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && size <= maxImportedAtOnce {
-			kept[i] = &e
+			kept[i] = &changes{before: e.before, after: e.after, cancelled: e.cancelled} // its fork will be outdated
 		}
 		return e, err
 	}, b.checkImported)
@@ -76,6 +76,9 @@ func (b *Batch) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes
 }
 
 func (b *Batch) checkImported(key string, e changes) error {
+	if err := b.derive(key, &e, true); err != nil {
+		return err
+	}
 	return b.checkLimits(&Request{Key: key}, e)
 }
 
@@ -168,6 +171,9 @@ func (b *Batch) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.R
 // store changes the state, items and reminders of a key for an operator, within the limits of a turn.
 func (b *Batch) store(key string, e changes) error {
 	r := &Request{Key: key}
+	if err := b.derive(key, &e, true); err != nil {
+		return err
+	}
 	if err := b.checkLimits(r, e); err != nil {
 		return err
 	}

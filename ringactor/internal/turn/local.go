@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
@@ -45,6 +46,9 @@ type localKind struct {
 	Partition
 	state  replica.State
 	caller Caller
+
+	upkeep   Upkeep
+	expiring Expiring
 }
 
 // NewLocal returns kinds without keys, whose clock is at a time. It reads Group.Kind, Handler,
@@ -55,9 +59,14 @@ func NewLocal(now time.Time, kinds []Partition) *Local {
 	for _, p := range kinds {
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
 		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}}
+		if k := l.kinds[p.Group.Kind]; UpkeepMs(&k.Settings, k.state.Tx(), k.upkeep, l.nowMs) == l.nowMs {
+			l.commit(k, k.tendIndexes)
+		}
 	}
 	return l
 }
+
+func (k *localKind) tendIndexes(b *Batch) { k.upkeep = b.TendIndexes(&Request{}, k.upkeep) }
 
 type localDirectory struct{ l *Local }
 
@@ -204,6 +213,10 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			if r := reminders.Next(tx, relative); r != nil {
 				offer(k, r.GetId().GetDueMs(), func(b *Batch) { b.remind(&Request{Key: r.GetKey(), Reminder: r.GetId()}) })
 			}
+		}
+		if indexes.HasCatalog(tx) {
+			offer(k, UpkeepMs(&k.Settings, tx, k.upkeep, l.nowMs), k.tendIndexes)
+			offer(k, ExpiryMs(&k.Settings, tx, k.expiring), func(b *Batch) { k.expiring = b.ExpireKeys(&Request{}, k.expiring) })
 		}
 	}
 	return atMs, step

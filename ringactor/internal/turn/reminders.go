@@ -30,6 +30,7 @@ var reminderPause = backoff.Policy{Min: time.Second, Max: 5 * time.Minute}
 // remind delivers a reminder. If the handler fails, it is delivered again later: the program may be
 // replaced by one that can handle it.
 func (b *Batch) remind(r *Request) *protocol.Reply {
+	b.expireIfDue(r.Key)
 	waiting := b.earlierReminder(r.Reminder)
 	if waiting == nil || waiting.GetKey() != r.Key {
 		return nil // cancelled, delivered before, or set by an entry that had no effect

@@ -41,6 +41,11 @@ func (b *Batch) serve(r *Request) *protocol.Reply {
 		answer, reply.Failed = b.takeFill(r, m)
 	case *events.ReadEvents:
 		answer, reply.Failed = b.readEvents(r, m)
+	case *protocol.VerifyIndex:
+		answer, reply.Failed = b.verifyIndex(r, m)
+	case *protocol.QueryIndex:
+		b.Derived.Queries++
+		answer, reply.Failed = b.view().Answer(m)
 	default:
 		answer, reply.Failed = b.view().Answer(request)
 	}
@@ -59,7 +64,7 @@ func (b *Batch) serve(r *Request) *protocol.Reply {
 func (b *Batch) view() *views.Partition {
 	return &views.Partition{
 		State: &b.base, Settings: &b.p.Settings, Directory: b.p.Directory(), Low: b.p.Low,
-		TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs(), Leader: b.p.Runner,
+		TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs(), ClockMs: b.clockMs(), Level: b.level, Leader: b.p.Runner,
 	}
 }
 
@@ -85,6 +90,8 @@ func (b *Batch) operate(r *Request) (*anypb.Any, *partition.Failed) {
 		answer, err = b.setPause(m)
 	case *protocol.Purge:
 		answer, err = b.purge(r, m)
+	case *protocol.RebuildIndex:
+		err = b.rebuildIndex(m)
 	case *protocol.DeleteKey:
 		err = b.deleteKey(m.GetKey())
 	case *protocol.ImportKeys:

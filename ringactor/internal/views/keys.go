@@ -47,29 +47,9 @@ func (v *Partition) readKeys(m *protocol.ReadKeys) *protocol.KeyPage {
 // usedKeys iterates in order over the keys that have a state, items or reminders, with their states.
 func (v *Partition) usedKeys(prefix, after string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		from := max(prefix, after+"\x00")
-		other := v.nextWithItemsOrReminders(from)
-		visit := func(key string, state []byte) bool {
-			if key == other {
-				other = v.nextWithItemsOrReminders(key + "\x00")
-			}
+		keystates.With(v.tx(), max(prefix, after+"\x00"), v.nextWithItemsOrReminders)(func(key string, state []byte) bool {
 			return strings.HasPrefix(key, prefix) && (!v.State.Share.Owns(key) || yield(key, state))
-		}
-		for key, state := range keystates.From(v.tx(), from) {
-			for other != "" && other < key {
-				if !visit(other, nil) {
-					return
-				}
-			}
-			if !visit(key, state) {
-				return
-			}
-		}
-		for other != "" {
-			if !visit(other, nil) {
-				return
-			}
-		}
+		})
 	}
 }
 

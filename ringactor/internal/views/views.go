@@ -36,7 +36,11 @@ type Partition struct {
 	Low       *lowered.Limits
 	// TimeMs is the present Unix time, and ElapsedMs the same moment on the partition's own clock.
 	TimeMs, ElapsedMs int64
-	Leader            Leader
+	// ClockMs is that moment on the clock of relative reminders and stamps.
+	ClockMs int64
+	// Level is the feature level that all nodes have, 0 if that is unknown.
+	Level  uint32
+	Leader Leader
 }
 
 // Leader has what is observed during a term, and is no part of the state.
@@ -56,6 +60,10 @@ func (v *Partition) Answer(request proto.Message) (proto.Message, *partition.Fai
 	switch m := request.(type) {
 	case *protocol.ReadKeys:
 		return v.readKeys(m), nil
+	case *protocol.QueryIndex:
+		return v.queryIndex(m)
+	case *protocol.ListIndexes:
+		return v.listIndexes(m), nil
 	case *protocol.ListKeys:
 		return v.listKeys(m), nil
 	case *protocol.ShowState:

@@ -1,0 +1,85 @@
+package indexes
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+)
+
+// Limits.
+const (
+	// MaxDeclared is how many indexes a kind may have.
+	MaxDeclared = 16
+	// MaxEntries is how many entries a key may have in one index.
+	MaxEntries = 256
+	// MaxTuple is the size of an encoded tuple, and MaxBytes that of all that a key has in one index.
+	MaxTuple = 2 << 10
+	MaxBytes = 16 << 10
+)
+
+// Declared is the indexes of a kind in this program. It may be nil. Package variables add to it after
+// the kind is made, so all copies of the kind share one.
+type Declared struct {
+	// Decode returns a pointer to the value of a state.
+	Decode func(state []byte) (any, error)
+	All    []*Definition
+}
+
+// Definition is one version of an index.
+type Definition struct {
+	Name    string
+	Version uint32
+	// Tuples calls add for each entry of a value that Declared.Decode has returned.
+	Tuples func(value any, add func(tuple []any))
+	// Fault says why the declaration is wrong. It may be nil.
+	Fault error
+}
+
+// List returns All.
+func (d *Declared) List() []*Definition {
+	if d == nil {
+		return nil
+	}
+	return d.All
+}
+
+// Find returns nil unless the program has exactly this version.
+func (d *Declared) Find(name string, version uint32) *Definition {
+	for _, def := range d.List() {
+		if def.Name == name && def.Version == version {
+			return def
+		}
+	}
+	return nil
+}
+
+// Of returns the definition of an index in a catalog, nil if it is unknown or being removed.
+func (d *Declared) Of(x *Index) *Definition {
+	if x.GetRemoving() {
+		return nil
+	}
+	return d.Find(x.GetName(), x.GetVersion())
+}
+
+var validName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
+
+// Validate returns all faults at once.
+func (d *Declared) Validate() error {
+	var faults []error
+	all := d.List()
+	if len(all) > MaxDeclared {
+		faults = append(faults, fmt.Errorf("it has %d indexes, allowed are %d", len(all), MaxDeclared))
+	}
+	for i, def := range all {
+		switch {
+		case !validName.MatchString(def.Name):
+			faults = append(faults, fmt.Errorf("%.100q is no name for an index: want 1 to 64 letters, digits, underscores or dashes", def.Name))
+		case def.Fault != nil:
+			faults = append(faults, fmt.Errorf("index %q: %w", def.Name, def.Fault))
+		case slices.ContainsFunc(all[:i], func(other *Definition) bool { return other.Name == def.Name }):
+			faults = append(faults, fmt.Errorf("it has two indexes named %q", def.Name))
+		}
+	}
+	return errors.Join(faults...)
+}

@@ -1,0 +1,135 @@
+package views
+
+import (
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+)
+
+const (
+	// maxCounted is how many entries a page of a count looks at.
+	maxCounted = 16 << 10
+	// maxCountedMarks is the same for the marks of an index in a list.
+	maxCountedMarks = 10_000
+)
+
+func (v *Partition) queryIndex(m *protocol.QueryIndex) (*protocol.IndexPage, *partition.Failed) {
+	index, failed := v.ReadyIndex(m.GetName(), m.GetVersion())
+	if failed != nil {
+		return nil, failed
+	}
+	most, limit, maxBytes := v.Low.Int(lowered.PageKeys, maxCounted), uint64(pageLimit(m.GetLimit())), min(int(m.GetBytes()), maxScanBytes)
+	switch m.GetWant() {
+	case protocol.QueryIndex_WANT_COUNT:
+		limit = maxCounted
+	case protocol.QueryIndex_WANT_JSON:
+		maxBytes = min(maxBytes, shownPageBytes)
+	}
+	page, seen, size, last := &protocol.IndexPage{}, 0, 0, ""
+	for position := range indexes.Positions(v.tx(), index.GetId(), indexes.Span{From: string(m.GetFrom()), To: string(m.GetTo())}, m.GetDescending()) {
+		key := indexes.KeyAt(position)
+		owned := v.State.Share.Owns(key) // a sweep may not have removed the keys of a child yet
+		if seen == most || owned && (page.Count == limit || size > maxBytes) {
+			page.Last = []byte(last)
+			break
+		}
+		seen, last = seen+1, position
+		if !owned {
+			continue
+		}
+		page.Count++
+		if hit := v.hitAt(position, key, m.GetWant()); hit != nil {
+			page.Hits = append(page.Hits, hit)
+			size += hit.SizeVT()
+		}
+	}
+	return page, nil
+}
+
+func (v *Partition) hitAt(position, key string, want protocol.QueryIndex_Want) *protocol.IndexHit {
+	switch want {
+	case protocol.QueryIndex_WANT_COUNT:
+		return nil
+	case protocol.QueryIndex_WANT_JSON:
+		return &protocol.IndexHit{Position: []byte(position), Shown: v.showState(keystates.Get(v.tx(), key))}
+	}
+	return &protocol.IndexHit{Position: []byte(position), State: keystates.Get(v.tx(), key)}
+}
+
+// ReadyIndex returns an index that has the entries of all states, or why there is none. The leader's
+// program needn't know one that is ready.
+func (v *Partition) ReadyIndex(name string, version uint32) (*indexes.Index, *partition.Failed) {
+	index := indexes.CatalogOf(v.tx()).Find(name, version)
+	notReady := func(reason, format string, args ...any) (*indexes.Index, *partition.Failed) {
+		return nil, protocol.NewFailed(partition.CodeUnavailable, reason, fmt.Sprintf("index %.100q ", name)+fmt.Sprintf(format, args...))
+	}
+	stale, failing := v.firstMarked(index, indexes.Stale), v.firstMarked(index, indexes.Failed)
+	switch {
+	case index.GetFilled() && stale == "" && failing == "":
+		return index, nil
+	case v.Settings.Indexes.Find(name, version) == nil:
+		return notReady(protocol.ReasonIndexUnknown, "with version %d is not in the program that leads a partition: deploy it to all nodes", version)
+	case index == nil && v.Level > 0 && v.Level < store.LevelPlain:
+		return notReady(protocol.ReasonIndexUnknown, "needs feature level %d: upgrade or remove all older nodes", store.LevelPlain)
+	case index == nil:
+		return notReady(protocol.ReasonIndexBehind, "is about to be filled: try again later")
+	case failing != "":
+		return notReady(protocol.ReasonIndexFailing, "lacks key %.100q: %s; deploy a function that takes this state, or change or delete the key", failing, v.errorOf(index, failing))
+	case !index.GetFilled():
+		return notReady(protocol.ReasonIndexFilling, "is being filled: try again later")
+	}
+	return notReady(protocol.ReasonIndexBehind, "is catching up with keys that have changed without it: try again later")
+}
+
+// firstMarked returns "" unless one of the partition's keys has a mark in an index, which may be nil.
+func (v *Partition) firstMarked(index *indexes.Index, mark indexes.Mark) string {
+	for key := range indexes.Marked(v.tx(), index.GetId(), mark, "") {
+		if v.State.Share.Owns(key) {
+			return key
+		}
+	}
+	return ""
+}
+
+func (v *Partition) errorOf(index *indexes.Index, key string) string {
+	return indexes.Table.Get(v.tx(), key).In(index.GetId()).GetError()
+}
+
+func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
+	list := &protocol.IndexList{Keys: uint64(keystates.Table.Len(v.tx())), ExpireAfterMs: v.Settings.ExpireAfter.Milliseconds()}
+	if stamp := indexes.Stamps.Get(v.tx(), m.GetKey()); stamp != nil && list.ExpireAfterMs > 0 {
+		list.KeyExpiresMs = v.TimeMs + stamp.GetTimeMs() + list.ExpireAfterMs - v.ClockMs
+	}
+	catalog := indexes.CatalogOf(v.tx())
+	catalog.Adopt(v.Settings.Indexes, false, v.ClockMs) // a copy, which then has those that the leader has not begun yet
+	for _, index := range catalog.GetIndexes() {
+		view := &protocol.IndexView{
+			Name: index.GetName(), Version: index.GetVersion(), Declared: v.Settings.Indexes.Of(index) != nil,
+			Filled: index.GetFilled(), Walking: index.GetWalk() != nil, Removing: index.GetRemoving(),
+			Stale: v.countMarked(index, indexes.Stale), Failed: v.countMarked(index, indexes.Failed), FailedKey: v.firstMarked(index, indexes.Failed),
+		}
+		if view.Walking {
+			view.Left = list.Keys - min(index.GetWalk().DoneIn(v.State.Share), list.Keys)
+		}
+		view.Error = v.errorOf(index, view.FailedKey)
+		list.Indexes = append(list.Indexes, view)
+	}
+	return list
+}
+
+func (v *Partition) countMarked(index *indexes.Index, mark indexes.Mark) (count uint64) {
+	for key := range indexes.Marked(v.tx(), index.GetId(), mark, "") {
+		if v.State.Share.Owns(key) {
+			count++
+		}
+		if count == maxCountedMarks {
+			break
+		}
+	}
+	return count
+}
