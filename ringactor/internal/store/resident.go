@@ -68,7 +68,8 @@ func (t *Resident[R]) PutAll(tx *Tx, all []R) {
 	for i, r := range all {
 		at[i], values[i] = position(t.key(r)), r
 	}
-	for first, end := 0, 0; first < len(all); first = end {
+	var end int
+	for first := 0; first < len(all); first = end {
 		next, _, bounded := tx.resident[t.slot].Ceiling(at[first])
 		end = first + 1
 		for end < len(all) && at[end-1] < at[end] && (!bounded || at[end] < next) {
