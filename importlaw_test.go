@@ -114,7 +114,7 @@ var laws = []law{
 	{"ringactor/internal/manager", allow(actors, []string{"internal/crashes", "ringactor/durable", "ringactor/internal/attempts", "ringactor/internal/balance", "ringactor/internal/keymap", "ringactor/internal/leader", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/internal/settings", "ringactor/internal/split", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
 	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition", "internal/origin", "internal/sse", "internal/stopping", "ringactor/internal/footprint"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
 	{"ringactor/internal/plain", protobuf, nil, "it knows Go types and JSON, and no kind"},
-	{"ringactor/workflow", allow([]string{"ringactor", "ringactor/durable", "actors/partition"}, ring("plain", "turn"), protobuf, xxhash), nil, "a workflow is a durable kind like those of apps, and no second engine"},
+	{"ringactor/workflow", allow([]string{"ringactor", "ringactor/durable", "actors/partition"}, ring("plain", "settings", "turn"), protobuf, xxhash), nil, "a workflow is a durable kind like those of apps, and no second engine"},
 	{"ringactor/internal/footprint", protobuf, nil, "an estimate knows types and bytes, and no requests"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
 	{"ringactor/internal/balance", nil, nil, "it is pure integer arithmetic"},

@@ -53,7 +53,7 @@ func exposedType[M proto.Message]() func() protoreflect.MessageType {
 	return func() protoreflect.MessageType { return none.ProtoReflect().Type() }
 }
 
-// Handler serves what the kinds expose, as protobuf JSON and server-sent events:
+// Handler serves what the kinds expose, as JSON and server-sent events:
 //
 //	POST /v1/kinds/{kind}/keys/{key}/{Message}   the header Idempotency-Key is the request id
 //	GET  /v1/kinds/{kind}/keys/{key}/events
@@ -68,6 +68,12 @@ func exposedType[M proto.Message]() func() protoreflect.MessageType {
 // http.Server shuts down. A body has at most 2 MiB. The handlers of a node serve at most 4,096 calls
 // and 10,000 streams at once. docs/http.md describes the errors.
 func Handler(n Node, kinds ...Kind) http.Handler {
+	return HandlerForOperators(n, slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.settings.Workflow.Private })...)
+}
+
+// HandlerForOperators is for the admin API, and apps don't need it. It is [Handler], but also serves the
+// workflows that are not exposed.
+func HandlerForOperators(n Node, kinds ...Kind) http.Handler {
 	metrics := actors.NoMetrics
 	if system, ok := actors.From(n.System()); ok {
 		metrics = system.Metrics()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/inspect"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
 
 // Inspect opens a durable kind for the admin API. Apps don't need it, and its result may change in
@@ -14,3 +15,6 @@ func Inspect(ctx context.Context, n Node, kind string) (inspect.Kind, error) {
 
 // InspectLimits is [Inspect] for the cluster's limits.
 func InspectLimits(n Node) inspect.Limits { return inspect.Limits{System: n.System()} }
+
+// AsWorkflow is for package workflow, and apps don't need it.
+func AsWorkflow(w settings.Workflow) KindOption { return func(k *Kind) { k.settings.Workflow = w } }

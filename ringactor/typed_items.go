@@ -34,9 +34,11 @@ func (c TypedItems[N, V]) Put(t *Turn, name N, value V) {
 	stored, _ := c.stored.Get(t, name)
 	codec := plain.For[V]()
 	text, err := codec.Encode(&value)
-	if old, unreadable := codec.Open(stored.JSON()); stored != nil && unreadable == nil {
-		old.Value = value
-		text, _, err = old.Encode(turn.RemovedOf(t))
+	if stored != nil {
+		if old, unreadable := codec.Open(stored.JSON()); unreadable == nil {
+			old.Value = value
+			text, _, err = old.Encode(turn.RemovedOf(t))
+		}
 	}
 	c.stored.Put(t, name, plain.Item.Of(text, err))
 }

@@ -22,6 +22,7 @@ func (b *backups) restore() {
 	for _, n := range w.nodes {
 		n.Wipe()
 	}
+	awaited := len(w.checks.eventually)
 	w.Record(Event{Kind: "restore", Node: first.ID()})
 	if err := first.restore(from); err != nil {
 		w.Fail("restore: it succeeds", "%v", err)
@@ -63,6 +64,9 @@ func (b *backups) restore() {
 	}
 	w.Require("restore: all groups regain their voters", err == nil, "%v", err)
 	served("restore: the cluster serves all keys")
+	for _, e := range w.checks.eventually[awaited:] { // the scenario has added them at the event
+		w.checks.await(e)
+	}
 }
 
 // restore fills the empty disk of a node from a backup, and lets the checks follow the new cluster.

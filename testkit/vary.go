@@ -37,7 +37,8 @@ type Workload struct {
 	Accounts int
 	// Backups is the mean time between two backups. Each must fail, or have all that was acknowledged.
 	Backups time.Duration
-	// Restore destroys the cluster after all other checks, and restores one of the Backups.
+	// Restore destroys the cluster after all other checks, and restores one of the Backups. The world
+	// then waits for each [World.Eventually] that is added at the event "restore".
 	Restore bool
 }
 

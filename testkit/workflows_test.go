@@ -23,10 +23,13 @@ const (
 	flowsUndone    = "workflows: every compensation runs"
 	flowsSettle    = "workflows: all runs end"
 	flowsNotParked = "workflows: no run is parked by its own version"
+	flowsLastStep  = "workflows: a run ends after all its steps"
+	flowsRetry     = "workflows: a retry forgets no step"
 )
 
 // TestWorkflows runs random programs as workflows, under the faults of TestSplits and through a
-// deployment that adds a step. Some runs are cancelled at a random time.
+// deployment that adds a step. Some runs are cancelled at a random time, and those that fail are retried.
+// After a restore all runs must end as their model says once more, from wherever the backup has them.
 func TestWorkflows(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{Vary: varyWorkflows, Parallel: true})
 }
@@ -35,7 +38,7 @@ func varyWorkflows(r *rand.Rand, s *testkit.Scenario) {
 	varySums(r, s)
 	varyTiming(r, &s.Chaos)
 	shorten(r, s)
-	s.Workload = testkit.Workload{}
+	s.Workload = testkit.Workload{Backups: time.Duration(r.IntN(3)) * time.Second, Restore: true}
 	s.Chaos.Split = time.Duration(r.IntN(3)) * s.For / 4
 	f := &flows{deploys: r.IntN(2) == 0, period: s.For, ids: map[string]string{}}
 	f.old, f.patched = f.define(false), f.define(true)
@@ -56,7 +59,7 @@ type program struct {
 }
 
 type operation struct {
-	// Sort is book, task, all, race, sleep, signal, child, continue or fail.
+	// Sort is book, task, stray, all, race, order, sleep, signal, child, continue, fail or bad.
 	Sort   string
 	Number int // unique in the world
 	Child  []operation
@@ -91,6 +94,13 @@ type flows struct {
 	numbers int
 	ids     map[string]string // of the activities
 	open    int               // runs that are not checked yet
+	runs    []plannedRun
+}
+
+type plannedRun struct {
+	id         string
+	operations []operation
+	cancels    bool
 }
 
 func (f *flows) define(patched bool) (flow *workflow.Workflow[program, int]) {
@@ -135,6 +145,22 @@ func perform(w *workflow.Run, flow *workflow.Workflow[program, int], op operatio
 			return 0, err
 		}
 		return result.Get()
+	case "order": // both are done when First is asked
+		early := workflow.Do(w, task, op)
+		if _, err := early.Get(); err != nil {
+			return 0, err
+		}
+		late := w.After(time.Millisecond)
+		if _, err := late.Get(); err != nil {
+			return 0, err
+		}
+		first, err := workflow.First(w, late, early)
+		return op.Number * first, err
+	case "stray":
+		workflow.Do(w, task, op)
+		return op.Number, nil
+	case "bad": // no turn can send this
+		workflow.Call(w, book, "", entry{})
 	case "sleep":
 		return op.Number, w.Sleep(300 * time.Millisecond)
 	case "signal":
@@ -148,7 +174,7 @@ func perform(w *workflow.Run, flow *workflow.Workflow[program, int], op operatio
 func (f *flows) task(ctx context.Context, id string, op operation) (int, error) {
 	name := fmt.Sprint(op.Number)
 	f.ids[name] = cmp.Or(f.ids[name], id)
-	f.Require(flowsOnce, f.ids[name] == id, "step %d has a second activity", op.Number)
+	f.Require(flowsOnce, f.ids[name] == id || op.Sort == "fail", "step %d has a second activity", op.Number)
 	err := testkit.Sleep(ctx, time.Duration(f.rand.IntN(200))*time.Millisecond)
 	switch {
 	case f.rand.IntN(5) == 0:
@@ -160,7 +186,7 @@ func (f *flows) task(ctx context.Context, id string, op operation) (int, error) 
 }
 
 func (f *flows) draw(isChild bool) (all []operation) {
-	sorts := []string{"book", "book", "book", "task", "all", "race", "sleep", "continue", "signal", "child"}
+	sorts := []string{"book", "book", "book", "task", "stray", "all", "race", "order", "sleep", "continue", "signal", "child"}
 	if isChild {
 		sorts = sorts[:len(sorts)-2]
 	}
@@ -203,18 +229,46 @@ func model(operations []operation) (sum int, fails bool, books [][]entry) {
 func (f *flows) start(w *testkit.World) {
 	f.World, f.rand = w, w.Rand("flows")
 	for i := range 8 {
-		f.open++
-		w.After(time.Second+f.period*time.Duration(i)/10, func() { f.launch(fmt.Sprint("run-", i)) })
+		r := plannedRun{fmt.Sprint("run-", i), f.draw(false), f.rand.IntN(4) == 0}
+		f.open, f.runs = f.open+1, append(f.runs, r)
+		w.After(time.Second+f.period*time.Duration(i)/10, func() { f.launch(r) })
 	}
+	f.open++
+	w.After(f.period/4, f.parkAndKill)
 	if f.deploys {
 		w.After(f.period/2, f.deploy)
 	}
-	w.Eventually(flowsSettle, 5*time.Minute, func(testkit.View) error {
-		if f.open > 0 {
-			return fmt.Errorf("%d are open", f.open)
+	w.Eventually(flowsSettle, 5*time.Minute, f.settled)
+	w.On(testkit.Match{Kind: "restore"}, func(testkit.Event) {
+		clear(f.ids) // a step that the backup lacks is taken anew
+		f.open = len(f.runs)
+		for _, r := range f.runs {
+			w.After(time.Millisecond, func() { f.launch(r) })
 		}
-		return nil
+		w.Eventually(flowsSettle+" after a restore", 5*time.Minute, f.settled)
 	})
+}
+
+func (f *flows) settled(testkit.View) error {
+	if f.open > 0 {
+		return fmt.Errorf("%d are open", f.open)
+	}
+	return nil
+}
+
+// parkAndKill runs a program with a step that can't be taken. It must be parked, and then take commands.
+func (f *flows) parkAndKill() {
+	f.repeat(func(ctx context.Context, n *node.Node) error {
+		run, err := f.old.Start(ctx, n, "bad", program{Operations: []operation{{Sort: "sleep"}, {Sort: "bad"}}})
+		if err != nil {
+			return err
+		}
+		status, err := run.Status(ctx)
+		if err == nil && status.Phase == workflow.Running {
+			return errors.New("it is not parked yet")
+		}
+		return cmp.Or(err, run.Kill(ctx))
+	}, func() { f.open-- })
 }
 
 func (f *flows) deploy() {
@@ -248,16 +302,16 @@ func (f *flows) repeat(call func(context.Context, *node.Node) error, then func()
 	again()
 }
 
-func (f *flows) launch(id string) {
-	operations, cancels := f.draw(false), f.rand.IntN(4) == 0
+func (f *flows) launch(r plannedRun) {
+	id, operations := r.id, r.operations
 	f.repeat(func(ctx context.Context, n *node.Node) error {
 		_, err := f.old.Start(ctx, n, id, program{Operations: operations})
 		f.Require(flowsAsModel, !errors.Is(err, workflow.ErrConflict), "run %s: %v", id, err)
 		return err
 	}, func() {
 		f.nudge(id, operations)
-		f.await(id, operations, cancels)
-		if cancels {
+		f.await(r, func() { f.retry(r) })
+		if r.cancels {
 			f.After(time.Duration(f.rand.IntN(800))*time.Millisecond, func() {
 				f.repeat(func(ctx context.Context, n *node.Node) error { return f.old.Run(n, id).Cancel(ctx) }, func() {})
 			})
@@ -280,7 +334,26 @@ func (f *flows) nudge(id string, operations []operation) {
 	}, func() { f.nudge(id, operations[i+1:]) })
 }
 
-func (f *flows) await(id string, operations []operation, cancels bool) {
+// retry takes the failed step of a run again, which fails as before. It is refused after compensations.
+func (f *flows) retry(r plannedRun) {
+	_, fails, possible := model(r.operations)
+	if !fails || r.cancels {
+		f.open--
+		return
+	}
+	compensated := slices.ContainsFunc(possible[len(possible)-1], func(e entry) bool { return e.Undo })
+	f.repeat(func(ctx context.Context, n *node.Node) error {
+		err := f.old.Run(n, r.id).Retry(ctx)
+		f.Require(flowsRetry, err != nil || !compensated, "run %s of %+v is retried after its compensations", r.id, r.operations)
+		if ringactor.RefusalReason(err) == "not_retryable" { // or an earlier attempt has had its effect
+			return nil
+		}
+		return err
+	}, func() { f.await(r, func() { f.open-- }) })
+}
+
+func (f *flows) await(r plannedRun, then func()) {
+	id, operations, cancels := r.id, r.operations, r.cancels
 	sum, fails, possible := model(operations)
 	f.repeat(func(ctx context.Context, n *node.Node) error {
 		run := f.old.Run(n, id)
@@ -298,6 +371,14 @@ func (f *flows) await(id string, operations []operation, cancels bool) {
 		if err != nil {
 			return err
 		}
+		steps, err := run.Steps(ctx)
+		if err != nil {
+			return err
+		}
+		isOpen := func(s workflow.Step) bool {
+			return s.Ended.IsZero() && (s.Sort == workflow.Activity || s.Sort == workflow.Called || s.Sort == workflow.Child)
+		}
+		f.Require(flowsLastStep, fails && !cancels || !slices.ContainsFunc(steps, isOpen), "run %s has ended with the steps %+v", id, steps) // a retry opens one
 		if ended && cancels && failure.Is(workflow.ErrCancelled) {
 			f.Sometimes("workflows: a cancelled run compensates", slices.ContainsFunc(written, func(e entry) bool { return e.Undo }))
 			f.Require(flowsUndone, slices.ContainsFunc(possible, func(b []entry) bool { return slices.Equal(b, written) }), "the cancelled run %s of %+v has written %v", id, operations, written)
@@ -306,5 +387,5 @@ func (f *flows) await(id string, operations []operation, cancels bool) {
 		f.Require(flowsAsModel, result == sum && ended == fails && (!ended || failure.Reason == "declined"), "run %s of %+v ends with %d, %v; want %d", id, operations, result, failure, sum)
 		f.Require(map[bool]string{true: flowsUndone, false: flowsOnce}[fails], slices.Equal(written, possible[len(possible)-1]), "run %s of %+v has written %v", id, operations, written)
 		return nil
-	}, func() { f.open-- })
+	}, then)
 }

@@ -16,7 +16,7 @@ import (
 // exposedHandlers pass requests for exposed messages and events to ringactor.Handler.
 type exposedHandlers struct {
 	*Server
-	kinds http.Handler
+	kinds, forOperators http.Handler
 	// The app's clients get only a part of MaxRequests, so that operators are answered under load.
 	callSlots, streamSlots chan struct{}
 }
@@ -28,10 +28,11 @@ func (n systemNode) System() *actor.ActorSystem { return n.system }
 
 func (s *Server) newExposedHandlers() exposedHandlers {
 	return exposedHandlers{
-		Server:      s,
-		kinds:       ringactor.Handler(systemNode{s.cfg.System}, s.cfg.Kinds...),
-		callSlots:   make(chan struct{}, max(s.cfg.MaxRequests/2, 1)),
-		streamSlots: make(chan struct{}, max(s.cfg.MaxRequests/4, 1)),
+		Server:       s,
+		kinds:        ringactor.Handler(systemNode{s.cfg.System}, s.cfg.Kinds...),
+		forOperators: ringactor.HandlerForOperators(systemNode{s.cfg.System}, s.cfg.Kinds...),
+		callSlots:    make(chan struct{}, max(s.cfg.MaxRequests/2, 1)),
+		streamSlots:  make(chan struct{}, max(s.cfg.MaxRequests/4, 1)),
 	}
 }
 
@@ -74,7 +75,11 @@ func (s exposedHandlers) pass(w http.ResponseWriter, r *http.Request, slots chan
 	if failure, audited := r.Context().Value(failureKey{}).(*client.Code); audited {
 		w = &failureReader{ResponseWriter: w, failure: failure}
 	}
-	s.kinds.ServeHTTP(w, r)
+	if s.mayUse(r, adminOnly, r.PathValue("name")) {
+		s.forOperators.ServeHTTP(w, r)
+	} else {
+		s.kinds.ServeHTTP(w, r)
+	}
 	return nil
 }
 

@@ -3,9 +3,12 @@ package cli_test
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
@@ -22,8 +25,8 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 			return "", err
 		}
 		return workflow.Do(w, post, text).Get()
-	}, workflow.Signals(note), workflow.Expose())
-	shop := shoptest.StartWithKind(t, flow.With(ringactor.Replicas(1), post.Implement(func(_ context.Context, _, text string) (string, error) {
+	}, workflow.Signals(note))
+	shop := shoptest.StartWithKind(t, flow.With(ringactor.Replicas(1), ringactor.History(10, time.Hour), post.Implement(func(_ context.Context, _, text string) (string, error) {
 		if !open.Load() {
 			return "", ringactor.Refuse("closed", "not \x1b[1mtoday")
 		}
@@ -48,6 +51,7 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 	expect(`runs signal letter a Note "hello"`, 0, "has the signal")
 	ends("a", &workflow.Error{Reason: "closed"})
 	expect("runs show letter a", 0, `run "a" is failed`, "go.Post", `closed: not \u001b[1mtoday`)
+	expect("kinds history letter a", 0, `"value":"hello"`)
 	open.Store(true)
 	expect("runs retry letter a", 0)
 	ends("a", nil)
@@ -60,6 +64,23 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 	}
 	expect("runs list letter --phase dead", 2, "want one of")
 	expect("runs show letter d", 3, `has no run "d"`)
+	expect(`runs start letter d "text"`, 2, "no JSON of Start")
+	expect("runs start letter d 1", 0, "has started")
+	expect("runs start letter d 2", 4, "another input")
+	expect(`kinds call letter d Note "bye" --request-id 1`, 0, "{}")
+	expect("runs start letter d 1 --wait 1m", 0, `"bye"`)
+
+	// The workflow isn't exposed, so only the role admin can do all that.
+	caller, _ := client.New(client.Config{Addresses: []string{shop.AdminAddress()}, Token: shoptest.CallerToken})
+	defer caller.Close()
+	if _, err := caller.Call(t.Context(), client.Call{Kind: "letter", Key: "a", Message: "Status"}); !errors.Is(err, client.CodeNotFound) {
+		t.Errorf("a caller gets %v", err)
+	}
+	public := httptest.NewRecorder()
+	ringactor.Handler(shop.Node, flow.Kind).ServeHTTP(public, httptest.NewRequest(http.MethodPost, "/v1/kinds/letter/keys/a/Status", strings.NewReader("{}")))
+	if public.Code != http.StatusNotFound {
+		t.Errorf("the app's own server answers %d", public.Code)
+	}
 
 	var export strings.Builder
 	_, err := flow.Start(t.Context(), shop.Node, "open", 0)

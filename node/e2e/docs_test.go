@@ -68,6 +68,8 @@ func runTutorial(t *testing.T) {
 	}
 	all := func(readmeBlock) bool { return true }
 	add("getting-started.md", func(b readmeBlock) bool { return b.section != "Stop" })
+	script += "curl -fsS 127.0.0.1:8081/carts/user-1/1 -d item=tea\n" // the page only mentions it
+	want = append(want, "[tea]\n")
 	add("backup.md", func(b readmeBlock) bool { return b.section == "Save a backup" })
 	add("repair.md", func(b readmeBlock) bool { return strings.Contains(b.text, "kinds update") })
 	add("security.md", all)
@@ -76,6 +78,8 @@ func runTutorial(t *testing.T) {
 	add("getting-started.md", func(b readmeBlock) bool { return b.section == "Stop" })
 	add("testing.md", all)
 	add("http.md", func(b readmeBlock) bool { return b.language != "nginx" && b.section != "From Go" })
+	add("workflows.md", func(b readmeBlock) bool { return b.section == "An order" })
+	add("protobuf.md", all)
 
 	out := runCommands(t, script)
 	for _, text := range want {

@@ -56,6 +56,7 @@ var stateSorts = []stateSort{
 	{name: "awaited-activity", level: 4, items: 2, write: awaitedActivity.write, check: awaitedActivity.check},
 	{name: "pause", level: 4, items: 2, write: pausedReceiver.write, check: pausedReceiver.check},
 	{name: "history", level: 4, items: 2, write: writeHistory, check: checkHistory},
+	{name: "run", level: 4, items: 2, write: waitingRun.write, check: waitingRun.check},
 }
 
 // batch is a set of items of all sorts that a feature level has.

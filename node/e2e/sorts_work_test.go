@@ -2,11 +2,15 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
 // These are the rows of stateSorts for long work, pauses and histories. internal/app/work.go says what
@@ -119,6 +123,38 @@ var pausedReceiver = openWork{
 		return err
 	},
 	outcome: counterOf(receiverOf("")),
+}
+
+// waitingRun has taken a step, and waits for a signal with a timeout.
+var waitingRun = openWork{
+	begin: commandForRun("Start"),
+	isOpen: func(ctx context.Context, c *appCluster, i item) error {
+		status, err := askRun[workflow.Status](ctx, c, i, "Status")
+		if err == nil && (status.Phase != workflow.Running || status.Steps != 2) {
+			return fmt.Errorf("the run is %+v", status)
+		}
+		return err
+	},
+	finish: commandForRun("Approve"),
+	outcome: func(ctx context.Context, c *appCluster, i item) (int64, error) {
+		return askRun[int64](ctx, c, i, "Result")
+	},
+}
+
+func commandForRun(message string) func(context.Context, *appCluster, item) error {
+	return func(ctx context.Context, c *appCluster, i item) error {
+		_, err := askRun[struct{}](ctx, c, i, message)
+		return err
+	}
+}
+
+func askRun[T any](ctx context.Context, c *appCluster, i item, message string) (answer T, _ error) {
+	reply, err := c.api.Call(ctx, client.Call{Kind: "errand", Key: i.key, Message: message, RequestID: rand.Text(), Wait: 30 * time.Second})
+	if err != nil {
+		return answer, err
+	}
+	err = json.Unmarshal(reply, &answer)
+	return answer, err
 }
 
 func writeHistory(ctx context.Context, c *appCluster, i item) error {

@@ -83,13 +83,13 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, n ringactor.Node, id stri
 	return w.Run(n, id), asError(err)
 }
 
-// Execute is [Workflow.Start] and then [Handle.Result].
-func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id string, in In) (out Out, _ error) {
-	run, err := w.Start(ctx, n, id, in)
-	if err != nil {
-		return out, err
+// Execute is [Workflow.Start] and then [Handle.Result], in one request.
+func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id string, in In) (Out, error) {
+	out, err := w.execute.Request(ctx, n, id, in)
+	if ringactor.RefusalReason(err) == askAgain {
+		return w.Run(n, id).Result(ctx)
 	}
-	return run.Result(ctx)
+	return out, asError(err)
 }
 
 // Result waits for the run to end, and returns its result or its *[Error]. It waits as long as a request
@@ -110,7 +110,7 @@ func (h Handle[Out]) Result(ctx context.Context) (out Out, _ error) {
 	return out, asError(err)
 }
 
-// Status describes the run.
+// Status describes the run. It parks a run that the deployed function no longer matches.
 func (h Handle[Out]) Status(ctx context.Context) (Status, error) {
 	return h.d.status.Request(ctx, h.n, h.id, nothing{})
 }
@@ -128,8 +128,8 @@ func (h Handle[Out]) Cancel(ctx context.Context) error { return h.command(ctx, h
 func (h Handle[Out]) Kill(ctx context.Context) error { return h.command(ctx, h.d.kill) }
 
 // Retry takes the steps again that have failed at the end of a failed run, and lets the run go on from there.
-// A step after whose failure the run has taken others, such as compensations, is never taken again. Retry a
-// failed child before its parent. For a parked run, Retry replays the function at once.
+// A step after whose failure the run has taken others, such as compensations, is never taken again. A failed
+// child is retried in the same way. For a parked run, Retry replays the function at once.
 func (h Handle[Out]) Retry(ctx context.Context) error { return h.command(ctx, h.d.retry) }
 
 func (h Handle[Out]) command(ctx context.Context, m *ringactor.Method[state, nothing, nothing]) error {

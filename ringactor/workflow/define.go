@@ -6,6 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
 
 // DefaultRetention is for how long a run is kept after it has ended.
@@ -23,7 +24,6 @@ type definition struct {
 	version   int
 	retention time.Duration
 	signals   map[string]*plain.Type
-	public    []func() // each exposes a method
 	exposed   bool
 
 	cancel, kill, retry, resume, expire, tick *ringactor.Method[state, nothing, nothing]
@@ -44,6 +44,7 @@ type Workflow[In, Out any] struct {
 	*definition
 	begin   *ringactor.Method[state, In, nothing]
 	execute *ringactor.Method[state, In, Out]
+	again   *ringactor.Method[state, In, Out] // execute, from a parent that is retried
 	result  *ringactor.Method[state, nothing, Out]
 	shared  *ringactor.Method[state, nothing, Out] // result, for callers that share a request id
 }
@@ -67,7 +68,7 @@ func Retention(d time.Duration) Option {
 }
 
 // Expose lets HTTP clients send Start, Execute, Result, Status, Steps, Cancel, Kill, Retry and the signals
-// to a run, through ringactor.Handler and the admin API.
+// to a run, through ringactor.Handler and the admin API. Without it, only the role admin can send them.
 func Expose() Option { return Option{func(d *definition) { d.exposed = true }} }
 
 // Earlier keeps the function of an earlier version for the runs that have begun with it. A workflow has
@@ -103,7 +104,7 @@ func overJSON[In, Out any](f func(*Run, In) (Out, error)) function {
 // the run goes on within a minute once a corrected function is deployed.
 func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), options ...Option) *Workflow[In, Out] {
 	d := newDefinition(name)
-	w := &Workflow[In, Out]{Kind: d.kind.Kind, definition: d}
+	w := &Workflow[In, Out]{definition: d}
 	answer := func(t *ringactor.Turn, run *state, method string) (out Out, _ error) {
 		result, err := d.await(t, run, method)
 		if err != nil {
@@ -114,6 +115,12 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) { return nothing{}, d.begin(t, run) })
 	w.execute = ringactor.Handle(d.kind, executeName, func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
 		if err := d.begin(t, run); err != nil {
+			return out, err
+		}
+		return answer(t, run, executeName)
+	})
+	w.again = ringactor.Handle(d.kind, "ExecuteAgain", func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
+		if err := d.beginAgain(t, run); err != nil {
 			return out, err
 		}
 		return answer(t, run, executeName)
@@ -133,16 +140,14 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 			w.result.Reply(t, to.Token, out)
 		}
 	}
-	d.public = append(d.public, func() { w.begin.Expose() }, func() { w.execute.Expose() }, func() { w.result.Expose() })
+	w.begin.Expose()
+	w.execute.Expose()
+	w.result.Expose()
 	for _, option := range options {
 		option.apply(d)
 	}
 	d.functions[d.version] = overJSON(f)
-	for _, expose := range d.public {
-		if d.exposed {
-			expose()
-		}
-	}
+	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{Resume: plain.Name(name, resumeName), Private: !d.exposed}))
 	return w
 }
 
@@ -152,6 +157,7 @@ const (
 	executeName = "Execute"
 	awaitName   = "Await"
 	killName    = "Kill"
+	resumeName  = "Resume"
 )
 
 func newDefinition(name string) *definition {
@@ -164,17 +170,10 @@ func newDefinition(name string) *definition {
 	command := func(name string, obey func(*ringactor.Turn, *state) error) *ringactor.Method[state, nothing, nothing] {
 		return ringactor.Handle(k, name, func(t *ringactor.Turn, run *state, _ nothing) (nothing, error) { return nothing{}, obey(t, run) })
 	}
-	d.cancel, d.kill, d.retry = command("Cancel", d.onCancel), command(killName, d.onKill), command("Retry", d.onRetry)
-	d.resume, d.expire, d.tick = command("Resume", d.onResume), command("Expire", d.onExpire), command("Tick", d.onTick)
-	d.status, d.describe = ringactor.Handle(k, "Status", d.onStatus), ringactor.Handle(k, "Steps", d.onSteps)
+	d.cancel, d.kill, d.retry = command("Cancel", d.onCancel).Expose(), command(killName, d.onKill).Expose(), command("Retry", d.onRetry).Expose()
+	d.resume, d.expire, d.tick = command(resumeName, d.onResume), command("Expire", d.onExpire), command("Tick", d.onTick)
+	d.status, d.describe = ringactor.Handle(k, "Status", d.onStatus).Expose(), ringactor.Handle(k, "Steps", d.onSteps).Expose()
 	d.schedule = ringactor.Handle(k, "Schedule", d.onSchedule)
 	k.Otherwise(d.onOutcome)
-	d.public = []func(){func() {
-		d.cancel.Expose()
-		d.kill.Expose()
-		d.retry.Expose()
-		d.status.Expose()
-		d.describe.Expose()
-	}}
 	return d
 }

@@ -41,6 +41,9 @@ func (e *Error) Unwrap() error { return ringactor.Refuse(e.Reason, "%s", e.Text)
 // badResult is the reason of a step that has succeeded, but whose result can't be kept.
 const badResult = "bad_result"
 
+// askAgain is the reason of a request for the result that has made room for a later one.
+const askAgain = "ask_again"
+
 // maxErrorText bounds the text of a stored error, in bytes.
 const maxErrorText = 2 << 10
 

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -50,6 +51,18 @@ func (d *definition) onKill(t *ringactor.Turn, run *state) error {
 	return nil
 }
 
+// beginAgain is begin for a parent that takes its step again. It retries a run that has failed.
+func (d *definition) beginAgain(t *ringactor.Turn, run *state) error {
+	hasEnded := run.Phase.hasEnded()
+	if err := d.begin(t, run); err != nil || !hasEnded || run.Failure == nil {
+		return err
+	}
+	if err := d.onRetry(t, run); err != nil { // the parent's function gets the same reason as before
+		return newError(run.Failure.Reason, fmt.Sprintf("the child %.100q can't be retried, because %v; its error was: %s", t.Key(), err, run.Failure.Text))
+	}
+	return nil
+}
+
 // onRetry voids the failures that have arrived since a failed run took its last step. No step depends on
 // those, so none is forgotten.
 func (d *definition) onRetry(t *ringactor.Turn, run *state) error {
@@ -89,6 +102,9 @@ func (j *journal) hasCancelled(number int) bool {
 func (d *definition) onStatus(t *ringactor.Turn, run *state, _ nothing) (Status, error) {
 	if run.Phase == "" {
 		return Status{}, d.notFound(t)
+	}
+	if run.Phase == Running && d.replay(d.journalOf(t, run)).problem != "" { // nothing has arrived since the deployment
+		d.advance(t, run)
 	}
 	return run.status(t.Key()), nil
 }

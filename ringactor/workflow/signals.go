@@ -28,10 +28,10 @@ func DefineSignal[T any](name string) Signal[T] { return Signal[T]{name} }
 type AnySignal interface{ addTo(*definition) }
 
 func (s Signal[T]) addTo(d *definition) {
-	method := ringactor.Handle(d.kind, s.name, func(t *ringactor.Turn, run *state, _ T) (nothing, error) {
+	ringactor.Handle(d.kind, s.name, func(t *ringactor.Turn, run *state, _ T) (nothing, error) {
 		return nothing{}, d.signal(t, run, s.name)
-	})
-	d.signals[s.name], d.public = plain.NewType(plain.Name(d.kind.Name, s.name), nil), append(d.public, func() { method.Expose() })
+	}).Expose()
+	d.signals[s.name] = plain.NewType(plain.Name(d.kind.Name, s.name), nil)
 }
 
 // Target is a [Handle] of any workflow.

@@ -66,10 +66,14 @@ func Call[S, In, Out any](w *Run, method *ringactor.Method[S, In, Out], key stri
 		})}
 }
 
-// Start starts a run of another workflow as a child, which is cancelled and killed with this one. Derive
-// its id from [Run.ID], because a run with the same id and input counts as the same run.
+// Start starts a run of another workflow as a child, which is cancelled, killed and retried with this one.
+// Derive its id from [Run.ID], because a run with the same id and input counts as the same run.
 func Start[In, Out any](w *Run, child *Workflow[In, Out], id string, in In) Future[Out] {
-	f := w.take(step{Sort: Child, Name: child.Name, Key: id}, func() proto.Message { return child.execute.Message(in) },
+	method := child.execute
+	if next, known := len(w.taken), w.journal.steps; next < len(known) && known[next].Again {
+		method = child.again
+	}
+	f := w.take(step{Sort: Child, Name: child.Name, Key: id}, func() proto.Message { return method.Message(in) },
 		func(t *ringactor.Turn, name string, input proto.Message) {
 			t.CallWith(child.Name, id, input, ringactor.Named(name))
 		})

@@ -171,7 +171,7 @@ func (d *definition) await(t *ringactor.Turn, run *state, method string) ([]byte
 		d.answer(t, run, waiter{Token: t.Defer()})
 	default:
 		if oldest := slices.IndexFunc(run.Waiters, waiter.isReplaceable); oldest >= 0 && len(run.Waiters) >= maxCallers {
-			t.Reject(run.Waiters[oldest].Token, ringactor.Refuse("ask_again", "the run goes on, but %d later requests wait for its result", maxCallers))
+			t.Reject(run.Waiters[oldest].Token, ringactor.Refuse(askAgain, "the run goes on, but %d later requests wait for its result", maxCallers))
 			run.Waiters = slices.Delete(run.Waiters, oldest, oldest+1)
 		}
 		run.Waiters = append(run.Waiters, waiter{t.Defer(), method, senderOf(t)})

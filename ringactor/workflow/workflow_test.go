@@ -316,6 +316,36 @@ func TestAFailedRunGoesOnFromItsFailedSteps(t *testing.T) {
 	r.expectDone("beside beside complain no luck nor here")
 }
 
+func TestARetryReachesTheChildThatHasFailed(t *testing.T) {
+	var r *rig
+	r = newRig(t, func(w *workflow.Run, depth int) (string, error) {
+		if depth > 0 {
+			return workflow.Start(w, r.flow, w.ID()+"/", depth-1).Get()
+		}
+		if w.ID() == "undone/" {
+			w.Compensate(func() { workflow.Do(w, work, "undo") })
+		}
+		return workflow.Do(w, work, "no luck").Get()
+	})
+	run, undone := r.start("a", 2), r.start("undone", 1)
+	r.expect(run, "failed  not no luck")
+	r.down = false
+	r.must(errors.Join(run.Retry(t.Context()), undone.Retry(t.Context())))
+	r.expect(run, "completed no luck")
+	r.expect(undone, `failed  the child "undone/" can't be retried`)
+	r.expectDone("undo no luck")
+}
+
+func TestTheStatusShowsThatASleepingRunNoLongerMatches(t *testing.T) {
+	r := newRig(t, workThenWait(work, false))
+	run := r.start("a", 0)
+	r.body = workThenWait(more, false)
+	r.expect(run, "parked the journal has the activity go.Work")
+	r.body = workThenWait(work, false)
+	r.Advance(time.Minute)
+	r.expect(run, "running")
+}
+
 func TestAScheduleStartsRuns(t *testing.T) {
 	r := newRig(t, func(_ *workflow.Run, in int) (string, error) { return fmt.Sprint(in), nil })
 	if err := r.flow.Schedule(t.Context(), r.Harness, "nightly", "soon", 7); !errors.Is(err, ringactor.ErrInvalid) {

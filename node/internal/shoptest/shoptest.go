@@ -30,6 +30,7 @@ const (
 	AdminToken   = "admin-s3cret"
 	ViewerToken  = "viewer-s3cret"  // read-only
 	SupportToken = "support-s3cret" // read-only, and reads states
+	CallerToken  = "caller-s3cret"  // for the kind "letter"
 	WorkerToken  = "worker-s3cret"  // for the prefix "jobs/"
 	WatcherToken = "watcher-s3cret" // read-only, for the prefix "jobs/"
 )
@@ -158,7 +159,7 @@ func start(t *testing.T, budget config.Budget, others []ringactor.Kind, charging
 	must(err)
 	s := &Shop{t: t, charging: charging, AuditFile: filepath.Join(dir, "audit")}
 	tokens := "admin alice " + AdminToken + "\nread-only grafana " + ViewerToken + "\nread-only+states support " + SupportToken + "\n"
-	tokens += "keys:jobs/ worker " + WorkerToken + "\nread-only+keys:jobs/ watcher " + WatcherToken + "\n"
+	tokens += "keys:jobs/ worker " + WorkerToken + "\nread-only+keys:jobs/ watcher " + WatcherToken + "\ncaller:letter app " + CallerToken + "\n"
 	kinds := append(s.Kinds(1), others...)
 	s.order = kinds[0]
 	s.Node, err = node.Start(t.Context(), live.NewSystem().ActorSystem, node.Config{

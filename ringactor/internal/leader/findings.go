@@ -69,7 +69,7 @@ func (f *findings) review(ctx actor.Context) {
 	found := findLasting(tx)
 	for i, problem := range [len(f.reported)]actors.Problem{
 		f.reminderProblem(tx),
-		found.messages.problem(causeMessagesFailing, kind, messages.Inbox, "the handler keeps failing on messages", "deploy a handler that accepts them"),
+		f.messageProblem(found.messages),
 		f.outboxProblem(tx),
 		found.activities.problem(causeActivitiesFailing, kind, messages.Activities, "activities keep failing", "repair what they call"),
 		f.queued.problem(kind),
@@ -92,6 +92,16 @@ func (f *findings) reminderProblem(tx *store.Tx) actors.Problem {
 	}
 	p.Message, p.Private = fmt.Sprintf("the handler has failed on %d reminders", failing), f.lastReminder
 	p.NextStep = fmt.Sprintf(`deploy a handler that accepts them, which is tried within five minutes, or give them up with "rivven-node kinds drop %s --place reminders"`, f.p.Group.Kind)
+	return p
+}
+
+func (f *findings) messageProblem(l lasting) actors.Problem {
+	kind := f.p.Group.Kind
+	p := l.problem(causeMessagesFailing, kind, messages.Inbox, "the handler keeps failing on messages", "deploy a handler that accepts them")
+	if l.count > 0 && l.first.GetMessage().MessageName() == f.p.Settings.Workflow.Resume {
+		p.Message = fmt.Sprintf("runs of the workflow are parked (%d)", l.count)
+		p.NextStep = fmt.Sprintf(`see why with "rivven-node runs list %s --phase parked"; deploy a function that matches them, or end one with "rivven-node runs kill %[1]s ID"`, kind)
+	}
 	return p
 }
 

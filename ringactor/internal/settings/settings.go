@@ -55,8 +55,20 @@ type Settings struct {
 	// Removed has the paths of the fields that plain values no longer have.
 	Removed []string
 	// Checks return further faults of the kind. They run late, because package variables add to a kind after it is made.
-	Checks []func() error
+	Checks   []func() error
+	Workflow Workflow
 }
+
+// Workflow has what package workflow says of its kinds. It is zero for all others.
+type Workflow struct {
+	// Resume is the message that keeps failing while a run is parked.
+	Resume protoreflect.FullName
+	// Private keeps the exposed messages from all but operators.
+	Private bool
+}
+
+// Is reports whether the kind is a workflow.
+func (w Workflow) Is() bool { return w.Resume != "" }
 
 // Activity runs the messages of one type that turns start.
 type Activity struct {

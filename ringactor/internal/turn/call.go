@@ -207,6 +207,9 @@ func (b *Batch) checkLimits(r *Request, e changes) error {
 		return protocol.TooLarge("the new state, the answer, the items, %d reminders and %d messages, activities and events have %d bytes together, allowed are %d",
 			len(e.added), len(e.pending)+len(e.events), size, maxTurnBytes)
 	}
+	if b.p.Settings.Workflow.Is() { // its reminders are the runtime's timers, which only the budget bounds
+		return nil
+	}
 	return b.checkReminderCount(r.Key, e, reminders.Max)
 }
 

@@ -130,4 +130,6 @@ func TestLastReminderOfAPartition(t *testing.T) {
 	}{{"remind", 0}, {"remind", partition.CodeBusy}, {"cancel", 0}, {"remind", 0}} {
 		fixture.WantCode(t, b.evaluate(p.request(1, "a", wrapperspb.String(c.command))), c.want)
 	}
+	b.p.Settings.Workflow.Resume = "go.flow.Resume"
+	fixture.WantCode(t, b.evaluate(p.request(1, "a", wrapperspb.String("remind"))), 0)
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
@@ -31,7 +32,32 @@ func (v *Partition) showState(state []byte) *protocol.Payload {
 	return show(p, known, state)
 }
 
+// showMessage is for readers. In a Failure, protobuf's JSON would have a plain Go value as base64.
 func (v *Partition) showMessage(message *anypb.Any) *protocol.Payload {
+	p, failure := v.exportMessage(message), &messages.Failure{}
+	if p.Json == nil || message.UnmarshalTo(failure) != nil {
+		return p
+	}
+	input := failure.GetMessage()
+	if _, ok := KnownType(input.MessageName()).(plainType); !ok {
+		return p
+	}
+	type plainMessage struct {
+		Type  string          `json:"@type"`
+		Value json.RawMessage `json:"value,omitempty"`
+	}
+	if text, err := json.Marshal(struct {
+		Message plainMessage `json:"message"`
+		Reason  string       `json:"reason,omitempty"`
+		Text    string       `json:"text,omitempty"`
+	}{plainMessage{input.GetTypeUrl(), input.GetValue()}, failure.GetReason(), failure.GetText()}); err == nil && len(text) <= maxPayloadJSON {
+		p.Json = text
+	}
+	return p
+}
+
+// exportMessage returns a payload that ParseMessage reads.
+func (v *Partition) exportMessage(message *anypb.Any) *protocol.Payload {
 	name := v.Settings.Renames.Current(message).MessageName()
 	return show(&protocol.Payload{Type: string(name)}, KnownType(name), message.GetValue())
 }

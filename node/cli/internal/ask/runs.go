@@ -22,11 +22,11 @@ type runCommands struct{ program }
 
 func (a runCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("runs", "See and steer the runs of a workflow", a.list(&o), a.show(&o), a.signal(&o),
+	c := command.Group("runs", "Start, see and steer the runs of a workflow", a.list(&o), a.show(&o), a.start(&o), a.signal(&o),
 		a.steer(&o, "Cancel", "Ask a run to end, after its compensations", "is asked to end"),
 		a.steer(&o, "Kill", "End a run and its children at once, without compensations", "has ended"),
 		a.steer(&o, "Retry", "Take the failed steps of a failed run again, or replay a parked one", "is tried again"))
-	c.Long = c.Short + ".\nAll commands but list need a workflow with the option workflow.Expose."
+	c.Long = c.Short + ".\nThe role admin can steer every workflow, and a caller those with workflow.Expose."
 	o.Flags(c)
 	return c
 }
@@ -174,14 +174,38 @@ func (a runCommands) show(o *command.Connection) *cobra.Command {
 	}
 }
 
+func (a runCommands) start(o *command.Connection) *cobra.Command {
+	var wait time.Duration
+	c := &cobra.Command{
+		Use: "start WORKFLOW ID [JSON]", Short: "Start a run, unless it exists with the same input", Args: cobra.RangeArgs(2, 3),
+		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			input, err := jsonArgument(args[2:])
+			if err != nil {
+				return err
+			}
+			call := client.Call{Kind: args[0], Key: args[1], Message: "Start", Body: input, RequestID: rand.Text(), Wait: wait}
+			if wait > 0 {
+				call.Message = "Execute"
+				return a.printReply(ctx, c, call)
+			}
+			if _, err := c.Call(ctx, call); err != nil {
+				return err
+			}
+			return a.PrintLine(struct{}{}, fmt.Sprintf("run %q has started", args[1]))
+		}),
+	}
+	c.Flags().DurationVar(&wait, "wait", 0, "wait so long for the result, and print it")
+	return c
+}
+
 func (a runCommands) signal(o *command.Connection) *cobra.Command {
 	var id string
 	c := &cobra.Command{
 		Use: "signal WORKFLOW ID SIGNAL [JSON]", Short: "Send a signal to a run", Args: cobra.RangeArgs(3, 4),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			value := json.RawMessage(cmp.Or(command.First(args[3:]), "{}"))
-			if !json.Valid(value) {
-				return command.Usage("the value %.100q is no JSON; a string needs double quotes", value)
+			value, err := jsonArgument(args[3:])
+			if err != nil {
+				return err
 			}
 			if _, err := c.Call(ctx, client.Call{Kind: args[0], Key: args[1], Message: args[2], Body: value, RequestID: cmp.Or(id, rand.Text())}); err != nil {
 				return err

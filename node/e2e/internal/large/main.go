@@ -1,5 +1,5 @@
 // Large is the application of the benchmark of states that are larger than memory. It runs a node
-// with kinds of values of 1 KiB, of items and of broadcasts, and makes the requests that its routes ask for.
+// with kinds of values of 1 KiB, of items, of broadcasts and of runs, and makes the requests that its routes ask for.
 package main
 
 import (
@@ -121,6 +121,8 @@ var routes = map[string]request{
 	},
 	"update":    toRandomKey(func() proto.Message { return wrapperspb.UInt64(rand.Uint64()) }),
 	"broadcast": broadcast,
+	"start":     startRun,
+	"asleep":    checkRun,
 	"received":  checkBroadcast,
 	"read":      toRandomKey(func() proto.Message { return &emptypb.Empty{} }),
 }
@@ -187,7 +189,7 @@ func run() error {
 	if err = errors.Join(err, logErr); err != nil {
 		return err
 	}
-	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(values, logs, news), node.WithLogger(logger))
+	n, err := node.Start(ctx, actor.NewActorSystem(), cfg, node.WithKinds(values, logs, news, sleeper.Kind), node.WithLogger(logger))
 	if err != nil {
 		return err
 	}
