@@ -16,6 +16,9 @@
 // singleton-after-kill nothing is sent: the client kills the server of an idle singleton, and stops the time when
 // its function begins on another one.
 //
-// Redis and PostgreSQL run as one server each, so they survive the end of a process but not the loss of a disk. The
-// durable actors have three copies, on this machine on the same disk.
+// [WorkflowSuite] uses the same processes. Each caller starts a run of three steps and waits for its result.
+// DBOS runs in the process of the callers, on three servers of PostgreSQL.
+//
+// For the grains, Redis and PostgreSQL run as one server each, so they survive the end of a process but not the
+// loss of a disk. The durable actors have three copies, on this machine on the same disk.
 package routesuite

@@ -42,7 +42,7 @@ type ask func(ctx context.Context, key string, request proto.Message) (int64, er
 
 // start starts what the process runs. Only a client uses the result.
 func (j job) start(ctx context.Context) (_ ask, err error) {
-	if j.isHTTP() {
+	if j.isHTTP() || j.System == restateSystem {
 		if j.isClient() {
 			return httpClient(j), nil
 		}
@@ -67,6 +67,9 @@ func process(ctx context.Context, j job) error {
 	}
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+	if j.Case == steps3 && j.isClient() {
+		return j.measureRuns(ctx, starting)
+	}
 	request, err := j.start(starting)
 	if err != nil {
 		return err
@@ -101,6 +104,18 @@ func process(ctx context.Context, j job) error {
 	default:
 		err = fmt.Errorf("no case %s", j.Case)
 	}
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(sample)
+}
+
+func (j job) measureRuns(ctx, starting context.Context) error {
+	run, err := j.startRuns(starting)
+	if err != nil {
+		return err
+	}
+	sample, err := runLoad(ctx, run, j.window())
 	if err != nil {
 		return err
 	}

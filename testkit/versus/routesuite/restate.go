@@ -26,15 +26,15 @@ const (
 )
 
 // describeRestate also reports whether its program is installed.
-func describeRestate() (runner.System, bool) {
+func describeRestate(service string) (runner.System, bool) {
 	system := runner.System{Name: restateSystem, Modules: []string{"github.com/restatedev/sdk-go"}}
 	if runner.FindProgram(restateProgram) == "" {
 		system.Settings = "left out: " + restateProgram + " is not installed; npm has it in the package @restatedev/restate-server-linux-x64"
 		return system, false
 	}
 	system.Version = func() string { return runner.VersionOf(restateProgram) }
-	system.Settings = fmt.Sprintf("a virtual object in a process of its own; three servers with all roles, %d partitions, replication 2, "+
-		"the log synced as by default; journals are not retained; no telemetry, no TLS; in a network namespace with only loopback", restatePartitions)
+	system.Settings = fmt.Sprintf("%s in a process of its own; three servers with all roles, %d partitions, replication 2, "+
+		"the log synced as by default; journals are not retained; no telemetry, no TLS; in a network namespace with only loopback", service, restatePartitions)
 	return system, true
 }
 
@@ -60,7 +60,7 @@ func runIsolated(ctx context.Context, r runner.Round) error {
 func (j job) restateAdmin() string   { return j.Spare[j.Number] }
 func (j job) restateService() string { return j.Spare[servers] }
 
-// startRestateService serves the virtual object, which the servers call.
+// startRestateService serves the virtual object and the workflow, which the servers call.
 func startRestateService(j job) error {
 	add := func(ctx restate.ObjectContext, amount int64) (int64, error) {
 		number, err := restate.Get[int64](ctx, "number")
@@ -71,7 +71,7 @@ func startRestateService(j job) error {
 		return number + amount, nil
 	}
 	object := restate.NewObject("number", restate.WithJournalRetention(0)).Handler("add", restate.NewObjectHandler(add))
-	handler, err := server.NewRestate().WithLogger(slog.DiscardHandler, true).Bind(object).Handler()
+	handler, err := server.NewRestate().WithLogger(slog.DiscardHandler, true).Bind(object).Bind(restateWorkflow()).Handler()
 	if err != nil {
 		return err
 	}

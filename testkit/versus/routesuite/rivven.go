@@ -31,6 +31,16 @@ func numbers(options ...ringactor.KindOption) ringactor.Kind {
 	}, append(options, ringactor.Expose[*wrapperspb.Int64Value, *wrapperspb.Int64Value]())...)
 }
 
+type plainNumber struct{ Value int64 }
+
+var (
+	plainNumbers = ringactor.Define[plainNumber]("number")
+	addPlain     = ringactor.Handle(plainNumbers, "Add", func(_ *ringactor.Turn, number *plainNumber, amount plainNumber) (plainNumber, error) {
+		number.Value += amount.Value
+		return *number, nil
+	})
+)
+
 // startNode starts a node that serves keys, or the client's.
 func startNode(ctx context.Context, j job) (ask, error) {
 	kind := numbers()
@@ -43,7 +53,32 @@ func startNode(ctx context.Context, j job) (ask, error) {
 		kind = ordinaryNumbers()
 	case j.Case == singleton:
 		kind = announcer(j)
+	case j.Case == steps3:
+		kind = workflowKind()
+	case j.System == plainValues:
+		kind = plainNumbers.Kind
 	}
+	n, err := joinNode(ctx, j, kind)
+	if err != nil {
+		return nil, err
+	}
+	if j.isHTTP() {
+		j.serve(&http.Server{Handler: ringactor.Handler(n, kind)})
+	}
+	if j.System == plainValues {
+		return func(ctx context.Context, key string, _ proto.Message) (int64, error) {
+			answer, err := addPlain.Request(ctx, n, key, plainNumber{1})
+			return answer.Value, err
+		}, nil
+	}
+	return func(ctx context.Context, key string, request proto.Message) (int64, error) {
+		answer, err := ringactor.Request[*wrapperspb.Int64Value](ctx, n, kind, key, request)
+		return answer.GetValue(), err
+	}, nil
+}
+
+// joinNode starts a node, which runs the kind unless it is the client's, and waits for the kind.
+func joinNode(ctx context.Context, j job, kind ringactor.Kind) (*node.Node, error) {
 	options := []node.Option{node.WithLogger(zap.NewNop())}
 	if !j.isClient() {
 		options = append(options, node.WithKinds(kind))
@@ -55,16 +90,7 @@ func startNode(ctx context.Context, j job) (ask, error) {
 	if err := n.WaitReady(ctx); err != nil {
 		return nil, err
 	}
-	if err := awaitKind(ctx, j, n, kind.Name); err != nil {
-		return nil, err
-	}
-	if j.isHTTP() {
-		j.serve(&http.Server{Handler: ringactor.Handler(n, kind)})
-	}
-	return func(ctx context.Context, key string, request proto.Message) (int64, error) {
-		answer, err := ringactor.Request[*wrapperspb.Int64Value](ctx, n, kind, key, request)
-		return answer.GetValue(), err
-	}, nil
+	return n, awaitKind(ctx, j, n, kind.Name)
 }
 
 // awaitKind waits until a kind has its replicas and, where the case measures the speed of durable
@@ -76,7 +102,7 @@ func awaitKind(ctx context.Context, j job, n *node.Node, name string) error {
 			return err
 		})
 	}
-	if j.isHTTP() || j.Case == durable1 || j.Case == durable64 || j.Case == transfer64 {
+	if j.isHTTP() || j.Case == durable1 || j.Case == durable64 || j.Case == transfer64 || j.Case == steps3 {
 		return awaitLeaders(ctx, func() ([]string, error) { return leadersOf(ctx, n, name) })
 	}
 	return nil

@@ -17,6 +17,7 @@ const (
 	rivven        = "rivven"
 	onePartition  = "rivven-one-partition"
 	sixteen       = "rivven-16-partitions"
+	plainValues   = "rivven-plain-go"
 	noTransfer    = "rivven-without-transfer"
 	protoCluster  = "protoactor-cluster"
 	grainRedis    = "grain+redis"
@@ -62,12 +63,14 @@ func Suite() runner.Suite {
 		{Name: grainPostgres, Modules: []string{actorPath, "github.com/jackc/pgx/v5"},
 			Settings: "as protoactor-cluster; INSERT … ON CONFLICT DO UPDATE before the answer, up to 64 connections a node; one server with fsync and synchronous_commit on"},
 	}
-	restate, hasRestate := describeRestate()
+	restate, hasRestate := describeRestate("a virtual object")
 	systems = append(systems, describeNATS(), restate,
 		runner.System{Name: onePartition, Modules: []string{"github.com/hupe1980/rivven-cluster"}, OnRequest: partitions == 1,
 			Settings: "as rivven, with ringactor.Partitions(1), so that all requests share the same entries and syncs"},
 		runner.System{Name: sixteen, Modules: []string{"github.com/hupe1980/rivven-cluster"}, OnRequest: partitions == 16,
 			Settings: "as rivven, with ringactor.Partitions(16), so that fewer requests share an entry"},
+		runner.System{Name: plainValues, Modules: []string{"github.com/hupe1980/rivven-cluster"},
+			Settings: "as rivven, with ringactor.Define: the state, the request and the answer are structs with one number, as JSON"},
 		runner.System{Name: noTransfer, Modules: []string{"github.com/hupe1980/rivven-cluster"},
 			Settings: "as rivven in durable/64, beside the same requests when each also sends a message to another key"})
 	measures := map[string]runner.Measure{rivven: measure, protoCluster: measure}
@@ -84,7 +87,7 @@ func Suite() runner.Suite {
 		measures[s.Name] = measure
 	}
 	throughput := maps.Clone(measures)
-	throughput[onePartition], throughput[sixteen] = measure, measure
+	throughput[onePartition], throughput[sixteen], throughput[plainValues] = measure, measure, measure
 	overHTTP := map[string]runner.Measure{rivven: measure, onePartition: measure, sixteen: measure, natsSystem: measure}
 	if hasRestate {
 		overHTTP[restateSystem] = measureIsolated
@@ -93,7 +96,7 @@ func Suite() runner.Suite {
 	return runner.Suite{Name: "route", Process: runner.Jobs(process), Systems: systems, Cases: []runner.Case{
 		{Name: durable1, Unit: "µs", Measure: measures},
 		{Name: durable64, Unit: "per second", Measure: throughput,
-			Limits: []runner.Limit{{Against: grainRedis, AtLeast: 1.5}, {Against: grainPostgres, AtLeast: 3}}},
+			Limits: []runner.Limit{{Against: grainRedis, AtLeast: 1.5}, {Against: grainPostgres, AtLeast: 3}, {Against: plainValues, AtMost: 1 / 0.8}}},
 		{Name: http1, Unit: "µs", Measure: overHTTP, Limits: []runner.Limit{{Against: natsSystem, AtMost: 1}}},
 		{Name: http64, Unit: "per second", Measure: overHTTP,
 			Limits: []runner.Limit{{Against: natsSystem, AtLeast: 1.25}, {Against: restateSystem, AtLeast: 10}}},
@@ -128,7 +131,7 @@ type job struct {
 }
 
 func (j job) isRivven() bool {
-	return j.System == rivven || j.System == onePartition || j.System == sixteen || j.System == noTransfer
+	return j.System == rivven || j.System == onePartition || j.System == sixteen || j.System == noTransfer || j.System == plainValues
 }
 func (j job) isHTTP() bool   { return httpCallers[j.Case] > 0 }
 func (j job) isClient() bool { return j.Number == servers }

@@ -4,18 +4,20 @@ import (
 	"context"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/testkit/versus/localpostgres"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
 
 // TestMain lets runner.Start run this test binary as a process of the suite.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "process" {
-		os.Exit(runner.Main(context.Background(), []runner.Suite{Suite()}, os.Args[1:], os.Stdout, os.Stderr))
+		os.Exit(runner.Main(context.Background(), []runner.Suite{Suite(), WorkflowSuite()}, os.Args[1:], os.Stdout, os.Stderr))
 	}
 	os.Exit(m.Run())
 }
@@ -118,6 +120,41 @@ func TestCountersBehindHTTPAreMeasured(t *testing.T) {
 	}
 }
 
+func TestRunsAndPlainValuesAreMeasured(t *testing.T) {
+	if testing.Short() {
+		t.Skip("real processes: skipped with -short")
+	}
+	for _, r := range []runner.Round{
+		{Suite: "workflow", Case: steps3, System: rivven}, {Suite: "workflow", Case: steps3, System: dbosSystem}, {Suite: "route", Case: durable64, System: plainValues},
+	} {
+		t.Run(r.System, func(t *testing.T) {
+			run := measure
+			if r.For = 2 * time.Second; r.System == dbosSystem {
+				if err := localpostgres.Find(); err != nil {
+					t.Skip(err)
+				}
+				run = measureDBOS
+			}
+			if sample, err := run(t.Context(), r); err != nil || sample.Value <= 0 {
+				t.Errorf("%v a second, %v", sample.Value, err)
+			}
+		})
+	}
+}
+
+func TestARunMustTakeAllItsSteps(t *testing.T) {
+	var runs atomic.Int64
+	skipsOne := func(_ context.Context, _ string, input int64) (int64, error) {
+		if runs.Add(1) == runCallers+1 {
+			input--
+		}
+		return input + runSteps, nil
+	}
+	if _, err := runLoad(t.Context(), skipsOne, runner.Window{Length: 50 * time.Millisecond}); err == nil {
+		t.Error("a wrong result was accepted")
+	}
+}
+
 func TestAnswersMustCountEachRequestOnce(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -159,7 +196,7 @@ func TestLeadersMustBeSpread(t *testing.T) {
 
 func TestRestateIsLeftOutWhereItIsMissing(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	system, found := describeRestate()
+	system, found := describeRestate("")
 	if found || !strings.Contains(system.Settings, "@restatedev/restate-server") {
 		t.Errorf("found: %v; settings: %s", found, system.Settings)
 	}
