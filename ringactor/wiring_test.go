@@ -24,6 +24,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		Members:       &actors.Members{},
 		Draining:      &actors.Members{},
 		Kinds:         []Kind{Durable[*emptypb.Empty]("cart", nil, RequestIDRetention(time.Hour), MaxActors(1)), {Props: props}},
+		CheckTags:     func(map[string]string) error { return nil },
 		InitialVoters: 3,
 		Groups:        &actor.PID{},
 		Router:        &actor.PID{},

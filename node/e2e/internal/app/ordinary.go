@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -28,11 +29,21 @@ func init() {
 	}
 }
 
-// askOrdinary repeats an idempotent request whose actor has moved meanwhile.
+// attemptTimeout is well below the time limit of a route.
+const attemptTimeout = 10 * time.Second
+
+// askOrdinary repeats an idempotent request whose actor has moved meanwhile, or whose answer is lost. That
+// happens when a busy machine makes one node take the other for dead, and close their connection.
 func askOrdinary(ctx context.Context, n *node.Node, kind ringactor.Kind, key, text string, idempotent bool) (number, error) {
 	for {
-		answer, err := ringactor.Request[number](ctx, n, kind, key, wrapperspb.String(text))
-		if !idempotent || !errors.Is(err, ringactor.ErrUnknownOutcome) || ctx.Err() != nil {
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		answer, err := ringactor.Request[number](attempt, n, kind, key, wrapperspb.String(text))
+		cancel()
+		again := errors.Is(err, context.DeadlineExceeded) // without an effect
+		if errors.Is(err, ringactor.ErrUnknownOutcome) {
+			again = idempotent
+		}
+		if !again || ctx.Err() != nil {
 			return answer, err
 		}
 	}
