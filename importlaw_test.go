@@ -33,7 +33,7 @@ var (
 	anything   = []string{"..."}
 
 	// The sorts of records in a durable partition, and what they are built on.
-	sorts      = ring("awaited", "epochs", "events", "history", "holds", "indexes", "items", "keystates", "messages", "pauses", "reminders", "replies", "requestids", "sessions")
+	sorts      = ring("awaited", "claims", "transactions", "epochs", "events", "history", "holds", "indexes", "items", "keystates", "messages", "pauses", "reminders", "replies", "requestids", "sessions")
 	belowSorts = ring("keymap", "records", "store", "table")
 )
 
@@ -114,7 +114,7 @@ var laws = []law{
 	{"ringactor/internal/manager", allow(actors, []string{"internal/crashes", "ringactor/durable", "ringactor/internal/attempts", "ringactor/internal/balance", "ringactor/internal/keymap", "ringactor/internal/leader", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/internal/settings", "ringactor/internal/split", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
 	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition", "internal/origin", "internal/sse", "internal/stopping", "ringactor/internal/footprint"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
 	{"ringactor/internal/plain", protobuf, nil, "it knows Go types and JSON, and no kind"},
-	{"ringactor/workflow", allow([]string{"ringactor", "ringactor/durable", "actors/partition"}, ring("plain", "settings", "turn"), protobuf, xxhash), nil, "a workflow is a durable kind like those of apps, and no second engine"},
+	{"ringactor/workflow", allow([]string{"ringactor", "ringactor/durable", "actors/partition"}, ring("transactions", "plain", "settings", "turn"), protobuf, xxhash), nil, "a workflow is a durable kind like those of apps, and no second engine"},
 	{"ringactor/internal/footprint", protobuf, nil, "an estimate knows types and bytes, and no requests"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
 	{"ringactor/internal/balance", nil, nil, "it is pure integer arithmetic"},
@@ -123,7 +123,7 @@ var laws = []law{
 	{"ringactor/internal/store", allow([]string{"internal/fetch", "internal/stored"}, ring("keymap", "records", "table", "tree"), protobuf), nil, "the store knows no sort of record"},
 	{"ringactor/internal/keymap", allow(protobuf, xxhash), nil, "the mapping from keys to partitions is pure"},
 	{"ringactor/internal/protocol", allow([]string{"actors/consensus", "actors/partition"}, ring("keymap"), protobuf), nil, "routers and servers share these messages, and no state"},
-	{"ringactor/internal/settings", allow(ring("events", "indexes", "limits"), protobuf), nil, "settings are plain data"},
+	{"ringactor/internal/settings", allow(ring("claims", "events", "indexes", "limits", "protocol"), protobuf), nil, "settings are plain data"},
 	{"ringactor/internal/limits", protobuf, nil, "permits are counted without actors and clocks"},
 	{"ringactor/internal/limiter", allow([]string{"actors", "actors/consensus", "ringactor/metadata", "ringactor/router"}, ring("limits", "ordinary"), protoactor, protobuf, zap), nil, "the actors of a limit know permits, and no activity"},
 	{"ringactor/internal/keystates", allow(belowSorts, protobuf), nil, aSort},
@@ -137,6 +137,8 @@ var laws = []law{
 	{"ringactor/internal/awaited", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
 	{"ringactor/internal/pauses", allow(belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/indexes", allow(belowSorts, protobuf), nil, aSort},
+	{"ringactor/internal/claims", allow([]string{"actors/consensus"}, belowSorts, ring("protocol"), protobuf), nil, aSort},
+	{"ringactor/internal/transactions", allow([]string{"actors/consensus", "actors/partition"}, sorts, belowSorts, ring("protocol"), protobuf, xxhash), nil, "an intent has records of all sorts, and knows no turn"},
 	{"ringactor/internal/history", allow(belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/replies", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
 	{"ringactor/internal/attempts", allow([]string{"internal/crashes", "actors", "actors/live", "actors/partition"}, ring("limits", "protocol", "turn"), protoactor), nil, "an attempt reaches its key through requests, and knows no leader"},
@@ -153,8 +155,8 @@ var laws = []law{
 	{"ringactor/internal/watch", allow([]string{"actors", "actors/consensus", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol"}, protoactor, protobuf, xxhash), nil, "the hub reaches partitions through messages"},
 	{"ringactor/internal/ordinary", allow([]string{"internal/crashes", "internal/serving", "actors", "actors/consensus", "actors/partition", "ringactor/durable", "ringactor/metadata", "github.com/asynkron/protoactor-go/ctxext"}, protoactor, protobuf, zap), nil, "a server meets routers and groups through messages"},
 	{"ringactor/internal/pubsub", allow(actors, protoactor, protobuf, xxhash), nil, "a broker knows members and routers by their messages, and no kind"},
-	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol", "ringactor/internal/watch"}, ring("indexes", "table"), protoactor, protobuf), nil, "its calls for callers outside actors wait"},
-	{"ringactor/internal/inspect", allow([]string{"internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/indexes", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/reach", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/metadata", "ringactor/router"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
+	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol", "ringactor/internal/watch"}, ring("claims", "indexes", "table"), protoactor, protobuf), nil, "its calls for callers outside actors wait"},
+	{"ringactor/internal/inspect", allow([]string{"internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/claims", "ringactor/internal/indexes", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/reach", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/metadata", "ringactor/router"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
 	{"ringactor/router", allow([]string{"internal/clientsession", "internal/lowered", "actors", "actors/consensus", "actors/partition", "actors/live", "ringactor/durable", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/ordinary", "ringactor/internal/pubsub", "ringactor/internal/watch", "ringactor/metadata"}, protoactor, protobuf, zap, xxhash), nil, "the router reaches servers through messages; its calls for callers outside actors wait"},
 	{"ringactor/observer", allow([]string{"actors", "actors/consensus", "actors/membership", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "an observer reaches replicas through messages"},
 	{"ringactor/internal/tree", nil, nil, "a persistent map is a pure data structure"},

@@ -61,7 +61,7 @@ func NewHarness(t TestingT, kinds ...Kind) *Harness {
 	cfg.EnsureDefaults()
 	faults := []error{cfg.Validate()}
 	var configs []durable.Config
-	for _, k := range kinds {
+	for _, k := range withValues(kinds) {
 		if k.handler == nil {
 			faults = append(faults, fmt.Errorf("kind %q was not made by Durable", k.Name))
 			continue

@@ -72,7 +72,7 @@ type Replica struct {
 }
 
 func kindsForManager(kinds []Kind) []manager.Kind {
-	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.Props != nil })
+	kinds = slices.DeleteFunc(slices.Clone(withValues(kinds)), func(k Kind) bool { return k.Props != nil })
 	out := make([]manager.Kind, len(kinds))
 	for i, k := range kinds {
 		out[i] = manager.Kind{

@@ -182,11 +182,13 @@ func (x *DeclaredIndex[S]) begin(ctx context.Context, n Node, options []QueryOpt
 	return r, err
 }
 
-func (r *runningQuery) explain(err error) error {
+func (r *runningQuery) explain(err error) error { return explainQuery(err, r.progress) }
+
+func explainQuery(err error, progress func(error) error) error {
 	switch reach.ReasonOf(err) {
 	case protocol.ReasonIndexUnknown, protocol.ReasonIndexFilling, protocol.ReasonIndexBehind, protocol.ReasonIndexFailing:
-		if r.progress != nil {
-			err = r.progress(err)
+		if progress != nil {
+			err = progress(err)
 		}
 		return fmt.Errorf("%w: %w", ErrIndexNotReady, err)
 	}

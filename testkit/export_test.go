@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -16,6 +17,17 @@ func (w *World) OnMetadata(f func(*consensus.Applied)) { w.observed.onMetadata =
 func (s Scenario) WithCrashNotes() Scenario {
 	s.notesCrashes = true
 	return s
+}
+
+// LowerLimits restarts all nodes with the low limits of the kit's own workloads, or only a small inbox.
+func (w *World) LowerLimits(inbox int64) {
+	w.load.Limits = &lowered.Limits{lowered.Inbox: inbox}
+	if inbox == 0 {
+		w.load.Limits = drawLimits(w.SeededRand("limits"))
+	}
+	for _, n := range w.nodes {
+		n.Restart()
+	}
 }
 
 // SetApplyTimes makes the state machines of nodes take a time for each message, and all others none.

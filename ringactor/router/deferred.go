@@ -114,8 +114,11 @@ func (r *router) askForReply(ctx actor.Context, w *waiter) {
 		w.asking = false
 		_, open := res.(*protocol.Deferred)
 		failure, _ := res.(*partition.Failed)
+		aborted, _ := res.(*protocol.Aborted)
 		switch {
 		case w.sender == nil:
+		case aborted != nil:
+			r.endWait(ctx, w, aborted.GetFailed())
 		case failure.GetCode() == partition.CodeNotFound:
 			r.endWait(ctx, w, &partition.Failed{Code: partition.CodeRejected, Reason: "deleted", Message: fmt.Sprintf("kind %q was deleted before its key answered", q.kind)})
 		case err == nil && !open && (failure == nil || question.replied && failure.GetCode() == partition.CodeUnknownOutcome || failure.GetCode() == partition.CodeRejected):

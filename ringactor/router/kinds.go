@@ -23,6 +23,9 @@ type kindRoute struct {
 	usage      Limit
 	metrics    kindMetrics
 	partitions map[uint32]destination // those that got a request
+
+	lockedOut     *lockedOut // nil unless requests wait for locked keys
+	lastLockedOut int        // how many were sent again last time
 }
 
 // route returns the route of a kind, and adds one if there is none. Routes of unknown kinds are removed with their last request.
@@ -61,7 +64,7 @@ func (k *kindRoute) accept(ctx actor.Context, q *request) {
 		}
 		return
 	}
-	if q.ofRuntime != nil && k.acceptOfRuntime(ctx, q) {
+	if q.ofRuntime != nil && k.acceptOfRuntime(ctx, q) || k.joinsLine(ctx, q) {
 		return
 	}
 	to, failure := k.destination(q)
@@ -72,7 +75,7 @@ func (k *kindRoute) accept(ctx actor.Context, q *request) {
 		k.r.finish(ctx, q, failure)
 		return
 	}
-	q.to = to
+	q.to, q.lockedOut = to, nil
 	to.waiting().add(q)
 	to.add(ctx, q)
 }

@@ -200,9 +200,14 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 	}
 	p.redirects = 0
 	p.onLeaderAlive(ctx)
+	locked := false
 	for _, reply := range m.GetReplies() {
 		i, found := slices.BinarySearchFunc(p.open[:p.next], reply.GetNumber(), func(q *request, n uint64) int { return cmp.Compare(q.number, n) })
 		if !found || p.open[i].answered {
+			continue
+		}
+		if isLockedOut(p.open[i], reply.GetFailed()) {
+			locked, p.open[i].lockedOut = true, reply.GetFailed()
 			continue
 		}
 		answer := answerOf(reply)
@@ -215,6 +220,9 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 			answer = failed(partition.CodeUnknownOutcome, "an attempt may have taken effect, check before retrying: %s", reply.GetFailed().GetMessage())
 		}
 		p.r.finishAt(ctx, p.open[i], answer, p.heard)
+	}
+	if locked {
+		p.onLockedOut(ctx)
 	}
 }
 

@@ -70,6 +70,9 @@ type request struct {
 	delivered           bool          // it waits for the answer of an ordinary actor
 	replied             bool          // its answer is that of the partition, and not one that the router has made
 	waiter              *waiter       // nil unless its answer was deferred
+	// lockedOut is set while it waits in the router for a locked key.
+	lockedOut *partition.Failed
+	follower  *request // see noteFollowers
 
 	// Of a proposal and a query.
 	call *clientsession.Call

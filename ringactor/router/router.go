@@ -111,6 +111,8 @@ func (r *router) Receive(ctx actor.Context) {
 		r.onDeadline(ctx)
 	case *waiter:
 		r.onWaiterTimer(ctx, m)
+	case *lockedOut:
+		m.sendAgain(ctx)
 	case *graceEnded:
 		r.failUnknownKinds(ctx)
 	case *leaderCheck:
@@ -287,6 +289,9 @@ func (r *router) fail(ctx actor.Context, q *request, reason string) {
 func (q *request) unanswered(reason string) *partition.Failed {
 	if q.ambiguous {
 		return failed(partition.CodeUnknownOutcome, "the request to %s/%s may have taken effect, check before retrying: %s", q.kind, q.key, reason)
+	}
+	if q.lockedOut != nil {
+		return proto.CloneOf(q.lockedOut)
 	}
 	return failed(partition.CodeUnavailable, "the request to %s/%s had no effect: %s", q.kind, q.key, reason)
 }

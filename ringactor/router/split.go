@@ -26,6 +26,7 @@ func (k *kindRoute) followSplits(ctx actor.Context) {
 
 // takeMoved removes and returns the requests whose keys belong to another partition.
 func (p *partitionRoute) takeMoved(ctx actor.Context) (moved []*request) {
+	p.noteFollowers() // those that are answered are about to be forgotten
 	var kept []*request
 	next := 0
 	for i, q := range p.open {

@@ -20,6 +20,8 @@ type future struct {
 	signal string
 	// revoke asks for the step to end early. It is nil if that can't be done, or was done.
 	revoke func(t *ringactor.Turn, name string)
+	// distribute gives the steps of a transaction their results, in place of a value.
+	distribute func(value []byte) error
 
 	done  bool
 	order int // among all that are done
@@ -64,6 +66,9 @@ func (f Future[T]) Get() (value T, _ error) {
 	}
 	if f.f.err != nil {
 		return value, f.f.err
+	}
+	if f.f.distribute != nil {
+		return value, f.f.distribute(f.f.value)
 	}
 	value, err := plain.For[T]().Decode(f.f.value)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
@@ -196,6 +197,8 @@ func (d *definition) onOutcome(t *ringactor.Turn, run *state, message proto.Mess
 		a.Error = newError(failure.Reason, failure.Text)
 	} else if value, ok := message.(*plain.Value); ok {
 		a.Value = value.JSON()
+	} else if results, ok := message.(*transactions.Results); ok {
+		a.Value = keepResults(results)
 	}
 	if name == "" {
 		return nil, ringactor.Unhandled(message)

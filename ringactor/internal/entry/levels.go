@@ -16,6 +16,6 @@ const (
 	// count the records of all children but the last.
 	LevelCopyFirst = 4
 	// LevelWork has deferred replies, names and deadlines of calls and activities, the reports of
-	// attempts, messages that wait for room, the keys of dropped events, pauses and histories.
+	// attempts, messages that wait for room, the keys of dropped events, pauses, histories, transactions and unique values.
 	LevelWork = 4
 )

@@ -80,6 +80,7 @@ type share struct {
 
 	stored  bool // the leader has stored the records right after it checked them
 	done    int  // records that were stored or skipped
+	beyond  int  // those that were stored although an earlier one has failed
 	skipped []int
 	failure *partition.Error // of the record behind them
 }
@@ -174,7 +175,7 @@ func (k Kind) importAll(ctx context.Context, shares []share, rule protocol.Impor
 	out, unknown := &Imported{SkippedLines: []int{}}, false
 	var failed *share
 	for i, s := range shares {
-		out.Imported += s.done - len(s.skipped)
+		out.Imported += s.done + s.beyond - len(s.skipped)
 		out.SkippedLines = append(out.SkippedLines, s.skipped...)
 		if s.failure != nil && (failed == nil || s.lines[s.done] < failed.lines[failed.done]) {
 			failed = &shares[i]
@@ -215,14 +216,22 @@ func (k Kind) importShare(ctx context.Context, s *share, rule protocol.ImportKey
 			s.failure = errorOf(err)
 			return
 		}
-		s.stored = answer.GetStored()
+		s.stored = s.stored || answer.GetStored()
 		for _, i := range answer.GetSkipped() {
 			s.skipped = append(s.skipped, s.lines[s.done+min(int(i), n-1)])
 		}
 		if s.done += min(int(answer.GetDone()), n); int(answer.GetDone()) < n {
-			s.failure = &partition.Error{Code: partition.Code(answer.GetCode()), Reason: answer.GetReason(), Message: answer.GetText()}
+			s.failure = failureOf(answer)
+		}
+		if s.failure != nil && needsKey(s.failure) {
+			k.importByKey(ctx, s, rule)
+			p, limit = storing, importBytes
 		}
 	}
+}
+
+func failureOf(answer *protocol.ImportedKeys) *partition.Error {
+	return &partition.Error{Code: partition.Code(answer.GetCode()), Reason: answer.GetReason(), Message: answer.GetText()}
 }
 
 // errorOf gives an error of package reach its code.

@@ -174,7 +174,11 @@ func (k Kind) Delete(ctx context.Context, key string) error {
 	if err := checkText("key", key); err != nil {
 		return err
 	}
-	return k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.DeleteKey{Key: key})
+	err := k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.DeleteKey{Key: key})
+	if needsKey(err) {
+		_, err = reach.AskKey[proto.Message](ctx, k.reach, key, &protocol.ForKey{Change: &protocol.ForKey_Delete{Delete: &protocol.DeleteKey{}}})
+	}
+	return err
 }
 
 // readAt reads from the partition of a key.

@@ -234,6 +234,14 @@ func (d *Draft) ClearAll() {
 	})
 }
 
+// Repeat makes the changes of another draft, on the items that that one began with.
+func (d *Draft) Repeat(changes []*Change) {
+	for _, c := range changes {
+		d.changes, d.written = append(d.changes, c), d.written+c.SizeVT()+ItemBytes
+		apply(d.tx, c)
+	}
+}
+
 func (d *Draft) write(spec Spec, w *Write) {
 	change := d.changeOf(spec.Name)
 	if len(change.Writes) == 0 {

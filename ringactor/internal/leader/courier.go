@@ -72,12 +72,16 @@ type destination struct {
 	routes map[uint32]*route
 }
 
+// hopRoutes is added to the number of a partition for the route of the hops of transactions. A decision must never wait
+// behind a message that waits for its lock. The routes' positions are stored, so it is a format.
+const hopRoutes = 1 << 31
+
 // route carries the messages to one partition. It has one delivery in flight, which always begins
 // with the oldest message that is not confirmed. So the receiver needs only the highest number.
 type route struct {
 	owner     *routing
 	to        *destination
-	partition uint32
+	partition uint32 // may have hopRoutes
 	queue     []outgoing
 	busy      bool // a delivery is in flight, or a pause
 	sending   int  // how many of the queue are in flight
@@ -179,9 +183,15 @@ func (c *courier) routeOf(it *messages.Pending, directory keymap.Directory, appl
 		return nil
 	}
 	index := to.kind.Of(it.GetOtherKey())
+	if it.GetIsHop() {
+		index |= hopRoutes
+	}
 	r := to.routes[index]
 	if r == nil {
-		r = &route{owner: c.routing, to: to, partition: index, window: deliveryMessages, position: messages.Confirmed(applied, name, to.kind, index)}
+		r = &route{owner: c.routing, to: to, partition: index, window: deliveryMessages}
+		if !it.GetIsHop() {
+			r.position = messages.Confirmed(applied, name, to.kind, index)
+		}
 		to.routes[index] = r
 	}
 	return r
@@ -208,7 +218,7 @@ func (c *courier) sendDelivery(ctx actor.Context, r *route) {
 		}
 	}
 	r.busy, r.sending = true, n
-	request := &protocol.ToPartition{Kind: r.to.kind, Partition: r.partition, Request: delivery, Timeout: deliveryTimeout}
+	request := &protocol.ToPartition{Kind: r.to.kind, Partition: r.partition &^ hopRoutes, Request: delivery, Timeout: deliveryTimeout}
 	c.ask(ctx, r.to.pid, request, 2*deliveryTimeout, func(res any, _ error) {
 		if r.owner == c.routing {
 			answer, _ := res.(*messages.Delivered)
@@ -221,6 +231,9 @@ func (c *courier) sendDelivery(ctx actor.Context, r *route) {
 // newDelivery returns a delivery without messages. It has what the receiver needs to find gaps.
 func (c *courier) newDelivery(r *route, epoch uint64, applied *store.Tx) *messages.Deliver {
 	g := c.p.Group
+	if r.partition >= hopRoutes { // the receiver keeps their position under another id, and keys ask for what is lost
+		return &messages.Deliver{Kind: g.Kind, Partition: g.Partition, Epoch: &epochs.Epoch{Id: ^epoch}}
+	}
 	m := &messages.Deliver{Kind: g.Kind, Partition: g.Partition, Epoch: epochs.ByID(applied, epoch), Confirmed: r.position}
 	if own := c.p.Directory().Kind(g.Kind); r.owner.strict && own.ID != 0 && own.ID <= g.KindID {
 		m.KindId, m.Modulus = own.ID, cmp.Or(c.head.Share.GetModulus(), own.Partitions)
@@ -273,7 +286,7 @@ func (c *courier) onPauseEnded(ctx actor.Context, r *route) {
 
 func (r *route) streamAt(it outgoing) *messages.Stream {
 	x := &messages.Stream{Kind: r.to.name, KindId: r.to.kind.ID, Partition: r.partition, Epoch: it.epoch, Number: it.number}
-	if r.owner.strict {
+	if r.owner.strict && r.partition < hopRoutes {
 		x.Modulus = r.to.kind.Divisor(r.partition)
 	}
 	return x

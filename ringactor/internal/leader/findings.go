@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
 )
 
@@ -235,7 +236,7 @@ func (f *findings) countPending(tx *store.Tx) {
 		counts = append(counts, messages.UsageOf(tx, place).Count)
 	}
 	entries, marks := indexes.Count(tx)
-	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks) {
+	for i, count := range append(counts, replies.Table.Len(tx), awaited.Table.Len(tx), pauses.Table.Len(tx), history.Table.Len(tx), entries, marks, transactions.Locks.Len(tx)) {
 		if count != f.counted[i] {
 			f.cluster.count(f.p.Group.Kind, i, count-f.counted[i], f.metrics.pending[i].Set)
 			f.counted[i] = count

@@ -73,6 +73,12 @@ func (f *findings) noteFailedReminder(r *turn.Request, failed *partition.Failed)
 }
 
 func (f *findings) noteMessage(ctx actor.Context, h turn.Handled) {
+	if h.Delivered != nil { // a reminder that has waited for a lock or a decision
+		if h.Failed != nil {
+			f.noteFailedReminder(h.Request, h.Failed)
+		}
+		return
+	}
 	f.metrics.messages.count(h.Failed, h.Final)
 	f.load.countMessage(h.Key)
 	if h.Trace != "" {

@@ -10,8 +10,8 @@ import (
 var pauseBounds = []float64{0.025, 0.1, 0.25, 1, 5}
 
 // pendingPlaces is the number of gauges of pending work: one for each place, and those of deferred requests,
-// of awaited calls and activities, of pauses, of the history, and of the entries and marks in indexes.
-const pendingPlaces = len(messages.Places) + 6
+// of awaited calls and activities, of pauses, of the history, of the entries and marks in indexes, and of locks.
+const pendingPlaces = len(messages.Places) + 7
 
 // instruments are the metrics of all partitions of a kind on this node.
 type instruments struct {
@@ -25,6 +25,7 @@ type instruments struct {
 	itemWrites actors.Counter
 
 	indexQueries, keysIndexed, keysExpired actors.Counter
+	committed, aborted                     actors.Counter
 
 	splitAttempts actors.Counter
 	splitBytes    actors.Counter
@@ -48,7 +49,12 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 	pending := func(place string) actors.Gauge {
 		return m.Gauge("rivven_durable_pending", "Open messages, activities, deferred replies and calls, and dead letters, in the partitions that this node leads.", "kind", kind, "place", place)
 	}
+	transactions := func(outcome string) actors.Counter {
+		return m.Counter("rivven_durable_transactions_total", "Transactions, and turns that change unique values, by the kind of their first key.", "kind", kind, "outcome", outcome)
+	}
 	return instruments{
+		committed:  transactions("committed"),
+		aborted:    transactions("aborted"),
 		sent:       counter("messages_sent_total", "Messages of keys that their receiver has confirmed."),
 		messages:   newOutcomes(messages),
 		activities: newOutcomes(activities),
@@ -59,6 +65,7 @@ func newInstruments(m actors.Metrics, kind string) instruments {
 			m.Gauge("rivven_durable_history_turns", "Turns that the history keeps, in the partitions that this node leads.", "kind", kind),
 			m.Gauge("rivven_durable_index_entries", "Entries of all indexes, in the partitions that this node leads.", "kind", kind),
 			m.Gauge("rivven_durable_index_marks", "Keys that an index has to catch up with or fails on, in the partitions that this node leads.", "kind", kind),
+			m.Gauge("rivven_durable_locked_keys", "Keys that wait for the decision of a transaction, in the partitions that this node leads.", "kind", kind),
 		},
 
 		requests:        counter("requests_total", "Requests that the leader answered."),

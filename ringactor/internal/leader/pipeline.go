@@ -42,6 +42,8 @@ type pipeline struct {
 	findings   *findings
 	watcher    *watcher
 	screen     *screen
+	locks      *locks
+	uniques    *uniques
 
 	reads       reads
 	gathering   gathering
@@ -102,7 +104,7 @@ func (p *pipeline) flush(ctx actor.Context) {
 		p.clock.latest = b.Entry.TimeMs
 		if b.Changes() || p.entryNeeded {
 			p.propose(ctx, b)
-		} else {
+		} else if len(b.requests) > 0 {
 			p.addRead(b)
 			p.confirmReads(ctx)
 		}
@@ -169,6 +171,7 @@ func (p *pipeline) tidy(b *batch) {
 func (p *pipeline) fill(ctx actor.Context, b *batch) {
 	p.filling, p.fillBegan = b, p.env.Boot()
 	now := p.fillBegan
+	p.locks.notice(b)
 	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice && !p.screen.endsBatch() {
 		key := p.waiting.first
 		r, before := key.first, now
@@ -183,9 +186,13 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			p.waiting.putOff(ctx)
 			continue
 		}
+		if p.locks.setsAside(ctx, b, r, now) {
+			continue
+		}
 		b.requests = append(b.requests, p.waiting.pop())
 		b.replies = append(b.replies, p.watcher.run(ctx, b.Batch, &r.Request))
 		p.screen.returned()
+		p.locks.notice(b)
 		if r.Refusal == nil {
 			now = p.env.Boot()
 			key.took = now - before
@@ -266,7 +273,7 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 func (p *pipeline) committed(ctx actor.Context, b *batch) {
 	p.refused = false
 	now := p.env.Boot()
-	p.gathering.applied(now, now-b.since, p.routers.open)
+	p.gathering.applied(now, now-b.since, p.routers.open-p.waiting.asideCount)
 	i := slices.Index(p.inFlight, b)
 	for _, done := range p.inFlight[:i+1] { // entries apply in order, so those before it were applied, too
 		done.applied = true
@@ -307,6 +314,10 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 	}
 	p.metrics.countDerived(b.Derived)
 	p.routers.answer(ctx, b)
+	if b.Decided != (turn.Decided{}) {
+		p.metrics.committed.Add(b.Decided.Committed)
+		p.metrics.aborted.Add(b.Decided.Aborted)
+	}
 	for _, h := range b.Handled {
 		p.findings.noteMessage(ctx, h)
 	}

@@ -13,7 +13,10 @@ type queue struct {
 	byKey map[string]*keyQueue
 	first *keyQueue // whose turn it is
 	last  *keyQueue
-	count int // without the requests of parked keys
+	count int // without the requests of parked keys, and those that are set aside
+	// aside has the requests that wait for a locked key. Others of the same key may pass them meanwhile.
+	aside      map[string][]*request
+	asideCount int
 }
 
 // keyQueue has the requests of one key.
@@ -95,11 +98,40 @@ func (q *queue) pop() *request {
 	return r
 }
 
+// setAside moves the next request out of the way.
+func (q *queue) setAside() {
+	if q.aside == nil {
+		q.aside = map[string][]*request{}
+	}
+	r := q.pop()
+	q.aside[r.Key] = append(q.aside[r.Key], r)
+	q.asideCount++
+}
+
+// restore puts the requests that were set aside back, before the others of their key.
+func (q *queue) restore(key string) {
+	aside := q.aside[key]
+	delete(q.aside, key)
+	q.asideCount -= len(aside)
+	for _, r := range slices.Backward(aside) {
+		k := q.byKey[key]
+		if k == nil {
+			q.push(r)
+			continue
+		}
+		r.next, k.first = k.first, r
+		k.count++
+		if !k.parked {
+			q.count++
+		}
+	}
+}
+
 func (q *queue) countOf(key string) int {
 	if k := q.byKey[key]; k != nil {
-		return k.count
+		return k.count + len(q.aside[key])
 	}
-	return 0
+	return len(q.aside[key])
 }
 
 // putBack queues requests again, in the order of their arrival.
@@ -111,6 +143,9 @@ func (q *queue) putBack(requests []*request) {
 
 // takeAll empties the queue. It returns its requests and some others, in the order of their arrival.
 func (q *queue) takeAll(requests []*request) []*request {
+	for _, key := range slices.Sorted(maps.Keys(q.aside)) {
+		q.restore(key)
+	}
 	for _, key := range slices.Sorted(maps.Keys(q.byKey)) {
 		q.unpark(q.byKey[key])
 	}

@@ -67,6 +67,8 @@ type server struct {
 	findings   findings
 	watcher    watcher
 	screen     screen
+	locks      locks
+	uniques    uniques
 }
 
 // Timers. They aren't empty, so that each has an address of its own.
@@ -88,6 +90,7 @@ func New(cfg Config) actor.Actor {
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
 		activities: &s.activities, room: &s.room, release: &s.release, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
+		locks: &s.locks, uniques: &s.uniques,
 	}
 	s.clock = clock{shared: c}
 	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
@@ -104,6 +107,8 @@ func New(cfg Config) actor.Actor {
 	s.history = historyExpiry{shared: c, waiting: &s.waiting, clock: &s.clock}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
 	s.deriving = deriving{shared: c, waiting: &s.waiting, clock: &s.clock, splits: &s.splits}
+	s.locks = locks{shared: c, waiting: &s.waiting, waking: map[string]bool{}}
+	s.uniques = uniques{shared: c, waiting: &s.waiting}
 	s.load = load{shared: c}
 	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox}
 	s.watcher = watcher{shared: c}
@@ -223,6 +228,8 @@ func (s *server) renew(ctx actor.Context) {
 	s.subscribe(ctx)
 	s.expiry.findUnusedSessions()
 	s.history.tend()
+	s.locks.review()
+	s.uniques.review()
 	s.routers.askers.age()
 	s.clock.recheck(ctx)
 	if s.serving {
@@ -278,6 +285,8 @@ func (s *server) advance(ctx actor.Context) {
 	s.reminders.setAlarm(ctx)
 	s.expiry.tend()
 	s.release.tend(ctx)
+	s.locks.tend(ctx)
+	s.uniques.tend(ctx)
 	// A child's records count once the entry is applied with which it has got its keys.
 	applied := s.replica.State()
 	if s.head.HasEffects() && s.isOpen() && !applied.Share.Rests() && applied.Share.GetModulus() == s.head.Share.GetModulus() {

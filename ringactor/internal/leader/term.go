@@ -88,6 +88,7 @@ func (s *server) forgetInFlight() {
 	s.courier.forget()
 	s.activities.forget()
 	s.release.beginAgain()
+	s.locks.forget()
 	s.splits.filler = nil
 	s.clock.polling = false
 }
@@ -108,6 +109,8 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.release.endTerm()
 	s.history.endTerm()
 	s.deriving.endTerm()
+	s.locks.endTerm()
+	s.uniques.endTerm()
 	s.splits.endTerm()
 	s.load.endTerm()
 	s.findings.review(ctx)

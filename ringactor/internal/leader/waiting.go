@@ -28,6 +28,9 @@ type request struct {
 	arrived time.Duration // on Env.Boot
 	timeout time.Duration // for how long the caller waits from then on, 0 if that is unknown
 	next    *request      // of the same key in the queue
+
+	wakes         bool // it is the job for what waits for a locked key
+	patienceEnded bool // it is refused if its key is still locked
 }
 
 // waiting has the requests that are not evaluated yet. It parks a key whose records are on the disk
@@ -70,9 +73,11 @@ func (w *waiting) begin(ctx actor.Context) {
 
 // queueJob queues work of the server itself. It waits with the requests of its key, and like them it
 // may run more than once.
-func (w *waiting) queueJob(key string, run func(*turn.Batch, *turn.Request), done func()) {
+func (w *waiting) queueJob(key string, run func(*turn.Batch, *turn.Request), done func()) *request {
 	w.order++
-	w.push(&request{Request: turn.Request{Key: key, Job: run}, done: func(*protocol.Reply) { done() }, order: w.order})
+	r := &request{Request: turn.Request{Key: key, Job: run}, done: func(*protocol.Reply) { done() }, order: w.order}
+	w.push(r)
+	return r
 }
 
 // fetch starts the reads of the keys that were parked since the last call.

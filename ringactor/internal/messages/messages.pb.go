@@ -129,7 +129,12 @@ type Pending struct {
 	// From feature level 4, in the inbox: its turn waits until its key is no longer paused.
 	Held bool `protobuf:"varint,23,opt,name=held,proto3" json:"held,omitempty"`
 	// From feature level 4: the number that it had first in this partition, if it has got another one.
-	FirstNumber   uint64 `protobuf:"varint,24,opt,name=first_number,json=firstNumber,proto3" json:"first_number,omitempty"`
+	FirstNumber uint64 `protobuf:"varint,24,opt,name=first_number,json=firstNumber,proto3" json:"first_number,omitempty"`
+	// From feature level 4, in the inbox: its turn waits until no transaction locks its key.
+	LockedOut bool `protobuf:"varint,29,opt,name=locked_out,json=lockedOut,proto3" json:"locked_out,omitempty"`
+	// From feature level 4, in the outbox: a message between the keys of a transaction. These have a stream of
+	// their own, and never wait for room in an inbox.
+	IsHop         bool `protobuf:"varint,30,opt,name=is_hop,json=isHop,proto3" json:"is_hop,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +335,20 @@ func (x *Pending) GetFirstNumber() uint64 {
 		return x.FirstNumber
 	}
 	return 0
+}
+
+func (x *Pending) GetLockedOut() bool {
+	if x != nil {
+		return x.LockedOut
+	}
+	return false
+}
+
+func (x *Pending) GetIsHop() bool {
+	if x != nil {
+		return x.IsHop
+	}
+	return false
 }
 
 // Stream is the position of the messages between this partition and another one.
@@ -694,7 +713,7 @@ var File_ringactor_internal_messages_messages_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\n" +
-	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\x8b\x05\n" +
+	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\xc1\x05\n" +
 	"\aPending\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05place\x18\x02 \x01(\x0e2\x18.rivven.effects.v1.PlaceR\x05place\x12\x10\n" +
@@ -723,7 +742,10 @@ const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\n" +
 	"needs_room\x18\x16 \x01(\bR\tneedsRoom\x12\x12\n" +
 	"\x04held\x18\x17 \x01(\bR\x04held\x12!\n" +
-	"\ffirst_number\x18\x18 \x01(\x04R\vfirstNumber\"\xb8\x01\n" +
+	"\ffirst_number\x18\x18 \x01(\x04R\vfirstNumber\x12\x1d\n" +
+	"\n" +
+	"locked_out\x18\x1d \x01(\bR\tlockedOut\x12\x15\n" +
+	"\x06is_hop\x18\x1e \x01(\bR\x05isHop\"\xb8\x01\n" +
 	"\x06Stream\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +

@@ -2,6 +2,7 @@ package messages
 
 import (
 	"iter"
+	"strings"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
@@ -20,6 +21,9 @@ const RoomLane = " "
 // all have the time 0.
 const heldLane = "\x01"
 
+// lockLanes begins the lanes of those that wait for a locked key, which have the time 0. The key follows.
+const lockLanes = "\x02"
+
 // schedule has the records that are to get an attempt, by lane and time.
 var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bool) {
 	lane := InboxLane
@@ -31,6 +35,8 @@ var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bo
 		lane = RoomLane
 	} else if it.GetHeld() {
 		lane = heldLane
+	} else if it.GetLockedOut() {
+		lane = lockLanes + it.GetKey()
 	}
 	return table.Prefix(lane).Int(it.GetDueMs()).Uint(it.GetNumber()).String(), true
 }}
@@ -59,10 +65,34 @@ func Held(tx *store.Tx, after uint64) iter.Seq[uint64] {
 	}
 }
 
-// ActivityLanes iterates over the lanes that have activities.
-func ActivityLanes(tx *store.Tx) iter.Seq[string] {
+// FirstLockedOut returns the oldest message that waits until a key is no longer locked, or nil.
+func FirstLockedOut(tx *store.Tx, key string) *Pending {
+	if UsageOf(tx, Inbox).Count > 0 {
+		for number := range Scheduled(tx, lockLanes+key) {
+			return Get(tx, number)
+		}
+	}
+	return nil
+}
+
+// LockedOutKeys iterates over the keys that have such messages.
+func LockedOutKeys(tx *store.Tx) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for lane := RoomLane; UsageOf(tx, Activities).Count > 0; {
+		for lane := range lanesAfter(tx, Inbox, lockLanes) {
+			if key, ok := strings.CutPrefix(lane, lockLanes); !ok || !yield(key) {
+				return
+			}
+		}
+	}
+}
+
+// ActivityLanes iterates over the lanes that have activities.
+func ActivityLanes(tx *store.Tx) iter.Seq[string] { return lanesAfter(tx, Activities, RoomLane) }
+
+// lanesAfter iterates over the lanes after one, unless a place is empty.
+func lanesAfter(tx *store.Tx, place Place, after string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for lane := after; UsageOf(tx, place).Count > 0; {
 			at, _, ok := schedule.Rows(tx).From(table.Prefix(lane + "\x00").String())
 			if !ok {
 				return

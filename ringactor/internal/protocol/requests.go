@@ -31,7 +31,7 @@ func IsOfRuntime(key string, message *anypb.Any) bool {
 
 // MaxSizeOf returns the limit for the message of a request.
 func MaxSizeOf(key string, message *anypb.Any) int {
-	if IsOfRuntime(key, message) || IsReport(message) {
+	if IsOfRuntime(key, message) || IsReport(message) || IsForKey(message) {
 		return MaxRuntimeMessage
 	}
 	return MaxMessage

@@ -18,7 +18,7 @@ const (
 	Max = 1_000_000
 	// MaxName is the longest name of a reminder, in bytes.
 	MaxName = 256
-	// HeldMs is the time in the id of a reminder that is due while its key is paused. It is later than any
+	// HeldMs is the time in the id of a reminder that is due while its key is paused or locked. It is later than any
 	// that a turn can set, and is a stored format.
 	HeldMs = 1 << 62
 )
@@ -99,6 +99,25 @@ func ByTime(tx *store.Tx, relative bool) iter.Seq[*Reminder] {
 func Held(tx *store.Tx, relative bool, after uint64) iter.Seq[*Reminder] {
 	from := keyOf(&ReminderID{Relative: relative, DueMs: HeldMs, Number: after + 1})
 	return Table.Range(tx, from[:1], from)
+}
+
+// FirstHeld returns the reminder of a key that has been held for longest, or nil.
+func FirstHeld(tx *store.Tx, key string) (first *Reminder) {
+	if Table.Len(tx) == 0 {
+		return nil
+	}
+	for _, relative := range [...]bool{false, true} {
+		for range Held(tx, relative, 0) { // mostly no key has one, and that end of the table is in memory
+			for id := range OfKey(tx, key, &ReminderID{Relative: relative, DueMs: HeldMs}) {
+				if id.GetDueMs() == HeldMs && (first == nil || id.GetNumber() < first.GetId().GetNumber()) {
+					first = Get(tx, id)
+				}
+				break
+			}
+			break
+		}
+	}
+	return first
 }
 
 // Origin returns the number that the reminder had first.

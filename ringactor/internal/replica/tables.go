@@ -8,4 +8,5 @@ import (
 	_ "github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	_ "github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	_ "github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
+	_ "github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )

@@ -48,6 +48,7 @@ type Settings struct {
 	EventTime   time.Duration
 	EventBytes  int
 	History     History
+	Uniques     *Uniques
 	// Indexes is nil unless the kind is durable.
 	Indexes *indexes.Declared
 	// ExpireAfter is how long after its last change a key is deleted, 0 for never.
@@ -119,7 +120,7 @@ func (s *Settings) Limits() (all []limits.Limit) {
 
 // Validate returns all faults at once.
 func (s *Settings) Validate() error {
-	faults := []error{s.History.validate(), s.Indexes.Validate()}
+	faults := []error{s.History.validate(), s.Indexes.Validate(), s.Uniques.validate()}
 	if s.ExpireAfter != 0 && s.ExpireAfter < time.Second {
 		faults = append(faults, fmt.Errorf("keys expire after %v: want at least a second, or 0 for never", s.ExpireAfter))
 	}

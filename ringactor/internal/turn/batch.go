@@ -99,6 +99,7 @@ type Batch struct {
 	// PausesChanged says that an operator has paused or resumed something.
 	PausesChanged bool
 	Derived       Derived
+	Decided       Decided
 
 	p         *Partition
 	base      replica.State
@@ -116,7 +117,9 @@ type Batch struct {
 	stored map[*passive]bool         // answers without an effect that the entry adds to sessions
 	epoch  *epochs.Epoch             // nil until it is needed
 
-	derives *indexes.Catalog // see catalog
+	derives  *indexes.Catalog // see catalog
+	touched  []string         // see TakeTouched
+	declared bool             // see declareUniques
 }
 
 // NewBatch returns a batch without requests.

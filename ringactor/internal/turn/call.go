@@ -2,6 +2,7 @@ package turn
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"time"
 
@@ -12,15 +13,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )
 
 // maxTurnBytes bounds what one turn adds to an entry. It is the largest command of a group.
@@ -47,6 +52,14 @@ type changes struct {
 	answers  []*messages.Pending     // to calls that earlier turns have deferred
 	ids      []*requestids.RequestID // the same for requests from outside
 	replied  []string                // the tokens of those
+	open     *replies.OpenRequest    // the request that it defers
+
+	claims     []*claims.Change // the unique values that it claims and releases
+	ownRecords int              // how many changes of tx are not derived from the others
+	byRuntime  bool             // no handler has run
+	onlyClaims bool             // the key itself stays as it is
+	filled     *claims.Claim    // the key claims a value that it already has
+	checks     bool             // the answer is that of the value
 }
 
 // call runs the handler and adds its changes to the entry. After a failure there are none.
@@ -54,7 +67,7 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 	if r.Refusal != nil {
 		return nil, r.Refusal
 	}
-	r.deferred, r.needsRoom = false, false
+	r.deferred, r.needsRoom, r.undecided = false, false, false
 	switch {
 	case r.OfRuntime:
 		return b.operate(r)
@@ -62,39 +75,68 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 		return b.awaitReply(r)
 	case r.Caller != nil && protocol.IsReport(r.Message):
 		return nil, b.takeReport(r)
-	}
-	if failed := b.refusePaused(r.Key); failed != nil {
-		return nil, failed
+	case r.Caller != nil && protocol.IsForKey(r.Message):
+		return b.operateKey(r)
 	}
 	if r.Reminder == nil { // remind has seen to that
 		b.expireIfDue(r.Key)
 	}
-	if b.p.Screen != nil {
-		if failed := b.p.Screen(r); failed != nil {
-			return nil, failed
-		}
+	if failed := cmp.Or(b.refusePaused(r.Key), b.refuseLocked(r.Key)); failed != nil {
+		return nil, failed
+	}
+	if failed := b.screen(r); failed != nil {
+		return nil, failed
+	}
+	if transactions.Is(r.Message) {
+		return b.transact(r)
 	}
 	e, failed := b.guarded(r)
 	if failed != nil {
 		return nil, failed
 	}
-	if err := b.derive(r.Key, &e, true); err != nil {
+	return b.finishTurn(r, &e)
+}
+
+func (b *Batch) screen(r *Request) *partition.Failed {
+	if b.p.Screen == nil {
+		return nil
+	}
+	return b.p.Screen(r)
+}
+
+// finishTurn adds the changes of a turn to the entry, or begins the transaction that they need.
+func (b *Batch) finishTurn(r *Request, e *changes) (*anypb.Any, *partition.Failed) {
+	if err := b.vet(r, e); err != nil {
 		return nil, failDerive(r, err)
 	}
-	if err := b.checkLimits(r, e); err != nil {
-		return nil, protocol.FailedFrom(r.Key, err)
-	}
-	if err := b.checkRoom(r, e); err != nil {
-		return nil, protocol.FailedFrom(r.Key, err)
-	}
-	if err := b.admit(r, e); err != nil {
-		return nil, protocol.FailedFrom(r.Key, err)
+	if len(e.claims) > 0 {
+		return b.transactTurn(r, e)
 	}
 	edits := b.edits
-	b.addTurn(r.Key, e)
-	b.noteTurn(r, &e, b.edits != edits)
+	b.addTurn(r.Key, *e)
+	b.noteTurn(r.Key, e.deleted, b.edits != edits && !e.byRuntime, func() *history.PastTurn { return b.describeTurn(r, e) })
 	r.deferred = e.deferred
 	return e.answer, nil
+}
+
+// vet completes the changes of a turn, and returns why they may not take effect.
+func (b *Batch) vet(r *Request, e *changes) error {
+	if err := b.claimValues(r.Key, e); err != nil {
+		return err
+	}
+	e.ownRecords = len(e.tx.Changes())
+	if !e.onlyClaims {
+		if err := b.derive(r.Key, e, true); err != nil {
+			return err
+		}
+	}
+	if err := b.checkLimits(r, *e); err != nil {
+		return err
+	}
+	if err := b.checkRoom(r, *e); err != nil {
+		return err
+	}
+	return b.admit(r, *e)
 }
 
 // addTurn adds all that a turn changes to the entry.

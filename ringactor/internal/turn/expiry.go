@@ -71,18 +71,32 @@ func (b *Batch) overdueMs(stamp *indexes.Stamp) int64 {
 	return b.clockMs() - stamp.GetTimeMs() - b.p.Settings.ExpireAfter.Milliseconds()
 }
 
-// expireKey deletes a key whose time has come. It reports false, and changes nothing, if that has to wait.
+// expireKey deletes a key whose time has come. It reports false if that has to wait.
 func (b *Batch) expireKey(stamp *indexes.Stamp) bool {
 	key := stamp.GetKey()
 	if b.base.Share.Owns(key) && b.isUsed(key) {
-		if pauses.Holds(b.tx, key) || b.hasEarlierReminder(key, b.overdueMs(stamp)) || b.deleteKey(key) != nil {
+		if pauses.Holds(b.tx, key) || b.hasEarlierReminder(key, b.overdueMs(stamp)) || !b.expire(key) {
 			return false
 		}
-		b.Derived.Expired++
 	}
 	indexes.Stamps.Delete(b.tx, key)
 	b.noteRecords()
 	return true
+}
+
+// expire reports whether it has deleted a key. One with unique values is deleted when the transaction that releases them commits.
+func (b *Batch) expire(key string) bool {
+	e, err := b.deletion(key)
+	if err != nil {
+		return false
+	}
+	e.byRuntime = true
+	r := &Request{Key: key}
+	if _, failed := b.finishTurn(r, &e); failed != nil {
+		return false
+	}
+	b.Derived.Expired++
+	return !r.undecided
 }
 
 // hasEarlierReminder reports whether a key has a reminder that has been due for longer. After an outage or

@@ -12,10 +12,10 @@ import (
 )
 
 // noteTurn keeps the history of a key after a turn that has been added to the entry.
-func (b *Batch) noteTurn(r *Request, e *changes, wrote bool) {
+func (b *Batch) noteTurn(key string, deleted, wrote bool, describe func() *history.PastTurn) {
 	keep := b.p.Settings.History.Turns
-	if e.deleted {
-		b.clearHistory(r.Key)
+	if deleted {
+		b.clearHistory(key)
 		return
 	}
 	if keep == 0 || !wrote || !b.hasWork() {
@@ -26,7 +26,7 @@ func (b *Batch) noteTurn(r *Request, e *changes, wrote bool) {
 		return
 	}
 	before := b.tx.Bytes()
-	history.Add(b.tx, b.describeTurn(r, e), keep)
+	history.Add(b.tx, describe(), keep)
 	b.allowance.growth += b.tx.Bytes() - before
 	b.noteRecords()
 }
@@ -44,6 +44,8 @@ func (b *Batch) describeTurn(r *Request, e *changes) *history.PastTurn {
 		ChangedState: !bytes.Equal(e.before, e.after), ChangedItems: len(e.draft.Changes()) > 0,
 	}
 	switch it := r.Pending; {
+	case r.isStep:
+		x.Trigger = "transaction"
 	case r.Reminder != nil:
 		x.Trigger, x.Name = "reminder", r.Delivered.GetName()
 	case it == nil:
@@ -55,7 +57,7 @@ func (b *Batch) describeTurn(r *Request, e *changes) *history.PastTurn {
 	default:
 		x.Trigger, x.Name = "activity", it.GetName()
 	}
-	if !e.deferred && (r.Caller != nil || r.Pending.GetCall()) {
+	if !e.deferred && (r.Caller != nil || r.isStep || r.Pending.GetCall()) {
 		x.Answer = history.ExcerptOf(e.answer)
 	}
 	describeEffects(x, e)

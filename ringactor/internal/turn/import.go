@@ -46,7 +46,7 @@ func (b *Batch) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
 		for _, r := range e.added {
 			size += r.SizeVT()
 		}
-		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && size <= maxImportedAtOnce {
+		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && !b.IsLocked(m.Records[i].GetKey()) && size <= maxImportedAtOnce {
 			kept[i] = &changes{before: e.before, after: e.after, cancelled: e.cancelled} // its fork will be outdated
 		}
 		return e, err
@@ -69,6 +69,9 @@ func (b *Batch) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
 func (b *Batch) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes, error) {
 	return func(i int) (changes, error) {
 		record := m.Records[i]
+		if failed := b.refuseLocked(record.GetKey()); failed != nil && !check {
+			return changes{}, failed.AsError()
+		}
 		e, err := b.decodeRecord(record, check)
 		e.cancelled = !record.GetContinues() && b.isUsed(record.GetKey())
 		return e, err
@@ -171,6 +174,12 @@ func (b *Batch) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.R
 // store changes the state, items and reminders of a key for an operator, within the limits of a turn.
 func (b *Batch) store(key string, e changes) error {
 	r := &Request{Key: key}
+	if err := b.claimValues(key, &e); err != nil {
+		return err
+	}
+	if len(e.claims) > 0 {
+		return errClaims
+	}
 	if err := b.derive(key, &e, true); err != nil {
 		return err
 	}
@@ -236,15 +245,27 @@ func (b *Batch) isUsed(key string) bool {
 }
 
 func (b *Batch) deleteKey(key string) error {
-	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 && !history.Has(b.tx, key) {
-		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state, items or reminders", key)}
+	e, err := b.deletion(key)
+	if err != nil {
+		return err
 	}
-	e := changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork()}
+	return b.store(key, e)
+}
+
+// deletion returns the turn that removes all that a key has.
+func (b *Batch) deletion(key string) (e changes, _ error) {
+	if failed := b.refuseLocked(key); failed != nil {
+		return e, failed.AsError()
+	}
+	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 && !history.Has(b.tx, key) {
+		return e, &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state, items or reminders", key)}
+	}
+	e = changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork()}
 	e.draft = b.newDraft(e.tx, key)
 	if err := e.draft.Try(e.draft.ClearAll); err != nil {
-		return err
+		return e, err
 	}
 	b.rejectAll(&e, key, nil)
 	history.Clear(e.tx, key)
-	return b.store(key, e)
+	return e, nil
 }

@@ -45,6 +45,11 @@ func (b *Batch) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 		if position != before.GetNumber() && b.leavesRest(r) {
 			break
 		}
+		if sent.GetIsHop() {
+			b.receiveHop(r, sent)
+			position = sent.GetNumber()
+			continue
+		}
 		it := sent.Moved(messages.Inbox)
 		it.Key, it.OtherKind, it.OtherKey, it.CallNumber = sent.GetOtherKey(), m.GetKind(), sent.GetKey(), 0
 		if sent.GetCall() && m.GetKindId() != 0 { // the sender has seen entry.LevelStreams
@@ -98,11 +103,13 @@ func (b *Batch) reportGaps(m *messages.Deliver) {
 // receive gives a new message its turn, or keeps it in the inbox. It returns false, and changes
 // nothing, if the inbox has no room for it.
 func (b *Batch) receive(r *Request, it *messages.Pending) bool {
+	wasLocked := b.IsLocked(it.GetKey())
 	it = b.tryFirst(r, it)
 	if it == nil {
 		return true
 	}
-	if !b.room().inboxTakes() {
+	began := !wasLocked && b.IsLocked(it.GetKey()) // a transaction, which can't be taken back
+	if !began && !b.room().inboxTakes() {
 		return false
 	}
 	b.enqueue(it)
@@ -145,8 +152,13 @@ func (b *Batch) dequeue(it *messages.Pending) *messages.Pending {
 // attempt calls the handler for a message, and answers the sender. It returns nil if the message is
 // done with, and otherwise the record with which it waits in the inbox.
 func (b *Batch) attempt(r *Request, it *messages.Pending) *messages.Pending {
-	if pauses.Holds(b.tx, it.GetKey()) {
+	switch {
+	case isWaitingPrepare(it):
+		return b.resumePrepare(r, it)
+	case pauses.Holds(b.tx, it.GetKey()):
 		return held(it)
+	case b.mustWait(it.GetKey()):
+		return b.lockedOut(it)
 	}
 	turn := &Request{Key: it.GetKey(), Message: it.GetMessage(), Pending: it, Trace: actors.ParseTraceContext(it.GetTrace()), Refusal: r.Refusal}
 	if r.Trace == "" {
@@ -154,6 +166,15 @@ func (b *Batch) attempt(r *Request, it *messages.Pending) *messages.Pending {
 	}
 	b.p.Runner.BeginTurn(turn)
 	answer, failed := b.call(turn)
+	if turn.undecided {
+		return b.lockedOut(it) // it keeps its place, in case the transaction aborts
+	}
+	return b.afterAttempt(turn, answer, failed)
+}
+
+// afterAttempt is the rest of attempt, once the outcome of the turn is known.
+func (b *Batch) afterAttempt(turn *Request, answer *anypb.Any, failed *partition.Failed) *messages.Pending {
+	it := turn.Pending
 	switch {
 	case failed == nil && it.GetCall() && !turn.deferred:
 		b.answerCall(it, orEmpty(answer))

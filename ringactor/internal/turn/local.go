@@ -26,10 +26,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )
 
 // maxLocalSteps ends a [Local] whose keys never come to rest.
 const maxLocalSteps = 1_000_000
+
+// LocalKindID is the id of every kind in a [Local].
+const LocalKindID = 1
 
 // Local runs kinds on the caller's goroutine, with one partition each and without replicas. It
 // evaluates the same batches as a server. ringactor.Harness is its API.
@@ -74,7 +78,7 @@ func (d localDirectory) Kind(name string) keymap.Kind {
 	if d.l.kinds[name] == nil {
 		return keymap.Kind{}
 	}
-	return keymap.Kind{ID: 1, Partitions: 1}
+	return keymap.Kind{ID: LocalKindID, Partitions: 1}
 }
 
 func (d localDirectory) Absent(name string, _ uint64) bool { return d.l.kinds[name] == nil }
@@ -108,6 +112,7 @@ func (localRunner) ErrorOf(*reminders.Reminder) string   { return "" }
 func (localRunner) RunsOn(uint64) (uint64, bool) { return 0, false }
 func (localRunner) Reported(_, _ uint64, _ bool) {}
 func (localRunner) SendsRemoved() bool           { return false }
+func (localRunner) ClaimsExamined() uint64       { return 0 }
 
 // BacklogOf leaves out the inbox, because a Local doesn't tell senders of it.
 func (localRunner) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog {
@@ -134,6 +139,10 @@ func (l *Local) commit(k *localKind, fill func(*Batch)) {
 	b := NewBatch(&k.Partition, Start{State: k.state, TimeMs: l.nowMs, Clock: &entry.Clock{ElapsedMs: l.nowMs, WallMs: l.nowMs}, Level: math.MaxUint32})
 	b.Entry.Id = k.state.Last + 1
 	b.DropOldEvents()
+	if NeedsClaims(b.tx, &k.Settings) { // there are no keys yet, so one step is enough
+		b.declareUniques()
+		b.FillClaims(&Request{}, ClaimFill{})
+	}
 	fill(b)
 	k.state, _ = b.After() // it was made for this state
 	if k == l.running.kind && slices.Contains(b.Released, l.running.number) {
@@ -196,6 +205,11 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 				return math.MinInt64, func() { l.send(k, it) }
 			}
 			break
+		}
+		for key := range messages.LockedOutKeys(tx) {
+			if !transactions.IsLocked(tx, key) {
+				offer(k, l.nowMs, func(b *Batch) { b.Wake(&Request{Key: key}) })
+			}
 		}
 		if it := firstDue(tx, messages.InboxLane); it != nil {
 			offer(k, it.GetDueMs(), func(b *Batch) { b.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/table"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
 )
 
@@ -39,6 +40,9 @@ func (b *Batch) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) 
 		p.at.Stage, p.at.Position, p.at.Last = from.GetStage(), from.GetPosition(), from.GetLast()
 	}
 	// Both halves of a split have the outbox, so a partition may have messages of a key that it doesn't own.
+	if locked, err := p.hasLocks(); locked {
+		return &protocol.Stepped{Next: p.at, Removed: p.removed}, err
+	}
 	stages := []func() bool{
 		func() bool { return walk(p, messages.OutboxTable, "", p.removeOutgoing) },
 		func() bool { return !owns || walk(p, messages.KeptTable, "", p.removeKept) },
@@ -53,6 +57,19 @@ func (b *Batch) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) 
 		}
 	}
 	return &protocol.Stepped{Removed: p.removed}, nil
+}
+
+// hasLocks reports whether the purge has to wait for a transaction, whose commit may add work. Paused keys join no further one.
+func (p *purge) hasLocks() (bool, error) {
+	for lock := range transactions.LocksAfter(p.b.tx, "") {
+		if p.takes(lock.GetKey()) && lock.GetInDoubt() {
+			return true, p.b.undecided()
+		}
+		if p.takes(lock.GetKey()) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // walk visits the next records of a table, until visit returns false. It reports whether it has ended.
@@ -88,12 +105,12 @@ func (p *purge) coversOther(it *messages.Pending) bool {
 
 func (p *purge) count(place string) { p.removed[messages.IndexOfPlace(place)]++ }
 
-// removeOutgoing spares the answers that other keys are waiting for.
+// removeOutgoing spares the answers and the decisions that other keys are waiting for.
 func (p *purge) removeOutgoing(it *messages.Pending) bool {
 	if it.GetNumber() > p.at.GetLast() {
 		return false
 	}
-	if p.covers(it.GetKey()) && (!it.IsAnswer() || p.coversOther(it)) {
+	if p.covers(it.GetKey()) && !it.GetIsHop() && (!it.IsAnswer() || p.coversOther(it)) {
 		p.b.Change(entry.Remove(it.GetNumber()))
 		if p.takes(it.GetKey()) {
 			p.count(messages.Outbox.Name())
@@ -109,6 +126,9 @@ func (p *purge) removeKept(it *messages.Pending) bool {
 	}
 	if p.takes(it.GetKey()) {
 		p.b.remove(it)
+		if isWaitingPrepare(it) {
+			p.b.abortWaiting(it, messages.ReasonPurged, purgedText)
+		}
 		if it.GetCall() && !p.coversOther(it) {
 			p.b.answerCall(it, failureOf(it.GetMessage(), messages.ReasonPurged, purgedText))
 		}
@@ -163,6 +183,9 @@ func (b *Batch) reject(open *replies.OpenRequest, reason, text string) {
 func (b *Batch) dropOpen(ref *protocol.Ref) error {
 	position := string(ref.GetPosition())
 	if open := replies.Table.Get(b.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && b.base.Share.Owns(open.GetKey()) {
+		if b.IsLocked(open.GetKey()) {
+			return b.undecided()
+		}
 		b.reject(open, messages.ReasonDropped, droppedText)
 		return nil
 	}

@@ -43,24 +43,41 @@ func (b *Batch) remind(r *Request) *protocol.Reply {
 		b.holdReminder(waiting)
 		return nil
 	}
+	if b.IsLocked(r.Key) || reminders.FirstHeld(b.tx, r.Key) != nil {
+		b.holdReminder(waiting)
+		b.touch(r.Key)
+		return nil
+	}
+	b.removeReminders(r.Reminder)
+	if failed := b.deliverReminder(r, waiting); failed != nil {
+		return &protocol.Reply{Failed: failed}
+	}
+	return nil
+}
+
+// deliverReminder runs the turn for a reminder that has been removed.
+func (b *Batch) deliverReminder(r *Request, waiting *reminders.Reminder) *partition.Failed {
 	r.Message, r.Delivered = waiting.GetMessage(), waiting
 	// A handler that compares the time with a deadline in its state must find that it has come,
 	// although clocks drift. Without a bound, a periodic reminder would keep a wrong time for ever.
 	if at := waiting.GetExpectedMs(); at <= b.Entry.Clock.GetWallMs()+maxTimeLead.Milliseconds() {
 		b.Entry.TimeMs = max(b.Entry.TimeMs, at)
 	}
-	b.removeReminders(r.Reminder)
 	r.Final = false
 	_, failed := b.call(r)
 	if failed == nil || b.setsAside(r, failed) {
 		return nil
 	}
-	delay := reminderPause.At(int(waiting.GetFailures()))
-	again := b.newReminder(r.Key, r.Message, b.Entry.TimeMs+delay.Milliseconds(), true)
-	again.Failures = waiting.GetFailures() + 1
-	b.inherit(again, waiting)
+	b.remindAgain(waiting)
+	return failed
+}
+
+func (b *Batch) remindAgain(failed *reminders.Reminder) {
+	delay := reminderPause.At(int(failed.GetFailures()))
+	again := b.newReminder(failed.GetKey(), failed.GetMessage(), b.Entry.TimeMs+delay.Milliseconds(), true)
+	again.Failures = failed.GetFailures() + 1
+	b.inherit(again, failed)
 	b.addReminder(again)
-	return &protocol.Reply{Failed: failed}
 }
 
 // setsAside makes a dead letter of a reminder that must never run, and reports whether it has. One that repeats

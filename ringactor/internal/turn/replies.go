@@ -40,7 +40,7 @@ func deferredAnswer(open *replies.OpenRequest) *anypb.Any {
 func (b *Batch) encodeReplies(turn *Turn, e *changes) error {
 	if open := turn.deferred; open != nil {
 		replies.Table.Put(b.fork(e), open)
-		e.answer, e.deferred = deferredAnswer(open), true
+		e.answer, e.deferred, e.open = deferredAnswer(open), true, open
 	}
 	for _, a := range turn.replied {
 		open := replies.ByToken(b.fork(e), turn.key, a.Token)

@@ -43,6 +43,8 @@ type Request struct {
 	unpacked  proto.Message // the Message that serve has left to operate
 	deferred  bool          // the turn has taken effect, and a later one answers
 	needsRoom bool          // it has failed because the queues are full
+	undecided bool          // it has begun a transaction, whose decision is its outcome
+	isStep    bool          // of a transaction
 }
 
 // Caller is one process of a router, as a leader knows it during its term.
@@ -72,6 +74,7 @@ func (b *Batch) Run(r *Request) *protocol.Reply {
 // evaluate lets each request of a router take effect at most once: the entry with its effects also
 // stores its answer, and a request that comes again gets that answer.
 func (b *Batch) evaluate(r *Request) *protocol.Reply {
+	b.declareUniques()
 	if r.Reminder != nil {
 		return b.remind(r)
 	}

@@ -21,6 +21,9 @@ func (b *Batch) checkID(r *Request) *protocol.Reply {
 		return nil
 	}
 	first := requestids.Get(b.tx, r.Key, r.ID)
+	if protocol.IsAborted(first.GetReply().GetMessage()) { // it had no effect, and was only kept for its caller
+		first = nil
+	}
 	if open := replies.ByID(b.tx, r.Key, r.ID); open != nil {
 		first = &requestids.RequestID{MessageType: requestids.TypeOf(open.GetRequest().GetMessage()), Reply: &protocol.Reply{Message: deferredAnswer(open)}}
 	}

@@ -21,6 +21,8 @@ func (b *Batch) resolve(m *protocol.Resolve) error {
 		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("the partition has nothing pending with the number %d: it may have ended", m.GetNumber())}
 	case it.GetPlace() == messages.Outbox:
 		return protocol.Invalid("message %d is on its way, and may have arrived: it is sent again until kind %q confirms it or is deleted", it.GetNumber(), it.GetOtherKind())
+	case m.GetDrop() && b.hasBegunTransaction(it):
+		return b.undecided()
 	case m.GetDrop():
 		b.drop(it)
 		return nil
@@ -35,6 +37,8 @@ func (b *Batch) drop(it *messages.Pending) {
 	failure := failureOf(it.GetMessage(), messages.ReasonDropped, droppedText)
 	b.remove(it)
 	switch {
+	case isWaitingPrepare(it):
+		b.abortWaiting(it, messages.ReasonDropped, droppedText)
 	case it.GetPlace() == messages.Activities:
 		b.enqueue(resultOf(it, failure))
 	case it.GetCall():
@@ -119,7 +123,7 @@ func (b *Batch) canResolve(p views.Waiting, drop bool) bool {
 		return b.earlierReminder(p.Reminder.GetId()) != nil
 	}
 	it := messages.Get(b.tx, p.Pending.GetNumber())
-	return it != nil && it.GetPlace() != messages.Outbox && (drop || !it.GetWaits() && it.GetKey() != "")
+	return it != nil && it.GetPlace() != messages.Outbox && (drop && !b.hasBegunTransaction(it) || !drop && !it.GetWaits() && it.GetKey() != "")
 }
 
 // resolveReminder removes a reminder, or makes one that has failed due at once.

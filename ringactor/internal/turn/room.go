@@ -110,7 +110,7 @@ func (b *Batch) checkRoom(r *Request, e changes) error {
 	}
 	room := b.room()
 	switch {
-	case r.Caller != nil:
+	case r.Caller != nil || r.isStep:
 		return b.checkRequest(r.Key, e, sent, started)
 	case r.Pending != nil && len(e.pending) == 1 && bytes <= r.Pending.SizeVT()+sizeSlack:
 		return nil

@@ -94,6 +94,10 @@ func (b *Batch) operate(r *Request) (*anypb.Any, *partition.Failed) {
 		err = b.rebuildIndex(m)
 	case *protocol.DeleteKey:
 		err = b.deleteKey(m.GetKey())
+	case *protocol.Decide:
+		err = b.decide(m)
+	case *protocol.RetireUnique:
+		err = b.retireUnique(m.GetIndex())
 	case *protocol.ImportKeys:
 		answer = b.importKeys(m)
 	default:

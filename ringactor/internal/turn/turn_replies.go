@@ -20,7 +20,8 @@ type Answer struct {
 // usual, but the answer that the handler returns is discarded, and the caller goes on waiting.
 //
 // The token is empty if the turn has no caller, because it handles a reminder or a message from
-// [Turn.Send]. A key can have 1,024 deferred requests. A further one fails with ErrBusy.
+// [Turn.Send]. A key can have 1,024 deferred requests. A further one fails with ErrBusy. A step of a
+// transaction can't defer its answer.
 func (t *Turn) Defer() string {
 	switch r := t.request; {
 	case t.ended:
@@ -28,6 +29,9 @@ func (t *Turn) Defer() string {
 	case t.deferred != nil:
 	case r == nil:
 		t.deferred = &replies.OpenRequest{Key: t.key, Id: []byte(t.key + "?"), Nonce: uint64(t.now.UnixNano())} //nolint:gosec // any number will do
+	case r.isStep:
+		t.fail("a step of a transaction can't defer its answer")
+		return ""
 	case r.Caller == nil && !r.Pending.GetCall():
 		return ""
 	default:

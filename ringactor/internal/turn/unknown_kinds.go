@@ -80,6 +80,13 @@ func (b *Batch) GiveUpDeleted(kind string, id uint64) bool {
 // failOutgoing ends a message whose receiver doesn't exist, with a Failure or as a dead letter. It
 // returns false, and changes nothing, if there is no room for that.
 func (b *Batch) failOutgoing(it *messages.Pending, text string) bool {
+	if it.GetIsHop() && !b.Full() {
+		b.Change(entry.Remove(it.GetNumber()))
+		if b.base.Share.Owns(it.GetKey()) {
+			b.skipDeleted(it, text)
+		}
+		return true
+	}
 	ended := b.move(it, messages.DeadLetters)
 	ended.Outgoing, ended.Error = true, messages.ReasonNoSuchKind+": "+text
 	if it.GetCall() {

@@ -51,6 +51,8 @@ type Leader interface {
 	ErrorOf(r *reminders.Reminder) string
 	// RunsOn reports whether an activity has an attempt, and on which node. That is 0 if it is unknown.
 	RunsOn(activity uint64) (node uint64, running bool)
+	// ClaimsExamined returns how many keys the fill of unique indexes has looked at.
+	ClaimsExamined() uint64
 }
 
 func (v *Partition) tx() *store.Tx { return v.State.Tx() }
@@ -83,6 +85,12 @@ func (v *Partition) Answer(request proto.Message) (proto.Message, *partition.Fai
 		return v.awaitOutbox(m), nil
 	case *protocol.ReadHistory:
 		return v.readHistory(m), nil
+	case *protocol.ListLocks:
+		return v.listLocks(m), nil
+	case *protocol.ListUniques:
+		return v.listUniques(), nil
+	case *protocol.ListConflicts:
+		return v.listConflicts(m), nil
 	case *protocol.ExportKeys:
 		return v.exportKeys(m), nil
 	case *protocol.GetStats:

@@ -1,0 +1,128 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+// Locks is a page of locked keys.
+type Locks struct {
+	Locks []Lock `json:"locks"`
+	More  bool   `json:"more"`
+}
+
+// Lock is a key that waits for the decision of a transaction.
+type Lock struct {
+	Key         string    `json:"key"`
+	Transaction string    `json:"transaction"`
+	Since       time.Time `json:"since"`
+	// InDoubt says that a repair has lost the decision, and that an operator must make it.
+	InDoubt bool `json:"in_doubt"`
+	// Members are the keys of the transaction that this one knows, in the order of their locks.
+	Members  []Member `json:"members"`
+	WaitsFor Member   `json:"waits_for"`
+	// State is what a commit makes of the state. Deletes says that it removes it. Without either it stays as it is.
+	State   *Payload `json:"state,omitempty"`
+	Deletes bool     `json:"deletes,omitempty"`
+}
+
+// Member is a key of a transaction.
+type Member struct {
+	Kind string `json:"kind"`
+	Key  string `json:"key"`
+}
+
+func lockOf(v *protocol.LockView) Lock {
+	lock := Lock{Key: v.GetKey(), Transaction: v.GetTransaction(), Since: timeOf(v.GetSinceMs()), InDoubt: v.GetInDoubt(), State: payloadOf(v.GetState())}
+	lock.Deletes = v.GetState() != nil && lock.State == nil
+	for i, m := range v.GetMembers() {
+		lock.Members = append(lock.Members, Member{m.GetKind(), m.GetKey()})
+		if i == int(v.GetAt())+1 {
+			lock.WaitsFor = lock.Members[i]
+		}
+	}
+	return lock
+}
+
+// Locks returns in order the next locked keys, or only those whose transaction is in doubt.
+func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint32) (*Locks, error) {
+	if err := checkText("after", after); err != nil {
+		return nil, err
+	}
+	limit = pageLimit(limit)
+	lists, err := readAll[*protocol.LockList](ctx, &k, func(int) proto.Message { return &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt} })
+	if err != nil {
+		return nil, err
+	}
+	views, more := merge(lists, (*protocol.LockList).GetLocks, limit)
+	out := &Locks{Locks: []Lock{}, More: more}
+	for _, v := range views {
+		out.Locks = append(out.Locks, lockOf(v))
+	}
+	return out, nil
+}
+
+// LockOf returns the lock of a key, nil if it has none.
+func (k Kind) LockOf(ctx context.Context, key string) (*Lock, error) {
+	list, err := readAt[*protocol.LockList](ctx, &k, key, &protocol.ListLocks{Key: key})
+	if err != nil || len(list.GetLocks()) == 0 {
+		return nil, err
+	}
+	return new(lockOf(list.GetLocks()[0])), nil
+}
+
+// Decide commits or aborts a transaction that is in doubt at a key. The keys before that one follow.
+func (k Kind) Decide(ctx context.Context, key, transaction string, commit bool) error {
+	if err := cmp.Or(checkText("key", key), checkText("transaction", transaction)); err != nil {
+		return err
+	}
+	return k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.Decide{Key: key, Transaction: transaction, Commit: commit})
+}
+
+// needsKey reports whether a partition has refused a change that only a request to the key itself can make.
+func needsKey(err error) bool {
+	reason := reach.ReasonOf(err)
+	return reason == protocol.ReasonLocked || reason == protocol.ReasonClaims
+}
+
+// importedByKey is how many lines are imported at once if each is a transaction.
+const importedByKey = 64
+
+// importByKey stores the next records of a share with a request for each.
+func (k Kind) importByKey(ctx context.Context, s *share, rule protocol.ImportKeys_Existing) {
+	rest := s.records[s.done:]
+	answers := make([]*protocol.ImportedKeys, min(len(rest), importedByKey))
+	faults := fanout.Wait(len(answers), importedByKey, func(i int) (err error) {
+		change := &protocol.ForKey_Import{Import: &protocol.ImportKeys{Records: rest[i : i+1], Existing: rule}}
+		answers[i], err = reach.AskKey[*protocol.ImportedKeys](ctx, k.reach, rest[i].GetKey(), &protocol.ForKey{Change: change})
+		return err
+	})
+	s.failure = nil
+	for i, answer := range answers {
+		switch {
+		case faults[i] != nil || answer.GetDone() == 0:
+			failure := failureOf(answer)
+			if faults[i] != nil {
+				failure = errorOf(faults[i])
+			}
+			if s.failure = cmp.Or(s.failure, failure); failure.Code == partition.CodeUnknownOutcome {
+				s.failure.Code = failure.Code
+			}
+		case s.failure != nil:
+			s.beyond += 1 - len(answer.GetSkipped())
+		default:
+			if len(answer.GetSkipped()) > 0 {
+				s.skipped = append(s.skipped, s.lines[s.done])
+			}
+			s.done++
+		}
+	}
+}

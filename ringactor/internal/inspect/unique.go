@@ -1,0 +1,208 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+// The states of a unique index.
+const (
+	UniqueReady    = "ready"
+	UniqueFilling  = "filling"
+	UniqueFailed   = "failed"
+	UniqueRemoving = "removing"
+	// UniqueUnknown means that the program of a leader lacks it.
+	UniqueUnknown = "unknown"
+)
+
+// Unique is a unique index.
+type Unique struct {
+	Name    string `json:"name"`
+	Version uint32 `json:"version"`
+	State   string `json:"state"`
+	// Examined is how many of the Keys the fill has been through.
+	Examined   uint64 `json:"examined"`
+	Keys       uint64 `json:"keys"`
+	Duplicates uint64 `json:"duplicates"`
+}
+
+// Uniques returns the unique indexes in the order of their names.
+func (k Kind) Uniques(ctx context.Context) ([]Unique, error) {
+	lists, err := k.reach.Uniques(ctx)
+	var names []string
+	for _, list := range lists {
+		for _, u := range list.GetUniques() {
+			names = append(names, u.GetIndex())
+		}
+	}
+	slices.Sort(names)
+	all := []Unique{}
+	for _, name := range slices.Compact(names) {
+		s := reach.StateOf(name, lists)
+		u := Unique{Name: name, Version: s.Version, State: UniqueReady, Examined: s.Examined, Keys: s.Keys, Duplicates: s.Conflicts}
+		switch {
+		case s.Retired > 0:
+			u.State = UniqueRemoving
+		case s.Known < s.Partitions:
+			u.State = UniqueUnknown
+		case s.Filled < s.Partitions:
+			u.State = UniqueFilling
+		case s.Conflicts > 0:
+			u.State = UniqueFailed
+		}
+		all = append(all, u)
+	}
+	return all, err
+}
+
+// Owner returns the key that has a value in a unique index, or "" if none has.
+func (k Kind) Owner(ctx context.Context, index, value string) (string, error) {
+	if value == "" || len(value) > claims.MaxValue || !utf8.ValidString(value) || len(index) > claims.MaxValue {
+		return "", invalid("the value has %d bytes or is not UTF-8: want 1 to %d bytes of UTF-8", len(value), claims.MaxValue)
+	}
+	return k.reach.Owner(ctx, index, value)
+}
+
+// Duplicates is a page of the keys that keep a unique index from becoming ready.
+type Duplicates struct {
+	Duplicates []Duplicate `json:"duplicates"`
+	More       bool        `json:"more"`
+}
+
+// Duplicate is a key that doesn't own its value. Owner is the key that does, if there is one.
+type Duplicate struct {
+	Key     string `json:"key"`
+	Value   string `json:"value,omitempty"`
+	Owner   string `json:"owner,omitempty"`
+	Problem string `json:"problem"`
+}
+
+// Duplicates returns in order the next such keys.
+func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32) (*Duplicates, error) {
+	if err := cmp.Or(checkText("index", index), checkText("after", after)); err != nil {
+		return nil, err
+	}
+	limit = pageLimit(limit)
+	lists, err := readAll[*protocol.ConflictList](ctx, &k, func(int) proto.Message { return &protocol.ListConflicts{Index: index, After: after, Limit: limit} })
+	if err != nil {
+		return nil, err
+	}
+	views, more := merge(lists, (*protocol.ConflictList).GetConflicts, limit)
+	out := &Duplicates{Duplicates: make([]Duplicate, len(views)), More: more}
+	fanout.Wait(len(views), atOnce, func(i int) error {
+		d := &out.Duplicates[i]
+		*d = Duplicate{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
+		if d.Value != "" {
+			d.Owner, _ = k.reach.Owner(ctx, index, d.Value) // the list is of use without it
+		}
+		return nil
+	})
+	return out, nil
+}
+
+// RetireUnique removes a unique index that the programs no longer have, as after a rollback.
+func (k Kind) RetireUnique(ctx context.Context, index string) error {
+	if err := checkText("index", index); err != nil {
+		return err
+	}
+	_, err := reach.Retry(ctx, &k.reach, func() (struct{}, error) {
+		return struct{}{}, cmp.Or(k.each(func(_ int, at uint32) error {
+			_, err := reach.Change[proto.Message](ctx, k.reach, at, &protocol.RetireUnique{Index: index})
+			return err
+		})...)
+	})
+	return err
+}
+
+// checkedAtOnce is the number of values or keys in one step of a check.
+const checkedAtOnce = 512
+
+// UniqueCheck is one step of the comparison of a unique index with the states.
+type UniqueCheck struct {
+	Checked int `json:"checked"`
+	// Differences has what was wrong. After a repair only duplicates still are.
+	Differences []Duplicate `json:"differences"`
+	Next        string      `json:"next,omitempty"`
+}
+
+// The cursor of a check is one of these, and then the last key in base64.
+const (
+	checksValues = "v"
+	checksKeys   = "k"
+)
+
+// CheckUnique does the next step of a check, which begins with an empty cursor. It first asks the owner of each value
+// whether it has that, and then each key whether it owns its value. With repair it corrects what differs.
+func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor string) (*UniqueCheck, error) {
+	cursor = cmp.Or(cursor, checksValues)
+	stage := cursor[:1]
+	after, err := base64.RawURLEncoding.DecodeString(cursor[1:])
+	if err != nil || stage != checksValues && stage != checksKeys || checkText("index", index) != nil {
+		return nil, invalid("the cursor is not that of a check of the unique index %.100q", index)
+	}
+	scanned, prefix := k.reach, ""
+	if stage == checksValues {
+		prefix = claims.Address{Kind: k.reach.Name, KindID: k.reach.ID, Index: index}.String()
+		if scanned, err = k.reach.Other(ctx, claims.Kind); err != nil {
+			return nil, err
+		}
+	}
+	var page []*protocol.KeyState
+	out := &UniqueCheck{Differences: []Duplicate{}}
+	if stage == checksValues {
+		out.Next = checksKeys
+	}
+	for next, err := range scanned.Scan(ctx, prefix, string(after)) {
+		if err != nil {
+			return nil, err
+		}
+		if page = append(page, next); len(page) == checkedAtOnce {
+			out.Next = stage + base64.RawURLEncoding.EncodeToString([]byte(next.GetKey()))
+			break
+		}
+	}
+	found := make([]Duplicate, len(page))
+	err = cmp.Or(fanout.Wait(len(page), atOnce, func(i int) (err error) {
+		found[i].Key = page[i].GetKey()
+		if stage == checksValues {
+			found[i] = Duplicate{Key: claims.OwnerIn(page[i].GetState()), Value: strings.TrimPrefix(page[i].GetKey(), prefix)}
+		}
+		return k.checkClaim(ctx, &protocol.CheckClaim{Index: index, Value: found[i].Value, Repair: repair}, &found[i])
+	})...)
+	out.Checked = len(page)
+	out.Differences = append(out.Differences, slices.DeleteFunc(found, func(d Duplicate) bool { return d.Problem == "" })...)
+	return out, err
+}
+
+// checkClaim gives d a problem if its key has one.
+func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *Duplicate) error {
+	answer, err := reach.AskKey[proto.Message](ctx, k.reach, d.Key, &protocol.ForKey{Change: &protocol.ForKey_Check{Check: m}})
+	switch owner, differs := answer.(*claims.Owner); {
+	case protocol.RefusalReason(err) == claims.Reason(m.GetIndex()):
+		d.Problem = "another key has the same value"
+	case errors.Is(err, partition.ErrInvalid) || errors.Is(err, partition.ErrPanicked):
+		d.Problem = err.Error()
+	case err != nil || !differs:
+		return err
+	case m.GetValue() != "" && owner.GetKey() == d.Key:
+		d.Problem = "the key owns a value that its state doesn't have"
+	case m.GetValue() == "" && owner.GetKey() == "":
+		d.Problem = "nobody owns the value of the key"
+	case m.GetValue() == "" && owner.GetKey() != d.Key:
+		d.Owner, d.Problem = owner.GetKey(), "another key has the same value"
+	}
+	return nil
+}

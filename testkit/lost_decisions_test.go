@@ -1,0 +1,138 @@
+package testkit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+const decisionsSettle = "transactions: a repair leaves no key locked unnoticed"
+
+// TestLostDecisions repairs one of the three kinds in a chain of transactions from a backup that was taken under load.
+func TestLostDecisions(t *testing.T) {
+	t.Parallel()
+	Run(t, Scenario{Vary: VaryLostDecisions})
+}
+
+// chain is a world in which each transaction adds 1 to the same key of three kinds. Each has its one replica on a node of its own.
+type chain struct {
+	gaps
+	kinds     []ringactor.Kind
+	attempted [chainKeys]int64
+	stop      bool
+}
+
+const chainKeys = 4
+
+// VaryLostDecisions draws which kind is lost, and whether transactions are stuck at that time.
+func VaryLostDecisions(r *rand.Rand, s *Scenario) {
+	c, lost, stuck := &chain{}, r.IntN(3), r.IntN(2) == 0
+	for _, name := range []string{"a", "b", "c"} {
+		c.kinds = append(c.kinds, ringactor.Durable(name, func(_ *ringactor.Turn, sum *wrapperspb.Int64Value, m proto.Message) (proto.Message, error) {
+			add, _ := m.(*wrapperspb.Int64Value)
+			sum.Value += add.GetValue()
+			return sum, nil
+		}, ringactor.Partitions(1), ringactor.Replicas(1)))
+	}
+	*s = Scenario{Nodes: 5, For: time.Millisecond, KindsOf: func(id int) []ringactor.Kind { return c.kinds[min(max(id-2, 0), 3):min(max(id-1, 0), 3)] }}
+	s.Setup = func(w *World) {
+		c.World = w
+		w.AwaitLeader(20 * time.Second)
+		w.try("all kinds serve", func() error {
+			return c.run(func(ctx context.Context, n *node.Node) error { return c.add(ctx, n, 0, 0) })
+		})
+		c.load()
+		w.RunFor(time.Duration(50+r.IntN(50)) * time.Millisecond)
+		saved := &backup{cluster: w.Node(1).disk.ClusterID()}
+		err := saved.check(c.readBackup())
+		w.Require("backup: whole", err == nil, "%v", err)
+		w.RunFor(100 * time.Millisecond)
+		if stuck {
+			w.Node(4).Crash(KeepPageCache)
+			w.RunFor(time.Second)
+		}
+		c.stop = true
+		w.RunFor(time.Second)
+		if stuck && lost < 2 {
+			w.Node(lost + 2).Wipe() // before the last kind returns
+			w.Node(4).Restart()
+		}
+		c.repair(partition.Group{Kind: c.kinds[lost].Name}, saved)
+		c.check(lost)
+	}
+}
+
+func (c *chain) run(task func(context.Context, *node.Node) error) error {
+	ended, result := false, errors.New("it has not returned")
+	c.Node(1).Go("task", func(ctx context.Context, n *node.Node) error {
+		result, ended = task(ctx, n), true
+		return nil
+	})
+	c.RunUntil(func() bool { return ended }, time.Minute)
+	return result
+}
+
+func (c *chain) add(ctx context.Context, n *node.Node, key int, amount int64) error {
+	var steps []ringactor.Step
+	for _, kind := range c.kinds {
+		steps = append(steps, ringactor.On[*wrapperspb.Int64Value](kind, strconv.Itoa(key), wrapperspb.Int64(amount)))
+	}
+	return ringactor.Transact(ctx, n, steps...)
+}
+
+func (c *chain) load() {
+	for key := range chainKeys {
+		c.Node(1).Go("client", func(ctx context.Context, n *node.Node) error {
+			for !c.stop && ctx.Err() == nil {
+				c.attempted[key]++
+				if c.add(ctx, n, key, 1) != nil {
+					return nil
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// check aborts what is in doubt, as an operator would. The two kinds that have lost nothing must then agree, unless that was a wrong guess.
+func (c *chain) check(lost int) {
+	c.RunFor(30 * time.Second)
+	for key := range chainKeys {
+		doubted := false
+		var sums []int64
+		for i, kind := range slices.Backward(c.kinds) {
+			c.try(decisionsSettle, func() error {
+				return c.run(func(ctx context.Context, n *node.Node) error {
+					k, err := ringactor.Inspect(ctx, n, kind.Name)
+					if err != nil {
+						return err
+					}
+					if lock, _ := k.LockOf(ctx, strconv.Itoa(key)); lock != nil && lock.InDoubt {
+						doubted, err = true, k.Decide(ctx, lock.Key, lock.Transaction, false)
+					}
+					sum, unread := ringactor.Request[*wrapperspb.Int64Value](ctx, n, kind, strconv.Itoa(key), wrapperspb.Int64(0))
+					if unread == nil && i != lost {
+						sums = append(sums, sum.GetValue())
+					}
+					return cmp.Or(err, unread)
+				})
+			})
+		}
+		c.Sometimes("transactions: one is in doubt", doubted)
+		c.Require("transactions: a key that remembers the decision is asked", !doubted || lost > 0, "key %d of the first kind is in doubt", key)
+		c.Require("transactions: a repair repeats no step", len(sums) == 2 && sums[0] <= c.attempted[key] && (doubted || sums[0] == sums[1]),
+			"key %d has the sums %v after %d transactions, and kind %d was lost", key, sums, c.attempted[key], lost)
+	}
+}
