@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 // All in this file is stored, under the names of the fields.
@@ -52,6 +54,10 @@ type state struct {
 	Waiters  []waiter
 
 	Steps, Arrivals, Signals, Bytes int
+	// The journal begins here, for as long as its entries are few and small. The others are items. A
+	// program can't change an entry here that has a field which it doesn't know, so such a field needs new rules.
+	FirstSteps    []step
+	FirstArrivals []arrival
 	// Consumed is the number of arrivals that the function had used when it last stopped.
 	Consumed int
 	// Unread is the size of the signals that it hasn't taken.
@@ -132,6 +138,44 @@ const (
 	stepsName    = "steps"
 	arrivalsName = "arrivals"
 )
+
+// An entry in the state is written again in each turn, but costs no record of its own. So a short run is a
+// single record.
+const (
+	maxFirstEntries = 8
+	maxFirstBytes   = 256 // of the texts of one
+)
+
+// put adds or replaces an entry of the journal.
+func put[T any](t *ringactor.Turn, first *[]T, rest ringactor.TypedItems[uint64, T], number int, entry T, textBytes int) {
+	switch {
+	case number < len(*first):
+		(*first)[number] = entry
+	case number == len(*first) && number < maxFirstEntries && textBytes <= maxFirstBytes:
+		*first = append(*first, entry)
+	default:
+		rest.Put(t, uint64(number), entry) //nolint:gosec // a count
+	}
+}
+
+// entries returns the count entries of one sort.
+func entries[T any](t *ringactor.Turn, first []T, rest ringactor.TypedItems[uint64, T], count int) []T {
+	all := append(make([]T, 0, count), first...)
+	if count > len(first) {
+		for _, entry := range rest.All(t) {
+			all = append(all, entry)
+		}
+	}
+	return all
+}
+
+func (d *definition) putStep(t *ringactor.Turn, run *state, number int, s step) {
+	put(t, &run.FirstSteps, d.steps, number, s, len(s.Name)+len(s.Key))
+}
+
+func (d *definition) putArrival(t *ringactor.Turn, run *state, number int, a arrival) {
+	put(t, &run.FirstArrivals, d.arrivals, number, a, a.size()-arrivalBytes)
+}
 
 // journal is all that a replay may depend on.
 type journal struct {

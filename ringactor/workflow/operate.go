@@ -77,7 +77,7 @@ func (d *definition) onRetry(t *ringactor.Turn, run *state) error {
 	for i, a := range j.arrivals {
 		if run.Phase == Failed && a.Sort == outcome && a.Error != nil && !a.Error.Is(ErrCancelled) && a.Steps == run.Steps {
 			a.Sort, again[a.Step], run.Consumed = retried, true, min(run.Consumed, i)
-			d.arrivals.Put(t, uint64(i), a) //nolint:gosec // a count
+			d.putArrival(t, run, i, a)
 		}
 	}
 	if len(again) == 0 {
@@ -86,7 +86,7 @@ func (d *definition) onRetry(t *ringactor.Turn, run *state) error {
 	for number, a := range j.outcomes() {
 		if s := j.steps[number]; again[number] || a == nil && s.Sort == Timer && !j.hasCancelled(number) {
 			s.Again = true
-			d.steps.Put(t, uint64(number), s) //nolint:gosec // a count
+			d.putStep(t, run, number, s)
 		}
 	}
 	t.CancelReminders()

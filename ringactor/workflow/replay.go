@@ -44,7 +44,8 @@ func (w *Workflow[In, Out]) Replay(export io.Reader) error {
 				return fmt.Errorf("the export has a state of the type %.100q, want %s", line.State.Type, want)
 			}
 			check()
-			j = &journal{id: line.Key, state: &line.State.Value}
+			run := &line.State.Value
+			j = &journal{id: line.Key, state: run, steps: run.FirstSteps, arrivals: run.FirstArrivals}
 		}
 		if err == nil {
 			err = j.read(line)

@@ -56,7 +56,7 @@ func (d *definition) restart(t *ringactor.Turn, run *state, input []byte, leftOv
 
 func (d *definition) add(t *ringactor.Turn, run *state, a arrival) {
 	a.AtMs, a.Steps = t.Time().UnixMilli(), run.Steps
-	d.arrivals.Put(t, uint64(run.Arrivals), a) //nolint:gosec // a count
+	d.putArrival(t, run, run.Arrivals, a)
 	run.Arrivals, run.Bytes, run.Cancelled = run.Arrivals+1, run.Bytes+a.size(), run.Cancelled || a.Sort == cancelled
 	if a.Sort == signalled {
 		run.Signals, run.Unread = run.Signals+1, run.Unread+a.size()
@@ -64,14 +64,7 @@ func (d *definition) add(t *ringactor.Turn, run *state, a arrival) {
 }
 
 func (d *definition) journalOf(t *ringactor.Turn, run *state) *journal {
-	j := &journal{id: t.Key(), state: run, steps: make([]step, 0, run.Steps), arrivals: make([]arrival, 0, run.Arrivals)}
-	for _, s := range d.steps.All(t) {
-		j.steps = append(j.steps, s)
-	}
-	for _, a := range d.arrivals.All(t) {
-		j.arrivals = append(j.arrivals, a)
-	}
-	return j
+	return &journal{id: t.Key(), state: run, steps: entries(t, run.FirstSteps, d.steps, run.Steps), arrivals: entries(t, run.FirstArrivals, d.arrivals, run.Arrivals)}
 }
 
 func (d *definition) replay(j *journal) *Run {
@@ -97,7 +90,7 @@ func (d *definition) advance(t *ringactor.Turn, run *state) {
 		return
 	}
 	for _, s := range w.fresh {
-		d.steps.Put(t, uint64(s.number), s.step) //nolint:gosec // a count
+		d.putStep(t, run, s.number, s.step)
 		run.Bytes += len(s.Key)
 		if s.issue != nil {
 			s.issue(t, run.workName(s.number), s.input)

@@ -131,6 +131,29 @@ func TestARunTakesEachStepOnceAndThenExpires(t *testing.T) {
 	}
 }
 
+// The first entries of a journal are in the state, until there are too many or one is too large.
+func TestAJournalGoesOnInItems(t *testing.T) {
+	r := newRig(t, func(w *workflow.Run, large int) (all string, _ error) {
+		for i := range 12 {
+			in := fmt.Sprint(i)
+			if i == large {
+				in += strings.Repeat(" ", 300)
+			}
+			out, _ := workflow.Do(w, work, in).Get()
+			all += strings.TrimSpace(out)
+		}
+		last, err := workflow.Do(w, work, "no").Get()
+		return all + last, err
+	})
+	for _, large := range []int{0, 3, 7, 12} {
+		r.down = true
+		run := r.start(fmt.Sprint(large), large)
+		r.down = false
+		r.must(run.Retry(t.Context()))
+		r.expect(run, "completed 01234567891011no")
+	}
+}
+
 func TestFirstIsTheSameInEveryReplay(t *testing.T) {
 	r := newRig(t, func(w *workflow.Run, _ int) (string, error) {
 		slow, quick := w.After(time.Hour), w.After(time.Minute)
@@ -367,8 +390,15 @@ func TestAScheduleStartsRuns(t *testing.T) {
 }
 
 // testdata/export.jsonl is golden data: a run of workThenWait at version 1, as "kinds export" has written it.
+// testdata/short.jsonl is the same run with its journal in its state.
 func TestReplayChecksExportedRuns(t *testing.T) {
-	export, err := os.ReadFile("testdata/export.jsonl")
+	for _, file := range []string{"export.jsonl", "short.jsonl"} {
+		t.Run(file, func(t *testing.T) { checkReplay(t, "testdata/"+file) })
+	}
+}
+
+func checkReplay(t *testing.T, file string) {
+	export, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}

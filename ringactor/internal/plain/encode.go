@@ -114,6 +114,10 @@ func (e *encoder) opaque(v reflect.Value) *fault {
 		if _, offset := t.Zone(); offset%60 != 0 { // the format would cut the seconds, and so move the instant
 			*t = t.UTC()
 		}
+		if out, err := t.AppendText(append(e.out, '"')); err == nil { // as below, but much faster
+			e.out = append(out, '"')
+			return nil
+		}
 	}
 	var encoded bytes.Buffer
 	to := json.NewEncoder(&encoded)
