@@ -45,7 +45,7 @@ func countSeries(t *testing.T, registry *prometheus.Registry) (n int, labels map
 // The series of a node don't grow with the number of groups that it runs. How many it has for each peer is tested in package remote.
 func TestSeriesAreBounded(t *testing.T) {
 	t.Parallel()
-	const partitions, most = 200, 650
+	const partitions, most = 200, 655
 	carts := ringactor.Durable("cart", func(_ *ringactor.Turn, n *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
 		n.Value++
 		return n, nil

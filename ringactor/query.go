@@ -123,7 +123,7 @@ func (x *DeclaredIndex[S]) Page(ctx context.Context, n Node, size int, options .
 	if err != nil {
 		return Page[S]{}, err
 	}
-	hits, last, err := r.querier.Page(r.rest, protocol.QueryIndex_WANT_STATES, size)
+	hits, last, err := r.querier.Page(r.rest, protocol.QueryIndex_WANT_STATES, size, reach.MaxPageBytes)
 	if err != nil {
 		return Page[S]{}, r.explain(err)
 	}

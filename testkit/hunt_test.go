@@ -53,6 +53,7 @@ func TestHunt(t *testing.T) {
 	t.Run("transactions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyTransactions, Parallel: true}) })
 	t.Run("decisions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLostDecisions}) })
 	t.Run("locks", TestScenarioADecisionOvertakesAFullInbox)
+	t.Run("indexes", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyIndexes, Parallel: true}) })
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
 	t.Run("fills", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryFills}) })

@@ -282,22 +282,26 @@ func (f *flows) deploy() {
 	}
 }
 
-// repeat calls a function on random nodes until it succeeds. A node that crashes takes the call with it.
 func (f *flows) repeat(call func(context.Context, *node.Node) error, then func()) {
+	repeatOnAnyNode(f.World, f.rand, call, then)
+}
+
+// repeatOnAnyNode calls a function on random nodes until it succeeds. A node that crashes takes the call with it.
+func repeatOnAnyNode(w *testkit.World, r *rand.Rand, call func(context.Context, *node.Node) error, then func()) {
 	done := false
 	var again func()
 	again = func() {
 		if done {
 			return
 		}
-		f.Nodes()[f.rand.IntN(len(f.Nodes()))].Go("client", func(ctx context.Context, n *node.Node) error {
+		w.Nodes()[r.IntN(len(w.Nodes()))].Go("client", func(ctx context.Context, n *node.Node) error {
 			if call(ctx, n) == nil && !done {
 				done = true
 				then()
 			}
 			return nil
 		})
-		f.After(time.Second, again)
+		w.After(time.Second, again)
 	}
 	again()
 }

@@ -82,10 +82,16 @@ var inputs = map[string]input{
 	"POST /v1/kinds/{name}/import":        {query: []string{"existing", "check", "first_line"}, body: true},
 
 	"GET /v1/kinds/{name}/keys/{key}/items/{collection}": {query: []string{"after", "limit"}},
+
+	"GET /v1/kinds/{name}/indexes/{index}/entries": {query: slices.Concat(tupleParameters, []string{"starts_with", "descending", "after", "limit"})},
+	"GET /v1/kinds/{name}/indexes/{index}/count":   {query: slices.Concat(tupleParameters, []string{"starts_with"})},
+	"GET /v1/kinds/{name}/indexes/{index}/verify":  {query: []string{"after"}},
 }
 
 var (
-	listParameters = []string{"drain", "lost", "keys"}
+	// tupleParameters are given once for each value of a tuple.
+	tupleParameters = []string{"equal", "at_least", "above", "at_most", "below"}
+	listParameters  = slices.Concat([]string{"drain", "lost", "keys"}, tupleParameters)
 	// valueParameters would change something else than intended if empty counted as absent.
 	valueParameters = []string{"revision", "to", "replica", "number"}
 )

@@ -34,6 +34,11 @@ var inspections = []struct{ operation, path, body string }{
 	{"GET pending", "pending?limit=2", ""},
 	{"GET keys/{key}/items/{collection}", "keys/o%2F1/items/lines", ""},
 	{"GET export", "export", ""},
+	{"GET indexes", "indexes", ""},
+	{"GET indexes/{index}/entries", "indexes/note/entries?equal=x&at_least=1&descending&limit=1", ""},
+	{"GET indexes/{index}/count", "indexes/note/count?starts_with=x", ""},
+	{"GET indexes/{index}/verify", "indexes/note/verify", ""},
+	{"POST indexes/{index}/rebuild", "indexes/note/rebuild", ""},
 	{"POST pause", "pause?key=idle", ""},
 	{"GET pauses", "pauses", ""},
 	{"GET keys/{key}/history", "keys/o%2F1/history?limit=3", ""},
@@ -68,7 +73,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	base, silent := "http://"+shop.AdminAddress(), newFailingKind(t, shop, &partition.Failed{Code: partition.CodeUnknownOutcome})
 	for _, c := range inspections {
 		want := 200
-		if strings.HasPrefix(c.operation, "DELETE") {
+		if strings.HasPrefix(c.operation, "DELETE") || strings.HasSuffix(c.operation, "/rebuild") {
 			want = 204
 		}
 		ask(base, c.operation, "order", c.path, c.body, want, "")
@@ -84,6 +89,10 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 		ask(base, "POST pause", "order", "pause"+query, "", 400, client.CodeInvalid)
 		ask(base, "POST purge", "order", "purge"+query, "", 400, client.CodeInvalid)
 	}
+	for _, query := range []string{"equal=%22x", "above=1&below=z", "after=x", "descending=maybe", "starts_with=a&starts_with=b", "equal=1e999"} {
+		ask(base, "GET indexes/{index}/entries", "order", "indexes/note/entries?"+query, "", 400, client.CodeInvalid)
+	}
+	ask(base, "GET indexes/{index}/verify", "order", "indexes/note/verify?after=%21", "", 400, client.CodeInvalid)
 	ask(base, "POST purge", "order", "purge?all&after=CAE", "", 400, client.CodeInvalid)
 	line := inspections[len(inspections)-1].body
 	ask(base, "POST import", "order", "import", line, 409, client.CodeAlreadyExists)
@@ -133,7 +142,7 @@ func newFailingKind(t *testing.T, shop *shoptest.Shop, failure *partition.Failed
 func testInspectionNeedsPermissions(t *testing.T, shop *shoptest.Shop) {
 	for _, c := range inspections {
 		method, _, _ := strings.Cut(c.operation, " ")
-		for token, want := range map[string]bool{shoptest.ViewerToken: c.path == "stats", shoptest.SupportToken: method == "GET"} {
+		for token, want := range map[string]bool{shoptest.ViewerToken: c.path == "stats" || c.path == "indexes", shoptest.SupportToken: method == "GET"} {
 			res, body := request{method: method, path: "/v1/kinds/order/" + c.path, body: c.body, header: bearer(token)}.do(t, "http://"+shop.AdminAddress())
 			if allowed := res.StatusCode != 403; allowed != want {
 				t.Errorf("%s with %s: status %d: %s", c.operation, token, res.StatusCode, body)

@@ -678,6 +678,107 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
 
+  /v1/kinds/{name}/indexes:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: List the indexes of a kind, with their progress.
+      responses:
+        "200":
+          description: Each version that a partition or the program of its leader has.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Indexes"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/indexes/{index}/entries:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    get:
+      summary: Query an index.
+      description: Needs the permission to read states, and is audited. An index that is not ready answers 503.
+      parameters:
+        - $ref: "#/components/parameters/equal"
+        - $ref: "#/components/parameters/atLeast"
+        - $ref: "#/components/parameters/above"
+        - $ref: "#/components/parameters/atMost"
+        - $ref: "#/components/parameters/below"
+        - $ref: "#/components/parameters/startsWith"
+        - {name: descending, in: query, description: Reverses the order., schema: {type: boolean}}
+        - {name: after, in: query, description: The "next" of the page before., schema: {type: string}}
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 entries.
+          content: {application/json: {schema: {$ref: "#/components/schemas/IndexEntries"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/indexes/{index}/count:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    get:
+      summary: Count the entries that a query selects.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - $ref: "#/components/parameters/equal"
+        - $ref: "#/components/parameters/atLeast"
+        - $ref: "#/components/parameters/above"
+        - $ref: "#/components/parameters/atMost"
+        - $ref: "#/components/parameters/below"
+        - $ref: "#/components/parameters/startsWith"
+      responses:
+        "200":
+          description: Their number.
+          content: {application/json: {schema: {$ref: "#/components/schemas/IndexCount"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/indexes/{index}/verify:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    get:
+      summary: Compare the entries of an index with the states of their keys.
+      description: Needs the permission to read states, and is audited. Repeat it until the answer has no "next".
+      parameters:
+        - {name: after, in: query, description: The "next" of the page before., schema: {type: string}}
+      responses:
+        "200":
+          description: What was found in the next keys.
+          content: {application/json: {schema: {$ref: "#/components/schemas/IndexVerified"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/indexes/{index}/rebuild:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    post:
+      summary: Compute all entries of an index again, in the background.
+      description: The index goes on answering. It is safe to repeat.
+      responses:
+        "204": {description: All partitions have begun.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
   /v1/kinds/{name}/pauses:
     parameters:
       - $ref: "#/components/parameters/kind"
@@ -1452,6 +1553,13 @@ components:
     ETag: {description: The revision in double quotes., schema: {type: string}}
 
   parameters:
+    index: {name: index, in: path, required: true, description: The name of an index., schema: {type: string}}
+    equal: {name: equal, in: query, description: "The first values of the entries, once for each. Numbers, true, false and null are as in JSON, and times as in RFC 3339. All else is a string, and so is anything in double quotes.", schema: {type: array, items: {type: string}}}
+    atLeast: {name: at_least, in: query, description: "A lower bound for the value after those of equal.", schema: {type: array, items: {type: string}}}
+    above: {name: above, in: query, description: "Like at_least, without the bound itself.", schema: {type: array, items: {type: string}}}
+    atMost: {name: at_most, in: query, description: "An upper bound for the value after those of equal.", schema: {type: array, items: {type: string}}}
+    below: {name: below, in: query, description: "Like at_most, without the bound itself.", schema: {type: array, items: {type: string}}}
+    startsWith: {name: starts_with, in: query, description: A prefix of the string after the values of equal., schema: {type: string}}
     prefix: {name: prefix, in: query, description: Only names with this prefix., schema: {type: string, maxLength: 256}}
     after: {name: after, in: query, description: "Only names after this one: the last one of the previous page.", schema: {type: string, maxLength: 256}}
     limit: {name: limit, in: query, description: The highest number of entries. A page may be shorter although further entries follow., schema: {type: integer, minimum: 0, maximum: 1000}}
@@ -1740,6 +1848,7 @@ components:
                   - actors_failing
                   - app_crashes
                   - app_paused
+                  - index_failing
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}
@@ -2154,6 +2263,54 @@ components:
         calls: {$ref: "#/components/schemas/PendingPage"}
         deferred: {$ref: "#/components/schemas/PendingPage"}
         history: {type: array, items: {$ref: "#/components/schemas/Turn"}, description: "The last five turns, the newest first."}
+        expires: {type: string, format: date-time, description: When the key is deleted unless it changes.}
+    Indexes:
+      type: object
+      required: [indexes]
+      properties:
+        expire_after_ms: {type: integer, description: After how long without a change a key is deleted. Absent if keys don't expire.}
+        indexes:
+          type: array
+          items:
+            type: object
+            required: [name, version, state, percent, stale_keys, failed_keys]
+            properties:
+              name: {type: string}
+              version: {type: integer}
+              state: {type: string, enum: [ready, rebuilding, catching_up, filling, failing, partly_deployed, unused, removing]}
+              percent: {type: integer, description: About how far a fill or a rebuild has got.}
+              stale_keys: {type: integer, description: "Keys that have changed without the index, up to 10,000 of each partition."}
+              failed_keys: {type: integer, description: "Keys on whose states its function fails, up to 10,000 of each partition."}
+    IndexEntries:
+      type: object
+      required: [entries]
+      properties:
+        entries:
+          type: array
+          items:
+            type: object
+            required: [key, values]
+            properties:
+              key: {type: string}
+              values: {type: array, items: {type: string}, description: As the parameter equal takes them.}
+              state: {$ref: "#/components/schemas/Payload"}
+        next: {$ref: "#/components/schemas/Next"}
+    IndexCount:
+      type: object
+      required: [count]
+      properties: {count: {type: integer}}
+    IndexVerified:
+      type: object
+      required: [keys, faults]
+      properties:
+        keys: {type: integer, description: How many were compared.}
+        faults:
+          type: array
+          items:
+            type: object
+            required: [key, problem]
+            properties: {key: {type: string}, problem: {type: string}}
+        next: {$ref: "#/components/schemas/Next"}
     Pause:
       type: object
       required: [since]

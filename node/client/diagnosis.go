@@ -62,6 +62,7 @@ const (
 	CauseActorsFailing      Cause = "actors_failing"      // 40: a singleton keeps failing on a node, or ordinary actors can't start there
 	CauseAppCrashes         Cause = "app_crashes"         // 41: work is suspected of ending its process, or was set aside for that
 	CauseAppPaused          Cause = "app_paused"          // 42: a node was started with the app's code paused
+	CauseIndexFailing       Cause = "index_failing"       // 43: the function of an index fails on stored states
 )
 
 const firstCauseExitCode = 10
@@ -77,6 +78,7 @@ var Causes = []Cause{
 	CauseSplitStuck, CauseActivitiesWaiting, CauseQueuesFull,
 	CauseActorsFailing,
 	CauseAppCrashes, CauseAppPaused,
+	CauseIndexFailing,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

@@ -60,6 +60,7 @@ type Key struct {
 	Calls    *PendingPage `json:"calls,omitempty"`    // the first page of PlaceCalls, nil if it has none
 	Deferred *PendingPage `json:"deferred,omitempty"` // the same for PlaceDeferred
 	History  []Turn       `json:"history,omitempty"`  // the first five of [Durable.History]
+	Expires  *time.Time   `json:"expires,omitempty"`  // when it is deleted unless it changes
 }
 
 // Key returns what a key has. It fails with CodeNotFound if that is nothing.

@@ -234,6 +234,15 @@ groups:
           description: Requests that add work are refused, and work that finds no room for ten minutes is given up.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenqueuesfull
 
+      - alert: RivvenIndexFailing
+        expr: max by (job) (rivven_health_findings{cause="index_failing"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The function of an index fails on stored states
+          description: The index answers no queries until it has all keys.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenindexfailing
+
       - alert: RivvenOrdinaryActorsFailing
         expr: max by (job) (max_over_time(rivven_health_findings{cause="actors_failing"}[5m])) > 0
         for: 2m

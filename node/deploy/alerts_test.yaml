@@ -405,6 +405,20 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenQueuesFull",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenIndexFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="index_failing"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenIndexFailing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenOrdinaryActorsFailing
     interval: 1m
     input_series:

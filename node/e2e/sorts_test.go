@@ -57,6 +57,8 @@ var stateSorts = []stateSort{
 	{name: "pause", level: 4, items: 2, write: pausedReceiver.write, check: pausedReceiver.check},
 	{name: "history", level: 4, items: 2, write: writeHistory, check: checkHistory},
 	{name: "run", level: 4, items: 2, write: waitingRun.write, check: waitingRun.check},
+	{name: "index", level: 4, items: 4, write: writeIndexed, check: checkIndexed},
+	{name: "expiry", level: 4, items: 2, write: writeExpiring, check: checkExpiring},
 }
 
 // batch is a set of items of all sorts that a feature level has.

@@ -100,11 +100,18 @@ func (s *Shop) charge(context.Context, string, *wrapperspb.Int64Value) (*wrapper
 	return wrapperspb.String("note paid"), nil
 }
 
-// Kinds returns order and copy.
+// Kinds returns order and copy. Both have an index of the short notes.
 func (s *Shop) Kinds(replicas uint32) []ringactor.Kind {
 	kind := func(name string, partitions uint32) ringactor.Kind {
-		return ringactor.Durable(name, s.handle, ringactor.Partitions(partitions), ringactor.Replicas(replicas), ringactor.Activity(s.charge, s.charging...),
+		k := ringactor.Durable(name, s.handle, ringactor.Partitions(partitions), ringactor.Replicas(replicas), ringactor.Activity(s.charge, s.charging...),
 			ringactor.History(20, time.Hour))
+		ringactor.Index(k, "note", func(state *structpb.Struct) ringactor.Tuple {
+			if note, ok := state.GetFields()["note"]; ok && len(note.GetStringValue()) < 100 {
+				return ringactor.Values(note.GetStringValue(), state.GetFields()["cents"].GetNumberValue())
+			}
+			return nil
+		})
+		return k
 	}
 	return []ringactor.Kind{kind("order", 3), kind("copy", 2)}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
@@ -90,6 +91,16 @@ func Marked(tx *store.Tx, id uint32, mark Mark, after string) iter.Seq[string] {
 			rows.Range(prefix, prefix+after+"\x00")(func(at string, _ []byte) bool { return yield(at[len(prefix):]) })
 		}
 	}
+}
+
+// FirstMarked returns "" unless a key of a share has a mark in the index. x may be nil.
+func (x *Index) FirstMarked(tx *store.Tx, share *keymap.Share, mark Mark) string {
+	for key := range Marked(tx, x.GetId(), mark, "") {
+		if share.Owns(key) {
+			return key
+		}
+	}
+	return ""
 }
 
 // AnyKey returns a key of which an index has entries or a mark, "" if there is none.

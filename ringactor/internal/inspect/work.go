@@ -20,6 +20,7 @@ type Work struct {
 	Calls    *PendingPage `json:"calls,omitempty"`
 	Deferred *PendingPage `json:"deferred,omitempty"`
 	History  []Turn       `json:"history,omitempty"`
+	Expires  *time.Time   `json:"expires,omitempty"`
 }
 
 // isEmpty ignores the pause of the kind, which every key has.
@@ -55,7 +56,8 @@ func (k Kind) workOf(ctx context.Context, key string) (out Work, _ error) {
 		return out, err
 	}
 	out.History = history.Turns
-	return out, nil
+	out.Expires, err = k.expiryOf(ctx, key)
+	return out, err
 }
 
 // History is a page of the turns of a key. Package node/client describes it.

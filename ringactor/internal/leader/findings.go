@@ -29,6 +29,7 @@ const (
 	causeActivitiesFailing = "activities_failing"
 	causeActivitiesWaiting = "activities_waiting"
 	causeQueuesFull        = "queues_full"
+	causeIndexFailing      = "index_failing"
 	causeDeadLetters       = "dead_letters"
 )
 
@@ -54,7 +55,7 @@ type findings struct {
 	oldestSince time.Duration // on Env.Boot
 	queued      queuedWork    // set by the server before each review
 
-	reported [7]bool            // for each finding, whether the status has it
+	reported [8]bool            // for each finding, whether the status has it
 	counted  [pendingPlaces]int // this partition's share of the gauges of pending records
 }
 
@@ -75,6 +76,7 @@ func (f *findings) review(ctx actor.Context) {
 		found.activities.problem(causeActivitiesFailing, kind, messages.Activities, "activities keep failing", "repair what they call"),
 		f.queued.problem(kind),
 		f.roomProblem(tx),
+		f.indexProblem(tx),
 		deadLetterProblem(kind, messages.UsageOf(tx, messages.DeadLetters).Count, found.gaps),
 	} {
 		problem.Group = f.name

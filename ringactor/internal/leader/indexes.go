@@ -1,12 +1,15 @@
 package leader
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
@@ -89,6 +92,19 @@ func (x *deriving) isDue(ctx actor.Context, job *recurring, dueMs, nowMs int64) 
 	}
 	job.queued = wait <= 0
 	return job.queued
+}
+
+func (f *findings) indexProblem(tx *store.Tx) actors.Problem {
+	p := actors.Problem{Cause: causeIndexFailing}
+	for _, index := range indexes.CatalogOf(tx).GetIndexes() {
+		if key := index.FirstMarked(tx, f.head.Share, indexes.Failed); key != "" && f.p.Settings.Indexes.Of(index) != nil {
+			p.Message = fmt.Sprintf("the function of index %q fails on stored states, so the index answers no queries", index.GetName())
+			p.Private = fmt.Sprintf("key %.100q: %s", key, indexes.Table.Get(tx, key).In(index.GetId()).GetError())
+			p.NextStep = fmt.Sprintf(`see the keys with "rivven-node indexes verify %s %s"; deploy a function that takes their states, or change or delete them`, f.p.Group.Kind, index.GetName())
+			break
+		}
+	}
+	return p
 }
 
 // watch implements turn.Partition.Watch.

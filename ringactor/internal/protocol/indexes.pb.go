@@ -425,8 +425,6 @@ type IndexView struct {
 	// The keys with a mark, up to a limit.
 	Stale         uint64 `protobuf:"varint,8,opt,name=stale,proto3" json:"stale,omitempty"`
 	Failed        uint64 `protobuf:"varint,9,opt,name=failed,proto3" json:"failed,omitempty"`
-	FailedKey     string `protobuf:"bytes,10,opt,name=failed_key,json=failedKey,proto3" json:"failed_key,omitempty"`
-	Error         string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -524,26 +522,11 @@ func (x *IndexView) GetFailed() uint64 {
 	return 0
 }
 
-func (x *IndexView) GetFailedKey() string {
-	if x != nil {
-		return x.FailedKey
-	}
-	return ""
-}
-
-func (x *IndexView) GetError() string {
-	if x != nil {
-		return x.Error
-	}
-	return ""
-}
-
 // VerifyIndex compares the entries of the next keys with their states. The answer is IndexVerified.
 type VerifyIndex struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Version       uint32                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -583,13 +566,6 @@ func (x *VerifyIndex) GetName() string {
 		return x.Name
 	}
 	return ""
-}
-
-func (x *VerifyIndex) GetVersion() uint32 {
-	if x != nil {
-		return x.Version
-	}
-	return 0
 }
 
 func (x *VerifyIndex) GetAfter() string {
@@ -716,7 +692,6 @@ func (x *IndexFault) GetProblem() string {
 type RebuildIndex struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Version       uint32                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -758,13 +733,6 @@ func (x *RebuildIndex) GetName() string {
 	return ""
 }
 
-func (x *RebuildIndex) GetVersion() uint32 {
-	if x != nil {
-		return x.Version
-	}
-	return 0
-}
-
 var File_ringactor_internal_protocol_indexes_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_protocol_indexes_proto_rawDesc = "" +
@@ -801,7 +769,7 @@ const file_ringactor_internal_protocol_indexes_proto_rawDesc = "" +
 	"\aindexes\x18\x01 \x03(\v2\x1c.rivven.effects.v1.IndexViewR\aindexes\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12&\n" +
 	"\x0fexpire_after_ms\x18\x03 \x01(\x03R\rexpireAfterMs\x12$\n" +
-	"\x0ekey_expires_ms\x18\x04 \x01(\x03R\fkeyExpiresMs\"\x9a\x02\n" +
+	"\x0ekey_expires_ms\x18\x04 \x01(\x03R\fkeyExpiresMs\"\xe5\x01\n" +
 	"\tIndexView\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x1a\n" +
@@ -811,15 +779,10 @@ const file_ringactor_internal_protocol_indexes_proto_rawDesc = "" +
 	"\bremoving\x18\x06 \x01(\bR\bremoving\x12\x12\n" +
 	"\x04left\x18\a \x01(\x04R\x04left\x12\x14\n" +
 	"\x05stale\x18\b \x01(\x04R\x05stale\x12\x16\n" +
-	"\x06failed\x18\t \x01(\x04R\x06failed\x12\x1d\n" +
-	"\n" +
-	"failed_key\x18\n" +
-	" \x01(\tR\tfailedKey\x12\x14\n" +
-	"\x05error\x18\v \x01(\tR\x05error\"Q\n" +
+	"\x06failed\x18\t \x01(\x04R\x06failed\"7\n" +
 	"\vVerifyIndex\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\rR\aversion\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"n\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"n\n" +
 	"\rIndexVerified\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\tR\x04last\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x125\n" +
@@ -827,10 +790,9 @@ const file_ringactor_internal_protocol_indexes_proto_rawDesc = "" +
 	"\n" +
 	"IndexFault\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
-	"\aproblem\x18\x02 \x01(\tR\aproblem\"<\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\"\"\n" +
 	"\fRebuildIndex\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\rR\aversionB@Z>github.com/hupe1980/rivven-cluster/ringactor/internal/protocolb\x06proto3"
+	"\x04name\x18\x01 \x01(\tR\x04nameB@Z>github.com/hupe1980/rivven-cluster/ringactor/internal/protocolb\x06proto3"
 
 var (
 	file_ringactor_internal_protocol_indexes_proto_rawDescOnce sync.Once

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
@@ -20,8 +22,8 @@ import (
 const (
 	// MaxPageEntries is the most entries of a page of a query.
 	MaxPageEntries = 1000
-	// maxPageBytes is the size after which such a page ends early.
-	maxPageBytes = 16 << 20
+	// MaxPageBytes is the size after which an app's page ends early.
+	MaxPageBytes = 16 << 20
 	// firstRound is small because many callers only want a few entries. Each further round of Find is
 	// four times as large.
 	firstRound = 64
@@ -75,7 +77,7 @@ func gather[T any](k Kind, n int, ask func(i int) (T, error)) ([]T, error) {
 	return answers, cmp.Or(faults...)
 }
 
-// readPage waits while a leader catches up, and adds the progress of all partitions to the error of a fill.
+// readPage waits while a leader catches up.
 func (k Kind) readPage(ctx context.Context, index uint32, m *protocol.QueryIndex) (*protocol.IndexPage, error) {
 	if m == nil {
 		return nil, nil
@@ -83,7 +85,7 @@ func (k Kind) readPage(ctx context.Context, index uint32, m *protocol.QueryIndex
 	for waited := time.Duration(0); ; waited += splitPause {
 		page, err := Read[*protocol.IndexPage](ctx, k, index, m)
 		if ReasonOf(err) != protocol.ReasonIndexBehind || waited >= timeout || live.Remaining(ctx, timeout) < 5*splitPause || k.Sleep(ctx, splitPause) != nil {
-			return page, withoutIndexes(err)
+			return page, WithoutIndexes(err)
 		}
 	}
 }
@@ -96,8 +98,8 @@ func ReasonOf(err error) string {
 	return ""
 }
 
-// withoutIndexes explains the answer of a leader that doesn't know the request.
-func withoutIndexes(err error) error {
+// WithoutIndexes explains the answer of a leader that doesn't know the request.
+func WithoutIndexes(err error) error {
 	if errors.Is(err, partition.ErrInvalid) && strings.Contains(err.Error(), "the leader runs an older version") {
 		return &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonIndexUnknown, Message: "indexes need feature level 4: upgrade or remove all older nodes"}
 	}
@@ -106,13 +108,22 @@ func withoutIndexes(err error) error {
 
 // Indexes asks all partitions for their indexes.
 func (k Kind) Indexes(ctx context.Context) ([]*protocol.IndexList, error) {
-	return Retry(ctx, &k, func() ([]*protocol.IndexList, error) {
+	return askAll(ctx, k, &protocol.ListIndexes{}, Read[*protocol.IndexList])
+}
+
+// RebuildIndex makes all partitions begin to compute the entries of an index again. It can be repeated.
+func (k Kind) RebuildIndex(ctx context.Context, name string) error {
+	_, err := askAll(ctx, k, &protocol.RebuildIndex{Name: name}, Change[proto.Message])
+	return err
+}
+
+// askAll sends a request about indexes to all partitions, and to all again after a split.
+func askAll[T any](ctx context.Context, k Kind, request proto.Message, ask func(context.Context, Kind, uint32, proto.Message) (T, error)) ([]T, error) {
+	answers, err := Retry(ctx, &k, func() ([]T, error) {
 		all := k.All()
-		lists, err := gather(k, len(all), func(i int) (*protocol.IndexList, error) {
-			return Read[*protocol.IndexList](ctx, k, all[i], &protocol.ListIndexes{})
-		})
-		return lists, withoutIndexes(err)
+		return gather(k, len(all), func(i int) (T, error) { return ask(ctx, k, all[i], request) })
 	})
+	return answers, WithoutIndexes(err)
 }
 
 // Progress returns about how many percent of all keys the walks of an index have passed. It is 100 only
@@ -219,7 +230,7 @@ func (querier Querier) Find(q Query) iter.Seq2[*Hit, error] {
 
 // Page returns the first entries of a query, and the position after which the next page begins. That is nil
 // at the end.
-func (querier Querier) Page(q Query, want protocol.QueryIndex_Want, limit int) (all []*Hit, last []byte, _ error) {
+func (querier Querier) Page(q Query, want protocol.QueryIndex_Want, limit, maxBytes int) (all []*Hit, last []byte, _ error) {
 	for size := 0; ; q = q.After(last) {
 		hits, end, err := querier.round(q, want, limit-len(all))
 		if err != nil {
@@ -228,7 +239,7 @@ func (querier Querier) Page(q Query, want protocol.QueryIndex_Want, limit int) (
 		for _, hit := range hits {
 			size += hit.SizeVT()
 		}
-		if all, last = append(all, hits...), end; last == nil || len(all) == limit || size >= maxPageBytes {
+		if all, last = append(all, hits...), end; last == nil || len(all) == limit || size >= maxBytes {
 			return all, last, nil
 		}
 	}

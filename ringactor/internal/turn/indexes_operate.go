@@ -12,19 +12,24 @@ import (
 // maxFaultsPerStep bounds the answer to a step of a verification.
 const maxFaultsPerStep = 100
 
-// declaredIndex returns an index that both the catalog and the program have.
-func (b *Batch) declaredIndex(name string, version uint32) (*indexes.Index, *partition.Failed) {
-	index := b.catalog().Find(name, version)
-	if index == nil || b.p.Settings.Indexes.Of(index) == nil {
-		return nil, protocol.NewFailed(partition.CodeUnavailable, protocol.ReasonIndexUnknown,
-			fmt.Sprintf("the leader of a partition lacks version %d of index %.100q, or has not begun to fill it: deploy it to all nodes", version, name))
+// declaredIndex returns the version of an index that the program has.
+func (b *Batch) declaredIndex(name string) (*indexes.Index, *partition.Failed) {
+	for _, def := range b.p.Settings.Indexes.List() {
+		if def.Name != name {
+			continue
+		}
+		if index := b.catalog().Find(name, def.Version); index != nil {
+			return index, nil
+		}
+		return nil, protocol.NewFailed(partition.CodeUnavailable, protocol.ReasonIndexFilling, fmt.Sprintf("a partition has not begun to fill index %q: try again later", name))
 	}
-	return index, nil
+	return nil, protocol.NewFailed(partition.CodeNotFound, protocol.ReasonIndexUnknown,
+		fmt.Sprintf("the program that leads a partition of kind %s has no index %.100q", b.p.Group.Kind, name))
 }
 
 // rebuildIndex lets an index answer meanwhile if it was filled, because no key is worse off than before.
 func (b *Batch) rebuildIndex(m *protocol.RebuildIndex) error {
-	index, failed := b.declaredIndex(m.GetName(), m.GetVersion())
+	index, failed := b.declaredIndex(m.GetName())
 	if failed != nil {
 		return failed.AsError()
 	}
@@ -35,7 +40,7 @@ func (b *Batch) rebuildIndex(m *protocol.RebuildIndex) error {
 
 // verifyIndex changes nothing. It is here and not among the views because it runs the app's code.
 func (b *Batch) verifyIndex(r *Request, m *protocol.VerifyIndex) (*protocol.IndexVerified, *partition.Failed) {
-	index, failed := b.declaredIndex(m.GetName(), m.GetVersion())
+	index, failed := b.declaredIndex(m.GetName())
 	switch {
 	case failed != nil || r.Refusal != nil:
 		return nil, cmp.Or(failed, r.Refusal)

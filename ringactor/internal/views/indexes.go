@@ -19,7 +19,7 @@ const (
 )
 
 func (v *Partition) queryIndex(m *protocol.QueryIndex) (*protocol.IndexPage, *partition.Failed) {
-	index, failed := v.ReadyIndex(m.GetName(), m.GetVersion())
+	index, failed := v.readyIndex(m.GetName(), m.GetVersion())
 	if failed != nil {
 		return nil, failed
 	}
@@ -61,14 +61,14 @@ func (v *Partition) hitAt(position, key string, want protocol.QueryIndex_Want) *
 	return &protocol.IndexHit{Position: []byte(position), State: keystates.Get(v.tx(), key)}
 }
 
-// ReadyIndex returns an index that has the entries of all states, or why there is none. The leader's
+// readyIndex returns an index that has the entries of all states, or why there is none. The leader's
 // program needn't know one that is ready.
-func (v *Partition) ReadyIndex(name string, version uint32) (*indexes.Index, *partition.Failed) {
+func (v *Partition) readyIndex(name string, version uint32) (*indexes.Index, *partition.Failed) {
 	index := indexes.CatalogOf(v.tx()).Find(name, version)
 	notReady := func(reason, format string, args ...any) (*indexes.Index, *partition.Failed) {
 		return nil, protocol.NewFailed(partition.CodeUnavailable, reason, fmt.Sprintf("index %.100q ", name)+fmt.Sprintf(format, args...))
 	}
-	stale, failing := v.firstMarked(index, indexes.Stale), v.firstMarked(index, indexes.Failed)
+	stale, failing := index.FirstMarked(v.tx(), v.State.Share, indexes.Stale), index.FirstMarked(v.tx(), v.State.Share, indexes.Failed)
 	switch {
 	case index.GetFilled() && stale == "" && failing == "":
 		return index, nil
@@ -79,25 +79,11 @@ func (v *Partition) ReadyIndex(name string, version uint32) (*indexes.Index, *pa
 	case index == nil:
 		return notReady(protocol.ReasonIndexBehind, "is about to be filled: try again later")
 	case failing != "":
-		return notReady(protocol.ReasonIndexFailing, "lacks key %.100q: %s; deploy a function that takes this state, or change or delete the key", failing, v.errorOf(index, failing))
+		return notReady(protocol.ReasonIndexFailing, "lacks key %.100q: %s; deploy a function that takes this state, or change or delete the key", failing, indexes.Table.Get(v.tx(), failing).In(index.GetId()).GetError())
 	case !index.GetFilled():
 		return notReady(protocol.ReasonIndexFilling, "is being filled: try again later")
 	}
 	return notReady(protocol.ReasonIndexBehind, "is catching up with keys that have changed without it: try again later")
-}
-
-// firstMarked returns "" unless one of the partition's keys has a mark in an index, which may be nil.
-func (v *Partition) firstMarked(index *indexes.Index, mark indexes.Mark) string {
-	for key := range indexes.Marked(v.tx(), index.GetId(), mark, "") {
-		if v.State.Share.Owns(key) {
-			return key
-		}
-	}
-	return ""
-}
-
-func (v *Partition) errorOf(index *indexes.Index, key string) string {
-	return indexes.Table.Get(v.tx(), key).In(index.GetId()).GetError()
 }
 
 func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
@@ -111,12 +97,11 @@ func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
 		view := &protocol.IndexView{
 			Name: index.GetName(), Version: index.GetVersion(), Declared: v.Settings.Indexes.Of(index) != nil,
 			Filled: index.GetFilled(), Walking: index.GetWalk() != nil, Removing: index.GetRemoving(),
-			Stale: v.countMarked(index, indexes.Stale), Failed: v.countMarked(index, indexes.Failed), FailedKey: v.firstMarked(index, indexes.Failed),
+			Stale: v.countMarked(index, indexes.Stale), Failed: v.countMarked(index, indexes.Failed),
 		}
 		if view.Walking {
 			view.Left = list.Keys - min(index.GetWalk().DoneIn(v.State.Share), list.Keys)
 		}
-		view.Error = v.errorOf(index, view.FailedKey)
 		list.Indexes = append(list.Indexes, view)
 	}
 	return list

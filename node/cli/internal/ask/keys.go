@@ -84,6 +84,9 @@ func (a kindCommands) get(o *command.Connection) *cobra.Command {
 				writePause(b, key.Paused)
 				fmt.Fprintf(b, "key %q in partition %d has ", key.Key, key.Partition)
 				writeState(b, key.State)
+				if key.Expires != nil {
+					fmt.Fprintf(b, "it expires at %s unless it changes\n", key.Expires.Format(time.RFC3339))
+				}
 				if len(key.Collections) > 0 {
 					b.WriteByte('\n')
 					a.writeCollections(b, args[0], key.Collections)

@@ -79,6 +79,7 @@ var causeTexts = map[client.Cause]string{
 	client.CauseActorsFailing:      "a singleton keeps failing, or ordinary actors can't start",
 	client.CauseAppCrashes:         "work is suspected of ending its process, or was set aside",
 	client.CauseAppPaused:          "a node runs with the app's code paused",
+	client.CauseIndexFailing:       "the function of an index fails on stored states",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }

@@ -24,9 +24,11 @@ const (
 // tokens has the token of the request that a counter has deferred.
 var tokens = ringactor.Items[string, *wrapperspb.StringValue]("tokens")
 
-// Since feature level 4, counters also defer replies, name their calls and activities, and keep a history.
+// Since feature level 4, counters also defer replies, name their calls and activities, keep a history, have an index,
+// and expire.
 func init() {
-	kinds[0] = ringactor.Durable(counters.Name, countWithLongWork, ringactor.Partitions(counters.Partitions), endlessWork, ringactor.History(3, never))
+	kinds[0] = ringactor.Durable(counters.Name, countWithLongWork, ringactor.Partitions(counters.Partitions), endlessWork, ringactor.History(3, never), ringactor.ExpireAfter(never))
+	ringactor.Index(kinds[0], "value", func(counter number) ringactor.Tuple { return ringactor.Values(counter.GetValue()) })
 	for _, command := range []string{"call", "reply", "run-named", "cancel"} {
 		routes[command] = func(ctx context.Context, n *node.Node, r request) (number, error) {
 			return ringactor.Request[number](ctx, n, counters, r.Key, wrapperspb.String(command), r.options()...)

@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+func (inspectHandlers) listIndexes(ctx context.Context, n ringactor.Node, name string, _ *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.Indexes(ctx)
+}
+
+func (inspectHandlers) listEntries(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	limit, badLimit := number(r, "limit")
+	descending, badFlag := flag(r, "descending")
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err = cmp.Or(badLimit, badFlag, err); err != nil {
+		return nil, err
+	}
+	return kind.Query(r.PathValue("index"), r.URL.Query(), descending).Entries(ctx, limit)
+}
+
+func (inspectHandlers) countEntries(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.Query(r.PathValue("index"), r.URL.Query(), false).Count(ctx)
+}
+
+func (inspectHandlers) verifyIndex(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.VerifyIndex(ctx, r.PathValue("index"), r.URL.Query().Get("after"))
+}
+
+func (inspectHandlers) rebuildIndex(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return nil, kind.RebuildIndex(ctx, r.PathValue("index"))
+}

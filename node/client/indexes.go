@@ -1,0 +1,151 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// Indexes describes the indexes of a kind.
+type Indexes struct {
+	Indexes []Index `json:"indexes"` // by name and version
+	// ExpireAfterMs is the kind's option ringactor.ExpireAfter, 0 if its keys don't expire.
+	ExpireAfterMs int64 `json:"expire_after_ms,omitempty"`
+}
+
+// Index is one version of an index, in all partitions together.
+type Index struct {
+	Name    string     `json:"name"`
+	Version uint32     `json:"version"`
+	State   IndexState `json:"state"`
+	Percent int        `json:"percent"` // about how far a fill or a rebuild has got
+	// StaleKeys have changed without the index, and on FailedKeys its function fails. Each counts up to
+	// 10,000 of a partition.
+	StaleKeys  uint64 `json:"stale_keys"`
+	FailedKeys uint64 `json:"failed_keys"`
+}
+
+// IndexState says whether an index answers queries, and if not, why.
+type IndexState string
+
+// The states of an index.
+const (
+	IndexReady          IndexState = "ready"
+	IndexRebuilding     IndexState = "rebuilding"      // it answers meanwhile
+	IndexCatchingUp     IndexState = "catching_up"     // with stale keys; queries wait for that
+	IndexFilling        IndexState = "filling"         // it is new, or has a new version
+	IndexFailing        IndexState = "failing"         // its function fails on stored states
+	IndexPartlyDeployed IndexState = "partly_deployed" // the programs of some leaders lack it
+	IndexUnused         IndexState = "unused"          // those of all do, so it is removed within an hour
+	IndexRemoving       IndexState = "removing"
+)
+
+// Indexes lists the indexes of the kind.
+func (d Durable) Indexes(ctx context.Context) (*Indexes, error) {
+	return get[Indexes](ctx, d.client, d.path+"/indexes", nil)
+}
+
+// IndexQuery selects entries of an index, like the options of a query in package ringactor.
+//
+// Its values are texts. Numbers, true, false and null are as in JSON, and times as in RFC 3339. All else is a
+// string, and so is the result of strconv.Quote: use that for any string that comes from outside.
+type IndexQuery struct {
+	Equal                         []string // the first values
+	AtLeast, Above, AtMost, Below []string // bounds for the values after those
+	StartsWith                    string   // a prefix of the string after those, without quotes
+	Descending                    bool
+
+	After string // the Next of the page before
+	Limit int    // default 100, and at most 1,000
+}
+
+func (q IndexQuery) conditions() url.Values {
+	query := url.Values{"equal": q.Equal, "at_least": q.AtLeast, "above": q.Above, "at_most": q.AtMost, "below": q.Below}
+	if q.StartsWith != "" {
+		query.Set("starts_with", q.StartsWith)
+	}
+	return query
+}
+
+// IndexEntries is a page of a query.
+type IndexEntries struct {
+	Entries []IndexEntry `json:"entries"`
+	Next    string       `json:"next,omitempty"` // empty after the last page
+}
+
+// IndexEntry is an entry of an index, with the state of its key.
+type IndexEntry struct {
+	Key    string   `json:"key"`
+	Values []string `json:"values"` // as [IndexQuery] takes them
+	State  *Payload `json:"state,omitempty"`
+}
+
+func (d Durable) indexPath(index, action string) (string, error) {
+	if index == "" {
+		return "", &Error{Code: CodeInvalid, Message: "the name of the index is empty"}
+	}
+	return d.path + "/indexes/" + segment(index) + "/" + action, nil
+}
+
+// Query returns a page of the newest version of an index. It fails with CodeNotFound if no leader's program
+// has the index, and with CodeUnavailable while that is not ready.
+func (d Durable) Query(ctx context.Context, index string, q IndexQuery) (*IndexEntries, error) {
+	path, err := d.indexPath(index, "entries")
+	if err != nil {
+		return nil, err
+	}
+	query := q.conditions()
+	query.Set("descending", strconv.FormatBool(q.Descending))
+	query.Set("after", q.After)
+	query.Set("limit", strconv.Itoa(q.Limit))
+	return get[IndexEntries](ctx, d.client, path, query)
+}
+
+// Count returns the number of entries on all pages of a query.
+func (d Durable) Count(ctx context.Context, index string, q IndexQuery) (uint64, error) {
+	path, err := d.indexPath(index, "count")
+	if err != nil {
+		return 0, err
+	}
+	answer, err := get[struct {
+		Count uint64 `json:"count"`
+	}](ctx, d.client, path, q.conditions())
+	if err != nil {
+		return 0, err
+	}
+	return answer.Count, nil
+}
+
+// IndexVerified is a page of a verification.
+type IndexVerified struct {
+	Keys   uint64       `json:"keys"` // that were compared
+	Faults []IndexFault `json:"faults"`
+	Next   string       `json:"next,omitempty"` // empty after the last page
+}
+
+// IndexFault is a key whose entries don't fit its state, or on whose state the function of the index fails.
+type IndexFault struct {
+	Key     string `json:"key"`
+	Problem string `json:"problem"`
+}
+
+// VerifyIndex lets the leaders compute the entries of the next keys again, and compare them with the stored
+// ones. It changes nothing. after is the Next of the page before.
+func (d Durable) VerifyIndex(ctx context.Context, index, after string) (*IndexVerified, error) {
+	path, err := d.indexPath(index, "verify")
+	if err != nil {
+		return nil, err
+	}
+	return get[IndexVerified](ctx, d.client, path, url.Values{"after": {after}})
+}
+
+// RebuildIndex lets the leaders replace all entries of an index in the background. The index goes on
+// answering, and [Durable.Indexes] shows the progress. It is safe to repeat.
+func (d Durable) RebuildIndex(ctx context.Context, index string) error {
+	path, err := d.indexPath(index, "rebuild")
+	if err != nil {
+		return err
+	}
+	return d.client.do(ctx, call{method: http.MethodPost, path: path, write: true}, nil)
+}

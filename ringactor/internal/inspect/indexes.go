@@ -1,0 +1,270 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+)
+
+// Indexes describes the indexes of a kind. Package node/client has the meaning of the fields.
+type Indexes struct {
+	Indexes       []Index `json:"indexes"`
+	ExpireAfterMs int64   `json:"expire_after_ms,omitempty"`
+}
+
+// Index is one version of an index, in all partitions together.
+type Index struct {
+	Name       string `json:"name"`
+	Version    uint32 `json:"version"`
+	State      string `json:"state"`
+	Percent    int    `json:"percent"`
+	StaleKeys  uint64 `json:"stale_keys"`
+	FailedKeys uint64 `json:"failed_keys"`
+
+	// These count partitions.
+	declared, filled, walking, removing int
+}
+
+// Indexes lists the indexes that a partition or the program of its leader has, by name and version.
+func (k Kind) Indexes(ctx context.Context) (*Indexes, error) {
+	lists, err := k.reach.Indexes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &Indexes{Indexes: []Index{}}
+	for _, list := range lists {
+		out.ExpireAfterMs = max(out.ExpireAfterMs, list.GetExpireAfterMs())
+		for _, view := range list.GetIndexes() {
+			added := Index{Name: view.GetName(), Version: view.GetVersion()}
+			i, found := slices.BinarySearchFunc(out.Indexes, added, func(a, b Index) int {
+				return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
+			})
+			if !found {
+				out.Indexes = slices.Insert(out.Indexes, i, added)
+			}
+			out.Indexes[i].add(view)
+		}
+	}
+	for i, x := range out.Indexes {
+		out.Indexes[i].State, out.Indexes[i].Percent = x.state(len(lists)), reach.Progress(lists, x.Name, x.Version)
+	}
+	return out, nil
+}
+
+func (x *Index) add(view *protocol.IndexView) {
+	if view.GetRemoving() {
+		x.removing++
+		return
+	}
+	x.StaleKeys, x.FailedKeys = x.StaleKeys+view.GetStale(), x.FailedKeys+view.GetFailed()
+	if view.GetDeclared() {
+		x.declared++
+	}
+	if view.GetFilled() {
+		x.filled++
+	}
+	if view.GetWalking() {
+		x.walking++
+	}
+}
+
+// state names what most needs to be known.
+func (x *Index) state(partitions int) string {
+	switch {
+	case x.declared == 0 && x.removing > 0:
+		return "removing"
+	case x.declared == 0:
+		return "unused"
+	case x.declared < partitions:
+		return "partly_deployed"
+	case x.FailedKeys > 0:
+		return "failing"
+	case x.filled < partitions:
+		return "filling"
+	case x.StaleKeys > 0:
+		return "catching_up"
+	case x.walking > 0:
+		return "rebuilding"
+	}
+	return "ready"
+}
+
+// IndexQuery is a query as an operator has typed it. indexes.Parse has the syntax of the values.
+type IndexQuery struct {
+	k          Kind
+	name       string
+	parameters url.Values
+	descending bool
+}
+
+// operators has the names of the parameters, and so the order of the conditions.
+var operators = [...]string{
+	indexes.Equal: "equal", indexes.AtLeast: "at_least", indexes.Above: "above", indexes.AtMost: "at_most", indexes.Below: "below", indexes.StartsWith: "starts_with",
+}
+
+// Query returns a query of the newest version of an index that a leader has. It reads the conditions and
+// "after" from the parameters.
+func (k Kind) Query(name string, parameters url.Values, descending bool) IndexQuery {
+	return IndexQuery{k, name, parameters, descending}
+}
+
+func (q IndexQuery) span() (indexes.Span, error) {
+	var conditions []indexes.Condition
+	for operator, name := range operators {
+		c := indexes.Condition{Operator: indexes.Operator(operator)} //nolint:gosec // an index of operators
+		for _, text := range q.parameters[name] {
+			value, err := indexes.Parse(text)
+			if c.Operator == indexes.StartsWith {
+				value = text
+			} else if err != nil {
+				return indexes.Span{}, err
+			}
+			c.Values = append(c.Values, value)
+		}
+		if len(c.Values) > 0 {
+			conditions = append(conditions, c)
+		}
+	}
+	return indexes.SpanOf(conditions)
+}
+
+// open returns the whole query, and what follows its cursor.
+func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ error) {
+	span, err := q.span()
+	if err != nil {
+		return whole, rest, invalid("%v", err)
+	}
+	all, err := q.k.Indexes(ctx)
+	if err != nil {
+		return whole, rest, err
+	}
+	whole = reach.Query{Kind: q.k.reach.Name, Index: q.name, Span: span, Descending: q.descending}
+	var names []string
+	for _, x := range slices.DeleteFunc(all.Indexes, func(x Index) bool { return x.declared == 0 }) {
+		if names = append(names, x.Name); x.Name == q.name {
+			whole.Version = x.Version
+		}
+	}
+	if whole.Version == 0 {
+		return whole, rest, &partition.Error{Code: partition.CodeNotFound, Reason: protocol.ReasonIndexUnknown,
+			Message: fmt.Sprintf("kind %s has no index %.100q; its indexes: %s", whole.Kind, q.name, cmp.Or(strings.Join(slices.Compact(names), ", "), "none"))}
+	}
+	rest, err = whole.Continue(q.parameters.Get("after"))
+	return whole, rest, err
+}
+
+// IndexEntries is a page of a query.
+type IndexEntries struct {
+	Entries []IndexEntry `json:"entries"`
+	Next    string       `json:"next,omitempty"`
+}
+
+// IndexEntry is an entry with the state of its key.
+type IndexEntry struct {
+	Key    string   `json:"key"`
+	Values []string `json:"values"`
+	State  *Payload `json:"state,omitempty"`
+}
+
+// Entries returns the next entries.
+func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*IndexEntries, error) {
+	whole, rest, err := q.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hits, last, err := q.k.reach.Querier(ctx).Page(rest, protocol.QueryIndex_WANT_JSON, int(pageLimit(limit)), pageBytes)
+	if err != nil {
+		return nil, q.k.reach.WithProgress(ctx, whole, err)
+	}
+	out := &IndexEntries{Entries: []IndexEntry{}, Next: whole.Cursor(last)}
+	for _, hit := range hits {
+		position := string(hit.GetPosition())
+		out.Entries = append(out.Entries, IndexEntry{indexes.KeyAt(position), indexes.TextsAt(position), payloadOf(hit.GetShown())})
+	}
+	return out, nil
+}
+
+// IndexCount is the number of entries of a query.
+type IndexCount struct {
+	Count uint64 `json:"count"`
+}
+
+// Count counts all entries.
+func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
+	whole, _, err := q.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	count, err := q.k.reach.Querier(ctx).Count(whole)
+	if err != nil {
+		return nil, q.k.reach.WithProgress(ctx, whole, err)
+	}
+	return &IndexCount{count}, nil
+}
+
+// Verified is a page of a verification.
+type Verified struct {
+	Keys   uint64       `json:"keys"`
+	Faults []IndexFault `json:"faults"`
+	Next   string       `json:"next,omitempty"`
+}
+
+// IndexFault is a key whose entries don't fit its state.
+type IndexFault struct {
+	Key     string `json:"key"`
+	Problem string `json:"problem"`
+}
+
+// VerifyIndex lets the leaders compare the entries of the next keys with their states.
+func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*Verified, error) {
+	at, err := k.bookmarkOf(cursor)
+	if err = cmp.Or(err, checkText("index", name)); err != nil {
+		return nil, err
+	}
+	out := &Verified{Faults: []IndexFault{}}
+	for asked := 0; at != nil && asked < pageRequests && len(out.Faults) < defaultLimit; asked++ {
+		step, err := askAt(ctx, &k, at, func(from *protocol.Bookmark) (*protocol.IndexVerified, error) {
+			return reach.Read[*protocol.IndexVerified](ctx, k.reach, from.GetPartition(), &protocol.VerifyIndex{Name: name, After: from.GetKey()})
+		})
+		if err != nil {
+			return nil, reach.WithoutIndexes(err)
+		}
+		out.Keys += step.GetKeys()
+		for _, fault := range step.GetFaults() {
+			out.Faults = append(out.Faults, IndexFault{fault.GetKey(), fault.GetProblem()})
+		}
+		var next *protocol.Bookmark
+		if step.GetLast() != "" {
+			next = &protocol.Bookmark{Key: step.GetLast()}
+		}
+		at = k.advance(at, next)
+	}
+	out.Next = cursorOf(at)
+	return out, nil
+}
+
+// RebuildIndex makes all partitions begin to compute the entries of an index again. It can be repeated.
+func (k Kind) RebuildIndex(ctx context.Context, name string) error {
+	if err := checkText("index", name); err != nil {
+		return err
+	}
+	return k.reach.RebuildIndex(ctx, name)
+}
+
+// expiryOf returns when a key expires unless it changes, nil if it doesn't.
+func (k Kind) expiryOf(ctx context.Context, key string) (*time.Time, error) {
+	list, err := readAt[*protocol.IndexList](ctx, &k, key, &protocol.ListIndexes{Key: key})
+	if list.GetKeyExpiresMs() == 0 {
+		return nil, err
+	}
+	return new(timeOf(list.GetKeyExpiresMs())), nil
+}
