@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,7 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 	var open atomic.Bool
 	post, note := ringactor.DefineActivity[string, string]("Post"), workflow.DefineSignal[string]("Note")
 	flow := workflow.Define("letter", func(w *workflow.Run, _ int) (string, error) {
+		w.SetAttribute("to", "1"+w.ID())
 		text, err := note.Receive(w, 0)
 		if err != nil {
 			return "", err
@@ -62,6 +64,19 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 	if out, _, _ := run(t, "runs", "list", "letter", "--phase", "killed"); strings.Count(out, "\n") != 2 || !strings.Contains(out, "\nc ") {
 		t.Errorf("the killed runs are:\n%s", out)
 	}
+	for flags, want := range map[string]string{
+		"--attribute to=1b": "b", "--attribute to=1b --phase killed": "", "--attribute to=1b --attribute to=1a": "", "--phase cancelled --since 1h": "b",
+		"--before 1h": "", "--since 2999-01-01T00:00:00Z": "", "--oldest-first --limit 2": "ab", "b": "b", "b --before 1h": "",
+	} {
+		out, _, exit := run(t, strings.Fields("runs list letter "+flags)...)
+		if got := strings.Join(regexp.MustCompile(`(?m)^[a-c]\b`).FindAllString(out, -1), ""); got != want || exit != 0 {
+			t.Errorf("%s: want the runs %q:\n%s", flags, want, out)
+		}
+	}
+	expect("runs show letter a", 0, "to=1a")
+	expect("runs list order", 3, "no workflow")
+	expect("runs list letter --attribute to", 2, "want NAME=VALUE")
+	expect("runs list letter --since yesterday", 2, "such as 2h")
 	expect("runs list letter --phase dead", 2, "want one of")
 	expect("runs show letter d", 3, `has no run "d"`)
 	expect(`runs start letter d "text"`, 2, "no JSON of Start")

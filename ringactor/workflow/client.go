@@ -34,6 +34,8 @@ type Status struct {
 	Phase Phase
 	// Text is that of [Run.SetStatus].
 	Text string
+	// Attributes are those of [Run.SetAttribute].
+	Attributes map[string]string
 	// Problem says why the run is parked, and Error why it has not completed.
 	Problem string
 	Error   *Error
@@ -137,7 +139,8 @@ func (h Handle[Out]) command(ctx context.Context, m *ringactor.Method[state, not
 	return err
 }
 
-// Runs iterates over all runs that are kept, in the order of their ids. It is a ringactor.Scan.
+// Runs iterates over all runs that are kept, in the order of their ids. It is a ringactor.Scan, so
+// [Workflow.List] is the quicker way to find some of them.
 func (w *Workflow[In, Out]) Runs(ctx context.Context, n ringactor.Node, options ...ringactor.ScanOption) iter.Seq2[Status, error] {
 	return func(yield func(Status, error) bool) {
 		for run, err := range w.kind.Scan(ctx, n, options...) {

@@ -20,6 +20,7 @@ type definition struct {
 	kind      *ringactor.Typed[state]
 	steps     ringactor.TypedItems[uint64, step]
 	arrivals  ringactor.TypedItems[uint64, arrival]
+	indexes   runIndexes
 	functions map[int]function // by version
 	version   int
 	retention time.Duration
@@ -165,7 +166,7 @@ func newDefinition(name string) *definition {
 	d := &definition{
 		kind: k, steps: ringactor.DefineItems[uint64, step](k, stepsName), arrivals: ringactor.DefineItems[uint64, arrival](k, arrivalsName),
 		functions: map[int]function{}, version: 1, retention: DefaultRetention, signals: map[string]*plain.Type{},
-		start: plain.NewType(plain.Name(name, startName), nil),
+		start: plain.NewType(plain.Name(name, startName), nil), indexes: indexRuns(k),
 	}
 	command := func(name string, obey func(*ringactor.Turn, *state) error) *ringactor.Method[state, nothing, nothing] {
 		return ringactor.Handle(k, name, func(t *ringactor.Turn, run *state, _ nothing) (nothing, error) { return nothing{}, obey(t, run) })

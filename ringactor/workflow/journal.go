@@ -64,6 +64,8 @@ type state struct {
 	Unread    int
 	Cancelled bool // an arrival says so
 
+	Attributes map[string]string
+
 	Status  string
 	Problem string
 	Result  json.RawMessage

@@ -112,7 +112,7 @@ func (d *definition) onStatus(t *ringactor.Turn, run *state, _ nothing) (Status,
 func (s *state) status(id string) Status {
 	return Status{
 		ID: id, Phase: s.Phase, Text: s.Status, Problem: s.Problem, Error: s.Failure,
-		Version: s.Version, Steps: s.Steps, Started: s.Started, Ended: s.Ended, Lifetime: s.Lifetime,
+		Version: s.Version, Steps: s.Steps, Started: s.Started, Ended: s.Ended, Lifetime: s.Lifetime, Attributes: s.Attributes,
 	}
 }
 

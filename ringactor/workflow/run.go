@@ -50,6 +50,7 @@ type verdict struct {
 	fresh      []freshStep
 	freshBytes int
 	status     string
+	attributes map[string]string // that it has set; an empty value removes one
 	// problem is why the run is to be parked. Nothing else counts then.
 	problem string
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -45,7 +46,7 @@ func (d *definition) begin(t *ringactor.Turn, run *state) error {
 // restart gives a run an empty journal, for the newest version of the function.
 func (d *definition) restart(t *ringactor.Turn, run *state, input []byte, leftOver []arrival) {
 	*run = state{
-		Phase: Running, Version: d.version, Rules: rules, First: run.First, Started: run.Started, Status: run.Status,
+		Phase: Running, Version: d.version, Rules: rules, First: run.First, Started: run.Started, Status: run.Status, Attributes: run.Attributes,
 		Generation: max(t.Time().UnixMilli(), run.Generation+1), Lifetime: run.Lifetime, Waiters: run.Waiters,
 	}
 	d.add(t, run, arrival{Sort: started, Value: input})
@@ -82,6 +83,7 @@ func (d *definition) advance(t *ringactor.Turn, run *state) {
 	if turn.IsLocal(t) && w.problem == "" && !w.equals(&d.replay(j).verdict) {
 		w.problem = "the function is not deterministic: two replays of the same journal differ"
 	}
+	attributes := w.attributesAfter(run.Attributes)
 	if w.problem != "" {
 		if run.Phase != Parked {
 			d.resume.Send(t, t.Key(), nothing{})
@@ -96,7 +98,7 @@ func (d *definition) advance(t *ringactor.Turn, run *state) {
 			s.issue(t, run.workName(s.number), s.input)
 		}
 	}
-	run.Phase, run.Problem, run.Status = Running, "", cmp.Or(w.status, run.Status)
+	run.Phase, run.Problem, run.Status, run.Attributes = Running, "", cmp.Or(w.status, run.Status), attributes
 	run.Steps, run.Consumed, run.Unread = len(w.taken), w.consumed, 0
 	for _, a := range w.leftOver() {
 		run.Unread += a.size()
@@ -115,7 +117,7 @@ func (d *definition) advance(t *ringactor.Turn, run *state) {
 
 func (v *verdict) equals(o *verdict) bool {
 	return v.ended == o.ended && v.status == o.status && bytes.Equal(v.result, o.result) && reflect.DeepEqual(v.failure, o.failure) && reflect.DeepEqual(v.next, o.next) &&
-		slices.EqualFunc(v.fresh, o.fresh, func(a, b freshStep) bool { return a.step == b.step && proto.Equal(a.input, b.input) })
+		maps.Equal(v.attributes, o.attributes) && slices.EqualFunc(v.fresh, o.fresh, func(a, b freshStep) bool { return a.step == b.step && proto.Equal(a.input, b.input) })
 }
 
 func (d *definition) end(t *ringactor.Turn, run *state, result []byte, failure *Error) {

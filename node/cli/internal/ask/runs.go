@@ -6,9 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -39,67 +37,8 @@ type run struct {
 	Steps   int       `json:"steps"`
 	Started time.Time `json:"started"`
 	Problem string    `json:"problem,omitempty"`
-}
 
-var phases = []string{"running", "parked", "completed", "failed", "cancelled", "killed"}
-
-// runList takes the pages of an export, until it is full.
-type runList struct {
-	Runs []run `json:"runs"`
-	More bool  `json:"more"`
-
-	phase string
-	limit uint32
-}
-
-func (l *runList) Write(page []byte) (int, error) {
-	for text := range bytes.Lines(page) {
-		var line struct {
-			Key       string
-			Continues bool
-			State     struct{ Value run }
-		}
-		err := json.Unmarshal(text, &line)
-		r := line.State.Value
-		switch r.ID = line.Key; {
-		case err != nil:
-			return 0, fmt.Errorf("the kind is no workflow: key %.100q: %w", line.Key, err)
-		case line.Continues || !slices.Contains(phases, r.Phase) || l.phase != "" && r.Phase != l.phase:
-		case rowsLeft(l.limit, len(l.Runs)) == 0:
-			l.More = true
-			return 0, errors.New("the list is full")
-		default:
-			l.Runs = append(l.Runs, r)
-		}
-	}
-	return len(page), nil
-}
-
-func (a runCommands) list(o *command.Connection) *cobra.Command {
-	l := runList{Runs: []run{}}
-	c := &cobra.Command{
-		Use: "list WORKFLOW [PREFIX]", Short: "List runs by their ids; this reads all runs with the prefix", Args: cobra.RangeArgs(1, 2),
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			if l.phase != "" && !slices.Contains(phases, l.phase) {
-				return command.Usage("--phase is %q, want one of %s", l.phase, strings.Join(phases, ", "))
-			}
-			if _, err := c.Durable(args[0]).Export(ctx, &l, command.First(args[1:])); err != nil && !l.More {
-				return err
-			}
-			return a.Print(l, func(b *bytes.Buffer) {
-				t := command.Table{Header: []string{"ID", "PHASE", "VERSION", "STEPS", "STARTED", "PROBLEM"}}
-				for _, r := range l.Runs {
-					t.Row(r.ID, r.Phase, r.Version, r.Steps, r.Started.Format(time.RFC3339), cmp.Or(r.Problem, "-"))
-				}
-				if t.Write(b, a.Color); l.More {
-					b.WriteString("more runs follow: use --limit 0 for all\n")
-				}
-			})
-		}),
-	}
-	c.Flags().StringVar(&l.phase, "phase", "", "only the runs that are running, parked, completed, failed,\ncancelled or killed")
-	c.Flags().Uint32Var(&l.limit, "limit", defaultRows, "the most runs to list; 0: all")
-	return c
+	Attributes map[string]string `json:"attributes,omitempty"`
 }
 
 type runError struct {
@@ -160,6 +99,7 @@ func (a runCommands) show(o *command.Connection) *cobra.Command {
 				var about rows
 				about.add(true, "started", "%s, with version %d", r.Started.Format(time.RFC3339), r.Version)
 				about.add(r.Text != "", "status", "%s", r.Text)
+				about.add(len(r.Attributes) > 0, "attributes", "%s", r.attributes())
 				about.add(r.Problem != "", "problem", "%s", r.Problem)
 				about.add(r.Error != nil, "error", "%v", r.Error)
 				kindCommands(a).writeBlock(b, command.Cell{Text: fmt.Sprintf("run %q is %s", r.ID, command.Escape(r.Phase)), Color: command.Bold}, about)

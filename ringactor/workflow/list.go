@@ -1,0 +1,171 @@
+package workflow
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// Limits of the attributes of a run. Names and values are in bytes.
+const (
+	maxAttributes     = 16
+	maxAttributeName  = 64
+	maxAttributeValue = 256
+)
+
+// SetAttribute gives the run an attribute by which [Workflow.List] finds it, such as its customer. An empty
+// value removes the attribute. It is no step, so a function may gain or lose such a call at any time.
+//
+// A run has up to 16 attributes, which stay through [Continue]. A name has 1 to 64 bytes of UTF-8 and no "=",
+// and a value up to 256. Beyond these limits the run is parked.
+func (w *Run) SetAttribute(name, value string) {
+	switch {
+	case w.stopped:
+		return
+	case name == "" || len(name) > maxAttributeName || len(value) > maxAttributeValue || !utf8.ValidString(name) || !utf8.ValidString(value) || strings.Contains(name, "="):
+		w.park(`the attribute %.100q has a value of %d bytes: want UTF-8, a name of 1 to %d bytes without "=", and a value of up to %d`, name, len(value), maxAttributeName, maxAttributeValue)
+	case w.attributes == nil:
+		w.attributes = map[string]string{}
+	}
+	w.attributes[name] = value
+}
+
+// attributesAfter returns the attributes of a run after this replay. Too many are a problem.
+func (v *verdict) attributesAfter(before map[string]string) map[string]string {
+	if len(v.attributes) == 0 {
+		return before
+	}
+	after := map[string]string{}
+	maps.Copy(after, before)
+	maps.Copy(after, v.attributes)
+	maps.DeleteFunc(after, func(_, value string) bool { return value == "" })
+	if len(after) > maxAttributes && v.problem == "" {
+		v.problem = fmt.Sprintf("the run would have %d attributes, allowed are %d", len(after), maxAttributes)
+	}
+	return after
+}
+
+// runIndexes all end with the time of the start. Their names and values are stored, and the command
+// "runs list" relies on them.
+type runIndexes struct {
+	started, phase, attribute *ringactor.DeclaredIndex[state]
+}
+
+func indexRuns(k *ringactor.Typed[state]) runIndexes {
+	ofRuns := func(name string, values func(*state) ringactor.Tuple) *ringactor.DeclaredIndex[state] {
+		return ringactor.Index(k, name, func(run *state) ringactor.Tuple {
+			if run.Phase == "" { // a schedule
+				return nil
+			}
+			return values(run)
+		})
+	}
+	return runIndexes{
+		started: ofRuns("started", func(run *state) ringactor.Tuple { return ringactor.Values(run.Started) }),
+		phase:   ofRuns("phase", func(run *state) ringactor.Tuple { return ringactor.Values(run.Phase, run.Started) }),
+		attribute: ringactor.IndexEach(k, "attribute", func(run *state) (all []ringactor.Tuple) {
+			for _, name := range slices.Sorted(maps.Keys(run.Attributes)) {
+				all = append(all, ringactor.Values(name, run.Attributes[name], run.Started))
+			}
+			return all
+		}),
+	}
+}
+
+// Filter selects runs. The zero value selects all, the newest first.
+type Filter struct {
+	Phase Phase
+	// Attributes must all have these values.
+	Attributes map[string]string
+	// Since and Before bound the time of the start, unless they are zero. Before itself is left out.
+	Since, Before time.Time
+	OldestFirst   bool
+	// After is the Next of the [Page] before, which had the same filter.
+	After string
+}
+
+// Page is a part of a list of runs.
+type Page struct {
+	Runs []Status
+	// Next is for Filter.After, and empty after the last page.
+	Next string
+}
+
+func (f Filter) matches(run *state) bool {
+	return (f.Phase == "" || run.Phase == f.Phase) &&
+		!slices.ContainsFunc(slices.Sorted(maps.Keys(f.Attributes)), func(name string) bool { return run.Attributes[name] != f.Attributes[name] })
+}
+
+// find reads the index of the first attribute, or else that of the phase, and checks the rest of the filter itself.
+func (x runIndexes) find(ctx context.Context, n ringactor.Node, f Filter) iter.Seq2[ringactor.Found[state], error] {
+	index, options := x.started, []ringactor.QueryOption{ringactor.AfterCursor(f.After)}
+	switch names := slices.Sorted(maps.Keys(f.Attributes)); {
+	case len(names) > 0:
+		index, options = x.attribute, append(options, ringactor.Equal(names[0], f.Attributes[names[0]]))
+	case f.Phase != "":
+		index, options = x.phase, append(options, ringactor.Equal(f.Phase))
+	}
+	if !f.Since.IsZero() {
+		options = append(options, ringactor.AtLeast(f.Since))
+	}
+	if !f.Before.IsZero() {
+		options = append(options, ringactor.Below(f.Before))
+	}
+	if !f.OldestFirst {
+		options = append(options, ringactor.Descending())
+	}
+	return func(yield func(ringactor.Found[state], error) bool) {
+		for run, err := range index.Find(ctx, n, options...) {
+			if (err != nil || f.matches(run.State)) && !yield(run, err) {
+				return
+			}
+		}
+	}
+}
+
+// List iterates over the runs that a filter selects, by the time of their start.
+//
+//	for run, err := range checkout.List(ctx, n, workflow.Filter{Phase: workflow.Failed, Since: yesterday}) {
+//
+// It is a query of an index, so it sees every change that was answered before it began, and its errors are
+// those of ringactor.DeclaredIndex.Find. With attributes it reads all runs of that time which have the first
+// of them, by name.
+func (w *Workflow[In, Out]) List(ctx context.Context, n ringactor.Node, f Filter) iter.Seq2[Status, error] {
+	return func(yield func(Status, error) bool) {
+		for run, err := range w.indexes.find(ctx, n, f) {
+			if err != nil {
+				yield(Status{}, err)
+				return
+			}
+			if !yield(run.State.status(run.Key), nil) {
+				return
+			}
+		}
+	}
+}
+
+// Page returns the first runs of [Workflow.List]. size is at least 1.
+func (w *Workflow[In, Out]) Page(ctx context.Context, n ringactor.Node, size int, f Filter) (page Page, _ error) {
+	if size < 1 {
+		return page, fmt.Errorf("%w: the page has the size %d, want at least 1", ringactor.ErrInvalid, size)
+	}
+	var last ringactor.Found[state]
+	for run, err := range w.indexes.find(ctx, n, f) {
+		if err != nil {
+			return Page{}, err
+		}
+		if len(page.Runs) == size {
+			page.Next = last.Cursor()
+			break
+		}
+		page.Runs, last = append(page.Runs, run.State.status(run.Key)), run
+	}
+	return page, nil
+}
