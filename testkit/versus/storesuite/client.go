@@ -2,38 +2,14 @@ package storesuite
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"os"
-	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/deployed"
 	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
 )
-
-// ready is the line that a process prints once it has started.
-const ready = "ready"
-
-// job is what a process is told when it starts.
-type job struct {
-	System   string
-	Keys     int
-	IsServer bool
-	Node     node.Config // of rivven
-	Admin    []string    // the addresses of the servers' admin APIs
-	Database string      // the URL of PostgreSQL
-	Servers  []int       // their processes
-}
-
-// round is a line to the client, which answers with a runner.Sample.
-type round struct {
-	Case string
-	For  time.Duration
-}
 
 // store is a system as its client sees it. Callers are numbered from 0, and each makes one call at
 // a time.
@@ -51,7 +27,10 @@ type store interface {
 	scan(ctx context.Context, visit func(key string, r record) error) error
 }
 
-func process(ctx context.Context, j job) error {
+func process(ctx context.Context, j deployed.Job) error {
+	if j.IsServer {
+		return j.Serve(ctx, records)
+	}
 	open := openRivven
 	if j.System == postgres {
 		open = openPostgres
@@ -60,13 +39,7 @@ func process(ctx context.Context, j job) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println(ready)
-	if j.IsServer {
-		_, err := io.Copy(io.Discard, os.Stdin) // until the suite closes it
-		return err
-	}
-	c := client{store: s, model: newModel(j.Keys), processes: append(slices.Clone(j.Servers), os.Getpid())}
-	return c.serve(ctx, json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout))
+	return deployed.Answer(ctx, client{store: s, model: newModel(j.Data.Keys), processes: j.Processes()}.measure)
 }
 
 // client runs the cases.
@@ -76,26 +49,8 @@ type client struct {
 	processes []int // whose processor time counts
 }
 
-func (c client) serve(ctx context.Context, rounds *json.Decoder, samples *json.Encoder) error {
-	for {
-		var r round
-		if err := rounds.Decode(&r); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		sample, err := c.measure(ctx, r)
-		if err != nil {
-			return fmt.Errorf("%s: %w", r.Case, err)
-		}
-		if err := samples.Encode(sample); err != nil {
-			return err
-		}
-	}
-}
-
 //nolint:gosec // the random numbers only spread the load
-func (c client) measure(ctx context.Context, r round) (runner.Sample, error) {
+func (c client) measure(ctx context.Context, r deployed.Round) (runner.Sample, error) {
 	w, keys := runner.Window{Length: r.For, Processes: c.processes}, len(c.model.keys)
 	switch r.Case {
 	case loadCase:

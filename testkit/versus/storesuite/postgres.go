@@ -7,25 +7,23 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/hupe1980/rivven-cluster/testkit/versus/deployed"
 )
 
 // The fill factor leaves each page room for the next version of a row, so that an update doesn't
 // have to change the index.
 const createTable = "CREATE TABLE records (key text PRIMARY KEY, counter bigint NOT NULL, data bytea NOT NULL) WITH (fillfactor = 90)"
 
-// postgresStore has a connection for each caller. pgx prepares each statement once.
+// postgresStore has a connection for each caller.
 type postgresStore []*pgx.Conn
 
-func openPostgres(ctx context.Context, j job) (store, error) {
-	s := make(postgresStore, callers)
-	for i := range s {
-		var err error
-		if s[i], err = pgx.Connect(ctx, j.Database); err != nil {
-			return nil, err
-		}
+func openPostgres(ctx context.Context, j deployed.Job) (store, error) {
+	s, err := j.Connect(ctx, callers)
+	if err == nil {
+		_, err = s[0].Exec(ctx, createTable)
 	}
-	_, err := s[0].Exec(ctx, createTable)
-	return s, err
+	return postgresStore(s), err
 }
 
 // encode writes the binary format of COPY, which is the fastest.

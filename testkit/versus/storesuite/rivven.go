@@ -6,10 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
-	"os"
-	"time"
 
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -17,13 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	admin "github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/testkit/versus/localnodes"
-	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
-)
-
-const (
-	servers      = 3
-	startTimeout = time.Minute
+	"github.com/hupe1980/rivven-cluster/testkit/versus/deployed"
 )
 
 // records keeps the counter of a key in the first bytes of its state, and the data after it.
@@ -51,79 +42,14 @@ func recordOf(state *wrapperspb.BytesValue) (record, error) {
 	return record{int64(binary.BigEndian.Uint64(b)), b[counterBytes:]}, nil //nolint:gosec // the model checks it
 }
 
-// startNodes starts the servers, and tells the client's job how to reach them.
-func startNodes(ctx context.Context, r runner.Round, client *job) (ids []int, _ func(), err error) {
-	dir, err := os.MkdirTemp("", "versus-store-*")
-	if err != nil {
-		return nil, nil, err
-	}
-	var processes []*runner.Process
-	stop := func() {
-		for _, p := range processes {
-			_ = p.Close() // a round has reported its failure
-		}
-		_ = os.RemoveAll(dir)
-	}
-	defer func() {
-		if err != nil {
-			stop()
-		}
-	}()
-	configs, err := localnodes.Configs(dir, servers+1)
-	if err != nil {
-		return nil, nil, err
-	}
-	if client.Admin, err = runner.FreeAddresses("tcp", servers); err != nil {
-		return nil, nil, err
-	}
-	client.Node = configs[servers]
-	client.Node.Peers = client.Node.Peers[:servers]
-	for i, config := range configs[:servers] {
-		config.Peers, config.Admin.Bind = client.Node.Peers, client.Admin[i]
-		p, err := runner.Start(ctx, r, runner.Job(job{System: rivven, IsServer: true, Node: config}))
-		if err != nil {
-			return nil, nil, err
-		}
-		processes, ids = append(processes, p), append(ids, p.ID())
-	}
-	for i, p := range processes {
-		if _, err := p.Line(); err != nil {
-			return nil, nil, fmt.Errorf("server %d: %w", i+1, err)
-		}
-	}
-	return ids, stop, nil
-}
-
 type rivvenStore struct {
 	node  *node.Node
-	admin *admin.Client
+	admin admin.Durable
 }
 
-// openRivven starts a node. It returns no store for a server.
-func openRivven(ctx context.Context, j job) (store, error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	options := []node.Option{node.WithLogger(zap.NewNop())}
-	if j.IsServer {
-		options = append(options, node.WithKinds(records))
-	}
-	n, err := node.Start(ctx, localnodes.NewSystem(), j.Node, options...)
-	if err != nil {
-		return nil, err
-	}
-	if err := n.WaitReady(ctx); err != nil || j.IsServer {
-		return nil, err
-	}
-	s := rivvenStore{node: n}
-	if s.admin, err = admin.New(admin.Config{Addresses: j.Admin}); err != nil {
-		return nil, err
-	}
-	return s, runner.Until(ctx, func() error {
-		if _, err := localnodes.SettledKind(ctx, n, records.Name); err != nil {
-			return err
-		}
-		return s.scan(ctx, func(string, record) error { return nil }) // it needs a leader
-	})
+func openRivven(ctx context.Context, j deployed.Job) (store, error) {
+	n, kind, err := j.Join(ctx, records.Name)
+	return rivvenStore{n, kind}, err
 }
 
 // encode writes the lines that an export of the keys would have.
@@ -138,7 +64,7 @@ func (rivvenStore) encode(m *model) []byte {
 }
 
 func (s rivvenStore) load(ctx context.Context, file []byte) (int, error) {
-	done, err := s.admin.Durable(records.Name).Import(ctx, bytes.NewReader(file), admin.ImportOptions{})
+	done, err := s.admin.Import(ctx, bytes.NewReader(file), admin.ImportOptions{})
 	return done.Imported, err
 }
 

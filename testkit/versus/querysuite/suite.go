@@ -1,0 +1,78 @@
+package querysuite
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/deployed"
+	"github.com/hupe1980/rivven-cluster/testkit/versus/runner"
+)
+
+const (
+	rivven   = "rivven"
+	postgres = deployed.Postgres
+	// tenth is rivven with a tenth of the keys.
+	tenth = "rivven-tenth"
+
+	callers = 64
+)
+
+// workload is one sort of data.
+type workload struct {
+	kind ringactor.Kind
+	// open starts the client of a system. Its function measures deployed.Load and the cases with this data.
+	open func(context.Context, deployed.Job) (measure, error)
+}
+
+type measure func(context.Context, deployed.Round) (runner.Sample, error)
+
+// workloads has them by deployed.Data.Name.
+var workloads = map[string]workload{
+	ordersName: {orders, openOrders},
+}
+
+// Suite returns the suite "query".
+func Suite() runner.Suite { return suiteOf(200_000) }
+
+func suiteOf(keys int) runner.Suite {
+	b := &deployed.Bench{}
+	with := func(data deployed.Data) runner.Measure {
+		return func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.Measure(ctx, r, data) }
+	}
+	peer, installed := deployed.Peer(strings.Join(createOrders, "; ") + "; a connection for each caller, prepared statements, and VACUUM ANALYZE after the load")
+	against := func(name string, data deployed.Data, atLeast float64) runner.Case {
+		c := runner.Case{Name: name, Unit: "per second", Measure: runner.Each(with(data), rivven), Limits: []runner.Limit{{Against: postgres, AtLeast: atLeast}}}
+		if installed {
+			c.Measure[postgres] = with(data)
+		}
+		return c
+	}
+
+	allOrders := deployed.Data{Name: ordersName, Keys: keys}
+	find := against(findCase, allOrders, 0.7)
+	find.Measure[tenth] = with(deployed.Data{Name: ordersName, Keys: keys / 10})
+	find.Limits = append(find.Limits, runner.Limit{Against: tenth, AtLeast: 1 / 1.5})
+
+	return runner.Suite{
+		Name: "query", Process: runner.Jobs(process), Close: b.Close, For: 5 * time.Second, QuickFor: 1500 * time.Millisecond,
+		Systems: []runner.System{{
+			Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
+			Settings: "defaults: ringactor.Durable with 3 replicas and a cache of 64 MiB, mutual TLS 1.3 between nodes; the callers are on a fourth node, which has no replica",
+		}, peer, {Name: tenth, Settings: "rivven with a tenth of the keys"}},
+		Cases: []runner.Case{find, against(updateCase, allOrders, 1)},
+	}
+}
+
+func process(ctx context.Context, j deployed.Job) error {
+	w := workloads[j.Data.Name]
+	if j.IsServer {
+		return j.Serve(ctx, w.kind)
+	}
+	m, err := w.open(ctx, j)
+	if err != nil {
+		return err
+	}
+	return deployed.Answer(ctx, m)
+}
