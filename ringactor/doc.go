@@ -43,8 +43,8 @@
 //	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
 //	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})
 //
-// [Watch] follows events, [Scan] lists keys, and [Handler] serves both messages and events over
-// HTTP. [Apply] and [Read] send commands and queries to a [Machine].
+// [Watch] follows events, [Scan] lists keys, and an [Index] finds them by their states. [Handler] serves
+// messages and events over HTTP. [Apply] and [Read] send commands and queries to a [Machine].
 //
 // # Ordinary actors
 //

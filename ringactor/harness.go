@@ -20,7 +20,7 @@ import (
 )
 
 // Harness runs durable kinds in a test, without a cluster and with a clock that stands still until
-// [Harness.Advance]. It is a [Node] for [Request], [Scan], [Watch] and [Handler]:
+// [Harness.Advance]. It is a [Node] for [Request], [Scan], queries, [Watch] and [Handler]:
 //
 //	h := ringactor.NewHarness(t, orders.With(ringactor.Activity(fakeCharge)), stock)
 //	_, err := ringactor.Request[*pb.Placed](ctx, h, orders, "o-1", &pb.Place{})
