@@ -52,7 +52,7 @@ func (x *List[R]) replace(tx *Tx, before, after []string) {
 			sum.Bytes -= plainOverhead + records.HeapBytes(len(before[0]))
 			before = before[1:]
 		case len(before) == 0 || after[0] < before[0]:
-			rows.Put(after[0], nil)
+			rows.Add(after[0], nil)
 			sum.Bytes += plainOverhead + records.HeapBytes(len(after[0]))
 			after = after[1:]
 		default:

@@ -98,18 +98,19 @@ func (t *Table[R]) PrefetchRecord(p *Prefetch, r R) { t.PrefetchDelete(p, t.key(
 
 func (t *Table[R]) prefetchStored(p *Prefetch, at string) {
 	if encoded, ok := t.Rows(p.Tx).Get(at); ok {
-		t.prefetchIndexes(p, t.Decode(encoded))
+		old := t.Decode(encoded)
+		t.prefetchIndexes(p, old)
+		for _, x := range t.lists { // only removing a position reads it
+			for _, at := range x.Keys(old) {
+				p.Row(x.Rows(p.Tx), at)
+			}
+		}
 	}
 }
 
 func (t *Table[R]) prefetchIndexes(p *Prefetch, r R) {
 	for _, x := range t.indexes {
 		if at, ok := x.Key(r); ok {
-			p.Row(x.Rows(p.Tx), at)
-		}
-	}
-	for _, x := range t.lists {
-		for _, at := range x.Keys(r) {
 			p.Row(x.Rows(p.Tx), at)
 		}
 	}

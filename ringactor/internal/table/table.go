@@ -104,6 +104,13 @@ func (t *Table) Put(k string, v []byte) (old []byte, had bool) {
 	return old, had
 }
 
+// Add is Put for a key that the table doesn't have. It reads nothing from the checkpoint.
+func (t *Table) Add(k string, v []byte) {
+	t.puts = t.puts.With(key(k), v)
+	t.count++
+	t.bytes += memoryOf(k, v)
+}
+
 // Delete removes a record. It returns its value, and false if there was none.
 func (t *Table) Delete(k string) (old []byte, had bool) {
 	if old, had = t.getBelow(k); had {

@@ -79,7 +79,7 @@ func (b *Batch) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes
 }
 
 func (b *Batch) checkImported(key string, e changes) error {
-	if err := b.derive(key, &e, true); err != nil {
+	if _, err := b.entriesOf(e.after); err != nil {
 		return err
 	}
 	return b.checkLimits(&Request{Key: key}, e)
