@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,7 +16,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 const decisionsSettle = "transactions: a repair leaves no key locked unnoticed"
@@ -55,9 +58,10 @@ func VaryLostDecisions(r *rand.Rand, s *Scenario) {
 		})
 		c.load()
 		w.RunFor(time.Duration(50+r.IntN(50)) * time.Millisecond)
-		saved := &backup{cluster: w.Node(1).disk.ClusterID()}
-		err := saved.check(c.readBackup())
+		saved, parts := &backup{cluster: w.Node(1).disk.ClusterID()}, c.readBackup()
+		err := saved.check(parts)
 		w.Require("backup: whole", err == nil, "%v", err)
+		c.checkCut(parts)
 		w.RunFor(100 * time.Millisecond)
 		if stuck {
 			w.Node(4).Crash(KeepPageCache)
@@ -66,7 +70,7 @@ func VaryLostDecisions(r *rand.Rand, s *Scenario) {
 		c.stop = true
 		w.RunFor(time.Second)
 		if stuck && lost < 2 {
-			w.Node(lost + 2).Wipe() // before the last kind returns
+			w.Node(lost + 2).Crash(KeepPageCache) // before the last kind returns
 			w.Node(4).Restart()
 		}
 		c.repair(partition.Group{Kind: c.kinds[lost].Name}, saved)
@@ -103,6 +107,28 @@ func (c *chain) load() {
 			}
 			return nil
 		})
+	}
+}
+
+// checkCut wants the last kind of a backup to be ahead of the first by no more than the one transaction that is under way.
+func (c *chain) checkCut(parts []*node.BackupPart) {
+	sums := map[string]*[chainKeys]wrapperspb.Int64Value{}
+	for _, part := range parts {
+		id, isKind := partition.ParseGroup(part.Snapshot.Group)
+		if !isKind {
+			continue
+		}
+		replica := &durable.Replica{}
+		err := applier.Replay(replica.NewMachine(), part.Snapshot, bytes.NewReader(part.Data), nil)
+		sums[id.Kind] = new([chainKeys]wrapperspb.Int64Value)
+		for key := range chainKeys {
+			err = cmp.Or(err, proto.Unmarshal(replica.State().Get(strconv.Itoa(key)), &sums[id.Kind][key]))
+		}
+		c.Require("backup: whole", err == nil, "%v", err)
+	}
+	for key := 0; key < chainKeys && len(sums) == len(c.kinds); key++ {
+		first, last := sums["a"][key].GetValue(), sums["c"][key].GetValue()
+		c.Require("transactions: a backup is a consistent cut", first <= last && last <= first+1, "key %d has the sums %d and %d", key, first, last)
 	}
 }
 
