@@ -43,8 +43,9 @@
 //	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
 //	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})
 //
-// [Watch] follows events, [Scan] lists keys, and an [Index] finds them by their states. [Handler] serves
-// messages and events over HTTP. [Apply] and [Read] send commands and queries to a [Machine].
+// [Watch] follows events, [Scan] lists keys, and an [Index] finds them by their states. [Transact]
+// changes several keys together, and [Unique] keeps a value to one key. [Handler] serves messages and events
+// over HTTP. [Apply] and [Read] send commands and queries to a [Machine].
 //
 // # Ordinary actors
 //
