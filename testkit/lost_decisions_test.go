@@ -14,8 +14,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -39,9 +41,9 @@ type chain struct {
 
 const chainKeys = 4
 
-// VaryLostDecisions draws which kind is lost, and whether transactions are stuck at that time.
-func VaryLostDecisions(r *rand.Rand, s *Scenario) {
-	c, lost, stuck := &chain{}, r.IntN(3), r.IntN(2) == 0
+// playChain runs a script once the load has begun.
+func playChain(s *Scenario, script func(*chain)) {
+	c := &chain{}
 	for _, name := range []string{"a", "b", "c"} {
 		c.kinds = append(c.kinds, ringactor.Durable(name, func(_ *ringactor.Turn, sum *wrapperspb.Int64Value, m proto.Message) (proto.Message, error) {
 			add, _ := m.(*wrapperspb.Int64Value)
@@ -57,6 +59,15 @@ func VaryLostDecisions(r *rand.Rand, s *Scenario) {
 			return c.run(func(ctx context.Context, n *node.Node) error { return c.add(ctx, n, 0, 0) })
 		})
 		c.load()
+		script(c)
+	}
+}
+
+// VaryLostDecisions draws which kind is lost, and whether transactions are stuck at that time.
+func VaryLostDecisions(r *rand.Rand, s *Scenario) {
+	lost, stuck := r.IntN(3), r.IntN(2) == 0
+	playChain(s, func(c *chain) {
+		w := c.World
 		w.RunFor(time.Duration(50+r.IntN(50)) * time.Millisecond)
 		saved, parts := &backup{cluster: w.Node(1).disk.ClusterID()}, c.readBackup()
 		err := saved.check(parts)
@@ -75,7 +86,7 @@ func VaryLostDecisions(r *rand.Rand, s *Scenario) {
 		}
 		c.repair(partition.Group{Kind: c.kinds[lost].Name}, saved)
 		c.check(lost)
-	}
+	})
 }
 
 func (c *chain) run(task func(context.Context, *node.Node) error) error {
@@ -135,6 +146,7 @@ func (c *chain) checkCut(parts []*node.BackupPart) {
 // check aborts what is in doubt, as an operator would. The two kinds that have lost nothing must then agree, unless that was a wrong guess.
 func (c *chain) check(lost int) {
 	c.RunFor(30 * time.Second)
+	reported, anyDoubted := c.reports(client.CauseTransactionInDoubt), false
 	for key := range chainKeys {
 		doubted := false
 		var sums []int64
@@ -160,5 +172,31 @@ func (c *chain) check(lost int) {
 		c.Require("transactions: a key that remembers the decision is asked", !doubted || lost > 0, "key %d of the first kind is in doubt", key)
 		c.Require("transactions: a repair repeats no step", len(sums) == 2 && sums[0] <= c.attempted[key] && (doubted || sums[0] == sums[1]),
 			"key %d has the sums %v after %d transactions, and kind %d was lost", key, sums, c.attempted[key], lost)
+		anyDoubted = anyDoubted || doubted
 	}
+	c.Require("transactions: the status reports what is in doubt", reported == anyDoubted, "reported: %t, in doubt: %t", reported, anyDoubted)
+}
+
+func (c *chain) reports(cause client.Cause) bool {
+	answer, _ := c.Node(1).Ask(actors.NameNode, &node.GetDiagnosis{}, time.Minute)
+	d, ok := answer.(*client.Diagnosis)
+	return ok && slices.ContainsFunc(d.Findings, func(f client.Finding) bool { return f.Cause == cause })
+}
+
+// TestLongLocksAreReported stops the last kind of the chain under load.
+func TestLongLocksAreReported(t *testing.T) {
+	t.Parallel()
+	Run(t, Scenario{Vary: func(_ *rand.Rand, s *Scenario) {
+		playChain(s, func(c *chain) {
+			c.Node(4).Crash(KeepPageCache)
+			c.RunFor(55 * time.Second)
+			c.Require("transactions: a lock is not reported within a minute", !c.reports(client.CauseKeysLocked), "")
+			c.RunFor(20 * time.Second)
+			c.Require("transactions: a long lock is reported", c.reports(client.CauseKeysLocked), "")
+			c.stop = true
+			c.Node(4).Restart()
+			c.RunFor(30 * time.Second)
+			c.Require("transactions: the report ends with the lock", !c.reports(client.CauseKeysLocked), "")
+		})
+	}})
 }

@@ -15,7 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
@@ -109,6 +111,24 @@ func (g *registry) await(states ...string) {
 	})
 }
 
+// awaitFinding waits until the status has just these causes.
+func (g *registry) awaitFinding(want ...client.Cause) {
+	until(g.World, "unique: the status reports the index", time.Minute, func() error {
+		answer, err := g.Node(1).Ask(actors.NameNode, &node.GetDiagnosis{}, time.Minute)
+		if err != nil {
+			return err
+		}
+		var got []client.Cause
+		for _, f := range answer.(*client.Diagnosis).Findings {
+			got = append(got, f.Cause)
+		}
+		if !slices.Equal(slices.Compact(got), want) {
+			return fmt.Errorf("got %v, want %v", answer, want)
+		}
+		return nil
+	})
+}
+
 func (g *registry) awaitValues(want int) {
 	until(g.World, "unique: the values are released", time.Minute, func() error {
 		return g.operate(func(ctx context.Context, n *node.Node) error {
@@ -143,6 +163,7 @@ func TestScenarioAUniqueIndexIsAddedRolledBackAndRemoved(t *testing.T) {
 		g.Require("the import succeeds", g.importNames(names) == nil, "")
 		g.deploy(g.withUniqueNames())
 		g.await("failed")
+		g.awaitFinding(client.CauseUniqueDuplicates)
 		g.wantOwner("n7", "u7")
 		_, err := g.lookup("nobody")
 		g.Require("unique: a failed index says so", errors.Is(err, ringactor.ErrIndexNotReady), "%v", err)
@@ -161,10 +182,12 @@ func TestScenarioAUniqueIndexIsAddedRolledBackAndRemoved(t *testing.T) {
 		g.Require("unique: new duplicates are refused", g.byName.Violated(g.rename("third", "twin")), "")
 		g.Require("the owner gives the value up", g.rename(owner, "other") == nil, "")
 		g.await("ready")
+		g.awaitFinding()
 		g.wantOwner("twin", duplicate)
 
 		g.deploy(usersWith())
-		g.await("unknown")
+		g.await("missing")
+		g.awaitFinding(client.CauseUniqueMissing)
 		err = g.rename("u1", "n2")
 		g.Require("unique: a program without the index changes nothing", errors.Is(err, ringactor.ErrUnavailable), "%v", err)
 		g.deploy(usersWith(ringactor.RemovedUnique("name")))

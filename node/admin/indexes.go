@@ -49,3 +49,38 @@ func (inspectHandlers) rebuildIndex(ctx context.Context, n ringactor.Node, name 
 	}
 	return nil, kind.RebuildIndex(ctx, r.PathValue("index"))
 }
+
+func (inspectHandlers) getOwner(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return kind.Owner(ctx, r.PathValue("index"), r.URL.Query().Get("value"))
+}
+
+func (inspectHandlers) listDuplicates(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	limit, badLimit := number(r, "limit")
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err = cmp.Or(badLimit, err); err != nil {
+		return nil, err
+	}
+	return kind.Duplicates(ctx, r.PathValue("index"), r.URL.Query().Get("after"), limit)
+}
+
+func (inspectHandlers) checkUnique(repair bool) inspection {
+	return func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+		kind, err := ringactor.Inspect(ctx, n, name)
+		if err != nil {
+			return nil, err
+		}
+		return kind.CheckUnique(ctx, r.PathValue("index"), repair, r.URL.Query().Get("after"))
+	}
+}
+
+func (inspectHandlers) dropUnique(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err != nil {
+		return nil, err
+	}
+	return nil, kind.RetireUnique(ctx, r.PathValue("index"))
+}

@@ -86,6 +86,15 @@ var inputs = map[string]input{
 	"GET /v1/kinds/{name}/indexes/{index}/entries": {query: slices.Concat(tupleParameters, []string{"starts_with", "descending", "after", "limit"})},
 	"GET /v1/kinds/{name}/indexes/{index}/count":   {query: slices.Concat(tupleParameters, []string{"starts_with"})},
 	"GET /v1/kinds/{name}/indexes/{index}/verify":  {query: []string{"after"}},
+
+	"GET /v1/kinds/{name}/uniques/{index}/owner":      {query: []string{"value"}},
+	"GET /v1/kinds/{name}/uniques/{index}/duplicates": {query: []string{"after", "limit"}},
+	"GET /v1/kinds/{name}/uniques/{index}/verify":     {query: []string{"after"}},
+	"POST /v1/kinds/{name}/uniques/{index}/rebuild":   {query: []string{"after"}},
+
+	"GET /v1/kinds/{name}/locks":         {query: []string{"in_doubt", "after", "limit"}},
+	"POST /v1/kinds/{name}/locks/commit": {query: []string{"key", "transaction"}},
+	"POST /v1/kinds/{name}/locks/abort":  {query: []string{"key", "transaction"}},
 }
 
 var (

@@ -35,6 +35,14 @@ func (s inspectHandlers) routes() []kindRoute {
 		{route{http.MethodGet, kind + "/indexes/{index}/count", s.serving(s.countEntries)}, access.ReadStates},
 		{route{http.MethodGet, kind + "/indexes/{index}/verify", s.serving(s.verifyIndex)}, access.ReadStates},
 		{route{http.MethodPost, kind + "/indexes/{index}/rebuild", s.serving(s.rebuildIndex)}, adminOnly},
+		{route{http.MethodDelete, kind + "/uniques/{index}", s.serving(s.dropUnique)}, adminOnly},
+		{route{http.MethodGet, kind + "/uniques/{index}/owner", s.serving(s.getOwner)}, access.ReadStates},
+		{route{http.MethodGet, kind + "/uniques/{index}/duplicates", s.serving(s.listDuplicates)}, access.ReadStates},
+		{route{http.MethodGet, kind + "/uniques/{index}/verify", s.serving(s.checkUnique(false))}, access.ReadStates},
+		{route{http.MethodPost, kind + "/uniques/{index}/rebuild", s.serving(s.checkUnique(true))}, adminOnly},
+		{route{http.MethodGet, kind + "/locks", s.serving(s.listLockedKeys)}, access.ReadStates},
+		{route{http.MethodPost, kind + "/locks/commit", s.serving(s.decide(true))}, adminOnly},
+		{route{http.MethodPost, kind + "/locks/abort", s.serving(s.decide(false))}, adminOnly},
 		{route{http.MethodGet, kind + "/pauses", s.serving(s.listPauses)}, access.ReadStates},
 		{route{http.MethodPost, kind + "/pause", s.serving(s.setPause(true))}, adminOnly},
 		{route{http.MethodPost, kind + "/resume", s.serving(s.setPause(false))}, adminOnly},
@@ -105,12 +113,17 @@ func (inspectHandlers) listKeys(ctx context.Context, n ringactor.Node, name stri
 	return kind.Keys(ctx, r.URL.Query().Get("prefix"), r.URL.Query().Get("after"), limit)
 }
 
-func (inspectHandlers) getKey(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+func (s inspectHandlers) getKey(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
 	kind, err := ringactor.Inspect(ctx, n, name)
 	if err != nil {
 		return nil, err
 	}
-	return kind.Key(ctx, r.PathValue("key"))
+	key, err := kind.Key(ctx, r.PathValue("key"))
+	if err != nil {
+		return nil, err
+	}
+	key.Lock.Conceal(s.readableKinds(r))
+	return key, nil
 }
 
 func (inspectHandlers) deleteKey(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -39,6 +41,7 @@ var inspections = []struct{ operation, path, body string }{
 	{"GET indexes/{index}/count", "indexes/note/count?starts_with=x", ""},
 	{"GET indexes/{index}/verify", "indexes/note/verify", ""},
 	{"POST indexes/{index}/rebuild", "indexes/note/rebuild", ""},
+	{"GET locks", "locks?in_doubt&limit=1", ""},
 	{"POST pause", "pause?key=idle", ""},
 	{"GET pauses", "pauses", ""},
 	{"GET keys/{key}/history", "keys/o%2F1/history?limit=3", ""},
@@ -50,10 +53,65 @@ var inspections = []struct{ operation, path, body string }{
 	{"POST import", "import", `{"key":"new","state":{"value":{"a":1}}}`},
 }
 
+// uniqueInspections are for the kind of [namedKind].
+var uniqueInspections = []struct{ operation, path, body string }{
+	{"GET uniques/{index}/owner", "uniques/name/owner?value=ann", ""},
+	{"GET uniques/{index}/duplicates", "uniques/name/duplicates?limit=1", ""},
+	{"GET uniques/{index}/verify", "uniques/name/verify?after=k", ""},
+	{"POST uniques/{index}/rebuild", "uniques/name/rebuild?after=k", ""},
+	{"DELETE uniques/{index}", "uniques/name", ""},
+	{"POST locks/commit", "locks/commit?key=u1&transaction=00", ""},
+	{"POST locks/abort", "locks/abort?key=u1&transaction=00", ""},
+}
+
+func namedKind(unique bool) ringactor.Kind {
+	kind := ringactor.Define[string]("user", ringactor.Replicas(1))
+	if unique {
+		ringactor.Unique(kind, "name", func(name *string) string { return *name })
+	}
+	return kind.Kind
+}
+
+// exchangeUniques ends with a rollback of the shop. The tests of the commands have real transactions in doubt.
+func exchangeUniques(t *testing.T, shop *shoptest.Shop, ask func(base, operation, kind, path, body string, want int, code client.Code)) {
+	shop.Until("a value is claimed", func() bool {
+		_, err := shop.Admin.Durable("user").Import(t.Context(), strings.NewReader(`{"key":"u1","state":{"value":"ann"}}`), client.ImportOptions{Existing: "overwrite"})
+		return err == nil
+	})
+	base, unknown := "http://"+shop.AdminAddress(), &partition.Failed{Code: partition.CodeUnknownOutcome}
+	willing, silent := newKindThatAnswers(t, shop, "user", &emptypb.Empty{}), newKindThatAnswers(t, shop, "user", unknown)
+	for _, c := range uniqueInspections {
+		ask(base, c.operation, "nil", c.path, "", 404, client.CodeNotFound)
+		switch {
+		case strings.Contains(c.operation, "locks"):
+			ask(base, c.operation, "user", c.path, "", 404, client.CodeNotFound)
+			ask(base, c.operation, "user", strings.TrimSuffix(c.path, "00"), "", 400, client.CodeInvalid)
+			ask(willing, c.operation, "user", c.path, "", 204, "")
+			ask(silent, c.operation, "user", c.path, "", 504, client.CodeUnknownOutcome)
+		case strings.HasPrefix(c.operation, "DELETE"):
+			ask(base, c.operation, "user", c.path, "", 409, client.CodeRefused)
+		default:
+			ask(base, c.operation, "user", c.path, "", 200, "")
+			ask(base, c.operation, "order", c.path, "", 404, client.CodeNotFound)
+		}
+	}
+	ask(base, "GET indexes", "user", "indexes", "", 200, "")
+	ask(base, "GET uniques/{index}/owner", "user", "uniques/name/owner?value=%ff", "", 400, client.CodeInvalid)
+	ask(base, "GET uniques/{index}/verify", "user", "uniques/name/verify?after=k_w", "", 400, client.CodeInvalid)
+	ask(silent, "POST uniques/{index}/rebuild", "user", "uniques/name/rebuild?after=k", "", 504, client.CodeUnknownOutcome)
+	shop.Deploy(namedKind(false))
+	shop.Until("the index is missing", func() bool {
+		all, err := shop.Admin.Durable("user").Indexes(t.Context())
+		return err == nil && all.Uniques[0].State == client.IndexMissing
+	})
+	ask(newKindThatAnswers(t, shop, "user", unknown), "DELETE uniques/{index}", "user", "uniques/name", "", 504, client.CodeUnknownOutcome)
+	ask("http://"+shop.AdminAddress(), "DELETE uniques/{index}", "user", "uniques/name", "", 204, "")
+}
+
 // exchangeWithShop provokes the documented answers of these routes. It also runs the other tests
 // that need a real node, which takes seconds to start.
 func exchangeWithShop(t *testing.T, judge func(operation, base string, r request, want int, code client.Code)) {
-	shop := shoptest.Start(t)
+	shop := shoptest.StartWithKind(t, namedKind(true))
 	t.Run("permissions", func(t *testing.T) { testInspectionNeedsPermissions(t, shop) })
 	t.Run("pages", func(t *testing.T) { testKeysAndPendingInPages(t, shop) })
 	t.Run("ids", func(t *testing.T) { testIDsOfEarlierVersions(t, shop) })
@@ -70,7 +128,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 		r := request{method: method, path: "/v1/kinds/" + kind + "/" + path, body: body, header: bearer(shoptest.AdminToken)}
 		judge(method+" /v1/kinds/{name}/"+pattern, base, r, want, code)
 	}
-	base, silent := "http://"+shop.AdminAddress(), newFailingKind(t, shop, &partition.Failed{Code: partition.CodeUnknownOutcome})
+	base, silent := "http://"+shop.AdminAddress(), newKindThatAnswers(t, shop, "order", &partition.Failed{Code: partition.CodeUnknownOutcome})
 	for _, c := range inspections {
 		want := 200
 		if strings.HasPrefix(c.operation, "DELETE") || strings.HasSuffix(c.operation, "/rebuild") {
@@ -97,12 +155,14 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	line := inspections[len(inspections)-1].body
 	ask(base, "POST import", "order", "import", line, 409, client.CodeAlreadyExists)
 	ask(base, "POST import", "order", "import", `{"key":"big","state":{"value":{"a":"`+strings.Repeat("x", 1<<20)+`"}}}`, 413, client.CodeTooLarge)
-	full := newFailingKind(t, shop, &partition.Failed{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget})
+	full := newKindThatAnswers(t, shop, "order", &partition.Failed{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget})
 	ask(full, "POST import", "order", "import?existing=overwrite", line, 422, client.CodeLimitExceeded)
+	shop.Mended.Store(true) // or the node waits for its activities
+	exchangeUniques(t, shop, ask)
 }
 
-// newFailingKind returns the URL of a server that reads from the shop, and whose changes fail.
-func newFailingKind(t *testing.T, shop *shoptest.Shop, failure *partition.Failed) string {
+// newKindThatAnswers returns the URL of a server that reads from the shop, and gives one answer to all changes.
+func newKindThatAnswers(t *testing.T, shop *shoptest.Shop, kind string, answer proto.Message) string {
 	system := live.NewSystem().ActorSystem
 	t.Cleanup(system.Shutdown)
 	system.ProcessRegistry.RegisterAddressResolver(func(pid *actor.PID) (actor.Process, bool) {
@@ -115,17 +175,23 @@ func newFailingKind(t *testing.T, shop *shoptest.Shop, failure *partition.Failed
 		if ctx.Sender() == nil {
 			return
 		}
-		request := reflect.ValueOf(ctx.Message()).Elem().FieldByName("Request").Interface() // its type is internal
+		field := reflect.ValueOf(ctx.Message()).Elem().FieldByName("Request") // its type is internal
+		request := ctx.Message()
+		if field.IsValid() {
+			request = field.Interface()
+		}
+		name := fmt.Sprintf("%T", request)
 		lines, isImport := request.(interface {
 			GetCheck() bool
 			GetThenStore() bool
 		})
-		if request != nil && (!isImport || !lines.GetCheck() || lines.GetThenStore()) {
-			ctx.Respond(failure)
+		reads := request == nil || strings.HasSuffix(name, ".ListUniques") || strings.HasSuffix(name, ".ReadKeys")
+		if !reads && (!isImport || !lines.GetCheck() || lines.GetThenStore()) {
+			ctx.Respond(answer)
 			return
 		}
-		answer, _ := live.Ask(t.Context(), shop.System(), ringactor.Kind{Name: "order"}.PID(""), ctx.Message())
-		ctx.Respond(answer)
+		read, _ := live.Ask(t.Context(), shop.System(), ringactor.Kind{Name: kind}.PID(""), ctx.Message())
+		ctx.Respond(read)
 	}), "proxy")
 	if err != nil {
 		t.Fatal(err)
@@ -140,7 +206,7 @@ func newFailingKind(t *testing.T, shop *shoptest.Shop, failure *partition.Failed
 }
 
 func testInspectionNeedsPermissions(t *testing.T, shop *shoptest.Shop) {
-	for _, c := range inspections {
+	for _, c := range slices.Concat(inspections, uniqueInspections) {
 		method, _, _ := strings.Cut(c.operation, " ")
 		for token, want := range map[string]bool{shoptest.ViewerToken: c.path == "stats" || c.path == "indexes", shoptest.SupportToken: method == "GET"} {
 			res, body := request{method: method, path: "/v1/kinds/order/" + c.path, body: c.body, header: bearer(token)}.do(t, "http://"+shop.AdminAddress())

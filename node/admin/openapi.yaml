@@ -779,6 +779,157 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
+  /v1/kinds/{name}/uniques/{index}:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    delete:
+      summary: Remove a unique index that no leader's program has.
+      description: Its values are released in the background. It answers 409 if a leader would add the index again.
+      responses:
+        "204": {description: All partitions have begun.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/uniques/{index}/owner:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    get:
+      summary: Find the key that has a value in a unique index.
+      description: Needs the permission to read states, and is audited. While the index is not ready, it answers 503 instead of finding none.
+      parameters:
+        - {name: value, in: query, required: true, description: The value as the index's function returns it., schema: {type: string, minLength: 1, maxLength: 256}}
+      responses:
+        "200":
+          description: The key, if there is one.
+          content: {application/json: {schema: {$ref: "#/components/schemas/UniqueOwner"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/uniques/{index}/duplicates:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    get:
+      summary: List the keys that keep a unique index from becoming ready.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - {name: after, in: query, description: Only keys after this one., schema: {type: string, maxLength: 1024}}
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 keys.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Duplicates"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/uniques/{index}/verify:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    get:
+      summary: Compare a unique index with the states of the keys.
+      description: Needs the permission to read states, and is audited. Repeat it until the answer has no "next".
+      parameters:
+        - {name: after, in: query, description: The "next" of the page before., schema: {type: string}}
+      responses:
+        "200":
+          description: What was found in the next values or keys.
+          content: {application/json: {schema: {$ref: "#/components/schemas/UniqueCheck"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/uniques/{index}/rebuild:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/index"
+    post:
+      summary: Correct a unique index where it differs from the states.
+      description: Repeat it until the answer has no "next". It is safe to repeat a page.
+      parameters:
+        - {name: after, in: query, description: The "next" of the page before., schema: {type: string}}
+      responses:
+        "200":
+          description: What was found in the next values or keys.
+          content: {application/json: {schema: {$ref: "#/components/schemas/UniqueCheck"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/locks:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: List the keys that transactions have locked.
+      description: Needs the permission to read states, and is audited.
+      parameters:
+        - {name: in_doubt, in: query, description: Only those that an operator must decide., schema: {type: boolean}}
+        - {name: after, in: query, description: Only keys after this one., schema: {type: string, maxLength: 1024}}
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 keys.
+          content: {application/json: {schema: {$ref: "#/components/schemas/KeyLocks"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/locks/commit:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Commit a transaction that is in doubt.
+      description: The keys before this one follow. It answers 400 if the transaction is not in doubt at the key, and 404 if it has ended.
+      parameters:
+        - $ref: "#/components/parameters/lockedKey"
+        - $ref: "#/components/parameters/transaction"
+      responses:
+        "204": {description: The key is committed and free.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/locks/abort:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Abort a transaction that is in doubt.
+      description: The keys before this one follow. It answers 400 if the transaction is not in doubt at the key, and 404 if it has ended.
+      parameters:
+        - $ref: "#/components/parameters/lockedKey"
+        - $ref: "#/components/parameters/transaction"
+      responses:
+        "204": {description: The key is unchanged and free.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
   /v1/kinds/{name}/pauses:
     parameters:
       - $ref: "#/components/parameters/kind"
@@ -1554,6 +1705,8 @@ components:
 
   parameters:
     index: {name: index, in: path, required: true, description: The name of an index., schema: {type: string}}
+    lockedKey: {name: key, in: query, required: true, description: The key at which the transaction is in doubt., schema: {type: string, minLength: 1, maxLength: 1024}}
+    transaction: {name: transaction, in: query, required: true, description: The id in the key's lock., schema: {type: string}}
     equal: {name: equal, in: query, description: "The first values of the entries, once for each. Numbers, true, false and null are as in JSON, and times as in RFC 3339. All else is a string, and so is anything in double quotes.", schema: {type: array, items: {type: string}}}
     atLeast: {name: at_least, in: query, description: "A lower bound for the value after those of equal.", schema: {type: array, items: {type: string}}}
     above: {name: above, in: query, description: "Like at_least, without the bound itself.", schema: {type: array, items: {type: string}}}
@@ -1849,6 +2002,10 @@ components:
                   - app_crashes
                   - app_paused
                   - index_failing
+                  - transaction_in_doubt
+                  - keys_locked
+                  - unique_duplicates
+                  - unique_missing
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}
@@ -2264,10 +2421,74 @@ components:
         deferred: {$ref: "#/components/schemas/PendingPage"}
         history: {type: array, items: {$ref: "#/components/schemas/Turn"}, description: "The last five turns, the newest first."}
         expires: {type: string, format: date-time, description: When the key is deleted unless it changes.}
+        lock: {$ref: "#/components/schemas/KeyLock"}
+    KeyLocks:
+      type: object
+      required: [locks, more]
+      properties:
+        locks: {type: array, items: {$ref: "#/components/schemas/KeyLock"}}
+        more: {type: boolean}
+    KeyLock:
+      type: object
+      description: A key that has run its turn of a transaction, and waits for the decision.
+      required: [key, transaction, since, in_doubt, members, waits_for]
+      properties:
+        key: {type: string}
+        transaction: {type: string}
+        since: {type: string, format: date-time}
+        in_doubt: {type: boolean, description: "The decision is lost, and an operator must make it."}
+        members: {type: array, items: {$ref: "#/components/schemas/LockMember"}, description: "The keys of the transaction that this one knows, in the order of their locks."}
+        waits_for: {$ref: "#/components/schemas/LockMember"}
+        state: {$ref: "#/components/schemas/Payload"}
+        deletes: {type: boolean, description: "A commit removes the state. Otherwise it stores the field state, if there is one."}
+    LockMember:
+      type: object
+      required: [kind]
+      properties:
+        kind: {type: string}
+        key: {type: string, description: Absent if the token may not read the states of that kind.}
+    UniqueOwner:
+      type: object
+      properties:
+        key: {type: string, description: Absent if no key has the value.}
+    Duplicates:
+      type: object
+      required: [duplicates, more]
+      properties:
+        duplicates: {type: array, items: {$ref: "#/components/schemas/UniqueFault"}}
+        more: {type: boolean}
+    UniqueCheck:
+      type: object
+      required: [checked, differences]
+      properties:
+        checked: {type: integer, description: How many values or keys were compared.}
+        differences: {type: array, items: {$ref: "#/components/schemas/UniqueFault"}}
+        next: {$ref: "#/components/schemas/Next"}
+    UniqueFault:
+      type: object
+      required: [key, problem]
+      properties:
+        key: {type: string}
+        value: {type: string}
+        owner: {type: string, description: The other key that has the value.}
+        problem: {type: string}
+        corrected: {type: boolean, description: The rebuild has removed the problem.}
     Indexes:
       type: object
-      required: [indexes]
+      required: [indexes, uniques]
       properties:
+        uniques:
+          type: array
+          items:
+            type: object
+            required: [name, version, state, examined, keys, duplicates]
+            properties:
+              name: {type: string}
+              version: {type: integer}
+              state: {type: string, enum: [ready, filling, failed, partly_deployed, missing, removing]}
+              examined: {type: integer, description: How many of the keys a fill has been through.}
+              keys: {type: integer}
+              duplicates: {type: integer, description: "Keys that don't own their value, up to 10,000 of each partition."}
         expire_after_ms: {type: integer, description: After how long without a change a key is deleted. Absent if keys don't expire.}
         indexes:
           type: array
@@ -2353,7 +2574,7 @@ components:
       properties:
         number: {type: integer}
         time: {type: string, format: date-time}
-        trigger: {type: string, enum: [request, message, call, activity, reminder]}
+        trigger: {type: string, enum: [request, message, call, activity, reminder, transaction]}
         from: {$ref: "#/components/schemas/KeyAddress"}
         name: {type: string, description: "Of the reminder, or of the call or activity that has ended."}
         message: {$ref: "#/components/schemas/Payload"}

@@ -20,7 +20,7 @@ type History struct {
 type Turn struct {
 	Number uint64    `json:"number"` // rises by one with each turn that is kept
 	Time   time.Time `json:"time"`
-	// Trigger is "request", "message", "call", "activity" or "reminder". The answer to a call is a message.
+	// Trigger is "request", "message", "call", "activity", "reminder" or "transaction". The answer to a call is a message.
 	Trigger string      `json:"trigger"`
 	From    *KeyAddress `json:"from,omitempty"` // of a message or a call
 	Name    string      `json:"name,omitempty"` // of the reminder, or of the call or activity that has ended

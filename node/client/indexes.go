@@ -9,7 +9,8 @@ import (
 
 // Indexes describes the indexes of a kind.
 type Indexes struct {
-	Indexes []Index `json:"indexes"` // by name and version
+	Indexes []Index       `json:"indexes"` // by name and version
+	Uniques []UniqueIndex `json:"uniques"` // by name
 	// ExpireAfterMs is the kind's option ringactor.ExpireAfter, 0 if its keys don't expire.
 	ExpireAfterMs int64 `json:"expire_after_ms,omitempty"`
 }
@@ -39,6 +40,10 @@ const (
 	IndexPartlyDeployed IndexState = "partly_deployed" // the programs of some leaders lack it
 	IndexUnused         IndexState = "unused"          // those of all do, so it is removed within an hour
 	IndexRemoving       IndexState = "removing"
+
+	// Only a unique index has these two.
+	IndexFailed  IndexState = "failed"  // keys have the same value
+	IndexMissing IndexState = "missing" // the programs of all leaders lack it, so they refuse changes
 )
 
 // Indexes lists the indexes of the kind.
@@ -81,9 +86,11 @@ type IndexEntry struct {
 	State  *Payload `json:"state,omitempty"`
 }
 
+func errNoIndex() error { return &Error{Code: CodeInvalid, Message: "the name of the index is empty"} }
+
 func (d Durable) indexPath(index, action string) (string, error) {
 	if index == "" {
-		return "", &Error{Code: CodeInvalid, Message: "the name of the index is empty"}
+		return "", errNoIndex()
 	}
 	return d.path + "/indexes/" + segment(index) + "/" + action, nil
 }

@@ -61,6 +61,7 @@ type Key struct {
 	Deferred *PendingPage `json:"deferred,omitempty"` // the same for PlaceDeferred
 	History  []Turn       `json:"history,omitempty"`  // the first five of [Durable.History]
 	Expires  *time.Time   `json:"expires,omitempty"`  // when it is deleted unless it changes
+	Lock     *KeyLock     `json:"lock,omitempty"`     // nil unless a transaction has locked it
 }
 
 // Key returns what a key has. It fails with CodeNotFound if that is nothing.

@@ -243,6 +243,42 @@ groups:
           description: The index answers no queries until it has all keys.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenindexfailing
 
+      - alert: RivvenTransactionInDoubt
+        expr: max by (job) (rivven_health_findings{cause="transaction_in_doubt"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: An operator must decide a transaction
+          description: Its keys stay locked until then, and their requests fail.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventransactionindoubt
+
+      - alert: RivvenKeysLocked
+        expr: max by (job) (rivven_health_findings{cause="keys_locked"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A key has been locked for over a minute
+          description: Its transaction waits for another partition, and its requests fail.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkeyslocked
+
+      - alert: RivvenUniqueDuplicates
+        expr: max by (job) (rivven_health_findings{cause="unique_duplicates"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Keys have the same value in a unique index
+          description: New duplicates are refused, but looking up a free value fails.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuniqueduplicates
+
+      - alert: RivvenUniqueMissing
+        expr: max by (job) (rivven_health_findings{cause="unique_missing"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A leader's program lacks a unique index
+          description: Its partition refuses all changes of states.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuniquemissing
+
       - alert: RivvenOrdinaryActorsFailing
         expr: max by (job) (max_over_time(rivven_health_findings{cause="actors_failing"}[5m])) > 0
         for: 2m

@@ -419,6 +419,62 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenIndexFailing",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenTransactionInDoubt
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="transaction_in_doubt"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenTransactionInDoubt",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenKeysLocked
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="keys_locked"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenKeysLocked",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenUniqueDuplicates
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="unique_duplicates"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenUniqueDuplicates",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
+  - name: RivvenUniqueMissing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="unique_missing"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenUniqueMissing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenOrdinaryActorsFailing
     interval: 1m
     input_series:

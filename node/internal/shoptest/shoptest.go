@@ -31,6 +31,7 @@ const (
 	ViewerToken  = "viewer-s3cret"  // read-only
 	SupportToken = "support-s3cret" // read-only, and reads states
 	CallerToken  = "caller-s3cret"  // for the kind "letter"
+	ClerkToken   = "clerk-s3cret"   // read-only, and reads the states of the kind "account"
 	WorkerToken  = "worker-s3cret"  // for the prefix "jobs/"
 	WatcherToken = "watcher-s3cret" // read-only, for the prefix "jobs/"
 )
@@ -52,6 +53,7 @@ type Shop struct {
 	t        *testing.T
 	order    ringactor.Kind
 	charging []ringactor.ActivityOption
+	config   node.Config
 }
 
 var (
@@ -167,26 +169,45 @@ func start(t *testing.T, budget config.Budget, others []ringactor.Kind, charging
 	s := &Shop{t: t, charging: charging, AuditFile: filepath.Join(dir, "audit")}
 	tokens := "admin alice " + AdminToken + "\nread-only grafana " + ViewerToken + "\nread-only+states support " + SupportToken + "\n"
 	tokens += "keys:jobs/ worker " + WorkerToken + "\nread-only+keys:jobs/ watcher " + WatcherToken + "\ncaller:letter app " + CallerToken + "\n"
-	kinds := append(s.Kinds(1), others...)
-	s.order = kinds[0]
-	s.Node, err = node.Start(t.Context(), live.NewSystem().ActorSystem, node.Config{
+	tokens += "read-only+states:account clerk " + ClerkToken + "\n"
+	s.config = node.Config{
 		ID: 1, NodeName: "node1", Bind: "127.0.0.1:0", DataDir: filepath.Join(dir, "data"), Gossip: config.Gossip{BindPort: config.AnyPort},
 		TLS:   config.TLSFiles(write("ca.pem", ca.CertificatePEM()), write("node.pem", cert), write("node.key", key)),
 		Admin: config.Admin{Bind: "127.0.0.1:0", TokenFile: write("tokens", []byte(tokens)), AuditFile: s.AuditFile},
 
 		Budget: budget,
-	}, node.WithKinds(kinds...))
-	must(err)
-	t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
-	s.Admin, err = client.New(client.Config{Addresses: []string{s.AdminAddress()}, Token: AdminToken})
-	must(err)
+	}
+	s.run(others)
+	return s
+}
+
+// Deploy restarts the node with these kinds beside order and copy. Its addresses change.
+func (s *Shop) Deploy(others ...ringactor.Kind) {
+	s.t.Helper()
+	if err := s.Shutdown(s.t.Context()); err != nil {
+		s.t.Fatal(err)
+	}
+	s.run(others)
+}
+
+func (s *Shop) run(others []ringactor.Kind) {
+	t, kinds := s.t, append(s.Kinds(1), others...)
+	t.Helper()
+	n, err := node.Start(t.Context(), live.NewSystem().ActorSystem, s.config, node.WithKinds(kinds...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = n.Shutdown(context.Background()) })
+	s.Node, s.order = n, kinds[0]
+	if s.Admin, err = client.New(client.Config{Addresses: []string{s.AdminAddress()}, Token: AdminToken}); err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(s.Admin.Close)
 	s.Until("the kinds answer", func() bool {
 		_, order := s.Admin.Durable("order").Keys(t.Context(), client.ListOptions{})
 		_, other := s.Admin.Durable("copy").Keys(t.Context(), client.ListOptions{})
 		return order == nil && other == nil
 	})
-	return s
 }
 
 // Do sends steps to a key of the kind order.

@@ -17,8 +17,9 @@ import (
 
 // Indexes describes the indexes of a kind. Package node/client has the meaning of the fields.
 type Indexes struct {
-	Indexes       []Index `json:"indexes"`
-	ExpireAfterMs int64   `json:"expire_after_ms,omitempty"`
+	Indexes       []Index  `json:"indexes"`
+	Uniques       []Unique `json:"uniques"`
+	ExpireAfterMs int64    `json:"expire_after_ms,omitempty"`
 }
 
 // Index is one version of an index, in all partitions together.
@@ -36,6 +37,16 @@ type Index struct {
 
 // Indexes lists the indexes that a partition or the program of its leader has, by name and version.
 func (k Kind) Indexes(ctx context.Context) (*Indexes, error) {
+	out, err := k.sortedIndexes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out.Uniques, err = k.Uniques(ctx)
+	return out, err
+}
+
+// sortedIndexes leaves out the unique ones.
+func (k Kind) sortedIndexes(ctx context.Context) (*Indexes, error) {
 	lists, err := k.reach.Indexes(ctx)
 	if err != nil {
 		return nil, err
@@ -143,7 +154,7 @@ func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ error)
 	if err != nil {
 		return whole, rest, invalid("%v", err)
 	}
-	all, err := q.k.Indexes(ctx)
+	all, err := q.k.sortedIndexes(ctx)
 	if err != nil {
 		return whole, rest, err
 	}
@@ -153,6 +164,9 @@ func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ error)
 		if names = append(names, x.Name); x.Name == q.name {
 			whole.Version = x.Version
 		}
+	}
+	if whole.Version == 0 && q.k.checkUnique(ctx, q.name) == nil {
+		return whole, rest, invalid(`the index %q is unique, and so has no order: find the key of a value with "rivven-node indexes lookup"`, q.name)
 	}
 	if whole.Version == 0 {
 		return whole, rest, &partition.Error{Code: partition.CodeNotFound, Reason: protocol.ReasonIndexUnknown,

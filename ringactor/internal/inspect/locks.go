@@ -37,7 +37,22 @@ type Lock struct {
 // Member is a key of a transaction.
 type Member struct {
 	Kind string `json:"kind"`
-	Key  string `json:"key"`
+	Key  string `json:"key,omitempty"`
+}
+
+// Conceal removes the keys of the kinds whose states a reader may not see. l may be nil.
+func (l *Lock) Conceal(mayRead func(kind string) bool) {
+	if l == nil {
+		return
+	}
+	for i, m := range l.Members {
+		if !mayRead(m.Kind) {
+			l.Members[i].Key = ""
+		}
+	}
+	if !mayRead(l.WaitsFor.Kind) {
+		l.WaitsFor.Key = ""
+	}
 }
 
 func lockOf(v *protocol.LockView) Lock {
@@ -59,7 +74,9 @@ func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint3
 	}
 	limit = pageLimit(limit)
 	lists, err := readAll[*protocol.LockList](ctx, &k, func(int) proto.Message { return &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt} })
-	if err != nil {
+	if reach.IsUnknownRequest(err) { // while such a leader exists, no transaction begins
+		return &Locks{Locks: []Lock{}}, nil
+	} else if err != nil {
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.LockList).GetLocks, limit)
@@ -83,6 +100,9 @@ func (k Kind) LockOf(ctx context.Context, key string) (*Lock, error) {
 func (k Kind) Decide(ctx context.Context, key, transaction string, commit bool) error {
 	if err := cmp.Or(checkText("key", key), checkText("transaction", transaction)); err != nil {
 		return err
+	}
+	if key == "" || transaction == "" {
+		return invalid("give a key and the id of the transaction that has locked it")
 	}
 	return k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.Decide{Key: key, Transaction: transaction, Commit: commit})
 }

@@ -24,8 +24,9 @@ const (
 	UniqueFilling  = "filling"
 	UniqueFailed   = "failed"
 	UniqueRemoving = "removing"
-	// UniqueUnknown means that the program of a leader lacks it.
-	UniqueUnknown = "unknown"
+	// UniquePartlyDeployed means that the programs of some leaders lack it, and UniqueMissing that those of all do.
+	UniquePartlyDeployed = "partly_deployed"
+	UniqueMissing        = "missing"
 )
 
 // Unique is a unique index.
@@ -56,8 +57,10 @@ func (k Kind) Uniques(ctx context.Context) ([]Unique, error) {
 		switch {
 		case s.Retired > 0:
 			u.State = UniqueRemoving
+		case s.Known == 0:
+			u.State = UniqueMissing
 		case s.Known < s.Partitions:
-			u.State = UniqueUnknown
+			u.State = UniquePartlyDeployed
 		case s.Filled < s.Partitions:
 			u.State = UniqueFilling
 		case s.Conflicts > 0:
@@ -65,15 +68,41 @@ func (k Kind) Uniques(ctx context.Context) ([]Unique, error) {
 		}
 		all = append(all, u)
 	}
-	return all, err
+	return all, reach.WithoutIndexes(err)
 }
 
-// Owner returns the key that has a value in a unique index, or "" if none has.
-func (k Kind) Owner(ctx context.Context, index, value string) (string, error) {
-	if value == "" || len(value) > claims.MaxValue || !utf8.ValidString(value) || len(index) > claims.MaxValue {
-		return "", invalid("the value has %d bytes or is not UTF-8: want 1 to %d bytes of UTF-8", len(value), claims.MaxValue)
+// checkUnique fails with partition.ErrNotFound unless the kind has a unique index of that name.
+func (k Kind) checkUnique(ctx context.Context, index string) error {
+	all, err := k.Uniques(ctx)
+	if err != nil || slices.ContainsFunc(all, func(u Unique) bool { return u.Name == index }) {
+		return err
 	}
-	return k.reach.Owner(ctx, index, value)
+	return k.noSuchUnique(index, all)
+}
+
+func (k Kind) noSuchUnique(index string, all []Unique) error {
+	var names []string
+	for _, u := range all {
+		names = append(names, u.Name)
+	}
+	return failf(partition.CodeNotFound, "kind %s has no unique index %.100q; its unique indexes: %s", k.reach.Name, index, cmp.Or(strings.Join(names, ", "), "none"))
+}
+
+// Owner names the key that has a value in a unique index. Key is empty if none has.
+type Owner struct {
+	Key string `json:"key,omitempty"`
+}
+
+// Owner looks a value up.
+func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
+	if value == "" || len(value) > claims.MaxValue || !utf8.ValidString(value) {
+		return nil, invalid("the value has %d bytes or is not UTF-8: want 1 to %d bytes of UTF-8", len(value), claims.MaxValue)
+	}
+	if err := k.checkUnique(ctx, index); err != nil {
+		return nil, err
+	}
+	key, err := k.reach.Owner(ctx, index, value)
+	return &Owner{key}, err
 }
 
 // Duplicates is a page of the keys that keep a unique index from becoming ready.
@@ -88,11 +117,13 @@ type Duplicate struct {
 	Value   string `json:"value,omitempty"`
 	Owner   string `json:"owner,omitempty"`
 	Problem string `json:"problem"`
+	// Corrected says that a repair has removed the problem.
+	Corrected bool `json:"corrected,omitempty"`
 }
 
 // Duplicates returns in order the next such keys.
 func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32) (*Duplicates, error) {
-	if err := cmp.Or(checkText("index", index), checkText("after", after)); err != nil {
+	if err := cmp.Or(checkText("after", after), k.checkUnique(ctx, index)); err != nil {
 		return nil, err
 	}
 	limit = pageLimit(limit)
@@ -115,10 +146,18 @@ func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32)
 
 // RetireUnique removes a unique index that the programs no longer have, as after a rollback.
 func (k Kind) RetireUnique(ctx context.Context, index string) error {
-	if err := checkText("index", index); err != nil {
+	all, err := k.Uniques(ctx)
+	if err != nil {
 		return err
 	}
-	_, err := reach.Retry(ctx, &k.reach, func() (struct{}, error) {
+	// The partitions would refuse one by one, after the others have begun.
+	switch i := slices.IndexFunc(all, func(u Unique) bool { return u.Name == index }); {
+	case i < 0:
+		return k.noSuchUnique(index, all)
+	case all[i].State != UniqueMissing && all[i].State != UniqueRemoving:
+		return failf(partition.CodeRefused, "the program of a leader has the unique index %q, and would add it again: deploy one without it, or with RemovedUnique", index)
+	}
+	_, err = reach.Retry(ctx, &k.reach, func() (struct{}, error) {
 		return struct{}{}, cmp.Or(k.each(func(_ int, at uint32) error {
 			_, err := reach.Change[proto.Message](ctx, k.reach, at, &protocol.RetireUnique{Index: index})
 			return err
@@ -132,8 +171,7 @@ const checkedAtOnce = 512
 
 // UniqueCheck is one step of the comparison of a unique index with the states.
 type UniqueCheck struct {
-	Checked int `json:"checked"`
-	// Differences has what was wrong. After a repair only duplicates still are.
+	Checked     int         `json:"checked"`
 	Differences []Duplicate `json:"differences"`
 	Next        string      `json:"next,omitempty"`
 }
@@ -150,8 +188,11 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 	cursor = cmp.Or(cursor, checksValues)
 	stage := cursor[:1]
 	after, err := base64.RawURLEncoding.DecodeString(cursor[1:])
-	if err != nil || stage != checksValues && stage != checksKeys || checkText("index", index) != nil {
+	if err != nil || stage != checksValues && stage != checksKeys || checkText("cursor", string(after)) != nil {
 		return nil, invalid("the cursor is not that of a check of the unique index %.100q", index)
+	}
+	if err := k.checkUnique(ctx, index); err != nil {
+		return nil, err
 	}
 	scanned, prefix := k.reach, ""
 	if stage == checksValues {
@@ -198,9 +239,9 @@ func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *Duplica
 	case err != nil || !differs:
 		return err
 	case m.GetValue() != "" && owner.GetKey() == d.Key:
-		d.Problem = "the key owns a value that its state doesn't have"
+		d.Problem, d.Corrected = "the key owns a value that its state doesn't have", m.GetRepair()
 	case m.GetValue() == "" && owner.GetKey() == "":
-		d.Problem = "nobody owns the value of the key"
+		d.Problem, d.Corrected = "nobody owns the value of the key", m.GetRepair()
 	case m.GetValue() == "" && owner.GetKey() != d.Key:
 		d.Owner, d.Problem = owner.GetKey(), "another key has the same value"
 	}

@@ -21,11 +21,12 @@ type Work struct {
 	Deferred *PendingPage `json:"deferred,omitempty"`
 	History  []Turn       `json:"history,omitempty"`
 	Expires  *time.Time   `json:"expires,omitempty"`
+	Lock     *Lock        `json:"lock,omitempty"`
 }
 
 // isEmpty ignores the pause of the kind, which every key has.
 func (w Work) isEmpty() bool {
-	return (w.Paused == nil || w.Paused.Key == "") && w.Calls == nil && w.Deferred == nil && len(w.History) == 0
+	return (w.Paused == nil || w.Paused.Key == "") && w.Calls == nil && w.Deferred == nil && len(w.History) == 0 && w.Lock == nil
 }
 
 func (k Kind) workOf(ctx context.Context, key string) (out Work, _ error) {
@@ -56,6 +57,9 @@ func (k Kind) workOf(ctx context.Context, key string) (out Work, _ error) {
 		return out, err
 	}
 	out.History = history.Turns
+	if out.Lock, err = k.LockOf(ctx, key); err != nil {
+		return out, err
+	}
 	out.Expires, err = k.expiryOf(ctx, key)
 	return out, err
 }

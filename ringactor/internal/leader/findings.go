@@ -30,6 +30,10 @@ const (
 	causeActivitiesWaiting = "activities_waiting"
 	causeQueuesFull        = "queues_full"
 	causeIndexFailing      = "index_failing"
+	causeInDoubt           = "transaction_in_doubt"
+	causeKeysLocked        = "keys_locked"
+	causeUniqueDuplicates  = "unique_duplicates"
+	causeUniqueMissing     = "unique_missing"
 	causeDeadLetters       = "dead_letters"
 )
 
@@ -55,7 +59,10 @@ type findings struct {
 	oldestSince time.Duration // on Env.Boot
 	queued      queuedWork    // set by the server before each review
 
-	reported [8]bool            // for each finding, whether the status has it
+	oldestLock      string        // its transaction
+	oldestLockSince time.Duration // on Env.Boot
+
+	reported [12]bool           // for each finding, whether the status has it
 	counted  [pendingPlaces]int // this partition's share of the gauges of pending records
 }
 
@@ -69,6 +76,7 @@ func (f *findings) review(ctx actor.Context) {
 	}
 	f.countPending(tx)
 	found := findLasting(tx)
+	locked := findLocks(tx, f.head.Share)
 	for i, problem := range [len(f.reported)]actors.Problem{
 		f.reminderProblem(tx),
 		f.messageProblem(found.messages),
@@ -77,6 +85,10 @@ func (f *findings) review(ctx actor.Context) {
 		f.queued.problem(kind),
 		f.roomProblem(tx),
 		f.indexProblem(tx),
+		locked.doubtProblem(kind),
+		f.lockProblem(locked),
+		f.duplicateProblem(tx),
+		f.missingUniqueProblem(tx),
 		deadLetterProblem(kind, messages.UsageOf(tx, messages.DeadLetters).Count, found.gaps),
 	} {
 		problem.Group = f.name

@@ -98,9 +98,14 @@ func ReasonOf(err error) string {
 	return ""
 }
 
+// IsUnknownRequest reports whether a leader has refused a request because its version doesn't have it.
+func IsUnknownRequest(err error) bool {
+	return errors.Is(err, partition.ErrInvalid) && strings.Contains(err.Error(), "the leader runs an older version")
+}
+
 // WithoutIndexes explains the answer of a leader that doesn't know the request.
 func WithoutIndexes(err error) error {
-	if errors.Is(err, partition.ErrInvalid) && strings.Contains(err.Error(), "the leader runs an older version") {
+	if IsUnknownRequest(err) {
 		return &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonIndexUnknown, Message: "indexes need feature level 4: upgrade or remove all older nodes"}
 	}
 	return err

@@ -121,6 +121,11 @@ func (s *Settings) Limits() (all []limits.Limit) {
 // Validate returns all faults at once.
 func (s *Settings) Validate() error {
 	faults := []error{s.History.validate(), s.Indexes.Validate(), s.Uniques.validate()}
+	for _, def := range s.Indexes.List() {
+		if s.Uniques.Named(def.Name).IsActive() { // operators name both in the same commands
+			faults = append(faults, fmt.Errorf("an index and a unique index have the same name, %q: rename one of them", def.Name))
+		}
+	}
 	if s.ExpireAfter != 0 && s.ExpireAfter < time.Second {
 		faults = append(faults, fmt.Errorf("keys expire after %v: want at least a second, or 0 for never", s.ExpireAfter))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )
 
 // MaxExamined is how many records one page or one review looks at, whether it selects them or not.
@@ -144,6 +145,9 @@ func (v *Partition) listPending(m *protocol.ListPending) *protocol.PendingList {
 func (v *Partition) viewOf(p Waiting) *protocol.PendingView {
 	key, place, message := p.parts()
 	out := &protocol.PendingView{Ref: p.Ref(), Place: place, Key: key, Message: v.showMessage(message), Stuck: v.isStuck(p)}
+	if transactions.IsHop(message) { // it has the messages and answers of other kinds, which the reader may not be allowed to see
+		out.Message = v.showType(message)
+	}
 	if r := p.Reminder; r != nil {
 		out.Name, out.EveryMs, out.Cron = r.GetName(), r.GetEveryMs(), r.GetCron()
 		out.DueMs, out.Failures = new(reminders.WallMs(r)), r.GetFailures()

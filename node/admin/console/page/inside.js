@@ -193,7 +193,8 @@ function itemPage({ answer, error }) {
 
 function keyPane(kind, { name, answer, error, items }) {
   const content = () => [
-    h("p", { class: "quiet" }, `Partition ${answer.partition} · `, answer.state ? h("code", {}, answer.state.type ?? "a type that the leader doesn't know") : "no state", answer.paused && " · paused"),
+    h("p", { class: "quiet" }, `Partition ${answer.partition} · `, answer.state ? h("code", {}, answer.state.type ?? "a type that the leader doesn't know") : "no state", answer.paused && " · paused",
+      answer.lock && (answer.lock.in_doubt ? " · locked, in doubt" : " · locked")),
     answer.state && payload(answer.state, 2),
     answer.collections.length > 0 && collectionTable(answer.collections, items?.collection),
     items && itemPage(items),

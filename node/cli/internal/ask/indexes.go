@@ -19,8 +19,9 @@ type indexCommands struct{ program }
 
 func (a indexCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("indexes", "List, query, verify and rebuild the indexes of a durable kind", a.list(&o), a.query(&o), a.verify(&o), a.rebuild(&o))
-	c.Long = c.Short + ".\nApps declare indexes with ringactor.Index."
+	c := command.Group("indexes", "List, query, verify and rebuild the indexes of a durable kind", a.list(&o), a.query(&o), a.verify(&o), a.rebuild(&o),
+		a.lookup(&o), a.duplicates(&o), a.drop(&o))
+	c.Long = c.Short + ".\nApps declare indexes with ringactor.Index and ringactor.Unique."
 	o.Flags(c)
 	return c
 }
@@ -38,10 +39,11 @@ func (a indexCommands) list(o *command.Connection) *cobra.Command {
 				for _, x := range all.Indexes {
 					t.Row(x.Name, x.Version, string(x.State), fmt.Sprint(x.Percent, "%"), x.StaleKeys, x.FailedKeys)
 				}
-				if t.Empty() {
-					b.WriteString("the kind has no indexes\n")
-				} else {
+				if !t.Empty() {
 					t.Write(b, a.Color)
+				}
+				if a.writeUniques(b, all.Uniques); b.Len() == 0 {
+					b.WriteString("the kind has no indexes\n")
 				}
 				if all.ExpireAfterMs > 0 {
 					fmt.Fprintf(b, "keys expire %v after their last change\n", time.Duration(all.ExpireAfterMs)*time.Millisecond)
@@ -120,8 +122,16 @@ func (a indexCommands) verify(o *command.Connection) *cobra.Command {
 		Use: "verify KIND INDEX", Short: "Compare the entries of an index with the states of their keys", Args: cobra.ExactArgs(2),
 		Long: `Compute the entries of all keys again, and compare them with the stored ones. They
 differ if the function of the index has changed without a new version. This
-changes nothing. It stops at about 100 wrong keys, and exits with 1 if there are any.`,
+changes nothing. It stops at about 100 wrong keys, and exits with 1 if there are any.
+
+For a unique index, check that each key owns its value and no other. They can
+differ after a repair. Each key is locked for a moment.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			if unique, err := isUnique(ctx, c.Durable(args[0]), args[1]); err != nil {
+				return err
+			} else if unique {
+				return a.checkUnique(ctx, c.Durable(args[0]), args, false)
+			}
 			all, progress := client.IndexVerified{Faults: []client.IndexFault{}}, kindCommands(a).progress("key")
 			defer progress.end()
 			for more := true; more; more = all.Next != "" && len(all.Faults) < defaultRows {
@@ -161,8 +171,16 @@ func (a indexCommands) rebuild(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "rebuild KIND INDEX", Short: "Compute all entries of an index again, in the background", Args: cobra.ExactArgs(2),
 		Long: `Compute all entries of an index again, in the background. The index goes on
-answering meanwhile, with the old entries of the keys that it has not reached.`,
+answering meanwhile, with the old entries of the keys that it has not reached.
+
+A unique index is corrected key by key while the command runs. It exits with 1 if
+duplicates remain. If it is interrupted, run it again.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			if unique, err := isUnique(ctx, c.Durable(args[0]), args[1]); err != nil {
+				return err
+			} else if unique {
+				return a.checkUnique(ctx, c.Durable(args[0]), args, true)
+			}
 			if err := c.Durable(args[0]).RebuildIndex(ctx, args[1]); err != nil {
 				return err
 			}

@@ -27,7 +27,7 @@ const (
 func (a kindCommands) inspection(o *command.Connection) []*cobra.Command {
 	return []*cobra.Command{
 		a.stats(o), a.keys(o), a.get(o), a.items(o), a.history(o), a.deleteKey(o), a.pending(o), a.retry(o), a.drop(o),
-		a.pause(o), a.resume(o), a.paused(o), a.purge(o), a.export(o), a.importKeys(o),
+		a.pause(o), a.resume(o), a.paused(o), a.purge(o), a.lockedKeys(o), a.commit(o), a.abort(o), a.export(o), a.importKeys(o),
 	}
 }
 
@@ -86,6 +86,10 @@ func (a kindCommands) get(o *command.Connection) *cobra.Command {
 				writeState(b, key.State)
 				if key.Expires != nil {
 					fmt.Fprintf(b, "it expires at %s unless it changes\n", key.Expires.Format(time.RFC3339))
+				}
+				if key.Lock != nil {
+					b.WriteByte('\n')
+					a.writeLocks(b, args[0], *key.Lock)
 				}
 				if len(key.Collections) > 0 {
 					b.WriteByte('\n')

@@ -80,6 +80,10 @@ var causeTexts = map[client.Cause]string{
 	client.CauseAppCrashes:         "work is suspected of ending its process, or was set aside",
 	client.CauseAppPaused:          "a node runs with the app's code paused",
 	client.CauseIndexFailing:       "the function of an index fails on stored states",
+	client.CauseTransactionInDoubt: "an operator must decide a transaction",
+	client.CauseKeysLocked:         "a key has been locked for over a minute",
+	client.CauseUniqueDuplicates:   "keys have the same value in a unique index",
+	client.CauseUniqueMissing:      "a leader's program lacks a unique index",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }

@@ -1,0 +1,59 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// KeyLock says that a key has run its turn of a transaction, and waits for the decision.
+type KeyLock struct {
+	Key         string    `json:"key"`
+	Transaction string    `json:"transaction"`
+	Since       time.Time `json:"since"`
+	// InDoubt says that the decision is lost, and that an operator must make it at this key.
+	InDoubt bool `json:"in_doubt"`
+	// Members are the keys of the transaction that this one knows, in the order of their locks, and WaitsFor is the one
+	// after it. Their Key is empty if the token may not read the states of their kind.
+	Members  []KeyAddress `json:"members"`
+	WaitsFor KeyAddress   `json:"waits_for"`
+	// State is what a commit stores, and Deletes says that it removes the state. Without either the state stays as it is.
+	State   *Payload `json:"state,omitempty"`
+	Deletes bool     `json:"deletes,omitempty"`
+}
+
+// KeyLocks is a page of locked keys, in the order of their bytes.
+type KeyLocks struct {
+	Locks []KeyLock `json:"locks"`
+	More  bool      `json:"more"`
+}
+
+// KeyLockOptions are the options of [Durable.Locks].
+type KeyLockOptions struct {
+	InDoubt bool   // only those that are
+	After   string // the last key of the page before
+	Limit   int    // default 100, at most 1,000
+}
+
+// Locks returns a page of the keys that transactions have locked.
+func (d Durable) Locks(ctx context.Context, o KeyLockOptions) (*KeyLocks, error) {
+	return get[KeyLocks](ctx, d.client, d.path+"/locks", url.Values{"in_doubt": {strconv.FormatBool(o.InDoubt)}, "after": {o.After}, "limit": {strconv.Itoa(o.Limit)}})
+}
+
+// Commit lets a transaction that is in doubt at a key take effect there, and at the keys before that one. It fails with
+// CodeInvalid if the transaction is not in doubt at the key, and with CodeNotFound if it has ended.
+func (d Durable) Commit(ctx context.Context, key, transaction string) error {
+	return d.decide(ctx, "commit", key, transaction)
+}
+
+// Abort is like [Durable.Commit], but leaves those keys as they were.
+func (d Durable) Abort(ctx context.Context, key, transaction string) error {
+	return d.decide(ctx, "abort", key, transaction)
+}
+
+func (d Durable) decide(ctx context.Context, action, key, transaction string) error {
+	query := url.Values{"key": {key}, "transaction": {transaction}}
+	return d.client.do(ctx, call{method: http.MethodPost, path: d.path + "/locks/" + action, query: query, write: true}, nil)
+}
