@@ -317,6 +317,7 @@ linters:
           files: ["**/ringactor/internal/gateway/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/internal/origin$
             - github.com/hupe1980/rivven-cluster/internal/sse$
             - github.com/hupe1980/rivven-cluster/internal/stopping$

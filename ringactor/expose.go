@@ -68,12 +68,48 @@ func exposedType[M proto.Message]() func() protoreflect.MessageType {
 // http.Server shuts down. A body has at most 2 MiB. The handlers of a node serve at most 4,096 calls
 // and 10,000 streams at once. docs/http.md describes the errors.
 func Handler(n Node, kinds ...Kind) http.Handler {
-	return HandlerForOperators(n, slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.settings.Workflow.Private })...)
+	return newGateway(n, withoutPrivate(kinds), nil)
+}
+
+// HandlerWithTransactions is [Handler] with one more route, on which a client sends up to 16 exposed messages as in
+// [Transact]:
+//
+//	POST /v1/transactions   {"steps": [{"kind": "account", "key": "ann", "message": "Add", "body": -100}, …]}
+//
+// The keys are in the body, so a check of the path doesn't protect them. Instead, allow is asked about each step before
+// anything is sent, and one false refuses the whole transaction with 403:
+//
+//	mux.Handle("/v1/transactions", ringactor.HandlerWithTransactions(n, func(r *http.Request, kind, key, message string) bool {
+//		return kind == "cart" && strings.HasPrefix(key, userOf(r)+"/")
+//	}, carts))
+//
+// allow gets the name that the message has in the OpenAPI document, and is also asked about kinds and messages that don't
+// exist. It is called concurrently, and must not be nil.
+func HandlerWithTransactions(n Node, allow func(r *http.Request, kind, key, message string) bool, kinds ...Kind) http.Handler {
+	if allow == nil {
+		panic("ringactor: HandlerWithTransactions needs a function that says which steps a client may send")
+	}
+	return newGateway(n, withoutPrivate(kinds), &gateway.Transactions{Allow: allow, Run: func(ctx context.Context, id string, sent []gateway.Step) ([]proto.Message, error) {
+		steps, answers := make([]Step, len(sent)), make([]proto.Message, len(sent))
+		for i, s := range sent {
+			steps[i] = newStep(s.Kind, s.Key, s.Message, func(answer proto.Message) (struct{}, bool) {
+				answers[i] = answer
+				return struct{}{}, true
+			})
+		}
+		return answers, TransactWithID(ctx, n, id, steps...)
+	}})
+}
+
+func withoutPrivate(kinds []Kind) []Kind {
+	return slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.settings.Workflow.Private })
 }
 
 // HandlerForOperators is for the admin API, and apps don't need it. It is [Handler], but also serves the
 // workflows that are not exposed.
-func HandlerForOperators(n Node, kinds ...Kind) http.Handler {
+func HandlerForOperators(n Node, kinds ...Kind) http.Handler { return newGateway(n, kinds, nil) }
+
+func newGateway(n Node, kinds []Kind, transactions *gateway.Transactions) http.Handler {
 	metrics := actors.NoMetrics
 	if system, ok := actors.From(n.System()); ok {
 		metrics = system.Metrics()
@@ -82,7 +118,7 @@ func HandlerForOperators(n Node, kinds ...Kind) http.Handler {
 	for i, k := range kinds {
 		served[i] = k.forGateway(n)
 	}
-	return gateway.New(n.System(), metrics, served)
+	return gateway.NewWithTransactions(n.System(), metrics, served, transactions)
 }
 
 func (k Kind) forGateway(n Node) gateway.Kind {

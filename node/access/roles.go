@@ -103,12 +103,13 @@ func (r Role) Allows(needed Role) bool {
 
 // Permits reports whether a principal with this role has a permission for a kind. Only Admin has
 // those that are none of the constants.
+// With Call, an empty kind asks whether it may call any.
 func (r Role) Permits(p Permission, kind string) bool {
 	if r == Admin {
 		return true
 	}
 	base, states, kinds := r.split()
-	named := slices.Contains(kinds, kind)
+	named := slices.Contains(kinds, kind) || p == Call && kind == "" && len(kinds) > 0
 	if !r.Allows(ReadOnly) && (!named || base != ReadOnly && base != Caller) {
 		return false
 	}

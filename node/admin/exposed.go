@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -29,23 +30,32 @@ func (n systemNode) System() *actor.ActorSystem { return n.system }
 func (s *Server) newExposedHandlers() exposedHandlers {
 	return exposedHandlers{
 		Server:       s,
-		kinds:        ringactor.Handler(systemNode{s.cfg.System}, s.cfg.Kinds...),
+		kinds:        ringactor.HandlerWithTransactions(systemNode{s.cfg.System}, s.allowStep, s.cfg.Kinds...),
 		forOperators: ringactor.HandlerForOperators(systemNode{s.cfg.System}, s.cfg.Kinds...),
 		callSlots:    make(chan struct{}, max(s.cfg.MaxRequests/2, 1)),
 		streamSlots:  make(chan struct{}, max(s.cfg.MaxRequests/4, 1)),
 	}
 }
 
+// allowStep needs for each step of a transaction what a call would need. It adds the step to the audit record, whose path
+// names none.
+func (s *Server) allowStep(r *http.Request, kind, key, message string) bool {
+	if detail, audited := r.Context().Value(detailKey{}).(*string); audited {
+		*detail = strings.TrimPrefix(fmt.Sprintf("%s, %.70q %.260q %.100q", *detail, kind, key, message), ", ")
+	}
+	return s.mayUse(r, access.Call, kind)
+}
+
 // getDocument describes the kinds that the token is for.
 func (s exposedHandlers) getDocument(w http.ResponseWriter, r *http.Request) error {
 	kinds := slices.DeleteFunc(slices.Clone(s.cfg.Kinds), func(k ringactor.Kind) bool { return !s.mayUse(r, access.Describe, k.Name) })
-	ringactor.Handler(systemNode{s.cfg.System}, kinds...).ServeHTTP(w, r)
+	ringactor.HandlerWithTransactions(systemNode{s.cfg.System}, s.allowStep, kinds...).ServeHTTP(w, r)
 	return nil
 }
 
 // waitsForReply reports whether a request on a route is a call that may set its own time limit.
 func waitsForReply(r *http.Request, path string) bool {
-	return path == callPath && len(r.Header["Prefer"]) > 0
+	return (path == callPath || path == transactionsPath) && len(r.Header["Prefer"]) > 0
 }
 
 func (s exposedHandlers) postMessage(w http.ResponseWriter, r *http.Request) error {
@@ -75,7 +85,7 @@ func (s exposedHandlers) pass(w http.ResponseWriter, r *http.Request, slots chan
 	if failure, audited := r.Context().Value(failureKey{}).(*client.Code); audited {
 		w = &failureReader{ResponseWriter: w, failure: failure}
 	}
-	if s.mayUse(r, adminOnly, r.PathValue("name")) {
+	if name := r.PathValue("name"); name != "" && s.mayUse(r, adminOnly, name) {
 		s.forOperators.ServeHTTP(w, r)
 	} else {
 		s.kinds.ServeHTTP(w, r)

@@ -78,12 +78,43 @@ func exchangeWithKinds(t *testing.T, judge func(operation, base string, r reques
 	} {
 		failure.Store(&partition.Failed{Code: sent, Message: "no", Reason: "why"})
 		post(call, want.HTTPStatus(), want)
+		judge(postTransaction, w.url, transactionTo("cart", "order"), want.HTTPStatus(), want)
 	}
+	failure.Store(&partition.Failed{Code: partition.CodeRejected, Message: "no", Reason: "results_lost"})
+	judge(postTransaction, w.url, transactionTo("cart"), 424, client.CodeRejected)
+	judge(postTransaction, w.url, transactionTo("cart", "cart"), 400, client.CodeInvalid)
+	judge(postTransaction, w.url, transactionTo("nil"), 404, client.CodeNotFound)
+	judge(postTransaction, w.url, request{method: "POST", path: "/v1/transactions"}, 415, client.CodeMediaType)
 	for operation, path := range map[string]string{
 		"GET /v1/kinds/{name}/events":            "/v1/kinds/nil/events",
 		"GET /v1/kinds/{name}/keys/{key}/events": "/v1/kinds/nil/keys/k/events",
 	} {
 		judge(operation, w.url, request{method: "GET", path: path}, 404, client.CodeNotFound)
+	}
+}
+
+const postTransaction = "POST /v1/transactions"
+
+func transactionTo(kinds ...string) request {
+	var steps []string
+	for _, kind := range kinds {
+		steps = append(steps, fmt.Sprintf(`{"kind":%q,"key":"k","message":"StringValue","body":"x"}`, kind))
+	}
+	return request{method: "POST", path: "/v1/transactions", body: `{"steps":[` + strings.Join(steps, ",") + `]}`}
+}
+
+func TestATransactionNeedsThePermissionForEachStep(t *testing.T) {
+	var sent atomic.Int64
+	w := newKindWorld(t, func() proto.Message { sent.Add(1); return agree() }, withTokens(t, kindTokens))
+	for kinds, tokens := range map[string]string{"cart": "AS", "order": "A", "cart order": "A"} {
+		for _, token := range strings.Split("AGSFU", "") {
+			r, before := transactionTo(strings.Fields(kinds)...), sent.Load()
+			r.header = bearer(token)
+			res, body := r.do(t, w.url)
+			if allowed := strings.Contains(tokens, token); allowed != (res.StatusCode != http.StatusForbidden) || allowed != (sent.Load() > before) {
+				t.Errorf("%s with token %s: %d %s", kinds, token, res.StatusCode, body)
+			}
+		}
 	}
 }
 
@@ -137,7 +168,7 @@ func TestTokensReachOnlyTheirKinds(t *testing.T) {
 	for _, route := range append(w.server.Routes(), "GET /debug/pprof/") {
 		method, path, _ := strings.Cut(route, " ")
 		path = strings.Replace(path, "{name}", "order", 1)
-		if route != "POST /v1/join/{id}" && path != "/v1/kinds/openapi.json" && (allowed("S", method, path) || allowed("F", method, path)) {
+		if route != "POST /v1/join/{id}" && path != "/v1/kinds/openapi.json" && (allowed("S", method, path) && route != postTransaction || allowed("F", method, path)) {
 			t.Errorf("a token for the kind cart may %s %s", method, path)
 		}
 	}

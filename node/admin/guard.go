@@ -170,6 +170,8 @@ func (n need) lacking(role access.Role) string {
 		return "the role " + string(access.Admin)
 	case n.permission == access.ReadStates:
 		return fmt.Sprintf("a token with --read-states for kind %.70q", n.kind)
+	case n.permission == access.Call && n.kind == "":
+		return "the role " + string(access.Caller)
 	case n.permission == access.Call:
 		return fmt.Sprintf("the role %s for kind %.70q", access.Caller, n.kind)
 	}

@@ -67,6 +67,7 @@ var inputs = map[string]input{
 	"GET " + kindEventsPath:                      {query: []string{"after"}},
 	"GET " + keyEventsPath:                       {query: []string{"after"}},
 	"POST /v1/kinds/{name}/keys/{key}/{message}": {body: true},
+	"POST " + transactionsPath:                   {body: true},
 
 	"GET /v1/kinds/{name}/keys":               {query: []string{"prefix", "after", "limit"}},
 	"GET /v1/kinds/{name}/keys/{key}/history": {query: []string{"before", "limit"}},

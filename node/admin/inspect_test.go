@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
@@ -66,6 +67,7 @@ var uniqueInspections = []struct{ operation, path, body string }{
 
 func namedKind(unique bool) ringactor.Kind {
 	kind := ringactor.Define[string]("user", ringactor.Replicas(1))
+	ringactor.Handle(kind, "Get", func(_ *ringactor.Turn, name *string, _ struct{}) (string, error) { return *name, nil }).Expose()
 	if unique {
 		ringactor.Unique(kind, "name", func(name *string) string { return *name })
 	}
@@ -106,6 +108,20 @@ func exchangeUniques(t *testing.T, shop *shoptest.Shop, ask func(base, operation
 	})
 	ask(newKindThatAnswers(t, shop, "user", unknown), "DELETE uniques/{index}", "user", "uniques/name", "", 504, client.CodeUnknownOutcome)
 	ask("http://"+shop.AdminAddress(), "DELETE uniques/{index}", "user", "uniques/name", "", 204, "")
+}
+
+func exchangeTransaction(t *testing.T, shop *shoptest.Shop, judge func(operation, base string, r request, want int, code client.Code)) {
+	steps := []client.Step{{Kind: "user", Key: "u2", Message: "Get"}, {Kind: "user", Key: "u1", Message: "Get"}}
+	results, err := shop.Admin.Transact(t.Context(), client.Transaction{Steps: steps, RequestID: "t-1", Wait: time.Minute})
+	if got := fmt.Sprintf("%s", results); err != nil || got != `["" "ann"]` {
+		t.Errorf("got %s, %v", got, err)
+	}
+	body := `{"steps":[{"kind":"user","key":"u1","message":"Get","body":{}}]}`
+	judge(postTransaction, "http://"+shop.AdminAddress(), request{method: "POST", path: "/v1/transactions", body: body, header: bearer(shoptest.AdminToken)}, 200, "")
+	shop.Until("the audit stream names the steps", func() bool {
+		audit, _ := os.ReadFile(shop.AuditFile)
+		return strings.Contains(string(audit), `\"user\" \"u2\" \"Get\", \"user\" \"u1\" \"Get\"`)
+	})
 }
 
 // exchangeWithShop provokes the documented answers of these routes. It also runs the other tests
@@ -159,6 +175,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	ask(full, "POST import", "order", "import?existing=overwrite", line, 422, client.CodeLimitExceeded)
 	shop.Mended.Store(true) // or the node waits for its activities
 	exchangeUniques(t, shop, ask)
+	exchangeTransaction(t, shop, judge)
 }
 
 // newKindThatAnswers returns the URL of a server that reads from the shop, and gives one answer to all changes.

@@ -24,15 +24,16 @@ type kindRoute struct {
 const adminOnly access.Permission = -1
 
 const (
-	kindsPath      = "/v1/kinds/"
-	documentPath   = kindsPath + "openapi.json"
-	callPath       = kindsPath + "{name}/keys/{key}/{message}"
-	kindEventsPath = kindsPath + "{name}/events"
-	keyEventsPath  = kindsPath + "{name}/keys/{key}/events"
+	kindsPath        = "/v1/kinds/"
+	documentPath     = kindsPath + "openapi.json"
+	callPath         = kindsPath + "{name}/keys/{key}/{message}"
+	kindEventsPath   = kindsPath + "{name}/events"
+	keyEventsPath    = kindsPath + "{name}/keys/{key}/events"
+	transactionsPath = "/v1/transactions"
 )
 
 // kindRouteTable returns the routes, of which the first that matches counts. A route without {name}
-// is open to every token, and must show only the kinds that mayUse allows.
+// is open to every token that has its permission for any kind, and must show or reach only the kinds that mayUse allows.
 func (s *Server) kindRouteTable() []kindRoute {
 	exposed := s.newExposedHandlers()
 	table := []kindRoute{
@@ -40,6 +41,7 @@ func (s *Server) kindRouteTable() []kindRoute {
 		{route{http.MethodGet, kindEventsPath, exposed.getEvents}, access.Watch},
 		{route{http.MethodGet, keyEventsPath, exposed.getEvents}, access.Watch},
 		{route{http.MethodPost, callPath, exposed.postMessage}, access.Call},
+		{route{http.MethodPost, transactionsPath, exposed.postMessage}, access.Call},
 	}
 	table = append(table, inspectHandlers{s}.routes()...)
 	for i, r := range table {
@@ -56,7 +58,7 @@ type kindMatch struct {
 }
 
 func (s *Server) findKindRoute(r *http.Request) kindMatch {
-	if !strings.HasPrefix(r.URL.Path, kindsPath) {
+	if !strings.HasPrefix(r.URL.Path, kindsPath) && r.URL.Path != transactionsPath {
 		return kindMatch{}
 	}
 	sent := segments(r.URL)

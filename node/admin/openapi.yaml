@@ -523,6 +523,31 @@ paths:
         "500": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
+  /v1/transactions:
+    post:
+      summary: Send exposed messages to up to 16 keys of durable kinds, so that all take effect or none does.
+      description: The token must be allowed to call the kind of each step.
+      parameters:
+        - {name: Idempotency-Key, in: header, description: "A transaction with the same keys that repeats this value has no further effect, and gets the first answer.", schema: {type: string, minLength: 1, maxLength: 64}}
+        - {name: Prefer, in: header, description: "wait=SECONDS sets how long it waits for keys that are locked, up to 30 minutes.", schema: {type: string}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/Transaction"}}}
+      responses:
+        "200":
+          description: The handlers' answers, in the order of the steps.
+          content: {application/json: {schema: {$ref: "#/components/schemas/TransactionResults"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "424": {$ref: "#/components/responses/Error"}
+        "500": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
   /v1/kinds/{name}/keys/{key}/events:
     parameters:
       - $ref: "#/components/parameters/kind"
@@ -2422,6 +2447,27 @@ components:
         history: {type: array, items: {$ref: "#/components/schemas/Turn"}, description: "The last five turns, the newest first."}
         expires: {type: string, format: date-time, description: When the key is deleted unless it changes.}
         lock: {$ref: "#/components/schemas/KeyLock"}
+    Transaction:
+      type: object
+      required: [steps]
+      properties:
+        steps:
+          type: array
+          minItems: 1
+          maxItems: 16
+          items:
+            type: object
+            required: [kind, key, message, body]
+            properties:
+              kind: {type: string}
+              key: {type: string, minLength: 1, maxLength: 1024}
+              message: {type: string, description: The name of an exposed message.}
+              body: {description: The message. /v1/kinds/openapi.json has its schema.}
+    TransactionResults:
+      type: object
+      required: [results]
+      properties:
+        results: {type: array, items: {}}
     KeyLocks:
       type: object
       required: [locks, more]

@@ -54,13 +54,18 @@ func (c *Client) Call(ctx context.Context, m Call) (json.RawMessage, error) {
 	if len(m.Body) == 0 {
 		m.Body = json.RawMessage("{}")
 	}
+	return c.post(ctx, keyPath(m.Kind, m.Key)+"/"+segment(m.Message), m)
+}
+
+// post sends the body of a call to a path, at one node after the other.
+func (c *Client) post(ctx context.Context, path string, m Call) (json.RawMessage, error) {
 	end, pause := time.Now().Add(m.Wait), callPauses.Min
 	first, count := int(c.preferred.Load()), len(c.bases)
 	var reported *Error
 	for i := 0; ; i++ {
 		node := (first + i) % count
 		var reply json.RawMessage
-		failure := c.attempt(ctx, node, m.request(time.Until(end)), m.Body, &reply)
+		failure := c.attempt(ctx, node, m.request(path, time.Until(end)), m.Body, &reply)
 		if failure == nil {
 			c.preferred.Store(int64(node))
 			return reply, nil
@@ -103,8 +108,8 @@ func (m Call) check() error {
 }
 
 // request returns what is sent to one node while so much of Wait is left.
-func (m Call) request(left time.Duration) call {
-	r := call{method: http.MethodPost, path: keyPath(m.Kind, m.Key) + "/" + segment(m.Message), body: m.Body, write: true, header: http.Header{}}
+func (m Call) request(path string, left time.Duration) call {
+	r := call{method: http.MethodPost, path: path, body: m.Body, write: true, header: http.Header{}}
 	if m.RequestID != "" {
 		r.header.Set("Idempotency-Key", `"`+m.RequestID+`"`) // the quotes protect spaces and quotes at its ends
 		left = min(left, waitAtOneNode)

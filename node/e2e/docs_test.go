@@ -77,7 +77,9 @@ func runTutorial(t *testing.T) {
 	script += fmt.Sprintf("curl -fsS -o %q 127.0.0.1:9291/metrics\n", served)
 	add("getting-started.md", func(b readmeBlock) bool { return b.section == "Stop" })
 	add("testing.md", all)
-	add("http.md", func(b readmeBlock) bool { return b.language != "nginx" && b.section != "From Go" })
+	add("http.md", func(b readmeBlock) bool {
+		return b.language != "nginx" && b.section != "From Go" && b.section != "In your own server"
+	})
 	add("workflows.md", func(b readmeBlock) bool { return b.section == "An order" })
 	add("protobuf.md", all)
 

@@ -30,10 +30,59 @@ const (
 
 // serveCall sends the message in the body to a key.
 func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to target) *failure {
-	m, ok := k.Exposed.message(to.last)
-	if !ok {
-		return failf(codeNotFound, "kind %s exposes no message %.100q; its messages: %s", k.Name, to.last, listOf(k.Exposed.messageNames()))
+	m, f := k.message(to.last)
+	if f != nil {
+		return f
 	}
+	return h.servePost(w, r, func(id string, body []byte) ([]byte, *failure) {
+		// The reservation lasts until the answer, because the partition's leader decodes the message again.
+		reserved, f := h.reserve(m.footprint(body))
+		if f != nil {
+			return nil, f
+		}
+		if reserved > 0 {
+			defer h.limits.decodedBytes.release(reserved)
+		}
+		request, f := decodeAs(m.request, body)
+		if f != nil {
+			return nil, f
+		}
+		ctx, cancel := waitingContext(w, r)
+		defer cancel()
+		answer, err := k.Request(ctx, to.key, id, request)
+		if err != nil {
+			return nil, failureOf(err)
+		}
+		return m.encodeAnswer(k.Name, answer)
+	})
+}
+
+func (k Kind) message(name string) (message, *failure) {
+	m, ok := k.Exposed.message(name)
+	if !ok {
+		return m, failf(codeNotFound, "kind %s exposes no message %.100q; its messages: %s", k.Name, name, listOf(k.Exposed.messageNames()))
+	}
+	return m, nil
+}
+
+// footprint returns about how much memory a body takes once it is decoded.
+func (m message) footprint(body []byte) int {
+	return footprint.OfJSON(m.request.Descriptor(), body, maxDepth)
+}
+
+func (m message) encodeAnswer(kind string, answer proto.Message) ([]byte, *failure) {
+	if got := fullName(answer.ProtoReflect().Type()); got != fullName(m.answer) {
+		return nil, failf(codeInternal, "the request was handled, but its answer is %s, and kind %s exposes it as %s", got, kind, fullName(m.answer))
+	}
+	body, err := encodeAs(m.answer, answer)
+	if err != nil {
+		return nil, failf(codeInternal, "the request was handled, but its answer can't be written as JSON: %s", causeOf(err))
+	}
+	return body, nil
+}
+
+// servePost reads the body and the request id within the node's limits, and answers with what handle makes of them.
+func (h *handler) servePost(w http.ResponseWriter, r *http.Request, handle func(id string, body []byte) ([]byte, *failure)) *failure {
 	if _, f := accept(w, r, http.MethodPost); f != nil {
 		return f
 	}
@@ -54,29 +103,8 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 	if f != nil {
 		return f
 	}
-	// The reservation lasts until the answer, because the partition's leader decodes the message again.
-	reserved, f := h.reserve(body, m)
-	if f != nil {
+	if body, f = handle(id, body); f != nil {
 		return f
-	}
-	if reserved > 0 {
-		defer h.limits.decodedBytes.release(reserved)
-	}
-	request, f := decodeAs(m.request, body)
-	if f != nil {
-		return f
-	}
-	ctx, cancel := waitingContext(w, r)
-	defer cancel()
-	answer, err := k.Request(ctx, to.key, id, request)
-	if err != nil {
-		return failureOf(err)
-	}
-	if got := fullName(answer.ProtoReflect().Type()); got != fullName(m.answer) {
-		return failf(codeInternal, "the request was handled, but its answer is %s, and kind %s exposes it as %s", got, k.Name, fullName(m.answer))
-	}
-	if body, err = encodeAs(m.answer, answer); err != nil {
-		return failf(codeInternal, "the request was handled, but its answer can't be written as JSON: %s", causeOf(err))
 	}
 	if server := serverOf(r); server != nil && server.WriteTimeout == 0 { // or a client that doesn't read keeps its slot
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout))
@@ -205,8 +233,8 @@ func readBody(w http.ResponseWriter, r *http.Request, from io.ReadCloser) ([]byt
 }
 
 // reserve takes the memory that a body will decode to from the node's limit, and returns how much.
-func (h *handler) reserve(body []byte, m message) (int, *failure) {
-	switch size := footprint.OfJSON(m.request.Descriptor(), body, maxDepth); {
+func (h *handler) reserve(size int) (int, *failure) {
+	switch {
 	case size <= footprint.Small:
 		return 0, nil
 	case size > footprint.Max:

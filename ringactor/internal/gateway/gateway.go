@@ -63,9 +63,10 @@ const (
 )
 
 type handler struct {
-	kinds   map[string]Kind
-	metrics actors.Metrics
-	limits  limits
+	kinds        map[string]Kind
+	transactions *Transactions // nil if it serves none
+	metrics      actors.Metrics
+	limits       limits
 	// succeeded has the counters of most requests, by kind and for none: finding one takes a lock.
 	succeeded map[string]func() actors.Counter
 
@@ -76,11 +77,17 @@ type handler struct {
 // New returns the handler for the kinds that expose anything. Handlers with the same node, which
 // is a pointer, share their limits.
 func New[Node comparable](node Node, metrics actors.Metrics, kinds []Kind) http.Handler {
+	return NewWithTransactions(node, metrics, kinds, nil)
+}
+
+// NewWithTransactions is [New] for a handler that also serves transactions, unless those are nil.
+func NewWithTransactions[Node comparable](node Node, metrics actors.Metrics, kinds []Kind, transactions *Transactions) http.Handler {
 	h := &handler{
-		kinds:   map[string]Kind{},
-		metrics: metrics,
-		limits:  newLimits(node, metrics),
-		servers: map[*http.Server]context.Context{},
+		transactions: transactions,
+		kinds:        map[string]Kind{},
+		metrics:      metrics,
+		limits:       newLimits(node, metrics),
+		servers:      map[*http.Server]context.Context{},
 	}
 	okOf := func(kind string) func() actors.Counter {
 		return sync.OnceValue(func() actors.Counter { return h.requests(kind, "ok") })
@@ -123,9 +130,12 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, to target) *fail
 	if to.last == documentName && to.kind == "" {
 		return h.serveDocument(w, r)
 	}
-	k, ok := h.kinds[to.kind]
-	if !ok {
-		return failf(codeNotFound, "this server has no kind %.70q that exposes messages or events", to.kind)
+	if to.last == transactionsName && to.kind == "" {
+		return h.serveTransaction(w, r)
+	}
+	k, f := h.kind(to.kind)
+	if f != nil {
+		return f
 	}
 	if to.key == "" || to.last == eventsName && r.Method != http.MethodPost {
 		return h.serveEvents(w, r, k, to.key)
@@ -133,13 +143,23 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, to target) *fail
 	return h.serveCall(w, r, k, to)
 }
 
-// target is what a path names: the document, the events of a kind, or a message to a key or the
+func (h *handler) kind(name string) (Kind, *failure) {
+	k, ok := h.kinds[name]
+	if !ok {
+		return k, failf(codeNotFound, "this server has no kind %.70q that exposes messages or events", name)
+	}
+	return k, nil
+}
+
+// target is what a path names: the document, transactions, the events of a kind, or a message to a key or the
 // key's events.
 type target struct{ kind, key, last string }
 
 func parsePath(u *url.URL) (target, *failure) {
 	s := segments(u)
 	switch {
+	case len(s) == 3 && s[0] == "" && s[1] == "v1" && s[2] == transactionsName:
+		return target{last: transactionsName}, nil
 	case len(s) < 4 || s[0] != "" || s[1] != "v1" || s[2] != "kinds" || s[3] == "":
 	case len(s) == 4 && s[3] == documentName:
 		return target{last: documentName}, nil
@@ -147,12 +167,16 @@ func parsePath(u *url.URL) (target, *failure) {
 		return target{kind: s[3], last: eventsName}, nil
 	case len(s) == 7 && s[4] == "keys":
 		to := target{kind: s[3], key: s[5], last: s[6]}
-		if to.key == "" || len(to.key) > maxKeyBytes || !utf8.ValidString(to.key) {
-			return to, failf(codeInvalid, "the key has %d bytes or is not UTF-8, want 1 to %d bytes of UTF-8", len(to.key), maxKeyBytes)
-		}
-		return to, nil
+		return to, checkKey(to.key)
 	}
 	return target{}, failf(codeNotFound, "no such path: see /v1/kinds/%s for the list, and write a slash in a key as %%2F", documentName)
+}
+
+func checkKey(key string) *failure {
+	if key == "" || len(key) > maxKeyBytes || !utf8.ValidString(key) {
+		return failf(codeInvalid, "the key has %d bytes or is not UTF-8, want 1 to %d bytes of UTF-8", len(key), maxKeyBytes)
+	}
+	return nil
 }
 
 // segments splits the path as it was sent. URL.EscapedPath would turn %2F into a slash if the

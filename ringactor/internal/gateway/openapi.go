@@ -69,6 +69,9 @@ func (h *handler) document(server string) object {
 		paths[keyPath+eventsName] = merged(ofKey, object{"get": eventsOperation(k, "watch-key", "one key", event, keyParameter)})
 		paths[kindsPath+name+"/"+eventsName] = object{"get": eventsOperation(k, "watch-kind", "all keys", event)}
 	}
+	if operation := h.transactionOperation(types); operation != nil {
+		paths["/v1/"+transactionsName] = object{"post": operation}
+	}
 	return object{
 		"openapi":  "3.1.0",
 		"info":     object{"title": "Messages and events of kinds", "version": "1"},
@@ -92,6 +95,14 @@ var keyParameter = object{
 	"description": "At most 1,024 bytes of UTF-8, percent-encoded: a slash is %2F.",
 }
 
+var durableHeaders = []object{{
+	"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string", "minLength": 1, "maxLength": maxIDBytes},
+	"description": "A request that repeats this value has no further effect, and gets the first answer.",
+}, {
+	"name": "Prefer", "in": "header", "schema": object{"type": "string", "examples": []string{"wait=60"}},
+	"description": "With wait, the number of seconds for which the call waits for its answer: up to 1800, by default 10.",
+}}
+
 func content(mediaType string, schema object) object {
 	return object{mediaType: object{"schema": schema}}
 }
@@ -103,13 +114,7 @@ func errorResponse(description string) object {
 func callOperation(k Kind, m message, types schemas) object {
 	parameters, unknown := []object{keyParameter}, "The request may have taken effect."
 	if k.Sort == Durable {
-		parameters = append(parameters, object{
-			"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string", "minLength": 1, "maxLength": maxIDBytes},
-			"description": "A request that repeats this value has no further effect, and gets the first answer.",
-		}, object{
-			"name": "Prefer", "in": "header", "schema": object{"type": "string", "examples": []string{"wait=60"}},
-			"description": "With wait, the number of seconds for which the call waits for its answer: up to 1800, by default 10.",
-		})
+		parameters = append(parameters, durableHeaders...)
 		unknown += " Repeat it with the same Idempotency-Key."
 	}
 	return object{
@@ -128,6 +133,60 @@ func callOperation(k Kind, m message, types schemas) object {
 			"default": errorResponse("A defect. Unless the code is panicked, the request may have taken effect."),
 		},
 	}
+}
+
+// transactionOperation returns nil if the handler serves no transactions, or no message can be part of one.
+func (h *handler) transactionOperation(types schemas) object {
+	var steps, answers []object
+	for _, name := range slices.Sorted(maps.Keys(h.kinds)) {
+		if k := h.kinds[name]; k.Sort == Durable && h.transactions != nil {
+			for _, m := range k.Exposed.messages {
+				steps = append(steps, stepSchema(k, m, types))
+				answer := types.message(m.answer.Descriptor())
+				if !slices.ContainsFunc(answers, func(other object) bool { return maps.Equal(other, answer) }) {
+					answers = append(answers, answer)
+				}
+			}
+		}
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	list := func(name string, items object) object {
+		array := object{"type": "array", "minItems": 1, "maxItems": maxSteps, "items": items}
+		return content("application/json", object{"type": "object", "required": []string{name}, "properties": object{name: array}})
+	}
+	return object{
+		"operationId": "transact",
+		"summary":     "Send one message to each of several keys, so that all take effect or none does.",
+		"parameters":  durableHeaders,
+		"requestBody": object{"required": true, "content": list("steps", object{"oneOf": steps})},
+		"responses": object{
+			"200":     object{"description": "The handlers' answers, in the order of the steps.", "content": list("results", object{"anyOf": answers})},
+			"409":     errorResponse("A handler refused its step, and nothing has changed."),
+			"424":     errorResponse("The transaction took effect, but a repair has lost its answers."),
+			"4XX":     errorResponse("The request is wrong or not allowed, and had no effect."),
+			"503":     errorResponse("The request had no effect. Try again later."),
+			"504":     errorResponse("The transaction may have taken effect, or may still. Repeat it with the same Idempotency-Key."),
+			"default": errorResponse("A defect. Unless the code is panicked, the transaction may have taken effect."),
+		},
+	}
+}
+
+// stepSchema adds the schema of a step with a message, and returns a reference.
+func stepSchema(k Kind, m message, types schemas) object {
+	name := k.Name + "-" + m.name + "-Step"
+	types[name] = object{
+		"type":     "object",
+		"required": stepFields,
+		"properties": object{
+			"kind":    object{"type": "string", "enum": []string{k.Name}},
+			"key":     keyParameter["schema"],
+			"message": object{"type": "string", "enum": []string{m.name}},
+			"body":    types.request(m.request.Descriptor()),
+		},
+	}
+	return reference(name)
 }
 
 func eventsOperation(k Kind, id, of string, event object, parameters ...object) object {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -39,11 +40,19 @@ func newEcho(t *testing.T) http.Handler {
 		of := m.ProtoReflect().Type()
 		k.Exposed = k.Exposed.WithMessage(of, of).WithEvent(of)
 	}
-	return http.StripPrefix("/api", gateway.New(t, actors.NoMetrics, []gateway.Kind{k}))
+	return http.StripPrefix("/api", gateway.NewWithTransactions(t, actors.NoMetrics, []gateway.Kind{k}, &gateway.Transactions{
+		Allow: func(*http.Request, string, string, string) bool { return true },
+		Run: func(_ context.Context, _ string, steps []gateway.Step) (answers []proto.Message, _ error) {
+			for _, s := range steps {
+				answers = append(answers, s.Message)
+			}
+			return answers, nil
+		},
+	}))
 }
 
-func send(h http.Handler, method, path, body string) *httptest.ResponseRecorder {
-	r, w := httptest.NewRequest(method, "/api/v1/kinds/"+path, strings.NewReader(body)), httptest.NewRecorder()
+func send(h http.Handler, method, below, body string) *httptest.ResponseRecorder {
+	r, w := httptest.NewRequest(method, path.Join("/api/v1/kinds", below), strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("Content-Type", "application/json")
 	h.ServeHTTP(w, r)
 	return w
@@ -77,6 +86,7 @@ func TestDocumentsAreValid(t *testing.T) {
 	for i := range want {
 		want[i] = "/v1/kinds/echo/" + want[i]
 	}
+	want = append(want, "/v1/transactions")
 	if got := slices.Sorted(maps.Keys(document.Paths.Map())); !slices.Equal(got, want) || document.Servers[0].URL != "/api" {
 		t.Errorf("the server %s has the paths %q, want %q", document.Servers[0].URL, got, want)
 	}
@@ -142,5 +152,34 @@ func TestSchemasAgreeWithTheServer(t *testing.T) {
 	stream := document.Paths.Value("/v1/kinds/echo/events").Get.Responses.Status(200).Value.Content.Get("text/event-stream")
 	if err := check(t, stream.Schema, frame); err != nil {
 		t.Errorf("the event %s: %v", frame, err)
+	}
+}
+
+func TestSchemasOfTransactionsAgreeWithTheServer(t *testing.T) {
+	h := newEcho(t)
+	operation := load(t, h).Paths.Value("/v1/transactions").Post
+	step := func(kind, message, body string) string {
+		return `{"kind":"` + kind + `","key":"k","message":"` + message + `","body":` + body + `}`
+	}
+	add := step("echo", "Add", `{"sku":"tea"}`)
+	for steps, valid := range map[string]bool{
+		add + "," + step("echo", "Everything", everything) + "," + step("echo", "DoubleValue", "1.5"): true,
+		strings.Repeat(add+",", 15) + add: true,
+		strings.Repeat(add+",", 16) + add: false,
+		"":                                false,
+		step("echo", "DoubleValue", `{"sku":"tea"}`): false,
+		step("other", "Add", "{}"):                   false,
+		step("echo", "Other", "{}"):                  false,
+		`{"kind":"echo","key":"k","message":"Add"}`:  false,
+	} {
+		body := `{"steps":[` + steps + `]}`
+		w := send(h, "POST", "../transactions", body)
+		err := check(t, operation.RequestBody.Value.Content.Get("application/json").Schema, body)
+		if (err == nil) != valid || (w.Code == 200) != valid {
+			t.Errorf("%s is valid: %t, but the schema says %v, and the server %s", body, valid, err, w.Body)
+		}
+		if err := check(t, operation.Responses.Status(w.Code).Value.Content.Get("application/json").Schema, w.Body.String()); err != nil {
+			t.Errorf("the answer %s: %v", w.Body, err)
+		}
 	}
 }
