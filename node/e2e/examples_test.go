@@ -55,16 +55,20 @@ func (e *example) run(m *member) {
 	m.runProgram(e.programs.node, nil, append(args, e.flags...)...)
 }
 
-// post sends a message, and repeats it at the next node until there is an answer. That must be no
-// refusal. A change needs an id.
+// post sends a message. A change needs an id.
 func (e *example) post(kind, key, message, id, body string, answer any) error {
+	return e.send(http.MethodPost, fmt.Sprintf("/v1/kinds/%s/keys/%s/%s", kind, key, message), id, body, answer)
+}
+
+// send repeats a request at the next node until there is an answer. That must be no refusal.
+func (e *example) send(method, path, id, body string, answer any) error {
 	ctx, cancel := context.WithTimeout(e.t.Context(), patience)
 	defer cancel()
 	pace := time.NewTicker(20 * time.Millisecond)
 	defer pace.Stop()
 	for ; ; <-pace.C {
-		url := fmt.Sprintf("http://127.0.0.1:%d/v1/kinds/%s/keys/%s/%s", e.ports[e.calls.Add(1)%3], kind, key, message)
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
+		url := fmt.Sprintf("http://127.0.0.1:%d%s", e.ports[e.calls.Add(1)%3], path)
+		request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 		if err != nil {
 			return err
 		}

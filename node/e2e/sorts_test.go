@@ -59,6 +59,8 @@ var stateSorts = []stateSort{
 	{name: "run", level: 4, items: 2, write: waitingRun.write, check: waitingRun.check},
 	{name: "index", level: 4, items: 4, write: writeIndexed, check: checkIndexed},
 	{name: "expiry", level: 4, items: 2, write: writeExpiring, check: checkExpiring},
+	{name: "transaction", level: 4, items: 2, write: writeTransaction, check: checkTransaction},
+	{name: "unique", level: 4, items: 2, write: writeUnique, check: checkUnique},
 }
 
 // batch is a set of items of all sorts that a feature level has.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -24,11 +25,13 @@ const (
 // tokens has the token of the request that a counter has deferred.
 var tokens = ringactor.Items[string, *wrapperspb.StringValue]("tokens")
 
-// Since feature level 4, counters also defer replies, name their calls and activities, keep a history, have an index,
-// and expire.
+// Since feature level 4, counters also defer replies, name their calls and activities, keep a history, have an index
+// and unique values, take part in transactions, and expire.
 func init() {
 	kinds[0] = ringactor.Durable(counters.Name, countWithLongWork, ringactor.Partitions(counters.Partitions), endlessWork, ringactor.History(3, never), ringactor.ExpireAfter(never))
 	ringactor.Index(kinds[0], "value", func(counter number) ringactor.Tuple { return ringactor.Values(counter.GetValue()) })
+	ringactor.Unique(kinds[0], "large", largeValue)
+	routes["transact"] = transact
 	for _, command := range []string{"call", "reply", "run-named", "cancel"} {
 		routes[command] = func(ctx context.Context, n *node.Node, r request) (number, error) {
 			return ringactor.Request[number](ctx, n, counters, r.Key, wrapperspb.String(command), r.options()...)
@@ -48,6 +51,34 @@ func init() {
 		}
 		return answer, err
 	}
+}
+
+// largeValue makes the values of counters unique from 2^50 on.
+func largeValue(counter number) string {
+	if counter.GetValue() < 1<<50 {
+		return ""
+	}
+	return fmt.Sprint(counter.GetValue())
+}
+
+// transact adds the amount to three counters and a sheet, so the transaction has at least two partitions. All four must
+// then have the same value, which it returns.
+func transact(ctx context.Context, n *node.Node, r request) (number, error) {
+	id, sheet := "", mark.On(r.Key, r.Amount)
+	if r.ID != 0 {
+		id = fmt.Sprint(r.ID)
+	}
+	counter := func(suffix string) *ringactor.StepOf[number] {
+		return ringactor.On[number](counters, r.Key+suffix, wrapperspb.Int64(r.Amount))
+	}
+	a, b, c := counter(".a"), counter(".b"), counter(".c")
+	if err := ringactor.TransactWithID(ctx, n, id, a, b, c, sheet); err != nil {
+		return nil, err
+	}
+	if want := sheet.Result(); a.Result().GetValue() != want || b.Result().GetValue() != want || c.Result().GetValue() != want {
+		return nil, fmt.Errorf("the counters are %v, %v and %v, and the sheet is %d", a.Result(), b.Result(), c.Result(), want)
+	}
+	return a.Result(), nil
 }
 
 // countWithLongWork obeys the commands in a StringValue. The counter becomes 1 when its work has ended.
