@@ -187,7 +187,7 @@ func TestScenarioAUniqueIndexIsAddedRolledBackAndRemoved(t *testing.T) {
 
 		g.deploy(usersWith())
 		g.await("missing")
-		g.awaitFinding(client.CauseUniqueMissing)
+		g.awaitFinding(client.CauseKindUnserved, client.CauseUniqueMissing)
 		err = g.rename("u1", "n2")
 		g.Require("unique: a program without the index changes nothing", errors.Is(err, ringactor.ErrUnavailable), "%v", err)
 		g.deploy(usersWith(ringactor.RemovedUnique("name")))

@@ -101,10 +101,12 @@ func exchangeUniques(t *testing.T, shop *shoptest.Shop, ask func(base, operation
 	ask(base, "GET uniques/{index}/owner", "user", "uniques/name/owner?value=%ff", "", 400, client.CodeInvalid)
 	ask(base, "GET uniques/{index}/verify", "user", "uniques/name/verify?after=k_w", "", 400, client.CodeInvalid)
 	ask(silent, "POST uniques/{index}/rebuild", "user", "uniques/name/rebuild?after=k", "", 504, client.CodeUnknownOutcome)
-	shop.Deploy(namedKind(false))
+	other := ringactor.Define[string]("other", ringactor.Replicas(1), ringactor.RemovedUnique("name")) // so the hidden kind still runs
+	shop.Deploy(namedKind(false), other.Kind)
 	shop.Until("the index is missing", func() bool {
 		all, err := shop.Admin.Durable("user").Indexes(t.Context())
-		return err == nil && all.Uniques[0].State == client.IndexMissing
+		_, hidden := shop.Admin.Durable("rivven-unique").Indexes(t.Context())
+		return err == nil && hidden == nil && all.Uniques[0].State == client.IndexMissing
 	})
 	ask(newKindThatAnswers(t, shop, "user", unknown), "DELETE uniques/{index}", "user", "uniques/name", "", 504, client.CodeUnknownOutcome)
 	ask("http://"+shop.AdminAddress(), "DELETE uniques/{index}", "user", "uniques/name", "", 204, "")

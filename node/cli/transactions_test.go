@@ -34,6 +34,14 @@ func (k texts) store(t *testing.T, shop *shoptest.Shop, key, text string) {
 	})
 }
 
+func deleteKind(t *testing.T, shop *shoptest.Shop, name string) {
+	t.Helper()
+	shop.Until("the kind is deleted", func() bool {
+		err := shop.Admin.DeleteKind(t.Context(), name)
+		return err == nil || errors.Is(err, client.CodeNotFound)
+	})
+}
+
 // TestCommandsDecideTransactionsInDoubt deletes the middle kind of a chain, which might have passed the transactions on.
 func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 	accounts, books, carts := defineTexts("account"), defineTexts("book"), defineTexts("cart")
@@ -70,10 +78,7 @@ func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 	}
 	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
 
-	shop.Until("the kind is deleted", func() bool {
-		err := shop.Admin.DeleteKind(t.Context(), "book")
-		return err == nil || errors.Is(err, client.CodeNotFound)
-	})
+	deleteKind(t, shop, "book")
 	shop.Deploy(accounts.Kind, books.Kind, carts.Kind) // without a new kind of that name, the keys would wait for one
 	expect = commandsFor(t, shop)
 	shop.Until("both are in doubt", func() bool { return len(locks(true)) == 2 })
@@ -133,7 +138,15 @@ func TestCommandsLookAfterUniqueIndexes(t *testing.T) {
 	shop.Deploy(without.Kind)
 	expect = commandsFor(t, shop)
 	await(client.IndexMissing)
-	expect("indexes drop user name", 0, "being removed")
-	without.store(t, shop, "u5", "ann")
+	expect("indexes list user", 0, "missing")
+	if err := shop.Admin.Durable("user").DropUnique(t.Context(), "name"); err == nil || !strings.Contains(err.Error(), "kinds delete rivven-unique") {
+		t.Fatalf("while nobody runs the hidden kind: %v", err)
+	}
+	deleteKind(t, shop, "rivven-unique")
+	shop.Until("the index is dropped", func() bool {
+		out, _, _ := run(t, "indexes", "drop", "user", "name")
+		return strings.Contains(out, "being removed")
+	})
+	without.store(t, shop, "u4", "ann")
 	await("")
 }

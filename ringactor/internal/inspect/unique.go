@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
@@ -157,6 +158,9 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 	case all[i].State != UniqueMissing && all[i].State != UniqueRemoving:
 		return failf(partition.CodeRefused, "the program of a leader has the unique index %q, and would add it again: deploy one without it, or with RemovedUnique", index)
 	}
+	if err := k.checkReleases(ctx); err != nil {
+		return err
+	}
 	_, err = reach.Retry(ctx, &k.reach, func() (struct{}, error) {
 		return struct{}{}, cmp.Or(k.each(func(_ int, at uint32) error {
 			_, err := reach.Change[proto.Message](ctx, k.reach, at, &protocol.RetireUnique{Index: index})
@@ -164,6 +168,25 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 		})...)
 	})
 	return err
+}
+
+// releasePatience is for how long checkReleases waits for the hidden kind.
+const releasePatience = 3 * time.Second
+
+// checkReleases fails if the hidden kind exists but doesn't answer. Each key that released its value would stay locked.
+func (k Kind) checkReleases(ctx context.Context) error {
+	values, err := k.reach.Other(ctx, claims.Kind)
+	if err == nil {
+		values.Patience = releasePatience
+		_, err = values.Uniques(ctx)
+	} else if errors.Is(err, partition.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return failf(partition.CodeUnavailable, "the values can't be released, because kind %s doesn't answer. If the programs have no unique index left, "+
+			`they don't run it: delete it with "rivven-node kinds delete %[1]s", and then drop all unique indexes`, claims.Kind)
+	}
+	return nil
 }
 
 // checkedAtOnce is the number of values or keys in one step of a check.

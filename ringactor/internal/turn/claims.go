@@ -112,7 +112,7 @@ func (b *Batch) valueOf(u *settings.Unique, state []byte) (value string, _ error
 // changeClaim lets a turn replace a key's claim. have may be nil.
 func (b *Batch) changeClaim(e *changes, have, want *claims.Claim) error {
 	claims.Set(b.fork(e), want)
-	if old := have.Owned(); old != "" && old != want.GetValue() {
+	if old := have.Owned(); old != "" && old != want.GetValue() && !b.valuesAreGone(want.GetIndex()) {
 		if err := b.addClaimStep(e, want.GetIndex(), old, &claims.Change{From: []string{want.GetKey()}}); err != nil {
 			return err
 		}
@@ -121,6 +121,12 @@ func (b *Batch) changeClaim(e *changes, have, want *claims.Claim) error {
 		return nil
 	}
 	return b.addClaimStep(e, want.GetIndex(), want.GetValue(), &claims.Change{To: want.GetKey()})
+}
+
+// valuesAreGone reports whether an index is being removed and has nothing to release, because an operator has deleted the
+// hidden kind. A program without any unique index doesn't run that kind.
+func (b *Batch) valuesAreGone(index string) bool {
+	return claims.Declarations.Get(b.tx, index).GetRetired() && b.p.Directory().Absent(claims.Kind, 0)
 }
 
 func (b *Batch) addClaimStep(e *changes, index, value string, c *claims.Change) error {
