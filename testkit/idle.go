@@ -75,7 +75,7 @@ func (ch *checks) checkState(n *Node, digests map[uint64]digest) {
 	digests[index] = digest{n.ID(), state.GetDigest()}
 }
 
-// activity describes what must not change while the cluster is idle. It returns an error while replicas or messages are behind.
+// activity describes what must not change while the cluster is idle. It returns an error while nodes, replicas or messages are behind.
 func (ch *checks) activity() (string, error) {
 	w := ch.world
 	var text strings.Builder
@@ -84,6 +84,10 @@ func (ch *checks) activity() (string, error) {
 	for _, n := range w.nodes {
 		if !n.Up() {
 			continue
+		}
+		// A node with an empty disk is quiet for longer than idleFor if its first dial is lost.
+		if _, joined := n.System().ProcessRegistry.GetLocal(actors.RaftName(actors.GroupMeta)); !joined {
+			behind = fmt.Errorf("node %d has not joined", n.ID())
 		}
 		fmt.Fprintf(&text, "node %d: %d snapshots", n.ID(), n.snapshots)
 		for _, group := range n.disk.Groups() {
