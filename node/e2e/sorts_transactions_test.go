@@ -22,7 +22,7 @@ func checkTransaction(ctx context.Context, c *appCluster, i item) error {
 	return errors.Join(readFrom("transact")(ctx, c, i), addTo("transact")(ctx, c, i))
 }
 
-// uniqueValue is one that no other counter has, and is large enough for the unique index.
+// uniqueValue is one that no other counter has, and is in the range of the unique index.
 func uniqueValue(i item) int64 { return 1<<50 + int64(crc32.ChecksumIEEE([]byte(i.key)))<<4 }
 
 // writeUnique changes the value once, so a check also shows that the old one is free.

@@ -53,9 +53,9 @@ func init() {
 	}
 }
 
-// largeValue makes the values of counters unique from 2^50 on.
+// largeValue makes the values of counters unique between 2^50 and 2^50 + 2^40. Other counters hold fencing tokens, which are higher.
 func largeValue(counter number) string {
-	if counter.GetValue() < 1<<50 {
+	if counter.GetValue()>>40 != 1<<10 {
 		return ""
 	}
 	return fmt.Sprint(counter.GetValue())
