@@ -78,7 +78,8 @@ func (l Workload) start(w *World) {
 	if l.Accounts > 0 {
 		w.startBank(l.Rate)
 	}
-	if l.Sums+l.Callers+l.Accounts > 0 {
+	hasKinds := l.Sums+l.Callers+l.Accounts > 0
+	if hasKinds || w.scenario.Chaos.Split > 0 {
 		// A split that has found a disk full copies again only after five minutes.
 		w.Eventually("kinds: splits go on when there is room", 7*time.Minute, func(v View) error {
 			if w.Counts()["checkpoint failed"] == 0 {
@@ -86,6 +87,8 @@ func (l Workload) start(w *World) {
 			}
 			return Placed(v)
 		})
+	}
+	if hasKinds {
 		w.Eventually("kinds: the replicas are the wanted ones", 2*time.Minute, Placed)
 	}
 	if l.Backups > 0 {
