@@ -123,6 +123,7 @@ linters:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/lowered$
+            - github.com/hupe1980/rivven-cluster/internal/retention$
             - github.com/hupe1980/rivven-cluster/internal/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$

@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/retention"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 )
 
@@ -17,6 +18,7 @@ type BackupPart = backup.Part
 
 func (r *root) spawnBackup(ctx actor.Context) error {
 	opts := r.node.opts
+	r.node.system.Extensions.Register(retention.New(false))
 	cfg := backup.Config{NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring, ClusterID: r.node.ClusterID}
 	return r.spawn(ctx, backup.Props(cfg), nil, backup.Name)
 }

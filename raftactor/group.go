@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/retention"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/outbox"
@@ -109,6 +110,7 @@ func (g *group) dispatch(ctx actor.Context, r request) {
 	switch m := r.message.(type) {
 	// The lifecycle of this actor and of others.
 	case *actor.Started:
+		g.retention = retention.Of(ctx.ActorSystem())
 		g.start(ctx)
 	case *actor.Stopping:
 		g.stop(ctx, consensus.CodeShuttingDown)

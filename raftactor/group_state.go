@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/retention"
 	"github.com/hupe1980/rivven-cluster/raftactor/guard"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/meters"
@@ -67,6 +68,7 @@ type groupState struct {
 
 	ofKind      bool               // the group is a partition
 	checkpoints *checkpoint.Handle // nil unless its state may be on disk
+	retention   *retention.Logs    // nil outside of a node
 
 	applier *actor.PID // the state machine's actor
 	// applying is the highest index that was given to the applier, applied the highest whose result came back.

@@ -362,10 +362,19 @@ func (s *snapshotter) compactTo(index uint64) uint64 {
 		progress := s.node.Status().Progress
 		index = s.sends.NeededByReceivers(index, s.env.Boot(), func(follower uint64) uint64 { return progress[follower].Match })
 	}
-	if index <= trailing || index-trailing < s.storage.First {
+	if index = s.neededByBackups(index - min(index, trailing)); index < s.storage.First {
 		return 0
 	}
-	return index - trailing
+	return index
+}
+
+// neededByBackups lowers an index to the last entry that no backup waits for. A log that is larger than
+// the state isn't kept for them, because a snapshot then costs less.
+func (s *snapshotter) neededByBackups(index uint64) uint64 {
+	if s.diskFull || s.budget.logBytes > max(s.budget.stateBytes, s.cfg.SnapshotLogBytes) {
+		return index
+	}
+	return s.retention.Unneeded(s.cfg.Group, index)
 }
 
 // previous returns the snapshot that the log starts at now, nil if it has no file.

@@ -28,6 +28,7 @@ const (
 	fillEvents = "fills: an old cursor gets each event once"
 	fillExport = "fills: an export has each key once"
 	fillHold   = "fills: a split waits for a hold"
+	fillKept   = "fills: a hold doesn't discard the copy"
 	fillEnds   = "fills: a split finishes"
 )
 
@@ -39,7 +40,7 @@ const (
 	busyFor  = 5 * time.Millisecond
 )
 
-// TestFills splits one partition three times, each time with a fault at the worst moment. Keys
+// TestFills splits one partition four times, each time with a fault at the worst moment. Keys
 // are busy during each split, while an export and a watcher pause from before the first one until
 // after the last.
 func TestFills(t *testing.T) {
@@ -70,7 +71,7 @@ func VaryFills(r *rand.Rand, s *Scenario) {
 		h.start()
 		h.countAll()
 		checkEvents, checkExport := h.beginWatch(), h.beginExport()
-		splits := []func(){h.splitWithLateAnswers, h.splitWithLostFill, h.splitUnderHold}
+		splits := []func(){h.splitWithLateAnswers, h.splitWithLostFill, h.splitUnderHold, h.splitAmongHolds}
 		for _, i := range r.Perm(len(splits)) {
 			if h.Failure() == nil && !h.Stopped() {
 				splits[i]()
@@ -233,6 +234,48 @@ func (h *fills) splitUnderHold() {
 		h.RunFor(3 * time.Second)
 		h.Require(fillHold, slices.ContainsFunc(h.partitions(), (*metadata.KindPartition).GetFilling), "the keys have moved while the parent was held")
 		hold(durable.Hold_STEP_END)
+	})
+}
+
+// splitAmongHolds holds the parent as restore points do, again and again from the beginning of the copy
+// on. Each hold begins before the last one ends, so the seal must wait, and the copy must not.
+func (h *fills) splitAmongHolds() {
+	group, attempts := h.parentGroup(), 0
+	var parent *Node
+	hold := func(id uint64, step durable.Hold_Step, then func(any, error)) {
+		parent.Request(actors.ReservedPrefix+"backup", &durable.Hold{Id: id, ClusterId: parent.disk.ClusterID(), Group: group, Step: step}, 10*time.Second, then)
+	}
+	ignore := func(any, error) {}
+	h.On(Match{Message: (*consensus.Propose)(nil)}, func(e Event) {
+		entry, _ := commandOf(e.Message.(*consensus.Propose)).(*durable.Entry)
+		if share := entry.GetShare(); share.GetAttempt() == 0 || share.GetFilledBy() != 0 || share.GetSealedFor() != 0 {
+			return
+		}
+		if attempts++; parent == nil {
+			parent = h.Node(e.Node)
+			h.After(0, func() { hold(100, durable.Hold_STEP_BEGIN, ignore) })
+		}
+	})
+	h.split(func() {
+		if !h.RunUntil(func() bool { return parent != nil }, time.Minute) {
+			h.Fail(fillEnds, "the copy doesn't begin")
+			return
+		}
+		_, term := h.observed.group(group).Leader()
+		for id := uint64(100); id < 110; id++ {
+			h.busyUntil = h.Now() + 2*busyFor
+			for key := range busyKeys {
+				h.count(key)
+			}
+			h.RunFor(time.Millisecond)
+			hold(id+1, durable.Hold_STEP_BEGIN, func(any, error) { hold(id, durable.Hold_STEP_END, ignore) })
+			h.RunFor(50 * time.Millisecond)
+		}
+		h.Require(fillHold, slices.ContainsFunc(h.partitions(), (*metadata.KindPartition).GetFilling), "the keys have moved while the parent was held")
+		hold(110, durable.Hold_STEP_END, ignore)
+		h.RunFor(50 * time.Millisecond)
+		_, now := h.observed.group(group).Leader()
+		h.Require(fillKept, attempts == 1 || now != term, "the copy has begun %d times", attempts)
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
@@ -86,9 +85,9 @@ func (c *chaos) aimAtHolds(r *rand.Rand) {
 		return
 	}
 	var last uint64 // the cut that was seen last
-	w.On(Match{Kind: "turn", Message: (*consensus.Propose)(nil)}, func(e Event) {
-		hold, ok := commandOf(e.Message.(*consensus.Propose)).(*durable.Hold)
-		if !ok || hold.GetId() == last {
+	w.On(Match{Kind: "turn", Message: (*durable.Hold)(nil)}, func(e Event) {
+		hold := e.Message.(*durable.Hold)
+		if hold.GetId() == last {
 			return
 		}
 		if last = hold.GetId(); r.IntN(3) == 0 {

@@ -65,37 +65,78 @@ func (g *group) unpin(p *pin) {
 	}
 }
 
-// writeSnapshot returns the reference of what it has written.
-func (p *pin) writeSnapshot(to io.Writer) (*logbase.SnapshotRef, error) {
-	s := p.group.store
-	sum, size := crc64.New(crc64.MakeTable(crc64.ECMA)), new(byteCount)
-	to = io.MultiWriter(to, sum, size, counting{s.meter.exported})
+// WriteTo writes the data of the checkpoint's snapshot.
+func (p *pin) WriteTo(to io.Writer) (int64, error) {
+	size := new(byteCount)
+	to = io.MultiWriter(to, size)
 	_, err := to.Write(p.Prefix)
 	if err == nil {
-		if fault := stored.Catch(func() { err = s.export.Export(p.Records, p.Head, to) }); fault != nil {
+		if fault := stored.Catch(func() { err = p.group.store.export.Export(p.Records, p.Head, to) }); fault != nil {
 			err = fault
 		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("write a snapshot of group %q: %w", p.Ref.Group, err)
+	return int64(*size), err
+}
+
+// WriteSnapshot writes the data of a snapshot, and returns its reference with the size and the checksum.
+func WriteSnapshot(to io.Writer, ref logbase.SnapshotRef, data io.WriterTo) (*logbase.SnapshotRef, error) {
+	sum, size := crc64.New(crc64.MakeTable(crc64.ECMA)), new(byteCount)
+	if _, err := data.WriteTo(io.MultiWriter(to, sum, size)); err != nil {
+		return nil, fmt.Errorf("write a snapshot of group %q: %w", ref.Group, err)
 	}
-	exported := *p.Ref
-	exported.Size, exported.Checksum = uint64(*size), sum.Sum64()
-	return &exported, nil
+	ref.Size, ref.Checksum = uint64(*size), sum.Sum64()
+	return &ref, nil
+}
+
+// writeSnapshot returns the reference of what it has written.
+func (p *pin) writeSnapshot(to io.Writer) (*logbase.SnapshotRef, error) {
+	return WriteSnapshot(io.MultiWriter(to, counting{p.group.store.meter.exported}), *p.Ref, p)
 }
 
 // writeTemp returns the snapshot in a temporary file.
 func (p *pin) writeTemp() (*logbase.SnapshotRef, Temp, error) {
-	file, err := p.group.store.scratch.create(true)
+	return p.group.store.WriteTemp(*p.Ref, p)
+}
+
+// WriteTemp is [WriteSnapshot] to a temporary file, which is then read from its start.
+func (s *Store) WriteTemp(ref logbase.SnapshotRef, data io.WriterTo) (*logbase.SnapshotRef, Temp, error) {
+	file, err := s.scratch.create(true)
 	if err != nil {
-		return nil, nil, fmt.Errorf("write a snapshot of group %q: %w", p.Ref.Group, err)
+		return nil, nil, fmt.Errorf("write a snapshot of group %q: %w", ref.Group, err)
 	}
-	exported, err := p.writeSnapshot(file)
+	written, err := WriteSnapshot(io.MultiWriter(file, counting{s.meter.exported}), ref, data)
 	if err == nil {
 		_, err = file.Seek(0, io.SeekStart)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
 	}
-	return exported, file, nil
+	return written, file, nil
 }
+
+// Pinned is a checkpoint that stays readable until Close, also if its group is removed.
+type Pinned struct{ pin *pin }
+
+// Pin keeps the last checkpoint of a group, which may be later than ref. It reads no record.
+func Pin(files Snapshots, ref *logbase.SnapshotRef) (*Pinned, error) {
+	s := Of(files)
+	if s == nil {
+		return nil, Missing(ref)
+	}
+	p, err := s.pin(ref, true)
+	if err != nil {
+		return nil, err
+	}
+	return &Pinned{p}, nil
+}
+
+// Checkpoint returns what is pinned.
+func (p *Pinned) Checkpoint() *Checkpoint { return &p.pin.Checkpoint }
+
+// WriteTemp is that of the checkpoint's store.
+func (p *Pinned) WriteTemp(ref logbase.SnapshotRef, data io.WriterTo) (*logbase.SnapshotRef, Temp, error) {
+	return p.pin.group.store.WriteTemp(ref, data)
+}
+
+// Close ends the pin. It may be called several times.
+func (p *Pinned) Close() { p.pin.end() }

@@ -1,13 +1,11 @@
 package applier
 
 import (
-	"fmt"
 	"io"
 	"iter"
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
@@ -16,26 +14,16 @@ import (
 // follows it, for tools that run no replica. data is that of the snapshot; log may be nil. Replay
 // returns an error where a replica would halt.
 func Replay(machine consensus.Machine, ref *logstore.SnapshotRef, data io.Reader, log iter.Seq2[[]*raftpb.Entry, error]) error {
-	a := &applier{
-		group:   ref.Group,
-		files:   openSnapshot{data},
-		factory: func() consensus.Machine { return machine },
-		evicted: actors.NoMetrics.Counter("", ""),
-	}
-	if err := a.restore(ref); err != nil {
-		return fmt.Errorf("snapshot at index %d: %w", ref.Index, err)
-	}
-	if log == nil {
-		return nil
+	r, err := ReplayerOfSnapshot(machine, ref, data, nil)
+	if err != nil || log == nil {
+		return err
 	}
 	for entries, err := range log {
+		if err == nil {
+			err = r.Apply(entries)
+		}
 		if err != nil {
 			return err
-		}
-		for _, e := range entries {
-			if err := a.apply(&Result{}, e); err != nil {
-				return fmt.Errorf("command at index %d: %w", e.GetIndex(), err)
-			}
 		}
 	}
 	return nil

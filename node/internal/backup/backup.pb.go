@@ -130,7 +130,15 @@ type ReadChunk struct {
 	Snapshot []byte `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Offset   uint64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	// If set, the node only opens the snapshot, and keeps it open for this cut. The chunk has no data.
-	Cut           uint64 `protobuf:"varint,5,opt,name=cut,proto3" json:"cut,omitempty"`
+	Cut uint64 `protobuf:"varint,5,opt,name=cut,proto3" json:"cut,omitempty"`
+	// With cut: the node keeps the present state of a durable partition, and the log after it.
+	Base bool `protobuf:"varint,6,opt,name=base,proto3" json:"base,omitempty"`
+	// The snapshot is that of the state at this index, which the node makes from what it has kept.
+	// The replica must have applied the index, and the state must have the digest.
+	Through uint64 `protobuf:"varint,7,opt,name=through,proto3" json:"through,omitempty"`
+	Digest  uint64 `protobuf:"fixed64,8,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Asks for entries in place of a snapshot.
+	Log           *LogRange `protobuf:"bytes,9,opt,name=log,proto3" json:"log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +208,202 @@ func (x *ReadChunk) GetCut() uint64 {
 	return 0
 }
 
+func (x *ReadChunk) GetBase() bool {
+	if x != nil {
+		return x.Base
+	}
+	return false
+}
+
+func (x *ReadChunk) GetThrough() uint64 {
+	if x != nil {
+		return x.Through
+	}
+	return 0
+}
+
+func (x *ReadChunk) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *ReadChunk) GetLog() *LogRange {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+// LogRange is the entries after a position, up to an index that the replica has applied.
+type LogRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         *Position              `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	Through       uint64                 `protobuf:"varint,2,opt,name=through,proto3" json:"through,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogRange) Reset() {
+	*x = LogRange{}
+	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogRange) ProtoMessage() {}
+
+func (x *LogRange) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogRange.ProtoReflect.Descriptor instead.
+func (*LogRange) Descriptor() ([]byte, []int) {
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LogRange) GetAfter() *Position {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *LogRange) GetThrough() uint64 {
+	if x != nil {
+		return x.Through
+	}
+	return 0
+}
+
+// Position names a log entry.
+type Position struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// A hash of its data, 0 if that is unknown.
+	Sum           uint64 `protobuf:"fixed64,3,opt,name=sum,proto3" json:"sum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Position) Reset() {
+	*x = Position{}
+	mi := &file_node_internal_backup_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Position) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Position) ProtoMessage() {}
+
+func (x *Position) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_backup_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Position.ProtoReflect.Descriptor instead.
+func (*Position) Descriptor() ([]byte, []int) {
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Position) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Position) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Position) GetSum() uint64 {
+	if x != nil {
+		return x.Sum
+	}
+	return 0
+}
+
+// KeepLogs tells a node up to which indexes the newest restore point has its groups. It has no answer.
+type KeepLogs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Groups        []string               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	Indexes       []uint64               `protobuf:"varint,2,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepLogs) Reset() {
+	*x = KeepLogs{}
+	mi := &file_node_internal_backup_backup_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepLogs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepLogs) ProtoMessage() {}
+
+func (x *KeepLogs) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_backup_backup_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepLogs.ProtoReflect.Descriptor instead.
+func (*KeepLogs) Descriptor() ([]byte, []int) {
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *KeepLogs) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *KeepLogs) GetIndexes() []uint64 {
+	if x != nil {
+		return x.Indexes
+	}
+	return nil
+}
+
 // KeepCut keeps the snapshots of a cut open for another minute, or closes them. It has no answer.
 type KeepCut struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -211,7 +415,7 @@ type KeepCut struct {
 
 func (x *KeepCut) Reset() {
 	*x = KeepCut{}
-	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	mi := &file_node_internal_backup_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +427,7 @@ func (x *KeepCut) String() string {
 func (*KeepCut) ProtoMessage() {}
 
 func (x *KeepCut) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_backup_backup_proto_msgTypes[3]
+	mi := &file_node_internal_backup_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +440,7 @@ func (x *KeepCut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepCut.ProtoReflect.Descriptor instead.
 func (*KeepCut) Descriptor() ([]byte, []int) {
-	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{3}
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KeepCut) GetCut() uint64 {
@@ -259,14 +463,18 @@ type Chunk struct {
 	Snapshot []byte `protobuf:"bytes,1,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Data     []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	// Why the snapshot can't be read. The other fields are empty then.
-	Error         string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// For a LogRange: the last of the entries in data.
+	Last *Position `protobuf:"bytes,4,opt,name=last,proto3" json:"last,omitempty"`
+	// For a LogRange: the log no longer continues from its position.
+	Gone          bool `protobuf:"varint,5,opt,name=gone,proto3" json:"gone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_node_internal_backup_backup_proto_msgTypes[4]
+	mi := &file_node_internal_backup_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -278,7 +486,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_backup_backup_proto_msgTypes[4]
+	mi := &file_node_internal_backup_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -291,7 +499,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{4}
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Chunk) GetSnapshot() []byte {
@@ -315,6 +523,20 @@ func (x *Chunk) GetError() string {
 	return ""
 }
 
+func (x *Chunk) GetLast() *Position {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *Chunk) GetGone() bool {
+	if x != nil {
+		return x.Gone
+	}
+	return false
+}
+
 var File_node_internal_backup_backup_proto protoreflect.FileDescriptor
 
 const file_node_internal_backup_backup_proto_rawDesc = "" +
@@ -325,20 +547,36 @@ const file_node_internal_backup_backup_proto_rawDesc = "" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"7\n" +
 	"\tGroupList\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x83\x01\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xf7\x01\n" +
 	"\tReadChunk\x12\x1a\n" +
 	"\btransfer\x18\x01 \x01(\x04R\btransfer\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x1a\n" +
 	"\bsnapshot\x18\x03 \x01(\fR\bsnapshot\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x10\n" +
-	"\x03cut\x18\x05 \x01(\x04R\x03cut\"-\n" +
+	"\x03cut\x18\x05 \x01(\x04R\x03cut\x12\x12\n" +
+	"\x04base\x18\x06 \x01(\bR\x04base\x12\x18\n" +
+	"\athrough\x18\a \x01(\x04R\athrough\x12\x16\n" +
+	"\x06digest\x18\b \x01(\x06R\x06digest\x12,\n" +
+	"\x03log\x18\t \x01(\v2\x1a.rivven.backup.v1.LogRangeR\x03log\"V\n" +
+	"\bLogRange\x120\n" +
+	"\x05after\x18\x01 \x01(\v2\x1a.rivven.backup.v1.PositionR\x05after\x12\x18\n" +
+	"\athrough\x18\x02 \x01(\x04R\athrough\"F\n" +
+	"\bPosition\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x10\n" +
+	"\x03sum\x18\x03 \x01(\x06R\x03sum\"<\n" +
+	"\bKeepLogs\x12\x16\n" +
+	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
+	"\aindexes\x18\x02 \x03(\x04R\aindexes\"-\n" +
 	"\aKeepCut\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x04R\x03cut\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"M\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"\x91\x01\n" +
 	"\x05Chunk\x12\x1a\n" +
 	"\bsnapshot\x18\x01 \x01(\fR\bsnapshot\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05errorB9Z7github.com/hupe1980/rivven-cluster/node/internal/backupb\x06proto3"
+	"\x05error\x18\x03 \x01(\tR\x05error\x12.\n" +
+	"\x04last\x18\x04 \x01(\v2\x1a.rivven.backup.v1.PositionR\x04last\x12\x12\n" +
+	"\x04gone\x18\x05 \x01(\bR\x04goneB9Z7github.com/hupe1980/rivven-cluster/node/internal/backupb\x06proto3"
 
 var (
 	file_node_internal_backup_backup_proto_rawDescOnce sync.Once
@@ -352,20 +590,26 @@ func file_node_internal_backup_backup_proto_rawDescGZIP() []byte {
 	return file_node_internal_backup_backup_proto_rawDescData
 }
 
-var file_node_internal_backup_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_node_internal_backup_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_node_internal_backup_backup_proto_goTypes = []any{
 	(*ListGroups)(nil), // 0: rivven.backup.v1.ListGroups
 	(*GroupList)(nil),  // 1: rivven.backup.v1.GroupList
 	(*ReadChunk)(nil),  // 2: rivven.backup.v1.ReadChunk
-	(*KeepCut)(nil),    // 3: rivven.backup.v1.KeepCut
-	(*Chunk)(nil),      // 4: rivven.backup.v1.Chunk
+	(*LogRange)(nil),   // 3: rivven.backup.v1.LogRange
+	(*Position)(nil),   // 4: rivven.backup.v1.Position
+	(*KeepLogs)(nil),   // 5: rivven.backup.v1.KeepLogs
+	(*KeepCut)(nil),    // 6: rivven.backup.v1.KeepCut
+	(*Chunk)(nil),      // 7: rivven.backup.v1.Chunk
 }
 var file_node_internal_backup_backup_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	3, // 0: rivven.backup.v1.ReadChunk.log:type_name -> rivven.backup.v1.LogRange
+	4, // 1: rivven.backup.v1.LogRange.after:type_name -> rivven.backup.v1.Position
+	4, // 2: rivven.backup.v1.Chunk.last:type_name -> rivven.backup.v1.Position
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_backup_backup_proto_init() }
@@ -379,7 +623,7 @@ func file_node_internal_backup_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_backup_backup_proto_rawDesc), len(file_node_internal_backup_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

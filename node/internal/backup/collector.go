@@ -64,6 +64,7 @@ type group struct {
 	answered bool      // a probe has succeeded before
 	probe    *probe    // nil until it has answered one
 	heldVia  *node     // nil unless it may have a hold
+	direct   bool      // its server has not answered a hold, so the next ones go to the group
 	pinned   *download // its snapshot in the cut, or nil
 }
 
@@ -72,6 +73,8 @@ type share struct {
 	modulus uint32
 	filling bool
 }
+
+func shareOf(p *metadata.KindPartition) share { return share{p.GetModulus(), p.GetFilling()} }
 
 // step is a timer's message, which continues the work.
 type step struct{ run func() }
@@ -90,9 +93,7 @@ func (c *collector) Receive(ctx actor.Context) {
 		}
 		c.flush(ctx)
 	case *step:
-		if !c.ended {
-			m.run()
-		}
+		m.run()
 	case *actor.Stopping, *actor.Restarting:
 		c.ended = true
 		c.endCut(ctx)
@@ -185,5 +186,9 @@ func (c *collector) end(ctx actor.Context, result string) {
 func (c *collector) stalled() bool { return c.env.Boot()-c.progressAt >= c.timeout }
 
 func (c *collector) after(ctx actor.Context, d time.Duration, run func()) {
-	c.env.After(d, ctx.Self(), &step{run})
+	c.env.After(d, ctx.Self(), &step{func() {
+		if !c.ended {
+			run()
+		}
+	}})
 }

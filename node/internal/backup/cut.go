@@ -1,12 +1,14 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -18,8 +20,11 @@ import (
 // copy, or take effect twice. A cut prevents both:
 //
 //  1. Every durable partition commits a durable.Hold.
-//  2. When all have, each takes its snapshot. Its source opens the file, and keeps it open.
-//  3. The partition ends its hold. The copy counts if the hold has lasted until then.
+//  2. When all have, each ends its hold. Its copy is a state from between these two moments, and counts
+//     if the hold has lasted until its end.
+//
+// cut_short.go finds that state in the log. Below its feature level, a partition takes its snapshot under
+// the hold, and its source opens the file and keeps it open.
 //
 // What a copy has received was sent before the last hold began, and is in the sender's copy. What a
 // copy has forgotten was received before its own hold began, and is in the receiver's copy.
@@ -31,22 +36,27 @@ import (
 // partition has never had a message or a split.
 
 const (
-	holdsMax      = 64 // that are requested at the same time
+	holdsMax      = 256 // that are requested at the same time
 	renewInterval = 4 * time.Second
 )
 
-var errHoldEnded = errors.New("its hold on messages has ended before its snapshot was taken")
+var errHoldEnded = errors.New("its hold on messages has ended too early")
 
 // cut is one attempt to save all durable partitions consistently.
 type cut struct {
 	id     uint64
 	groups []*group
+	short  bool // see cut_short.go
 }
 
-// probe is what a replica of a durable partition has said.
+// probe is what a replica has said.
 type probe struct {
 	via      *node
+	status   *consensus.Status
 	messages bool
+	// The state at index has all writes that were acknowledged before the probe. The end of a hold
+	// replaces it with the last one under the hold. digest is 0 if the machine has none.
+	index, digest uint64
 }
 
 func (c *collector) durableGroups() []*group {
@@ -69,9 +79,18 @@ func (c *collector) makeCut(ctx actor.Context) {
 			c.prepareGroups(ctx, silent) // messages don't wait for a partition that is down
 			return
 		}
-		c.cut = &cut{id: c.rand.Uint64() | 1, groups: groups}
+		if c.beginCut(ctx, groups); c.metadata.MinFeatureLevel() >= shortHoldLevel {
+			c.cutShortly(ctx)
+			return
+		}
 		c.beginHolds(ctx)
 	})
+}
+
+func (c *collector) beginCut(ctx actor.Context, groups []*group) {
+	begun := &cut{id: c.rand.Uint64() | 1, groups: groups}
+	c.cut = begun
+	c.after(ctx, renewInterval, func() { c.renewCut(ctx, begun) })
 }
 
 // probe finds a replica through which a partition answers, unless one is known.
@@ -81,11 +100,11 @@ func (c *collector) probe(ctx actor.Context, g *group, nodes []*node, done func(
 		return
 	}
 	c.tryNodes(g, holders(g, nodes), func(s *freshSnapshot) {
-		s.withLeader(ctx, func() {
-			ask(ctx, c, s.node, s.replica(), consensus.NewQuery(&durable.GetInfo{}), c.timeout, func(answer *consensus.Answer, err error) {
-				messages, err := hasMessages(answer, err)
+		s.withLeader(ctx, func(st *consensus.Status) {
+			p := &probe{via: s.node, status: st}
+			c.readState(ctx, g, p, func(err error) {
 				if err == nil {
-					g.probe = &probe{s.node, messages}
+					g.probe = p
 				}
 				s.then(err)
 			})
@@ -95,6 +114,23 @@ func (c *collector) probe(ctx actor.Context, g *group, nodes []*node, done func(
 			g.answered, c.progressAt = true, c.env.Boot()
 		}
 		done()
+	})
+}
+
+// readState fills in a probe with a linearizable read.
+func (c *collector) readState(ctx actor.Context, g *group, p *probe, then func(error)) {
+	if !g.durable {
+		ask(ctx, c, p.via, actors.RaftName(g.name), &consensus.ReadIndex{}, c.timeout, func(read *consensus.ReadIndexed, err error) {
+			p.index = read.GetIndex()
+			then(err)
+		})
+		return
+	}
+	ask(ctx, c, p.via, actors.RaftName(g.name), consensus.NewQuery(&durable.GetInfo{}), c.timeout, func(answer *consensus.Answer, err error) {
+		info, _ := consensus.Reply[*durable.Info](answer, err)
+		p.index, p.digest = answer.GetIndex(), info.GetDigest()
+		p.messages, err = hasMessages(answer, err)
+		then(err)
 	})
 }
 
@@ -110,19 +146,30 @@ func hasMessages(answer *consensus.Answer, err error) (bool, error) {
 	return info.GetMessages(), nil
 }
 
-func (c *collector) beginHolds(ctx actor.Context) {
-	cut := c.cut
+// holdAll begins or ends the holds of all groups of the cut.
+func (c *collector) holdAll(ctx actor.Context, step durable.Hold_Step, then func(failed []*group)) {
 	var failed []*group
-	c.after(ctx, renewInterval, func() { c.renewCut(ctx, cut) })
-	fanout.Each(cut.groups, holdsMax, func(g *group, done func()) {
-		g.source, g.heldVia = nil, g.probe.via
-		c.hold(ctx, g, durable.Hold_STEP_BEGIN, func(err error) {
+	fanout.Each(c.cut.groups, holdsMax, func(g *group, done func()) {
+		if step == durable.Hold_STEP_BEGIN {
+			g.source, g.heldVia = nil, g.probe.via
+			if leader := c.nodes[g.probe.status.GetLeader().GetNodeId()]; leader != nil && c.throughServer(g) {
+				g.heldVia = leader
+			}
+		}
+		c.hold(ctx, g, step, func(err error) {
 			if g.err = err; err != nil {
-				failed = append(failed, g)
+				failed, g.direct = append(failed, g), errors.Is(err, errNoAnswer)
+			} else if step == durable.Hold_STEP_END {
+				g.heldVia = nil
 			}
 			done()
 		})
-	}, func() {
+	}, func() { then(failed) })
+}
+
+func (c *collector) beginHolds(ctx actor.Context) {
+	cut := c.cut
+	c.holdAll(ctx, durable.Hold_STEP_BEGIN, func(failed []*group) {
 		if len(failed) > 0 {
 			c.endCut(ctx)
 			c.prepareGroups(ctx, failed)
@@ -130,18 +177,23 @@ func (c *collector) beginHolds(ctx actor.Context) {
 		}
 		// A kind that was created in the meantime may have had messages from those that are held.
 		c.readMetadata(ctx, func(err error) {
-			if c.listGroups(); err == nil && slices.Equal(c.durableGroups(), cut.groups) {
+			if c.listGroups(kindsOf(c.metadata)); err == nil && slices.Equal(c.durableGroups(), cut.groups) {
 				c.takeCopies(ctx)
 				return
 			}
-			c.endCut(ctx)
-			if c.stalled() {
-				c.fail(ctx, errors.Join(errors.New("the kinds changed, or could not be read, while messages were held: take the backup again"), err))
-				return
-			}
-			c.after(ctx, retryInterval, func() { c.prepare(ctx) })
+			c.cutAgain(ctx, cmp.Or(err, errKindsChanged))
 		})
 	})
+}
+
+// cutAgain gives up a cut that doesn't fit the metadata.
+func (c *collector) cutAgain(ctx actor.Context, why error) {
+	c.endCut(ctx)
+	if c.stalled() {
+		c.fail(ctx, fmt.Errorf("%w: take the backup again", why))
+		return
+	}
+	c.after(ctx, retryInterval, func() { c.prepare(ctx) })
 }
 
 func (c *collector) takeCopies(ctx actor.Context) {
@@ -200,18 +252,29 @@ func (c *collector) endHold(ctx actor.Context, g *group, done func()) {
 	})
 }
 
-func (c *collector) holdCommand(g *group, step durable.Hold_Step) *consensus.Propose {
-	return consensus.NewPropose(&durable.Hold{Id: c.cut.id, ClusterId: c.cfg.ClusterID(), Group: g.name, Step: step})
+// throughServer reports whether the server of a partition proposes its holds, which spares the entries
+// in flight and the copy of a split. The group itself takes a hold even if that server is stuck.
+func (c *collector) throughServer(g *group) bool { return c.cut.short && !g.direct }
+
+// holdRequest returns the request for a step of a hold, and the actor on g.heldVia that takes it.
+func (c *collector) holdRequest(g *group, step durable.Hold_Step) (to string, request proto.Message) {
+	hold := &durable.Hold{Id: c.cut.id, ClusterId: c.cfg.ClusterID(), Group: g.name, Step: step}
+	if c.throughServer(g) {
+		return Name, hold
+	}
+	return actors.RaftName(g.name), consensus.NewPropose(hold)
 }
 
 func (c *collector) hold(ctx actor.Context, g *group, step durable.Hold_Step, then func(error)) {
 	n := g.heldVia
-	ask(ctx, c, n, actors.RaftName(g.name), c.holdCommand(g, step), min(c.timeout, answerTimeout), func(proposed *consensus.Proposed, err error) {
+	to, request := c.holdRequest(g, step)
+	ask(ctx, c, n, to, request, min(c.timeout, answerTimeout), func(proposed *consensus.Proposed, err error) {
 		if err != nil {
 			then(fmt.Errorf("node %d: its hold on messages: %w", n.id, err))
 		} else if held, _ := consensus.Reply[*durable.Held](proposed, nil); !held.GetLasted() {
 			then(errHoldEnded)
 		} else {
+			g.probe.index, g.probe.digest = proposed.GetIndex()-1, held.GetDigest()
 			then(nil)
 		}
 	})
@@ -241,7 +304,8 @@ func (c *collector) endCut(ctx actor.Context) {
 func (c *collector) tellCut(ctx actor.Context, step durable.Hold_Step) {
 	for _, g := range c.cut.groups {
 		if g.heldVia != nil {
-			ctx.Send(actor.NewPID(g.heldVia.address, actors.RaftName(g.name)), c.holdCommand(g, step))
+			to, request := c.holdRequest(g, step)
+			ctx.Send(actor.NewPID(g.heldVia.address, to), request)
 		}
 	}
 	for _, n := range c.sortedNodes() {

@@ -22,6 +22,8 @@ type download struct {
 	ref      *logstore.SnapshotRef // nil before the first chunk
 	snapshot []byte                // ref as messages have it
 	offset   uint64
+
+	through, digest uint64 // of the state that the source rebuilds; 0 for a snapshot that it has
 }
 
 func (c *collector) newDownload(g *group) *download {
@@ -59,7 +61,7 @@ func (d *download) accept(chunk *Chunk) error {
 // fetch reads the next chunk.
 func (c *collector) fetch(ctx actor.Context, d *download, then func([]byte, error)) {
 	g := d.group
-	request := &ReadChunk{Transfer: d.transfer, Group: g.name, Snapshot: d.snapshot, Offset: d.offset}
+	request := &ReadChunk{Transfer: d.transfer, Group: g.name, Snapshot: d.snapshot, Offset: d.offset, Through: d.through, Digest: d.digest}
 	first := d.ref == nil
 	ask(ctx, c, g.source, Name, request, c.readTimeout(g), func(chunk *Chunk, err error) {
 		if err == nil {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 // Next asks for the next [Part] of a backup, which comes within about a second. Send one at a time.
@@ -50,7 +51,9 @@ func (*Part) IgnoreDeadLetterLogging() {}
 func (*Chunk) IgnoreDeadLetterLogging() {}
 
 // WireTypes returns the messages that the actor accepts from other nodes.
-func WireTypes() []proto.Message { return []proto.Message{&ListGroups{}, &ReadChunk{}, &KeepCut{}} }
+func WireTypes() []proto.Message {
+	return []proto.Message{&ListGroups{}, &ReadChunk{}, &KeepCut{}, &durable.Hold{}}
+}
 
 // Of the groups that are missing, an error gives the reasons of reasonsMax and names namesMax.
 const (

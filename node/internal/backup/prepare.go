@@ -31,7 +31,7 @@ func (c *collector) prepare(ctx actor.Context) {
 		switch {
 		case err == nil:
 			c.survey(ctx, func() {
-				c.listGroups()
+				c.listGroups(kindsOf(c.metadata))
 				c.makeCut(ctx)
 			})
 		case c.stalled() || errors.Is(err, consensus.ErrHalted):
@@ -99,16 +99,23 @@ func (c *collector) loadMetadata(ctx actor.Context, d *download, data []byte, th
 	})
 }
 
+func kindsOf(s metadata.State) (kinds []*metadata.KindView) {
+	for k := range s.Kinds() {
+		kinds = append(kinds, &metadata.KindView{Kind: k, Partitions: slices.Collect(s.KindPartitionsOf(k.GetName()))})
+	}
+	return kinds
+}
+
 // listGroups decides which groups belong in the backup: the partitions that the metadata name, and
 // the groups of apps. Nodes may also store partitions that were deleted, or replaced by a repair.
-func (c *collector) listGroups() {
+func (c *collector) listGroups(kinds []*metadata.KindView) {
 	before := make(map[string]*group, len(c.groups))
 	for _, g := range c.groups {
 		before[g.name] = g
 	}
 	c.groups = []*group{c.own}
 	add := func(name string, p *metadata.KindPartition) *group {
-		g, keys := before[name], share{p.GetModulus(), p.GetFilling()}
+		g, keys := before[name], shareOf(p)
 		if g == nil || g.share != keys { // a copy from before a split doesn't fit the metadata after it
 			g = &group{name: name, share: keys}
 		}
@@ -116,9 +123,10 @@ func (c *collector) listGroups() {
 		c.groups = append(c.groups, g)
 		return g
 	}
-	for p := range c.metadata.KindPartitions() {
-		kind := c.metadata.Kind(p.GetKind())
-		add(kind.Group(p).Name(), p).durable = kind.GetType() == metadata.KindDurable
+	for _, k := range kinds {
+		for _, p := range k.GetPartitions() {
+			add(k.GetKind().Group(p).Name(), p).durable = k.GetKind().GetType() == metadata.KindDurable
+		}
 	}
 	var ofApps []string
 	for _, n := range c.sortedNodes() {

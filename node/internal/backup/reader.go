@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/retention"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
@@ -21,7 +21,10 @@ import (
 // file, or writes it from a checkpoint. The open file stays readable when the group replaces it with a newer snapshot.
 type reader struct {
 	store raftactor.NodeStorage
+	logs  *retention.Logs
 	key   transferKey
+
+	rebuilt *rebuilt // nil unless the file is still to be written from it
 
 	ref      *logstore.SnapshotRef
 	snapshot []byte        // ref as messages have it
@@ -44,7 +47,7 @@ func (r *reader) Receive(ctx actor.Context) {
 			ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Error: strings.ToValidUTF8(err.Error(), "?")}, true})
 			return
 		}
-		ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Snapshot: r.snapshot, Data: data}, r.offset == r.ref.Size && m.GetCut() == 0})
+		ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Snapshot: r.snapshot, Data: data}, m.GetCut() == 0 && r.offset == r.ref.Size})
 	case *actor.Stopping, *actor.Restarting:
 		r.close()
 	}
@@ -52,7 +55,12 @@ func (r *reader) Receive(ctx actor.Context) {
 
 func (r *reader) read(m *ReadChunk) ([]byte, error) {
 	_, seeks := r.file.(io.Seeker)
-	if r.file == nil || !bytes.Equal(m.GetSnapshot(), r.snapshot) || !seeks && m.GetOffset() < r.offset {
+	switch {
+	case m.GetBase() || m.GetThrough() != 0:
+		if err := r.rebuild(m); err != nil || r.file == nil {
+			return nil, err
+		}
+	case r.file == nil || !bytes.Equal(m.GetSnapshot(), r.snapshot) || !seeks && m.GetOffset() < r.offset:
 		if err := r.open(m); err != nil {
 			return nil, err
 		}
@@ -82,7 +90,7 @@ func (r *reader) open(m *ReadChunk) (err error) {
 	r.close()
 	ref := r.store.Reader.State(m.GetGroup()).Snapshot
 	if ref == nil {
-		return errors.New("the node has no snapshot of the group")
+		return errNoSnapshot
 	}
 	if len(m.GetSnapshot()) > 0 && !ref.IsCheckpoint() { // the collector notices if a checkpoint is another one
 		if ref, err = decodeSnapshot(m.GetGroup(), m.GetSnapshot()); err != nil {
@@ -98,12 +106,46 @@ func (r *reader) open(m *ReadChunk) (err error) {
 			return err
 		}
 	}
+	return r.describe(ref)
+}
+
+func (r *reader) describe(ref *logstore.SnapshotRef) (err error) {
 	r.ref = ref
 	r.snapshot, err = proto.Marshal(wire.EncodeSnapshot(ref))
 	return err
 }
 
+// rebuild does as much as a request needs: it keeps the state, brings it to the index of the cut, and
+// writes its file. A node that has restarted in between begins again, which succeeds unless the replica
+// has written a checkpoint since the cut.
+func (r *reader) rebuild(m *ReadChunk) (err error) {
+	if r.file != nil {
+		return nil
+	}
+	if r.rebuilt == nil {
+		if r.rebuilt, err = beginRebuild(r.store, r.logs, m.GetGroup()); err != nil {
+			return err
+		}
+	}
+	if m.GetBase() && m.GetCut() != 0 {
+		return nil
+	}
+	if err := r.rebuilt.advance(m.GetThrough(), m.GetDigest()); err != nil || m.GetCut() != 0 {
+		return err
+	}
+	ref, file, err := r.rebuilt.snapshot()
+	if r.close(); err != nil {
+		return err
+	}
+	r.file = file
+	return r.describe(ref)
+}
+
 func (r *reader) close() {
+	if r.rebuilt != nil {
+		r.rebuilt.close()
+		r.rebuilt = nil
+	}
 	if r.file != nil {
 		_ = r.file.Close() // it was only read
 	}

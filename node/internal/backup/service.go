@@ -12,8 +12,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/retention"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
 // Name is the id of the actor on every node.
@@ -53,6 +55,7 @@ type service struct {
 	backups   map[uint64]*actor.PID
 	transfers map[transferKey]*transfer
 	pinned    int // transfers that belong to a cut
+	logs      *retention.Logs
 	newID     func() uint64
 	refused   actors.Counter
 	sent      actors.Counter
@@ -73,6 +76,7 @@ func (s *service) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		metrics := actors.Of(ctx).Metrics()
+		s.logs = retention.Of(ctx.ActorSystem())
 		s.newID = actors.EnvOf(ctx).Rand("backups").Uint64
 		s.refused = metrics.Counter("rivven_backup_refused_total", "Backups and transfers that were refused, because too many ran.")
 		s.sent = metrics.Counter("rivven_backup_read_bytes_total", "Bytes of this node's snapshots that were read for backups.")
@@ -119,9 +123,11 @@ func (s *service) next(ctx actor.Context, m *Next) {
 var errEnded = errors.New("the backup has ended, or was not read for a minute")
 
 func (s *service) serve(ctx actor.Context, node uint64, request any) {
-	if m, ok := request.(*KeepCut); ok {
+	switch m := request.(type) {
+	case *KeepCut:
 		s.keepCut(ctx, node, m)
-		return
+	case *durable.Hold:
+		passHold(ctx, m)
 	}
 	if ctx.Sender() == nil {
 		return
@@ -137,6 +143,16 @@ func (s *service) serve(ctx actor.Context, node uint64, request any) {
 	}
 }
 
+// passHold gives a hold to the server of its partition, or to the group if this node doesn't run the kind.
+func passHold(ctx actor.Context, m *durable.Hold) {
+	system, server := ctx.ActorSystem(), actors.DurablePrefix+m.GetGroup()
+	if _, runs := system.ProcessRegistry.GetLocal(server); runs {
+		ctx.RequestWithCustomSender(system.NewLocalPID(server), m, ctx.Sender())
+		return
+	}
+	ctx.RequestWithCustomSender(system.NewLocalPID(actors.RaftName(m.GetGroup())), consensus.NewPropose(m), ctx.Sender())
+}
+
 func (s *service) read(ctx actor.Context, key transferKey, m *ReadChunk) {
 	t := s.transfers[key]
 	switch {
@@ -148,7 +164,7 @@ func (s *service) read(ctx actor.Context, key transferKey, m *ReadChunk) {
 		if t = (&transfer{key: key, cut: m.GetCut()}); t.cut != 0 {
 			s.pinned++
 		}
-		t.reader = ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &reader{store: s.cfg.Store, key: key} }))
+		t.reader = ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &reader{store: s.cfg.Store, logs: s.logs, key: key} }))
 		s.transfers[key] = t
 	case t.asker != nil:
 		ctx.Respond(&Chunk{Error: "the disk has not answered the previous request"})

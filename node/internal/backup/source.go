@@ -76,18 +76,32 @@ type freshSnapshot struct {
 }
 
 // withLeader continues if the replica knows a leader.
-func (s *freshSnapshot) withLeader(ctx actor.Context, then func()) {
+func (s *freshSnapshot) withLeader(ctx actor.Context, then func(*consensus.Status)) {
 	s.status(ctx, func(st *consensus.Status) {
 		if st.GetLeader() == nil { // a read would wait for its timeout, and there may be thousands
 			s.then(errors.New("its replica knows no leader"))
 			return
 		}
-		then()
+		then(st)
+	})
+}
+
+// whenApplied continues once the replica has applied an index, and so has its entry on disk.
+func (s *freshSnapshot) whenApplied(ctx actor.Context, index uint64, since time.Duration, then func()) {
+	s.status(ctx, func(st *consensus.Status) {
+		switch {
+		case st.GetApplied() >= index:
+			then()
+		case s.c.env.Boot()-since >= min(s.c.timeout, answerTimeout):
+			s.then(fmt.Errorf("its replica has applied index %d, but %d is committed", st.GetApplied(), index))
+		default:
+			s.c.after(ctx, applyInterval, func() { s.whenApplied(ctx, index, since, then) })
+		}
 	})
 }
 
 func (s *freshSnapshot) begin(ctx actor.Context) {
-	s.withLeader(ctx, func() {
+	s.withLeader(ctx, func(*consensus.Status) {
 		ask(ctx, s.c, s.node, s.replica(), &consensus.ReadIndex{}, s.c.timeout, func(read *consensus.ReadIndexed, err error) {
 			if err != nil {
 				s.then(err)

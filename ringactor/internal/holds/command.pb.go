@@ -146,7 +146,9 @@ func (x *Hold) GetStep() Hold_Step {
 type Held struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// After a renewal and the end: the hold has lasted until then. After the beginning: it exists.
-	Lasted        bool `protobuf:"varint,1,opt,name=lasted,proto3" json:"lasted,omitempty"`
+	Lasted bool `protobuf:"varint,1,opt,name=lasted,proto3" json:"lasted,omitempty"`
+	// After the end of a hold that has lasted: the digest of the last state under it. From feature level 4 on.
+	Digest        uint64 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +190,13 @@ func (x *Held) GetLasted() bool {
 	return false
 }
 
+func (x *Held) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
 var File_ringactor_internal_holds_command_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_holds_command_proto_rawDesc = "" +
@@ -204,9 +213,10 @@ const file_ringactor_internal_holds_command_proto_rawDesc = "" +
 	"STEP_BEGIN\x10\x00\x12\x0e\n" +
 	"\n" +
 	"STEP_RENEW\x10\x01\x12\f\n" +
-	"\bSTEP_END\x10\x02\"\x1e\n" +
+	"\bSTEP_END\x10\x02\"6\n" +
 	"\x04Held\x12\x16\n" +
-	"\x06lasted\x18\x01 \x01(\bR\x06lastedB=Z;github.com/hupe1980/rivven-cluster/ringactor/internal/holdsb\x06proto3"
+	"\x06lasted\x18\x01 \x01(\bR\x06lasted\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digestB=Z;github.com/hupe1980/rivven-cluster/ringactor/internal/holdsb\x06proto3"
 
 var (
 	file_ringactor_internal_holds_command_proto_rawDescOnce sync.Once

@@ -45,5 +45,5 @@ func (p *pipeline) rebuildHead() {
 // continues. While entries are in flight, the group's refusal of them tells the same.
 func (p *pipeline) missesHold() bool {
 	applied, head := p.replica.State().Tx(), p.head.Tx()
-	return p.serving && len(p.inFlight) == 0 && (holds.Any(applied) || holds.Any(head)) && !holds.Same(applied, head)
+	return p.serving && len(p.inFlight)+p.holdsInFlight == 0 && (holds.Any(applied) || holds.Any(head)) && !holds.Same(applied, head)
 }

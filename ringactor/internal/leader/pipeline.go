@@ -56,6 +56,8 @@ type pipeline struct {
 	// refused is set from a refusal until an entry takes effect. The next refusal is followed by a pause.
 	refused  bool
 	unshared int // entries since the head was built on the replica's state
+
+	holdsInFlight int // that the head has, and the group has not answered
 }
 
 // batch is a turn.Batch from its evaluation until its answers.
@@ -347,7 +349,9 @@ func (p *pipeline) unanswered() []*request {
 	return all
 }
 
-func (p *pipeline) forgetInFlight() { p.reads, p.gathering, p.filling = reads{}, gathering{}, nil }
+func (p *pipeline) forgetInFlight() {
+	p.reads, p.gathering, p.filling, p.holdsInFlight = reads{}, gathering{}, nil, 0
+}
 
 // runner is the turn.Runner of all batches.
 type runner struct {

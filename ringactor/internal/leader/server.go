@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
@@ -187,6 +188,8 @@ func (s *server) dispatch(ctx actor.Context) {
 		s.pipeline.onResume(ctx)
 	case *readsConfirmed:
 		s.onReadsConfirmed(ctx, m)
+	case *holds.Hold:
+		s.pipeline.proposeHold(ctx, m)
 
 	// Work that needs no request.
 	case *remindersDue:

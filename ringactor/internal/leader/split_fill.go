@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
 )
@@ -95,6 +96,15 @@ func (s *splits) holdsBack(ctx actor.Context) bool {
 	return false
 }
 
+// yieldToHold is called when the holds of the head have changed. The copy goes on under a hold, and only
+// its seal waits, so requests need not.
+func (s *splits) yieldToHold() {
+	if f := s.filler; f != nil && f.Step() == split.Closing && holds.Any(s.head.Tx()) {
+		f.Reopen()
+		s.endPause()
+	}
+}
+
 // sendFill sends the next Fill unless one is in flight.
 func (s *splits) sendFill(ctx actor.Context, f *filler) {
 	if f.busy || !f.began.applied {
@@ -148,6 +158,7 @@ func (s *splits) makeFill(ctx actor.Context, f *filler) {
 func (s *splits) close(ctx actor.Context, f *filler) {
 	switch now := s.env.Boot(); {
 	case f.asking || !f.mayClose:
+	case holds.Any(s.head.Tx()): // a backup could otherwise have a sealed parent, and a child that lacks records
 	case now < f.reachedUntil:
 		f.Close(s.head.Tx())
 		f.closesUntil, s.pausedAt = now+f.patience, now

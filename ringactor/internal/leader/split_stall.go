@@ -74,7 +74,7 @@ func (st *stall) whyStuck() (why, remedy string) {
 		return "waits for room: " + cmp.Or(reason, st.noRoom), "free the disk, delete data or raise budget.state_mib"
 	case attempt > st.firstAttempt+splitAttempts:
 		why = fmt.Sprintf("has begun its copy %d times", attempt-st.firstAttempt)
-		return why + ": " + cmp.Or(st.failure, "backups or changes of leader interrupt it"), "pause the backups, or " + inspect
+		return why + ": " + cmp.Or(st.failure, "changes of leader interrupt it"), inspect
 	case st.env.Boot()-st.progressAt < splitPatience:
 		return "", ""
 	case st.course().Phase.Ends():

@@ -105,7 +105,7 @@ func (s *splits) nextShare() *keymap.Share {
 		return sealed
 	case s.filler != nil || c.Phase != split.Copying || share.GetSweeps() && !s.mayCopyFirst():
 		return nil
-	// A backup under a hold could otherwise have a sealed parent, and a child that lacks records.
+	// A long hold doesn't come through this server, and each of its renewals would end the attempt.
 	case holds.Any(s.head.Tx()) || s.env.Boot() < s.beginAt:
 		return nil
 	}

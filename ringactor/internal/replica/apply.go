@@ -86,11 +86,15 @@ func (s *State) applyRecords(e *entry.Entry) {
 // ApplyHold returns the state after a Hold. The command doesn't come from the leader's server, so it
 // changes the id of the last entry: the entries that were evaluated without it have no effect.
 func (s State) ApplyHold(m *holds.Hold) (State, *holds.Held) {
+	held := &holds.Held{Lasted: true}
+	if m.GetStep() == holds.Hold_STEP_END {
+		held.Digest = s.Digest()
+	}
 	if !holds.Apply(&s.tables, m) {
 		return s, &holds.Held{}
 	}
 	s.Last = xxhash.Sum64(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, s.Last), m.GetId())) | 1
-	return s, &holds.Held{Lasted: true}
+	return s, held
 }
 
 // Check refuses a command that can't be applied to any state.
