@@ -462,6 +462,8 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/actors$
+            - github.com/hupe1980/rivven-cluster/internal/bucket$
+            - github.com/hupe1980/rivven-cluster/internal/packing$
             - github.com/hupe1980/rivven-cluster/remote/certs$
             - github.com/hupe1980/rivven-cluster/ringactor/metadata$
             - github.com/hupe1980/rivven-cluster/ringactor/ring$

@@ -82,6 +82,9 @@ var laws = []law{
 	{"internal/crashes", allow([]string{"actors"}, protoactor, zap, xxhash), nil, "a guard knows pieces of work by their contents, and its file lies behind a seam"},
 	{"internal/lowered", protoactor, nil, "limits have names here, and their values where they are enforced"},
 	{"internal/retention", protoactor, nil, "backups and replicas meet here, and know nothing else of each other"},
+	{"internal/bucket", []string{"internal/filesystem"}, nil, "a bucket knows no backup, and apps don't link the client of S3 with it"},
+	{"internal/packing", []string{"filippo.io/age", "github.com/klauspost/compress/zstd"}, nil, "it packs bytes"},
+	{"internal/points", allow([]string{"actors", "actors/consensus", "internal/bucket", "internal/checkpoint", "internal/packing", "raftactor/applier", "raftactor/logstore", "raftactor/wire", "ringactor/metadata"}, protobuf, xxhash, raftpb), nil, "restore points are a format, and know no running cluster"},
 	{"internal/logbase", allow([]string{"internal/snapshotpb"}, protobuf, raftpb), nil, "the log store, snapshots and checkpoints share these types"},
 	{"internal/checkpoint", allow([]string{"internal/lowered", "actors", "internal/logbase", "internal/stored"}, protobuf), nil, "checkpoints are of any machine, and their files lie behind a seam"},
 	{"internal/checkpoint/statefile", allow([]string{"actors", "internal/boltfile", "internal/checkpoint", "internal/filesystem", "internal/stored", "raftactor/logstore"}, bbolt), nil, "a file of records knows no machine"},
@@ -157,7 +160,7 @@ var laws = []law{
 	{"ringactor/internal/ordinary", allow([]string{"internal/crashes", "internal/serving", "actors", "actors/consensus", "actors/partition", "ringactor/durable", "ringactor/metadata", "github.com/asynkron/protoactor-go/ctxext"}, protoactor, protobuf, zap), nil, "a server meets routers and groups through messages"},
 	{"ringactor/internal/pubsub", allow(actors, protoactor, protobuf, xxhash), nil, "a broker knows members and routers by their messages, and no kind"},
 	{"ringactor/internal/reach", allow([]string{"actors", "actors/live", "actors/partition", "ringactor/internal/events", "ringactor/internal/keymap", "ringactor/internal/protocol", "ringactor/internal/watch"}, ring("claims", "indexes", "table"), protoactor, protobuf), nil, "its calls for callers outside actors wait"},
-	{"ringactor/internal/inspect", allow([]string{"internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/claims", "ringactor/internal/indexes", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/reach", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/metadata", "ringactor/router"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
+	{"ringactor/internal/inspect", allow(ring("replica", "settings", "views"), []string{"actors/consensus", "internal/stored", "internal/jsonsplit", "actors/partition", "ringactor/durable", "ringactor/internal/claims", "ringactor/internal/indexes", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/reach", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/metadata", "ringactor/router"}, protoactor, protobuf), nil, "operators reach partitions through requests, and know no type of the app"},
 	{"ringactor/router", allow([]string{"internal/clientsession", "internal/lowered", "actors", "actors/consensus", "actors/partition", "actors/live", "ringactor/durable", "ringactor/internal/keymap", "ringactor/internal/messages", "ringactor/internal/protocol", "ringactor/internal/ordinary", "ringactor/internal/pubsub", "ringactor/internal/watch", "ringactor/metadata"}, protoactor, protobuf, zap, xxhash), nil, "the router reaches servers through messages; its calls for callers outside actors wait"},
 	{"ringactor/observer", allow([]string{"actors", "actors/consensus", "actors/membership", "ringactor/metadata"}, protoactor, protobuf, zap), nil, "an observer reaches replicas through messages"},
 	{"ringactor/internal/tree", nil, nil, "a persistent map is a pure data structure"},
@@ -171,7 +174,7 @@ var laws = []law{
 	{"remote/internal/quictransport", allow([]string{"actors", "remote/certs", "remote/transport", "remote/internal/shorten", "golang.org/x/net/ipv4"}, quic), nil, "QUIC carries frames and knows no actors"},
 	{"remote/internal/shorten", nil, nil, "it cuts texts"},
 	{"node", anything, []string{"testkit/..."}, "the product never carries its test kit"},
-	{"node/config", []string{"actors", "remote/certs", "ringactor/metadata", "ringactor/ring", "swimactor/swim", "go.yaml.in/yaml/v4"}, nil, "the configuration knows the limits of the subsystems, but not their actors"},
+	{"node/config", []string{"actors", "internal/bucket", "internal/packing", "remote/certs", "ringactor/metadata", "ringactor/ring", "swimactor/swim", "go.yaml.in/yaml/v4"}, nil, "the configuration knows the limits of the subsystems, but not their actors"},
 	{"node/admin/internal/backend", allow(actors, []string{"internal/clientsession", "actors/live", "node/client", "ringactor/metadata"}, protoactor, protobuf), nil, "the API reaches groups and the partition manager through messages"},
 	{"node/admin/internal/streams", []string{"actors", "internal/sse"}, nil, "streams know neither the API nor its events"},
 	{"node/access", allow([]string{"actors"}, zap), nil, "tokens and the audit stream know neither the API nor the node"},
@@ -461,6 +464,15 @@ func TestImportLawCatchesWhatBreaksIt(t *testing.T) {
 			if !strings.HasPrefix(v.String(), tc.want[i]) {
 				t.Errorf("%s: %s\nwant %s", name, v, tc.want[i])
 			}
+		}
+	}
+}
+
+func TestNodeDoesNotLinkTheClientOfS3(t *testing.T) {
+	for pkg, want := range map[string]bool{"./node": false, "./testkit": false, "./node/cli": true} {
+		out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", pkg).Output()
+		if links := bytes.Contains(out, []byte("github.com/minio/")); err != nil || links != want {
+			t.Errorf("%s links it: %t, want %t; error %v", pkg, links, want, err)
 		}
 	}
 }

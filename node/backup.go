@@ -1,8 +1,13 @@
 package node
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/packing"
 	"github.com/hupe1980/rivven-cluster/internal/retention"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 )
@@ -16,9 +21,49 @@ type ReadBackup = backup.Next
 // this part and the next ones: pass them to a recovery.Writer. Done or Err ends the backup.
 type BackupPart = backup.Part
 
+// Bucket stores the backups that a cluster takes on a schedule. Its methods are
+//
+//	Put(ctx context.Context, name string, data []byte) error
+//	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
+//	List(ctx context.Context, folder, after string) ([]BucketObject, error)
+//	Delete(ctx context.Context, names []string) error
+type Bucket = bucket.Bucket
+
+// BucketObject is an entry in a folder of a [Bucket], with its Name and its Size.
+type BucketObject = bucket.Object
+
+// WithBuckets lets Config.Backup.To be an s3:// URL. Pass it Open of package node/s3. A directory needs
+// no option.
+func WithBuckets(open func(destination string) (Bucket, error)) Option {
+	return func(o *options) { o.buckets = open }
+}
+
+// schedule returns nil if the node takes no backups by itself. It contacts no bucket.
+func (o *options) schedule(cfg Config) (s *backup.Schedule, err error) {
+	b := cfg.Backup
+	if b.To == "" {
+		return nil, nil
+	}
+	s = &backup.Schedule{To: b.To, Bucket: bucket.Directory(b.To), Every: b.Every, Keep: b.Keep, EncryptTo: b.EncryptTo, ClusterName: cfg.Name}
+	switch {
+	case !o.components.raft || !o.components.ring:
+		err = errors.New("only a whole node takes backups on a schedule")
+	case bucket.IsURL(b.To) && o.buckets == nil:
+		err = errors.New("this program has no client for S3: give the node the option node.WithBuckets(s3.Open), or use a directory")
+	case bucket.IsURL(b.To):
+		s.Bucket, err = o.buckets(b.To)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("backup.to: %w", err)
+	}
+	s.Recipients, err = packing.ParseRecipients(b.EncryptTo)
+	return s, err
+}
+
 func (r *root) spawnBackup(ctx actor.Context) error {
 	opts := r.node.opts
-	r.node.system.Extensions.Register(retention.New(false))
-	cfg := backup.Config{NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring, ClusterID: r.node.ClusterID}
-	return r.spawn(ctx, backup.Props(cfg), nil, backup.Name)
+	r.node.system.Extensions.Register(retention.New(opts.backups != nil))
+	return r.spawn(ctx, backup.Props(backup.Config{
+		NodeID: r.node.cfg.ID, Store: r.node.Store(), Group: opts.group, HoldsMetadata: opts.components.ring, ClusterID: r.node.ClusterID, Schedule: opts.backups,
+	}), nil, backup.Name)
 }

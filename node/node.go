@@ -130,6 +130,10 @@ func newNode(cfg Config, opts []Option) (*Node, error) {
 	if err := n.opts.check(cfg); err != nil {
 		return nil, err
 	}
+	var err error
+	if n.opts.backups, err = n.opts.schedule(cfg); err != nil {
+		return nil, err
+	}
 	if n.opts.registry == nil {
 		own := prometheus.NewRegistry()
 		n.opts.registry, n.opts.gatherer = own, own

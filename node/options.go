@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 	"github.com/hupe1980/rivven-cluster/node/internal/states"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
@@ -49,9 +50,11 @@ type options struct {
 	group      string // the group that bootstrap forms
 	machine    func() consensus.Machine
 	limits     Limits
-	paused     bool             // see WithAppPaused
-	logLevel   *zap.AtomicLevel // nil: the node can't change it
-	recentLog  func() []byte    // set by install, if logLevel is
+	buckets    func(string) (Bucket, error) // see WithBuckets
+	backups    *backup.Schedule             // nil without backup.to
+	paused     bool                         // see WithAppPaused
+	logLevel   *zap.AtomicLevel             // nil: the node can't change it
+	recentLog  func() []byte                // set by install, if logLevel is
 }
 
 // check returns the faults that would otherwise stop the node only once it belongs to a cluster.

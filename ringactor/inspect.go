@@ -16,5 +16,8 @@ func Inspect(ctx context.Context, n Node, kind string) (inspect.Kind, error) {
 // InspectLimits is [Inspect] for the cluster's limits.
 func InspectLimits(n Node) inspect.Limits { return inspect.Limits{System: n.System()} }
 
+// InspectSaved is [Inspect] for a partition in a backup. k is the zero Kind if the program lacks the kind.
+func InspectSaved(k Kind) *inspect.Saved { return inspect.NewSaved(k.settings) }
+
 // AsWorkflow is for package workflow, and apps don't need it.
 func AsWorkflow(w settings.Workflow) KindOption { return func(k *Kind) { k.settings.Workflow = w } }

@@ -36,6 +36,8 @@ type backup struct {
 	answered map[string]int64  // the highest sum, by key
 	repaired bool              // disks were lost before it ended
 
+	restore func(recovery.Target) (*recovery.NewCluster, error) // nil restores the file
+
 	file  bytes.Buffer
 	table metadata.State
 	sums  load.SavedSums
@@ -84,21 +86,7 @@ func (b *backups) take() {
 	if !n.Up() || n.disk.ClusterID() == "" {
 		return
 	}
-	one := &backup{cluster: n.disk.ClusterID(), applied: map[string]uint64{}}
-	for _, holder := range w.nodes {
-		for _, group := range holder.disk.Groups() {
-			one.applied[group] = w.observed.groupIn(one.cluster, group).Last()
-		}
-	}
-	if w.sums != nil {
-		one.answered = w.sums.Highest()
-	}
-	if w.calls != nil {
-		one.calls = w.calls.BeginBackup()
-	}
-	if w.bank != nil {
-		one.bank = w.bank.BeginBackup()
-	}
+	one := n.beginBackup()
 	b.running++
 	n.readBackup(0, nil, func(parts []*node.BackupPart, err error) {
 		w.After(100*time.Millisecond, func() { b.running-- })
@@ -115,6 +103,27 @@ func (b *backups) take() {
 		}
 		b.taken, b.healed = append(b.taken, one), b.healed || healed
 	})
+}
+
+// beginBackup notes all that has been acknowledged in the node's cluster.
+func (n *Node) beginBackup() *backup {
+	w := n.world
+	one := &backup{cluster: n.disk.ClusterID(), applied: map[string]uint64{}}
+	for _, holder := range w.nodes {
+		for _, group := range holder.disk.Groups() {
+			one.applied[group] = w.observed.groupIn(one.cluster, group).Last()
+		}
+	}
+	if w.sums != nil {
+		one.answered = w.sums.Highest()
+	}
+	if w.calls != nil {
+		one.calls = w.calls.BeginBackup()
+	}
+	if w.bank != nil {
+		one.bank = w.bank.BeginBackup()
+	}
+	return one
 }
 
 // readBackup reads a backup to its end, and joins the parts of each group.

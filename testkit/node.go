@@ -123,6 +123,9 @@ func (n *Node) start() {
 	if w.scenario.ActorsOnly {
 		options = append(options, node.WithActorsOnly())
 	}
+	if w.moreOptions != nil {
+		options = append(options, w.moreOptions(n, system.ActorSystem, &cfg)...)
+	}
 	props, err := node.Props(cfg, options...)
 	if err == nil {
 		_, err = system.Root.SpawnNamed(props, actors.NameNode)

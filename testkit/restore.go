@@ -77,8 +77,12 @@ func (n *Node) restore(from *backup) error {
 		w.scenario.Configure(n.ID(), &cfg)
 	}
 	cfg.EnsureDefaults()
+	restore := from.restore
+	if restore == nil {
+		restore = func(t recovery.Target) (*recovery.NewCluster, error) { return recovery.Restore(&from.file, t) }
+	}
 	return n.disk.Install(func(dir string) error {
-		cluster, err := recovery.Restore(&from.file, recovery.Target{
+		cluster, err := restore(recovery.Target{
 			DataDir: dir, ClusterName: cfg.Name, NodeID: n.NodeID(), Address: n.Address(),
 			DirectoryID: n.disk.Identity().DirectoryID, Now: world.Epoch.Add(w.Now()),
 		})

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit/check"
@@ -127,6 +129,9 @@ type World struct {
 	reader    reader
 
 	applyTimes map[int]time.Duration // by node: what its state machines take for a message, beside the model's time
+
+	// moreOptions, if set, completes the options and the configuration of a node that starts.
+	moreOptions func(*Node, *actor.ActorSystem, *node.Config) []node.Option
 }
 
 func newWorld(t testing.TB, s Scenario, c world.Config) *World {

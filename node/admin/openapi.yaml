@@ -2031,6 +2031,7 @@ components:
                   - keys_locked
                   - unique_duplicates
                   - unique_missing
+                  - backup_failing
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}
@@ -2091,6 +2092,19 @@ components:
       additionalProperties: false
       required: [cluster_id, leader, term, nodes, topics, kinds, diagnosis]
       properties:
+        backup:
+          type: object
+          description: The backups on a schedule. It is absent unless the node has the setting backup.to.
+          additionalProperties: false
+          required: [to, every_ms, point, age_ms, overdue]
+          properties:
+            to: {type: string}
+            every_ms: {type: integer, minimum: 0}
+            point: {type: integer, minimum: 0, description: The number of the newest restore point; 0 if there is none.}
+            time: {type: string, format: date-time}
+            age_ms: {type: integer, minimum: 0}
+            overdue: {type: boolean}
+            error: {type: string, description: "The last error, until what has failed succeeds."}
         cluster_id: {type: string}
         leader: {$ref: "#/components/schemas/NodeID"}
         term: {type: integer, minimum: 0}

@@ -94,7 +94,7 @@ type invocation struct {
 }
 
 func (a *invocation) root(own run.App) *cobra.Command {
-	a.Output = command.FormatTable
+	a.Output, a.Kinds = command.FormatTable, own.Kinds
 	root := command.Group(own.Name, "Run nodes of a rivven cluster, and ask running ones",
 		slices.Concat(run.Commands(&a.Program, own), ask.Commands(&a.Program), offline.Commands(&a.Program))...)
 	root.Long = root.Short + ".\n\n" + exitCodesHelp

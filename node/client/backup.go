@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
+	"time"
 )
 
 // Backup copies a backup of all groups of the cluster to w, through the first node that can collect
@@ -15,6 +16,20 @@ import (
 // with recovery.Inspect: a node of an earlier version sends only the groups that it has itself.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	return c.BackupWith(ctx, w, BackupOptions{})
+}
+
+// BackupStatus describes the backups that a cluster takes on a schedule.
+type BackupStatus struct {
+	To      string `json:"to"`
+	EveryMs int64  `json:"every_ms"`
+	// Point is the number of the newest restore point, with its Time and its age. It is 0 if there is none.
+	Point uint64    `json:"point"`
+	Time  time.Time `json:"time,omitzero"`
+	AgeMs int64     `json:"age_ms"`
+	// Overdue says that there has been no point for twice the interval and a minute.
+	Overdue bool `json:"overdue"`
+	// Error is the last error, until what has failed succeeds.
+	Error string `json:"error,omitempty"`
 }
 
 // BackupOptions are the options of [Client.BackupWith].

@@ -67,6 +67,7 @@ const (
 	CauseKeysLocked         Cause = "keys_locked"          // 45: a transaction has kept a key locked for over a minute
 	CauseUniqueDuplicates   Cause = "unique_duplicates"    // 46: keys have the same value in a unique index
 	CauseUniqueMissing      Cause = "unique_missing"       // 47: the program of a leader lacks a unique index of its kind
+	CauseBackupFailing      Cause = "backup_failing"       // 48: backups on a schedule fail, or their next point is overdue
 )
 
 const firstCauseExitCode = 10
@@ -84,6 +85,7 @@ var Causes = []Cause{
 	CauseAppCrashes, CauseAppPaused,
 	CauseIndexFailing,
 	CauseTransactionInDoubt, CauseKeysLocked, CauseUniqueDuplicates, CauseUniqueMissing,
+	CauseBackupFailing,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

@@ -72,6 +72,7 @@ func (c Config) faults() []checkFault {
 	c.checkAddresses(&k)
 	c.checkRaft(&k)
 	c.Budget.check(&k)
+	c.Backup.check(&k)
 	c.checkGossip(&k)
 	c.checkPaths(&k)
 	c.checkRest(&k)

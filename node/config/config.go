@@ -66,6 +66,7 @@ type Config struct {
 	Partitioning Partitioning
 	TLS          TLS
 	Admin        Admin
+	Backup       Backup
 	Log          Log
 
 	unknownVariables []string // warnings of Load; they never change afterwards
@@ -209,5 +210,6 @@ func (c Config) Clone() Config {
 	c.Tags = maps.Clone(c.Tags)
 	c.Peers = slices.Clone(c.Peers)
 	c.Gossip.KnownPeers = slices.Clone(c.Gossip.KnownPeers)
+	c.Backup.EncryptTo = slices.Clone(c.Backup.EncryptTo)
 	return c
 }

@@ -161,6 +161,9 @@ func TestEverySettingHasAVariable(t *testing.T) {
 		}
 		seen[name] = s.key
 		value := map[bool]string{true: "77", false: "a=b"}[numeric(s)]
+		if _, hasUnit := s.field(&Config{}).(*period); hasUnit {
+			value = "77s"
+		}
 		p := parser{failed: map[string]bool{}, fromEnv: map[string]string{}, host: lanHost}
 		p.environment([]string{name + "=" + value})
 		if len(p.faults) > 0 {

@@ -73,6 +73,7 @@ func (c *Config) ensureDefaults(h host) {
 		c.TLS.Cert = cmp.Or(c.TLS.Cert, filepath.Join(c.DataDir, "tls", "node.pem"))
 		c.TLS.Key = cmp.Or(c.TLS.Key, filepath.Join(c.DataDir, "tls", "node.key"))
 	}
+	c.Backup.setDefaults()
 	c.Admin.Bind = cmp.Or(c.Admin.Bind, defaultAdminBind)
 	c.Log.Level = cmp.Or(c.Log.Level, defaultLogLevel)
 	c.Log.Format = cmp.Or(c.Log.Format, defaultLogFormat)

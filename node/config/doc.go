@@ -8,6 +8,7 @@
 //	yaml.go          the reader, which reports every fault with its line
 //	address.go       lists of peers and advertised addresses
 //	hosts.go         host names from a file, asked before the system's resolver
+//	backup.go        the settings of backups on a schedule
 //	tls.go           checks of the node's certificate
 //
 // To add a setting: add the field to [Config], its default to EnsureDefaults, its rule to Validate, and its key to the table in keys.go.

@@ -15,7 +15,7 @@ import (
 // configuration all use this table.
 type setting struct {
 	key    string            // below "cluster", sections joined by dots
-	field  func(*Config) any // *nodeNumber, *uint64, *int, *time.Duration (milliseconds), *string, *[]string or *map[string]string
+	field  func(*Config) any // *nodeNumber, *uint64, *int, *time.Duration (milliseconds), *period, *string, *[]string or *map[string]string
 	doc    string
 	sample string // example that is printed as a comment if there is no fixed default
 }
@@ -71,6 +71,11 @@ var settings = []setting{
 	{"admin.health_address", func(c *Config) any { return &c.Admin.HealthBind }, "A second address that serves only /livez, /readyz and /metrics, without TLS.", "\"0.0.0.0:9095\""},
 	{"admin.token_file", func(c *Config) any { return &c.Admin.TokenFile }, "The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are\nadmin and read-only; \"rivven-node access create\" makes such lines. The file is read again when it changes.", "/etc/rivven/tokens"},
 	{"admin.audit_file", func(c *Config) any { return &c.Admin.AuditFile }, "The file that records who changed what through the admin API, and refused requests, as JSON lines; or \"stderr\".", "/var/log/rivven/audit.jsonl"},
+
+	{"backup.to", func(c *Config) any { return &c.Backup.To }, "Where the cluster writes its restore points: a directory, or\ns3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=instance, whose options can be left out. Default: nowhere.", "s3://backups/prod"},
+	{"backup.every", func(c *Config) any { return (*period)(&c.Backup.Every) }, "The time between two restore points. Default: 5m.", "1m"},
+	{"backup.keep", func(c *Config) any { return (*period)(&c.Backup.Keep) }, "How far back the restore points reach. Default: 168h.", "720h"},
+	{"backup.encrypt_to", func(c *Config) any { return &c.Backup.EncryptTo }, "The public keys for which backups are encrypted; \"rivven-node backup keygen\" makes one. Default: no encryption.", "[age1...]"},
 
 	{"log.level", func(c *Config) any { return &c.Log.Level }, "debug, info, warn or error.", ""},
 	{"log.format", func(c *Config) any { return &c.Log.Format }, "json or console.", ""},
@@ -151,6 +156,9 @@ func setScalar(field any, text string, h host) error {
 		*s = text
 		return nil
 	}
+	if p, ok := field.(*period); ok {
+		return p.set(text)
+	}
 	if n, ok := field.(*nodeNumber); ok && text == "auto" {
 		id, err := ordinalID(h)
 		*n = nodeNumber(id)
@@ -226,6 +234,8 @@ func fieldText(field any) string {
 		return numberText(*f)
 	case *time.Duration:
 		return numberText(f.Milliseconds())
+	case *period:
+		return f.text()
 	case *string:
 		if *f == "" {
 			return ""
@@ -261,6 +271,9 @@ func flow(open, closing string, items []string, text func(string) string) string
 // shortQuote quotes a value for a one-line message, and truncates it.
 func shortQuote(s string) string {
 	const most = 80
+	if secret.MatchString(s) {
+		return "(withheld, because it may contain a secret)"
+	}
 	if len(s) > most {
 		return strconv.Quote(strings.ToValidUTF8(s[:most], "")) + "…"
 	}

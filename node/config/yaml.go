@@ -103,7 +103,7 @@ func (p *parser) fault(key string, at position, format string, args ...any) {
 	f := &Fault{Key: key, Message: fmt.Sprintf(format, args...), at: at}
 	if p.name != "" {
 		f.Source = fmt.Sprintf("%s:%d:%d", p.name, at.line, at.column)
-		if at.line <= len(p.lines) {
+		if at.line <= len(p.lines) && !secret.MatchString(p.lines[at.line-1]) {
 			f.Excerpt = excerpt(p.lines[at.line-1], at.line, at.column)
 		}
 	}
@@ -328,6 +328,10 @@ func (p *parser) value(s setting, n *yaml.Node) {
 	case *string:
 		if text, ok := p.text(s.key, at, n); ok {
 			*field = text
+		}
+	case *period:
+		if err := field.set(n.Value); err != nil {
+			p.fault(s.key, at, "%v", err)
 		}
 	default:
 		auto := s.key == "node_id" && n.Kind == yaml.ScalarNode && n.Value == "auto"

@@ -297,6 +297,15 @@ groups:
           description: Messages were refused, had no receiver, or were lost in a repair.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvendeadletters
 
+      - alert: RivvenBackupFailing
+        expr: max by (job) (rivven_health_findings{cause="backup_failing"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Backups on a schedule fail, or are overdue
+          description: A restore would lose all writes since the newest restore point.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenbackupfailing
+
       - alert: RivvenSplitStuck
         expr: max by (job) (rivven_health_findings{cause="split_stuck"}) > 0
         for: 10m

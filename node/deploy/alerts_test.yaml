@@ -405,6 +405,20 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenQueuesFull",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenBackupFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="backup_failing"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 9m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenBackupFailing",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenIndexFailing
     interval: 1m
     input_series:

@@ -34,6 +34,16 @@ type example struct {
 
 func startExample(t *testing.T, name string, flags ...string) *example {
 	t.Helper()
+	e := newExample(t, name, flags...)
+	for _, m := range e.members {
+		e.run(m)
+	}
+	e.wait(e.members[0], 3)
+	return e
+}
+
+func newExample(t *testing.T, name string, flags ...string) *example {
+	t.Helper()
 	e := &example{appCluster: newAppCluster(t, 3), seed: *killSeed}
 	if e.seed == 0 {
 		e.seed = rand.Uint64()
@@ -42,17 +52,13 @@ func startExample(t *testing.T, name string, flags ...string) *example {
 	if _, err := stdoutOf("go", "build", "-o", e.programs.node, "github.com/hupe1980/rivven-cluster/node/examples/"+name); err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range e.members {
-		e.run(m)
-	}
-	e.wait(e.members[0], 3)
 	return e
 }
 
 func (e *example) run(m *member) {
 	writeFile(e.t, m.config, []byte(m.yaml()))
 	args := []string{"run", "--config", m.config, "--listen", fmt.Sprint("127.0.0.1:", e.ports[m.id-1])}
-	m.runProgram(e.programs.node, nil, append(args, e.flags...)...)
+	m.runProgram(e.programs.node, m.environment, append(args, e.flags...)...)
 }
 
 // post sends a message. A change needs an id.

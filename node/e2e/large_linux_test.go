@@ -56,7 +56,7 @@ type largeJob struct {
 func (c *largeCluster) start(m *member) {
 	m.app = true
 	writeFile(c.t, m.config, timers.ReplaceAll([]byte(m.yaml()), nil))
-	m.runProgram(c.app, nil, append([]string{"-config", m.config, "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1])}, c.flags...)...)
+	m.runProgram(c.app, m.environment, append([]string{"-config", m.config, "-listen", fmt.Sprint("127.0.0.1:", c.ports[m.id-1])}, c.flags...)...)
 }
 
 // try runs a job, and returns the median, the 99th percentile and the maximum of its requests' times.

@@ -4,6 +4,7 @@
 //
 //	backup    the snapshots of all groups ─▶ Writer ─▶ checksummed stream ─▶ Inspect
 //	restore   stream ─▶ Restore ─▶ data directory of the first node of a new cluster
+//	          restore point ─▶ RestorePoint ─▶ the same
 //	export    data directory of a surviving node ─▶ Export ─▶ file with its snapshots and logs
 //	recover   data directory of another one, and these files ─▶ MakePlanWith ─▶ Plan.Apply ─▶ the same directory as the first node of a new cluster
 //	reset     data directory of another node ─▶ Reset ─▶ no state: the node joins the new cluster

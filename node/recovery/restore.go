@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -11,15 +12,29 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
+// lockName is the file of logstore.LockDirectory.
+const lockName = "LOCK"
+
 // ErrNotEmpty is returned by [Restore] if the data directory contains a node's state.
 var ErrNotEmpty = errors.New("data directory is not empty")
 
 // Restore creates the data directory of the first node of a new cluster from a backup. It returns ErrNotEmpty if the directory
 // contains a node's state, and an error if a node runs on it. Other files, such as certificates, stay. If an earlier call was
 // interrupted while it moved the data into place, Restore finishes that and does not read the backup.
-func Restore(in io.Reader, t Target) (cluster *NewCluster, err error) {
+func Restore(in io.Reader, t Target) (*NewCluster, error) {
+	return restore(t, func(st *staging) (*NewCluster, error) { return st.readBackup(in) })
+}
+
+func restore(t Target, fill func(*staging) (*NewCluster, error)) (cluster *NewCluster, err error) {
 	if err := t.check(); err != nil {
 		return nil, err
+	}
+	// What the lock adds to the directory is removed again after a failure.
+	var added []string
+	for _, path := range []string{filepath.Join(t.DataDir, lockName), t.DataDir} {
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+			added = append(added, path)
+		}
 	}
 	if err := os.MkdirAll(t.DataDir, 0o750); err != nil {
 		return nil, fmt.Errorf("make the data directory: %w", err)
@@ -28,7 +43,13 @@ func Restore(in io.Reader, t Target) (cluster *NewCluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, lock.Close()) }()
+	defer func() {
+		if err = errors.Join(err, lock.Close()); cluster == nil {
+			for _, path := range added {
+				_ = os.Remove(path) // an empty file or directory does no harm
+			}
+		}
+	}()
 	if cluster, err = finishReplacement(t.DataDir); cluster != nil || err != nil {
 		return cluster, err
 	}
@@ -43,7 +64,7 @@ func Restore(in io.Reader, t Target) (cluster *NewCluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if cluster, err = st.readBackup(in); err != nil {
+	if cluster, err = fill(st); err != nil {
 		return nil, errors.Join(fmt.Errorf("restore into %s: %w", t.DataDir, err), st.abort())
 	}
 	return cluster, st.publish(cluster)

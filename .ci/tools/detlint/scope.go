@@ -26,6 +26,7 @@ var exempt = []string{
 	"raftactor/logstore/bolt*.go", "raftactor/internal/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
 	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
 	"internal/boltfile/**", "internal/filesystem/**", "internal/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
+	"internal/bucket/directory.go",                                                                                           // behind bucket.Bucket
 	"raftactor/logstore/storetest/**",                                                                                        // tests stores that do real I/O
 	"ringactor/internal/fixture/**",                                                                                          // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock

@@ -108,6 +108,17 @@ cluster:
     # The file that records who changed what through the admin API, and refused requests, as JSON lines; or "stderr".
     # audit_file: /var/log/rivven/audit.jsonl
 
+  backup:
+    # Where the cluster writes its restore points: a directory, or
+    # s3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=instance, whose options can be left out. Default: nowhere.
+    # to: s3://backups/prod
+    # The time between two restore points. Default: 5m.
+    # every: 1m
+    # How far back the restore points reach. Default: 168h.
+    # keep: 720h
+    # The public keys for which backups are encrypted; "rivven-node backup keygen" makes one. Default: no encryption.
+    # encrypt_to: [age1...]
+
   log:
     # debug, info, warn or error.
     level: "info"

@@ -27,6 +27,8 @@ type collector struct {
 	timeout time.Duration
 	env     actors.Env // nil until the first request
 	rand    *rand.Rand
+	// forPoints says that it is no actor, and works for a scheduler (view.go).
+	forPoints bool
 
 	caller  *actor.PID    // waits for a part
 	askedAt time.Duration // when the caller asked last
@@ -103,14 +105,18 @@ func (c *collector) Receive(ctx actor.Context) {
 
 func (c *collector) start(ctx actor.Context, m *Next) {
 	c.partial, c.timeout = m.Partial, cmp.Or(m.Timeout, defaultTimeout)
+	c.init(ctx)
+	c.tick(ctx) // tells the caller the id at once, so that it can cancel
+	c.prepare(ctx)
+}
+
+func (c *collector) init(ctx actor.Context) {
 	c.env = actors.EnvOf(ctx)
 	c.rand = c.env.Rand("backup")
 	c.progressAt = c.env.Boot()
 	c.nodes = map[uint64]*node{c.cfg.NodeID: {id: c.cfg.NodeID, address: ctx.Self().GetAddress()}}
 	c.own = &group{name: c.cfg.Group}
 	c.groups = []*group{c.own}
-	c.tick(ctx) // tells the caller the id at once, so that it can cancel
-	c.prepare(ctx)
 }
 
 // tick reports the progress to a caller that waits, and ends a backup whose caller is gone.

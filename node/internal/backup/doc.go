@@ -14,4 +14,7 @@
 //
 // A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
 // change its source after its first chunk: if that node stays away, the backup fails.
+//
+// A node with a [Schedule] also runs a scheduler. On the leader of the metadata it starts one attempt
+// after the other, each of which writes a restore point to a bucket (attempt.go, and package points).
 package backup

@@ -70,7 +70,7 @@ func (c *collector) fetch(ctx actor.Context, d *download, then func([]byte, erro
 		if err != nil {
 			err = fmt.Errorf("node %d: %w", g.source.id, err)
 		}
-		if first && err == nil {
+		if first && err == nil && !c.forPoints {
 			c.checkOutsideOfCut(ctx, d, func(err error) { then(chunk.GetData(), err) })
 			return
 		}

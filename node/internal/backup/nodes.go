@@ -92,6 +92,15 @@ var (
 	errNotRunning = errors.New("not running, or not reachable")
 )
 
+// errorOf leaves out the text of a replica's failure if anybody may read the error, because that text may
+// quote the app's code.
+func (c *collector) errorOf(failed *consensus.Failed) error {
+	if code := failed.GetCode(); c.forPoints && (code == consensus.CodeHalted || code == consensus.CodeDropped) {
+		return consensus.NewFailed(code, "see the node's log", nil).AsError()
+	}
+	return failed.AsError()
+}
+
 // ask sends a request to an actor of a node. It drops the answer if the backup has ended.
 func ask[T proto.Message](ctx actor.Context, c *collector, n *node, id string, request proto.Message, timeout time.Duration, then func(T, error)) {
 	actors.Ask(ctx, actor.NewPID(n.address, id), request, timeout, func(res any, err error) {
@@ -105,7 +114,7 @@ func ask[T proto.Message](ctx actor.Context, c *collector, n *node, id string, r
 		case err != nil:
 			err = errNotRunning
 		case refused:
-			err = failed.AsError()
+			err = c.errorOf(failed)
 		case !ok:
 			err = fmt.Errorf("unexpected answer %T", res)
 		}

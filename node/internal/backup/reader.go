@@ -42,6 +42,10 @@ type chunkRead struct {
 func (r *reader) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *ReadChunk:
+		if m.GetLog() != nil {
+			ctx.Send(ctx.Parent(), &chunkRead{r.key, readLog(r.store.Reader, m.GetGroup(), m.GetLog()), true})
+			return
+		}
 		data, err := r.read(m)
 		if err != nil {
 			ctx.Send(ctx.Parent(), &chunkRead{r.key, &Chunk{Error: strings.ToValidUTF8(err.Error(), "?")}, true})

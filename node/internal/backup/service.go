@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/retention"
+	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
@@ -40,6 +41,8 @@ type Config struct {
 	HoldsMetadata bool
 	// ClusterID returns the id of the cluster once the node belongs to one.
 	ClusterID func() string
+	// Schedule is nil unless the cluster takes backups by itself.
+	Schedule *Schedule
 }
 
 // Props returns the props of the actor [Name].
@@ -56,6 +59,7 @@ type service struct {
 	transfers map[transferKey]*transfer
 	pinned    int // transfers that belong to a cut
 	logs      *retention.Logs
+	scheduler *actor.PID // nil without a schedule
 	newID     func() uint64
 	refused   actors.Counter
 	sent      actors.Counter
@@ -80,6 +84,15 @@ func (s *service) Receive(ctx actor.Context) {
 		s.newID = actors.EnvOf(ctx).Rand("backups").Uint64
 		s.refused = metrics.Counter("rivven_backup_refused_total", "Backups and transfers that were refused, because too many ran.")
 		s.sent = metrics.Counter("rivven_backup_read_bytes_total", "Bytes of this node's snapshots that were read for backups.")
+		if s.cfg.Schedule != nil {
+			s.scheduler = ctx.Spawn(actor.PropsFromProducer(func() actor.Actor { return &scheduler{Schedule: s.cfg.Schedule, cfg: s.cfg} }))
+		}
+	case *GetStatus:
+		if s.scheduler == nil {
+			ctx.Respond((*client.BackupStatus)(nil))
+			return
+		}
+		ctx.Forward(s.scheduler)
 	case *Next:
 		s.next(ctx, m)
 	case *Cancel:
@@ -126,6 +139,12 @@ func (s *service) serve(ctx actor.Context, node uint64, request any) {
 	switch m := request.(type) {
 	case *KeepCut:
 		s.keepCut(ctx, node, m)
+	case *KeepLogs:
+		saved := make(map[string]uint64, len(m.GetGroups()))
+		for i, group := range m.GetGroups()[:min(len(m.GetGroups()), len(m.GetIndexes()))] {
+			saved[group] = m.GetIndexes()[i]
+		}
+		s.logs.SetSaved(saved)
 	case *durable.Hold:
 		passHold(ctx, m)
 	}

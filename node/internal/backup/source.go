@@ -161,7 +161,7 @@ func (s *freshSnapshot) status(ctx actor.Context, then func(*consensus.Status)) 
 		case err != nil:
 			s.then(fmt.Errorf("its replica: %w", err))
 		case st.GetHalted() != "":
-			s.then(consensus.NewFailed(consensus.CodeHalted, st.GetHalted(), nil).AsError())
+			s.then(s.c.errorOf(consensus.NewFailed(consensus.CodeHalted, st.GetHalted(), nil)))
 		case st.GetRole() == consensus.RoleObserver:
 			s.then(errors.New("it has no replica"))
 		default:

@@ -57,6 +57,14 @@ function findingList(findings) {
   return [h("ul", { class: "findings" }, findings.slice(0, maxFindings).map(item)), rest > 0 && h("p", { class: "quiet" }, `${rest} more: run `, command("rivven-node status"))];
 }
 
+const age = (ms) => (ms < 120_000 ? `${Math.round(ms / 1000)} s` : ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`);
+
+// The error itself is among the findings.
+function backupFact(backup) {
+  const trouble = backup.error ? "failing" : backup.overdue && "overdue";
+  return backup.point ? fact("Backup", `${age(backup.age_ms)} old`, trouble || `point ${backup.point}`) : fact("Backup", "none yet", trouble);
+}
+
 function verdict(state) {
   const { status } = state;
   const { level, headline, findings } = verdictOf(status);
@@ -75,6 +83,7 @@ function verdict(state) {
       fact("Leader", leader ? leader.name || `node ${leader.id}` : "none", `term ${status.term}`),
       fact("Partitions", collections.reduce((sum, { size }) => sum + size, 0).toLocaleString("en"), `in ${plural(status.kinds.length, "kind")}, ${plural(status.topics.length, "topic")}`),
       fact("Groups", `${groups.healthy.toLocaleString("en")} of ${groups.total.toLocaleString("en")}`, ["healthy", ...groups.others].join(", ")),
+      status.backup && backupFact(status.backup),
     ),
   );
 }

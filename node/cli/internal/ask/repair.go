@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
+	"io"
 	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
@@ -20,6 +21,7 @@ type repairCommands struct {
 	options    client.RepairOptions
 	lost       []string
 	backups    []string
+	source     saved.Source
 }
 
 func (a program) repair() *cobra.Command {
@@ -38,7 +40,8 @@ The metadata must have a quorum. If it hasn't, see "recover".`
 
 func (r *repairCommands) sourceFlags(c *cobra.Command) *cobra.Command {
 	f := c.Flags()
-	f.StringArrayVar(&r.backups, "backup", nil, "backup for the partitions without a newer replica")
+	f.StringArrayVar(&r.backups, "backup", nil, "backup for the partitions without a newer replica:\na file, or a destination with restore points")
+	r.source.ReplayFlags(c)
 	f.BoolVar(&r.options.OtherCluster, "other-cluster", false, "accept a backup from before a restore or recovery")
 	f.BoolVar(&r.options.Empty, "empty", false, "let partitions of which no copy is left start empty")
 	f.StringVar(&r.options.Group, "from-group", "", "replace one partition, even a working one, by a copy\nof this group that is set aside or has halted")
@@ -59,19 +62,26 @@ func (r *repairCommands) asking(run func(context.Context, *client.Client) error)
 		if len(r.backups) > 1 {
 			return command.Usage("give one --backup, the newest first, and repeat the command with each of the others")
 		}
-		if len(r.backups) == 1 {
-			f, err := os.Open(r.backups[0])
-			if err != nil {
-				return command.Usage("read the backup: %w", err)
-			}
-			defer func() { _ = f.Close() }() // only read
-			if _, err := f.ReadAt(make([]byte, 1), 0); err != nil {
-				return command.Usage("the backup %s must be a file that is not empty: %w", f.Name(), err)
-			}
-			r.options.Backup = f
+		if len(r.backups) == 0 {
+			return run(ctx, c)
 		}
-		return run(ctx, c)
+		return r.source.ForRepair(ctx, r.Program, r.backups[0], func() ([]string, error) { return r.lostKinds(ctx, c) }, func(backup io.ReaderAt) error {
+			r.options.Backup = backup
+			return run(ctx, c)
+		})
 	})
+}
+
+// lostKinds returns the kinds that have partitions to repair.
+func (r *repairCommands) lostKinds(ctx context.Context, c *client.Client) (kinds []string, err error) {
+	plan, err := c.PlanRepair(ctx, r.options)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range plan.Partitions {
+		kinds = append(kinds, p.Kind)
+	}
+	return slices.Compact(kinds), nil
 }
 
 func (r *repairCommands) plan() *cobra.Command {

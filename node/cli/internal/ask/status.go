@@ -85,6 +85,7 @@ var causeTexts = map[client.Cause]string{
 	client.CauseUniqueDuplicates:   "keys have the same value in a unique index",
 	client.CauseUniqueMissing:      "a leader's program lacks a unique index",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
+	client.CauseBackupFailing:      "backups on a schedule fail, or are overdue",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }
 
@@ -110,6 +111,9 @@ func writeDiagnosis(b *bytes.Buffer, d *client.Diagnosis, color bool) {
 func StatusTables(b *bytes.Buffer, s *client.Status, admin map[uint64]string, width int, color bool) {
 	leader := command.LeaderCell(s.Leader).Text
 	fmt.Fprintf(b, "cluster %s, leader %s, term %d\n\n", orNone(s.ClusterID), leader, s.Term)
+	if s.Backup != nil {
+		b.WriteString(backupLine(s.Backup) + "\n\n")
+	}
 	nodes := command.Table{Header: []string{"ID", "NAME", "STATE", "ROLE", "APPLIED", "ADDRESS", "GOSSIP"}}
 	if admin != nil {
 		nodes.Header = append(nodes.Header, "ADMIN")
@@ -151,6 +155,17 @@ func StatusTables(b *bytes.Buffer, s *client.Status, admin map[uint64]string, wi
 		topics.Fit(width, "EPOCH", "REPLICAS")
 	}
 	topics.Write(b, color)
+}
+
+func backupLine(s *client.BackupStatus) string {
+	line := fmt.Sprintf("backups to %s: no restore point yet", s.To)
+	if s.Point != 0 {
+		line = fmt.Sprintf("backups to %s: point %d is %v old", s.To, s.Point, (time.Duration(s.AgeMs) * time.Millisecond).Round(time.Second))
+	}
+	if s.Error != "" {
+		line += "; last error: " + s.Error
+	}
+	return command.Escape(line)
 }
 
 func partitionRow(t *command.Table, topic string, p client.Partition) {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 // Program is one run of rivven-node.
@@ -17,6 +18,8 @@ type Program struct {
 	Out, Err io.Writer
 	Color    bool
 	Output   Format
+	// Kinds are those of the app, with which commands can read its states in a backup.
+	Kinds []ringactor.Kind
 }
 
 // Group is a command that only has subcommands.

@@ -2,8 +2,8 @@ package offline
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/packing"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -20,13 +22,15 @@ import (
 )
 
 func (a program) backup() *cobra.Command {
-	return command.Group("backup", "Save the cluster's state, look into a backup, make a new cluster of one", a.backupSave(), a.backupInspect(), a.backupRestore())
+	return command.Group("backup", "Save the cluster's state, look into a backup, make a new cluster of one",
+		a.backupSave(), a.backupInspect(), a.backupList(), a.backupVerify(), a.backupRestore(), a.backupExtract(), a.backupKeygen())
 }
 
 func (a program) backupSave() *cobra.Command {
 	var o command.Connection
 	var timeout time.Duration
-	var partial, quiet bool
+	var partial, quiet, compress bool
+	var encryptTo []string
 	c := &cobra.Command{
 		Use: "save FILE", Short: "Save the state of the whole cluster, with all that was acknowledged before", Args: cobra.ExactArgs(1),
 		Long: `Save the state of all Raft groups of the cluster to FILE, which must not exist. Any node
@@ -35,6 +39,11 @@ the command started. FILE appears once the backup is complete and verified.
 
 If a group can't be read, the command fails and names it. With --partial it saves the others.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
+			recipients, err := packing.ParseRecipients(encryptTo)
+			if err != nil {
+				return command.Usage("--encrypt-to: %w", err)
+			}
+			pack := func(w io.Writer) (io.WriteCloser, error) { return recipients.Writer(w, compress) }
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			options, progress := client.BackupOptions{Partial: partial}, io.Discard
@@ -45,7 +54,7 @@ If a group can't be read, the command fails and names it. With --partial it save
 				}
 				options.Preparing, progress = p.preparing, p
 			}
-			summary, err := saveBackup(ctx, c, args[0], options, progress)
+			summary, err := saveBackup(ctx, c, args[0], options, progress, pack)
 			if err != nil {
 				return err
 			}
@@ -55,20 +64,37 @@ If a group can't be read, the command fails and names it. With --partial it save
 	o.Flags(c)
 	c.Flags().DurationVar(&timeout, "backup-timeout", time.Hour, "how long all of it may take")
 	c.Flags().BoolVar(&partial, "partial", false, "save the backup even if groups are missing")
+	c.Flags().BoolVar(&compress, "compress", false, "compress FILE with Zstandard")
+	c.Flags().StringArrayVar(&encryptTo, "encrypt-to", nil, "encrypt FILE for this public key; can be repeated")
 	c.Flags().BoolVar(&quiet, "no-progress", false, "neither ask for the progress nor print it")
 	return c
 }
 
+// download verifies a backup while it copies it to w, because an encrypted file can't be read back.
+func download(ctx context.Context, c *client.Client, w io.Writer, options client.BackupOptions) (*recovery.Summary, error) {
+	in, out := io.Pipe()
+	downloaded := make(chan error, 1)
+	go func() {
+		err := c.BackupWith(ctx, io.MultiWriter(w, out), options)
+		downloaded <- err
+		_ = out.CloseWithError(err) // it never fails
+	}()
+	summary, err := recovery.Inspect(in)
+	_, _ = io.Copy(io.Discard, in) // if the download has failed, its error says more
+	return summary, cmp.Or(<-downloaded, err)
+}
+
 // saveBackup downloads and verifies a backup. progress gets a copy of it.
-func saveBackup(ctx context.Context, c *client.Client, path string, options client.BackupOptions, progress io.Writer) (summary *recovery.Summary, err error) {
+func saveBackup(ctx context.Context, c *client.Client, path string, options client.BackupOptions, progress io.Writer,
+	pack func(io.Writer) (io.WriteCloser, error),
+) (summary *recovery.Summary, err error) {
 	err = command.CreateFile(path, func(f *os.File) error {
-		if err := c.BackupWith(ctx, io.MultiWriter(f, progress), options); err != nil {
+		packed, err := pack(f)
+		if err != nil {
 			return err
 		}
-		if _, err := f.Seek(0, io.SeekStart); err != nil {
-			return err
-		}
-		if summary, err = recovery.Inspect(f); err != nil {
+		summary, err = download(ctx, c, io.MultiWriter(packed, progress), options)
+		if err = cmp.Or(err, packed.Close()); err != nil {
 			return err
 		}
 		if len(summary.Missing) > 0 && !options.Partial {
@@ -81,20 +107,24 @@ func saveBackup(ctx context.Context, c *client.Client, path string, options clie
 }
 
 func (a program) backupInspect() *cobra.Command {
-	return &cobra.Command{
+	var source saved.Source
+	c := &cobra.Command{
 		Use: "inspect FILE", Short: "Check a backup and show what it holds and what it lacks", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			f, err := os.Open(args[0])
-			if err != nil {
-				return command.Usage("%w", err)
+			if saved.IsDestination(args[0]) {
+				return command.Usage(`"backup inspect" reads a file: for a bucket or a directory, use "backup list" and "backup verify"`)
 			}
-			summary, err := recovery.Inspect(f)
-			if err := errors.Join(err, f.Close()); err != nil {
-				return err
-			}
-			return a.Print(summary, func(b *bytes.Buffer) { a.backupTable(b, summary) })
+			return source.ReadFile(args[0], func(in io.Reader) error {
+				summary, err := recovery.Inspect(in)
+				if err != nil {
+					return err
+				}
+				return a.Print(summary, func(b *bytes.Buffer) { a.backupTable(b, summary) })
+			})
 		},
 	}
+	source.KeyFlag(c)
+	return c
 }
 
 func (a program) backupTable(b *bytes.Buffer, s *recovery.Summary) {
@@ -121,31 +151,47 @@ func nodeList(members []recovery.Member) string {
 
 func (a program) backupRestore() *cobra.Command {
 	var file string
+	var source saved.Source
 	c := &cobra.Command{
-		Use: "restore FILE --config CONFIG", Short: "Make the first node of a new cluster from a backup, offline", Args: cobra.ExactArgs(1),
-		Long: "Make the data directory of a node from a backup. The node is the first one of a new cluster, with an id of its own: start it. On\neach other node run \"recover reset\" where it has a state, then start it, and it joins. A data directory that has a node's state is refused.",
-		RunE: func(_ *cobra.Command, args []string) error {
+		Use: "restore FILE|DESTINATION --config CONFIG", Short: "Make the first node of a new cluster from a backup, offline", Args: cobra.ExactArgs(1),
+		Long: "Make the data directory of a node from a backup. The node is the first one of a new cluster, with an id of its own: start it. On\neach other node run \"recover reset\" where it has a state, then start it, and it joins. A data directory that has a node's state is refused.\n\nThe backup is a FILE of \"backup save\", or a restore point at the DESTINATION of the setting backup.to.",
+		RunE: func(c *cobra.Command, args []string) error {
 			target, err := targetOf(file)
 			if err != nil {
 				return err
 			}
-			f, err := os.Open(args[0])
+			created, err := a.restore(c.Context(), &source, args[0], target)
 			if err != nil {
-				return command.Usage("%w", err)
-			}
-			var in io.Reader = f
-			if a.Output != command.FormatJSON {
-				in = io.TeeReader(f, &backupProgress{out: a.Err, now: time.Now, last: time.Now()})
-			}
-			created, err := recovery.Restore(in, target)
-			if err := errors.Join(err, f.Close()); err != nil {
 				return err
 			}
 			return a.printNewCluster(created, target)
 		},
 	}
 	configFlag(c, &file)
+	source.PointFlags(c)
 	return c
+}
+
+func (a program) restore(ctx context.Context, source *saved.Source, from string, target recovery.Target) (created *recovery.NewCluster, err error) {
+	if !saved.IsDestination(from) {
+		err = source.ReadFile(from, func(in io.Reader) (err error) {
+			if a.Output != command.FormatJSON {
+				in = io.TeeReader(in, &backupProgress{out: a.Err, now: time.Now, last: time.Now()})
+			}
+			created, err = recovery.Restore(in, target)
+			return err
+		})
+		return created, err
+	}
+	p, err := source.Open(ctx, a.Program, from)
+	if err != nil {
+		return nil, err
+	}
+	if a.Output != command.FormatJSON {
+		_, _ = fmt.Fprintf(a.Err, "restoring %v\n", idOf(p.Point)) // the restore goes on without it
+	}
+	p.ShowProgress(p.Chains)
+	return recovery.RestorePoint(ctx, p.Reader, target)
 }
 
 // configFlag adds the flag for the configuration of a stopped node.

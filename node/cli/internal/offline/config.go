@@ -2,6 +2,8 @@ package offline
 
 import (
 	"bytes"
+	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,10 +14,13 @@ import (
 	"go.uber.org/zap"
 	"go.yaml.in/yaml/v4"
 
+	"github.com/hupe1980/rivven-cluster/internal/bucket"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/saved"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/s3"
 )
 
 func (a program) config() *cobra.Command {
@@ -23,16 +28,17 @@ func (a program) config() *cobra.Command {
 }
 
 func (a program) configCheck() *cobra.Command {
-	return &cobra.Command{
+	var testBackup bool
+	c := &cobra.Command{
 		Use: "check FILE", Short: "Report every fault of a configuration file and of RIVVEN_ variables", Args: cobra.ExactArgs(1),
 		Long: "Report every fault of a configuration file, of RIVVEN_ variables, and of the node's certificate and token file. A file that is not on\nthis machine is a warning: the node does not start without it.",
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
 			cfg, err := config.Load(args[0])
 			if err != nil {
 				return command.Usage("%w", err)
 			}
 			warnings := slices.Concat([]string{}, cfg.Warnings(), cfg.TLSWarnings(time.Now()))
-			_, err = node.Props(cfg) // the node's own tags must fit beside the configured ones
+			_, err = node.Props(cfg, node.WithBuckets(s3.Open)) // the node's own tags must fit beside the configured ones
 			faults := []error{err}
 			for _, err := range []error{cfg.CheckTLSFiles(time.Now()), checkTokenFile(cfg.Admin)} {
 				if errors.Is(err, fs.ErrNotExist) { // the file may be checked on another machine than the node's
@@ -44,6 +50,11 @@ func (a program) configCheck() *cobra.Command {
 			if err := errors.Join(faults...); err != nil {
 				return command.Usage("%w", err)
 			}
+			if testBackup {
+				if err := checkDestination(c.Context(), cfg.Backup.To); err != nil {
+					return err
+				}
+			}
 			result := struct {
 				File     string   `json:"file"`
 				NodeID   uint64   `json:"node_id"`
@@ -54,9 +65,28 @@ func (a program) configCheck() *cobra.Command {
 					fmt.Fprintf(b, "warning: %s\n", w)
 				}
 				fmt.Fprintf(b, "%s is a valid configuration of node %d\n", args[0], cfg.ID)
+				if testBackup {
+					fmt.Fprintf(b, "backups can be written to %s, listed, read and deleted\n", cfg.Backup.To)
+				}
 			})
 		},
 	}
+	c.Flags().BoolVar(&testBackup, "backup", false, "also write, list, read and delete a small object at backup.to")
+	return c
+}
+
+func checkDestination(ctx context.Context, destination string) error {
+	if destination == "" {
+		return command.Usage("backup.to is not set, so the node takes no backups")
+	}
+	b, err := saved.OpenBucket(destination)
+	if err != nil {
+		return err
+	}
+	if err := bucket.Check(ctx, b, rand.Text()); err != nil {
+		return fmt.Errorf("backup.to: %w", err)
+	}
+	return nil
 }
 
 func (a program) configPrint() *cobra.Command {

@@ -24,6 +24,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
+	"github.com/hupe1980/rivven-cluster/node/s3"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -71,8 +72,8 @@ func (a App) startNode(ctx context.Context, cfg node.Config, log *nodeLog, trace
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n := &Node{Metrics: registry, Traces: noop.NewTracerProvider()}
-	options := append(slices.Clone(a.Options),
-		node.WithKinds(a.Kinds...), node.WithLogger(log.Logger), log.control(), node.WithMetrics(registry, registry))
+	options := slices.Concat([]node.Option{node.WithBuckets(s3.Open)}, a.Options,
+		[]node.Option{node.WithKinds(a.Kinds...), node.WithLogger(log.Logger), log.control(), node.WithMetrics(registry, registry)})
 	if traces != nil {
 		n.Traces = traces
 		options = append(options, node.WithTracerProvider(traces))

@@ -1,0 +1,65 @@
+// Package bucket is the place where backups on a schedule are kept. A directory implements it here,
+// package node/s3 does for object storage, and simulations have their own.
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// A Bucket stores objects under names whose parts are separated by slashes. It is safe for concurrent
+// use. Its methods may block, and give up when their context ends or the store stays silent. After an
+// error, a change may still take effect at any later time. Errors are shown to anybody, so they must not
+// contain credentials.
+type Bucket interface {
+	// Put stores an object as a whole. It appears in Get and List once Put has returned. A name is used
+	// again only for the same data.
+	Put(ctx context.Context, name string, data []byte) error
+	// Get returns length bytes from an offset, or fewer if the object ends before. If there is no such
+	// object, the error wraps [io/fs.ErrNotExist].
+	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
+	// List returns what is directly in a folder and has a name above after, in ascending order. The
+	// folder is "" or ends with a slash, and one that doesn't exist is empty.
+	List(ctx context.Context, folder, after string) ([]Object, error)
+	// Delete removes objects. It is no error if one doesn't exist.
+	Delete(ctx context.Context, names []string) error
+}
+
+// Object is an entry of a folder.
+type Object struct {
+	// Name doesn't include the folder. That of another folder ends with a slash.
+	Name string
+	Size int64
+}
+
+// Check does with a small object all that backups do, and names the step that fails. unique must differ
+// from call to call.
+func Check(ctx context.Context, b Bucket, unique string) error {
+	const folder = "check/"
+	data := []byte("This object tests the destination of backups, and can be deleted.\n")
+	if _, err := b.List(ctx, "", ""); err != nil { // first, because some stores create a bucket for a write
+		return fmt.Errorf("list: %w", err)
+	}
+	if err := b.Put(ctx, folder+unique, data); err != nil {
+		return fmt.Errorf("write: %w", err)
+	}
+	got, readErr := b.Get(ctx, folder+unique, 5, 6)
+	listed, listErr := b.List(ctx, folder, "")
+	deleteErr := b.Delete(ctx, []string{folder + unique})
+	switch {
+	case readErr != nil:
+		return fmt.Errorf("read: %w", readErr)
+	case !bytes.Equal(got, data[5:11]):
+		return errors.New("read: it returns other bytes than were written")
+	case listErr != nil:
+		return fmt.Errorf("list: %w", listErr)
+	case !slices.Contains(listed, Object{unique, int64(len(data))}):
+		return errors.New("list: it lacks an object that was just written")
+	case deleteErr != nil:
+		return fmt.Errorf("delete: %w", deleteErr)
+	}
+	return nil
+}

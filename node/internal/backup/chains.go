@@ -1,0 +1,147 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc64"
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/points"
+)
+
+// snapshotRounds is how often new groups may appear while the snapshots of others are uploaded, before
+// that counts as a failure.
+const snapshotRounds = 4
+
+var (
+	errLogGone = errors.New("its log was removed before it was uploaded: the destination is too slow, or budget.log_mib too low")
+	dataTable  = crc64.MakeTable(crc64.ECMA)
+)
+
+// extendChains gives each group a chain that ends at a cut. The cut comes after all snapshots, so
+// that nothing has to be kept for them but the logs. After an error the chains are shorter, but valid.
+func (a *attempt) extendChains(ctx context.Context) (*view, error) {
+	for range snapshotRounds {
+		v, err := a.look(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if due := slices.DeleteFunc(slices.Clone(v.marks), a.continues); len(due) > 0 {
+			if err := a.saveSnapshots(ctx, due); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if err := a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.cutView(ctx, v, a.scheduler.meters.hold, done) }); err != nil {
+			return nil, err
+		}
+		return v, a.saveLogs(ctx, v.marks)
+	}
+	return nil, errors.New("new groups appear faster than their snapshots are uploaded")
+}
+
+func (a *attempt) look(ctx context.Context) (*view, error) {
+	v, previous := &view{}, a.previous
+	if err := a.do(ctx, a.c.findNodes); err != nil {
+		return nil, err
+	}
+	return v, a.await(ctx, &cutBegins{job{a, func(ctx actor.Context, done func(error)) {
+		v.time, v.at = a.c.env.Now(), a.c.env.Boot()
+		v.elapsed = a.scheduler.elapsedAt(previous, v.at)
+		a.c.fillView(ctx, v, done)
+	}}})
+}
+
+// continues reports whether a group has a chain that is worth extending.
+func (a *attempt) continues(m *mark) bool {
+	chain := a.chains[m.name]
+	if chain == nil || chain.End.Index > m.index { // an app may have replaced its group
+		return false
+	}
+	return a.renewed[m.name] || chain.End.Index == m.index || !chain.Outgrown(int64(m.entryBytes*(m.index-chain.End.Index)))
+}
+
+func (a *attempt) saveSnapshots(ctx context.Context, marks []*mark) error {
+	for batch := range slices.Chunk(marks, snapshotsMax) {
+		if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
+			c, nodes := a.c, a.c.sortedNodes()
+			fanout.Each(batch, snapshotsMax, func(m *mark, done func()) { c.findSource(ctx, m.group, holders(m.group, nodes), done) }, func() { done(nil) })
+		}); err != nil {
+			return err
+		}
+		for _, m := range batch {
+			chain, err := a.saveSnapshot(ctx, m.group)
+			if err != nil {
+				return fmt.Errorf("group %s: %w", m.name, err)
+			}
+			a.chains[m.name], a.renewed[m.name] = chain, true
+		}
+	}
+	return nil
+}
+
+func (a *attempt) saveSnapshot(ctx context.Context, g *group) (*points.Chain, error) {
+	d, chain := &download{group: g}, &points.Chain{Group: g.name}
+	var data []byte
+	for d.ref == nil || !d.complete() {
+		if err := a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.fetchInto(ctx, d, &data, done) }); err != nil {
+			return nil, err
+		}
+		if len(data) >= points.ExtentBytes || d.complete() && len(data) > 0 {
+			extent, err := a.writer.Add(ctx, data)
+			if err != nil {
+				return nil, err
+			}
+			s := &chain.Snapshot
+			s.Extents, s.Checksum, data = append(s.Extents, extent), crc64.Update(s.Checksum, dataTable, data), data[:0]
+		}
+	}
+	if d.ref.Size > 0 && chain.Snapshot.Checksum != d.ref.Checksum {
+		return nil, errors.New("its snapshot doesn't have its checksum")
+	}
+	chain.Snapshot.Index, chain.Snapshot.Term = d.ref.Index, d.ref.Term
+	chain.End = points.Position{Index: d.ref.Index, Term: d.ref.Term}
+	return chain, nil
+}
+
+// saveLogs goes on after a log that is gone, so that one more round replaces all such chains.
+func (a *attempt) saveLogs(ctx context.Context, marks []*mark) (gone error) {
+	for _, m := range marks {
+		switch err := a.saveLog(ctx, m); {
+		case errors.Is(err, errLogGone):
+			delete(a.chains, m.name)
+			gone = fmt.Errorf("group %s: %w", m.name, errLogGone)
+		case err != nil:
+			return fmt.Errorf("group %s: %w", m.name, err)
+		}
+	}
+	return gone
+}
+
+func (a *attempt) saveLog(ctx context.Context, m *mark) error {
+	chain := a.chains[m.name]
+	var data []byte
+	for at := chain.End; at.Index < m.index; {
+		var chunk *Chunk
+		if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
+			a.c.fetchLog(ctx, m, at, func(fetched *Chunk, err error) { chunk = fetched; done(err) })
+		}); err != nil {
+			return err
+		}
+		last := chunk.GetLast()
+		data, at = append(data, chunk.GetData()...), points.Position{Index: last.GetIndex(), Term: last.GetTerm(), Sum: last.GetSum()}
+		if len(data) >= points.ExtentBytes || at.Index == m.index {
+			extent, err := a.writer.Add(ctx, data)
+			if err != nil {
+				return err
+			}
+			chain.Log, chain.End, data = append(chain.Log, extent), at, data[:0]
+		}
+	}
+	chain.Digest = m.digest
+	return nil
+}

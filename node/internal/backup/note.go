@@ -1,0 +1,87 @@
+package backup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/points"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// noteKey is a stored format: the configuration key whose value is the note, as JSON.
+const noteKey = actors.ReservedPrefix + "backup/schedule"
+
+// claimsMax is how many attempts without a point the note remembers.
+const claimsMax = 64
+
+// note is what the metadata know of the schedule. It orders the attempts, also those of a node that no
+// longer leads, and lets each node show the status.
+type note struct {
+	// Cluster is the id of the cluster that wrote it. A restore brings along the note of another.
+	Cluster string `json:"cluster"`
+	// Series is the folder in the bucket.
+	Series string `json:"series"`
+	// Ticket is that of the latest attempt, which alone may change the note, except by taking the next.
+	Ticket uint64 `json:"ticket"`
+	// Claims has the tokens of the attempts since Point. Their manifests may exist.
+	Claims []uint64 `json:"claims,omitempty"`
+	// Point is the name of the newest point that all later attempts see.
+	Point string `json:"point,omitempty"`
+	// Unswept says that a sweep is due or has failed, and Incomplete that Point lacks an object.
+	Unswept    bool `json:"unswept,omitempty"`
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Error says why there is no newer point, or why the last sweep has failed.
+	Error string `json:"error,omitempty"`
+}
+
+// newest returns the zero Name if there is no point.
+func (n *note) newest() points.Name {
+	if name, ok := points.ParseName(n.Point); ok {
+		return name
+	}
+	return points.Name{}
+}
+
+// readNote returns the note with the revision of its key. One that can't be used counts as none. The
+// points in the bucket then look like those of another cluster, and are left alone.
+func (c *collector) readNote(ctx actor.Context, query *consensus.Query, then func(n *note, revision uint64, err error)) {
+	ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), query, answerTimeout, func(answer *consensus.Answer, err error) {
+		entry, err := consensus.Reply[*metadata.ConfigEntry](answer, err)
+		if refusal, ok := errors.AsType[*consensus.Error](err); err != nil && (!ok || refusal.Reason != metadata.ReasonNotFound) {
+			then(nil, 0, fmt.Errorf("read the metadata: %w", err))
+			return
+		}
+		n := &note{}
+		if id := c.cfg.ClusterID(); json.Unmarshal(entry.GetValue(), n) != nil || n.Cluster != id || n.Series == "" {
+			n = &note{Cluster: id, Series: id}
+		}
+		then(n, entry.GetRevision(), nil)
+	})
+}
+
+// changeNote writes what change makes of the note, unless somebody else has written in between.
+func (c *collector) changeNote(ctx actor.Context, change func(*note) error, then func(*note, error)) {
+	c.readNote(ctx, consensus.NewQuery(&metadata.GetConfig{Key: noteKey}), func(n *note, revision uint64, err error) {
+		if err == nil {
+			err = change(n)
+		}
+		if err != nil {
+			then(nil, err)
+			return
+		}
+		value, _ := json.Marshal(n) // it has only strings, numbers and truth values
+		write := consensus.NewPropose(&metadata.SetConfig{Key: noteKey, Value: value, ExpectedRevision: &revision})
+		ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), write, answerTimeout, func(_ *consensus.Proposed, err error) {
+			if err != nil {
+				then(nil, fmt.Errorf("write to the metadata: %w", err))
+				return
+			}
+			then(n, nil)
+		})
+	})
+}

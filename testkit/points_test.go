@@ -1,0 +1,313 @@
+package testkit
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/points"
+	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/recovery"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
+)
+
+const (
+	pointWhole  = "points: each is a whole backup"
+	pointStays  = "points: a listed one has all its objects"
+	pointKept   = "points: none expires early"
+	pointSeries = "points: a restored cluster has its own series"
+	pointGoesOn = "points: the schedule goes on"
+)
+
+// objects is a bucket that never fails and takes no time.
+type objects map[string][]byte
+
+func (o objects) Put(_ context.Context, name string, data []byte) error {
+	o[name] = data
+	return nil
+}
+
+func (o objects) Get(_ context.Context, name string, offset, length int64) ([]byte, error) {
+	data, ok := o[name]
+	if !ok {
+		return nil, fs.ErrNotExist
+	}
+	return data[min(offset, int64(len(data))):min(offset+length, int64(len(data)))], nil
+}
+
+func (o objects) List(_ context.Context, folder, after string) (listed []node.BucketObject, _ error) {
+	for _, name := range slices.Sorted(maps.Keys(o)) {
+		rest, inside := strings.CutPrefix(name, folder)
+		entry := node.BucketObject{Name: rest, Size: int64(len(o[name]))}
+		if i := strings.IndexByte(rest, '/'); i >= 0 {
+			entry = node.BucketObject{Name: rest[:i+1]}
+		}
+		if inside && entry.Name > after {
+			listed = append(listed, entry)
+		}
+	}
+	return slices.Compact(listed), nil
+}
+
+func (o objects) Delete(_ context.Context, names []string) error {
+	for _, name := range names {
+		delete(o, name)
+	}
+	return nil
+}
+
+// schedule watches the bucket of a cluster that takes backups by itself.
+type schedule struct {
+	*World
+	rand     *rand.Rand
+	settings config.Backup
+	failures float64       // the share of requests that fail
+	delay    time.Duration // the mean of a request
+
+	stored  objects
+	cuts    map[int]*point    // the last that has begun, by node
+	written map[string]*point // by the name of the manifest
+	listed  []*point
+	calm    int    // the cuts that have begun since the faults
+	healed  bool   // a point is listed that began well after the faults; later ones aren't checked
+	closed  string // the series of the cluster that was destroyed
+}
+
+// point is a restore point, with what was acknowledged before its cut began.
+type point struct {
+	*backup
+	began  time.Duration
+	healed bool
+	reader *points.Reader // set once it was listed
+}
+
+// AddPoints gives a scenario a schedule of backups, and ends it with the restore of a point.
+func AddPoints(r *rand.Rand, s *Scenario) {
+	every := time.Duration(1+r.IntN(2)) * time.Second
+	h := &schedule{
+		rand: r, settings: config.Backup{To: "s3://simulated", Every: every, Keep: every * time.Duration(1+r.IntN(4))},
+		failures: 0.1 * float64(r.IntN(3)), delay: time.Millisecond << r.IntN(8),
+		stored: objects{}, cuts: map[int]*point{}, written: map[string]*point{},
+	}
+	if s.Workload.Backups == 0 { // the others have backups on demand, too
+		s.Workload.Backups = time.Hour
+	}
+	s.Workload.Restore = true
+	setup := s.Setup
+	s.Setup = func(w *World) {
+		h.start(w)
+		if setup != nil {
+			setup(w)
+		}
+		w.After(0, func() { w.Eventually(pointGoesOn, 2*time.Minute, h.finish) }) // after the workload's
+	}
+}
+
+func (h *schedule) start(w *World) {
+	h.World = w
+	w.moreOptions = func(n *Node, system *actor.ActorSystem, cfg *node.Config) []node.Option {
+		cfg.Backup = h.settings
+		return []node.Option{node.WithBuckets(func(string) (node.Bucket, error) { return faultyBucket{h, n, system}, nil })}
+	}
+	for _, n := range w.Nodes() {
+		if n.Up() {
+			n.Crash(KeepPageCache)
+			n.Restart()
+		}
+	}
+	w.On(Match{Kind: "turn", Where: func(e Event) bool {
+		return e.Message != nil && reflect.TypeOf(e.Message).String() == "*backup.cutBegins"
+	}}, func(e Event) {
+		if w.chaos.faultsOver {
+			h.calm++
+		}
+		if !h.healed {
+			h.cuts[e.Node] = &point{backup: w.Node(e.Node).beginBackup(), began: w.Now(), healed: h.calm > 3}
+		}
+	})
+	w.On(Match{Kind: "restore"}, func(Event) { h.closed = h.listed[0].reader.Point.Series })
+}
+
+// finish leaves the restore only the points that were listed last.
+func (h *schedule) finish(View) error {
+	// A schedule never lets the metadata rest.
+	if h.checks.endsIdle = false; !h.healed {
+		return errors.New("no point has begun and ended since the faults")
+	}
+	for _, name := range slices.Sorted(maps.Keys(h.written)) {
+		if p := h.written[name]; p.reader != nil && p.calls != nil {
+			p.calls.Check()
+		}
+	}
+	h.backups.taken = nil
+	for _, p := range h.listed {
+		p.restore = func(t recovery.Target) (*recovery.NewCluster, error) {
+			return recovery.RestorePoint(context.Background(), p.reader, t)
+		}
+		h.backups.taken = append(h.backups.taken, p.backup)
+	}
+	return nil
+}
+
+// change changes the bucket, and checks all points that it lists then.
+func (h *schedule) change(apply func()) {
+	if apply(); h.healed {
+		return
+	}
+	all, err := points.List(context.Background(), h.stored)
+	h.Require(pointStays, err == nil, "%v", err)
+	h.listed = nil
+	for _, listed := range all {
+		p := h.written[listed.String()]
+		if p.reader == nil {
+			if err := h.check(p, listed); err != nil {
+				h.Fail(pointWhole, "point %d: %v", listed.Ticket, err)
+				return
+			}
+		}
+		for _, chain := range p.reader.Chains {
+			for _, e := range slices.Concat(chain.Snapshot.Extents, chain.Log) {
+				h.Require(pointStays, h.stored[listed.Series+"/data/"+e.Object] != nil, "point %d lacks %s", listed.Ticket, e.Object)
+			}
+		}
+		h.listed, h.healed = append(h.listed, p), h.healed || p.healed
+	}
+	if len(all) > 0 && all[0].Previous != 0 {
+		h.Sometimes("a point expires", true)
+		age := h.Now() - h.listed[0].began
+		h.Require(pointKept, age >= h.settings.Keep*9/10, "the oldest point is %v old, and they are kept for %v", age, h.settings.Keep) // clocks drift
+	}
+}
+
+// check makes a file of a point, for the checks of all backups.
+func (h *schedule) check(p *point, listed points.Point) (err error) {
+	if p.reader, err = points.Open(context.Background(), maps.Clone(h.stored), listed); err != nil {
+		return err
+	}
+	h.Count("restore point")
+	h.Sometimes("a point is written under faults", !h.chaos.faultsOver)
+	p.repaired = h.chaos.hasLost
+	var parts []*node.BackupPart
+	for _, chain := range p.reader.Chains {
+		if chain.End.Index < p.applied[chain.Group] {
+			return fmt.Errorf("group %s has index %d, and %d was applied before", chain.Group, chain.End.Index, p.applied[chain.Group])
+		}
+		delete(p.applied, chain.Group)
+		h.Sometimes("a chain goes through several points", len(chain.Log) > 2)
+		part, err := p.partOf(chain)
+		if err != nil {
+			return err
+		}
+		parts = append(parts, part)
+	}
+	return p.backup.check(parts)
+}
+
+// partOf returns the state at the end of a chain, or only its snapshot if no model knows the group.
+func (p *point) partOf(chain *points.Chain) (*node.BackupPart, error) {
+	ctx := context.Background()
+	var machine consensus.Machine
+	switch group, _ := partition.ParseGroup(chain.Group); {
+	case chain.Group == actors.GroupMeta:
+		machine = &metadata.Machine{}
+	case group.Kind == "sum" || group.Kind == load.CallsKind || p.bank != nil && p.bank.Has(group.Kind):
+		machine = (&durable.Replica{}).NewMachine()
+	default:
+		data, err := io.ReadAll(p.reader.Snapshot(ctx, chain))
+		return &node.BackupPart{Snapshot: chain.Ref(), Data: data}, err
+	}
+	replayed, err := p.reader.Replay(ctx, chain, machine, nil)
+	if err != nil {
+		return nil, err
+	}
+	var data bytes.Buffer
+	ref, err := checkpoint.WriteSnapshot(&data, replayed.At(), replayed)
+	return &node.BackupPart{Snapshot: ref, Data: data.Bytes()}, err
+}
+
+// faultyBucket is the bucket as a node sees it.
+type faultyBucket struct {
+	*schedule
+	node   *Node
+	system *actor.ActorSystem
+}
+
+// request lets the bucket act after a while, even if the node has crashed by then. A request that fails
+// may take effect all the same, and seconds later.
+func (b faultyBucket) request(ctx context.Context, act func()) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	took := time.Duration(b.rand.ExpFloat64() * float64(b.delay))
+	var failure error
+	switch {
+	case b.chaos.faultsOver:
+		took = time.Millisecond
+		b.After(0, act)
+	case b.rand.Float64() >= b.failures:
+		b.After(took/2, act)
+	default:
+		if failure = errors.New("the bucket fails"); b.rand.IntN(2) == 0 {
+			b.After(time.Duration(b.rand.ExpFloat64()*float64(2*time.Second)), act)
+		}
+	}
+	return errors.Join(live.Sleep(ctx, b.system, took+time.Microsecond), failure)
+}
+
+func (b faultyBucket) Put(ctx context.Context, name string, data []byte) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	series, rest, _ := strings.Cut(name, "/")
+	b.Require(pointSeries, series != b.closed, "node %d writes %s", b.node.ID(), name)
+	if manifest, ok := strings.CutPrefix(rest, "points/"); ok && !b.healed && b.written[manifest] == nil {
+		b.written[manifest] = b.cuts[b.node.ID()]
+	}
+	data = bytes.Clone(data)
+	return b.request(ctx, func() { b.change(func() { b.stored[name] = data }) })
+}
+
+func (b faultyBucket) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	var data []byte
+	var missing error
+	if err := b.request(ctx, func() { data, missing = b.stored.Get(ctx, name, offset, length) }); err != nil {
+		return nil, err
+	}
+	return data, missing
+}
+
+func (b faultyBucket) List(ctx context.Context, folder, after string) ([]node.BucketObject, error) {
+	var listed []node.BucketObject
+	if err := b.request(ctx, func() { listed, _ = b.stored.List(ctx, folder, after) }); err != nil {
+		return nil, err
+	}
+	return listed, nil
+}
+
+func (b faultyBucket) Delete(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if err := b.request(ctx, func() { b.change(func() { delete(b.stored, name) }) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
