@@ -248,7 +248,7 @@ func (b *board) query(ctx context.Context, n *node.Node) error {
 		b.Sometimes("indexes: a query meets an index that is not ready", errors.Is(err, ringactor.ErrIndexNotReady))
 		b.Require(indexesRight, !errors.Is(err, ringactor.ErrInvalid), "%v", err)
 		if err != nil || testkit.Sleep(ctx, time.Duration(b.rand.IntN(40))*time.Millisecond) != nil {
-			return nil
+			return nil //nolint:nilerr // faults may end a query, and only whole ones are checked
 		}
 		found, cursor = append(found, page.Found...), page.Next
 	}

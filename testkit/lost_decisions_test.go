@@ -110,11 +110,9 @@ func (c *chain) add(ctx context.Context, n *node.Node, key int, amount int64) er
 func (c *chain) load() {
 	for key := range chainKeys {
 		c.Node(1).Go("client", func(ctx context.Context, n *node.Node) error {
-			for !c.stop && ctx.Err() == nil {
+			for added := true; added && !c.stop && ctx.Err() == nil; {
 				c.attempted[key]++
-				if c.add(ctx, n, key, 1) != nil {
-					return nil
-				}
+				added = c.add(ctx, n, key, 1) == nil
 			}
 			return nil
 		})
