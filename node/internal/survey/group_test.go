@@ -64,6 +64,7 @@ func TestJudgement(t *testing.T) {
 	passing := []string{
 		"one voter of three", "too few are wanted", "too many are wanted", "moves to the node", "joint", "change not durable",
 		"metadata lacks a voter", "only new replicas", "only new replicas have answered",
+		"no leader", "deposed leader", "lag", "backlog", "short log", "redundancy comes before versions",
 	}
 	for name, c := range map[string]struct {
 		change  func(fixture)

@@ -155,15 +155,16 @@ func (v *View) CanStop(id uint64) client.StopCheck {
 	return out
 }
 
-// MayStopSoon reports whether groups need a node only because their replicas are changing. The
-// cluster begins such changes by itself, and most of their steps take milliseconds.
+// MayStopSoon reports whether groups need a node only because their replicas or their leader are changing.
+// The cluster begins such changes by itself, and most of their steps take milliseconds.
 func (v *View) MayStopSoon(id uint64) bool {
 	objecting := v.filter(func(g *Group) bool {
 		answer, _ := g.without(id)
 		return answer != client.StopSafe
 	})
+	followsSoon := func(m member) bool { return m.standing == detached || m.standing == catchingUp }
 	return len(objecting) > 0 && !slices.ContainsFunc(objecting, func(g *Group) bool {
-		return !g.moves() || slices.ContainsFunc(g.members(), below(unobserved))
+		return !g.moves() && !slices.ContainsFunc(g.members(), followsSoon) || slices.ContainsFunc(g.members(), below(unobserved))
 	})
 }
 
