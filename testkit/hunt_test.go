@@ -57,6 +57,7 @@ func TestHunt(t *testing.T) {
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
 	t.Run("points", func(t *testing.T) { testkit.Run(t, randomDurable(varyPoints)) })
+	t.Run("bucket", TestBudgetComesBeforeRestorePoints)
 	t.Run("fills", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryFills}) })
 	t.Run("room", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyRoom}) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })

@@ -35,6 +35,7 @@ const (
 	pointStays  = "points: a listed one has all its objects"
 	pointKept   = "points: none expires early"
 	pointSeries = "points: a restored cluster has its own series"
+	pointFixed  = "points: no object is overwritten"
 	pointGoesOn = "points: the schedule goes on"
 )
 
@@ -122,11 +123,11 @@ func AddPoints(r *rand.Rand, s *Scenario) {
 	}
 }
 
-func (h *schedule) start(w *World) {
-	h.World = w
+// restartWithSchedule gives all nodes a schedule, and each its view of the bucket.
+func (w *World) restartWithSchedule(settings config.Backup, open func(*Node, *actor.ActorSystem) node.Bucket) {
 	w.moreOptions = func(n *Node, system *actor.ActorSystem, cfg *node.Config) []node.Option {
-		cfg.Backup = h.settings
-		return []node.Option{node.WithBuckets(func(string) (node.Bucket, error) { return faultyBucket{h, n, system}, nil })}
+		cfg.Backup = settings
+		return []node.Option{node.WithBuckets(func(string) (node.Bucket, error) { return open(n, system), nil })}
 	}
 	for _, n := range w.Nodes() {
 		if n.Up() {
@@ -134,6 +135,40 @@ func (h *schedule) start(w *World) {
 			n.Restart()
 		}
 	}
+}
+
+// FullBucket refuses all writes while Full is set.
+type FullBucket struct {
+	objects
+	Full bool
+}
+
+// AddFullBucket gives a world a schedule of backups to a bucket that is full.
+func AddFullBucket(w *World) *FullBucket {
+	b := &FullBucket{objects: objects{}, Full: true}
+	w.checks.endsIdle = false
+	w.restartWithSchedule(config.Backup{To: "s3://simulated", Every: 5 * time.Second, Keep: time.Hour}, func(*Node, *actor.ActorSystem) node.Bucket { return b })
+	return b
+}
+
+func (b *FullBucket) Put(ctx context.Context, name string, data []byte) error {
+	if b.Full {
+		return errors.New("the bucket is full")
+	}
+	return b.objects.Put(ctx, name, bytes.Clone(data))
+}
+
+// HasPoint returns an error until the bucket lists a point.
+func (b *FullBucket) HasPoint(View) error {
+	if all, err := points.List(context.Background(), b); err != nil || len(all) > 0 {
+		return err
+	}
+	return errors.New("there is no point")
+}
+
+func (h *schedule) start(w *World) {
+	h.World = w
+	w.restartWithSchedule(h.settings, func(n *Node, system *actor.ActorSystem) node.Bucket { return faultyBucket{h, n, system} })
 	w.On(Match{Kind: "turn", Where: func(e Event) bool {
 		return e.Message != nil && reflect.TypeOf(e.Message).String() == "*backup.cutBegins"
 	}}, func(e Event) {
@@ -283,7 +318,11 @@ func (b faultyBucket) Put(ctx context.Context, name string, data []byte) error {
 		b.written[manifest] = b.cuts[b.node.ID()]
 	}
 	data = bytes.Clone(data)
-	return b.request(ctx, func() { b.change(func() { b.stored[name] = data }) })
+	return b.request(ctx, func() {
+		old, exists := b.stored[name]
+		b.Require(pointFixed, !exists || bytes.Equal(old, data), "node %d changes %s", b.node.ID(), name)
+		b.change(func() { b.stored[name] = data })
+	})
 }
 
 func (b faultyBucket) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {

@@ -108,17 +108,35 @@ func TestBudgetBoundsTheLogsOfAllGroups(t *testing.T) {
 			if i == 100 {
 				w.Node(3).Crash(testkit.KeepPageCache)
 			}
-			w.expect("a key is overwritten", w.addBlob(i%50), nil)
-			for _, n := range []int{1, 2} {
-				var total uint64
-				store := w.Node(n).Running().Store().Reader
-				for _, group := range store.Groups() {
-					total += store.(logstore.Sized).LogBytes(group)
-				}
-				w.Require("the logs stay below the budget", total < 8<<20, "node %d has %d bytes after %d writes", n, total, i)
-			}
+			w.overwrite(i)
 		}
 		w.Node(3).Restart()
+	})
+}
+
+// overwrite makes write number i to one of 50 keys, and checks the logs of two nodes.
+func (w budgetWorld) overwrite(i int) {
+	w.expect("a key is overwritten", w.addBlob(i%50), nil)
+	for _, n := range []int{1, 2} {
+		var total uint64
+		store := w.Node(n).Running().Store().Reader
+		for _, group := range store.Groups() {
+			total += store.(logstore.Sized).LogBytes(group)
+		}
+		w.Require("the logs stay below the budget", total < 8<<20, "node %d has %d bytes after %d writes", n, total, i)
+	}
+}
+
+// Logs are kept for a restore point only as far as the budget allows.
+func TestBudgetComesBeforeRestorePoints(t *testing.T) {
+	withBudgets(t, blobKind(4), nil, func(w budgetWorld) {
+		bucket := testkit.AddFullBucket(w.World)
+		w.RunFor(20 * time.Second)
+		for i := range 300 {
+			w.overwrite(i)
+		}
+		bucket.Full = false
+		w.Await("the schedule goes on", time.Minute, bucket.HasPoint)
 	})
 }
 
