@@ -92,14 +92,14 @@ type savedBank struct {
 }
 
 // TestContinuousBackup lets the bank write encrypted restore points to an S3 store, while its nodes are
-// killed and a partition splits. Each point that is kept has all the money, and all that was acknowledged.
+// killed and partitions split. Each point that is kept has all the money, and all that was acknowledged.
 func TestContinuousBackup(t *testing.T) {
 	needPrograms(t, "weed") // of SeaweedFS
 	t.Setenv("AWS_ACCESS_KEY_ID", storeKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", storeSecret)
 	t.Setenv("AWS_SESSION_TOKEN", "")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
-	b := &savedBank{example: newExample(t, "bank")}
+	b := &savedBank{example: newExample(t, "bank", "-overlay", slowSplits(t))}
 	b.to = "s3://backups/bank?region=us-east-1&endpoint=" + startStore(b.cluster, &b.down)
 	public := strings.TrimSpace(b.offline("backup", "keygen", "key"))
 	for _, m := range b.members {
@@ -111,12 +111,13 @@ func TestContinuousBackup(t *testing.T) {
 		b.mustPost("account", fmt.Sprint("a-", i), "Open", "open", fmt.Sprintf(`{"cents": %d}`, savedOpening))
 	}
 	b.mustPost("account", "witness", "Open", "open", fmt.Sprintf(`{"cents": %d}`, witnessCents))
-	b.awaitPoint()
+	b.awaitPoint(b.members[0])
 	b.outage()
 	b.hidesSecrets()
 	b.savesFile(public)
-	b.underKills(b.transfer)
-	b.awaitPoint()
+	b.underKills(b.transferAndOpen)
+	b.splitForLong(10)
+	b.awaitPoint(b.members[0])
 	for _, m := range b.members {
 		m.kill()
 	}
@@ -158,14 +159,18 @@ func (b *savedBank) offline(args ...string) string {
 	return out
 }
 
-func (b *savedBank) transfer(number int64, random *rand.Rand) error {
+func (b *savedBank) transfer(random *rand.Rand) error {
+	body := fmt.Sprintf(`{"to": "a-%d", "cents": %d}`, random.IntN(savedAccounts+2), 1+random.IntN(10_000))
+	return b.post("account", fmt.Sprint("a-", random.IntN(savedAccounts)), "Transfer", fmt.Sprint(random.Uint64()), body, &struct{}{})
+}
+
+func (b *savedBank) transferAndOpen(number int64, random *rand.Rand) error {
 	if number == exampleCallers {
 		if out, err := b.try(b.members[0], "kinds", "split", "account", "--partition", "0"); err != nil {
-			b.t.Logf("the node was killed before the split has ended: %s", out)
+			b.t.Logf("the node was killed before the split has begun: %s", out)
 		}
 	}
-	body := fmt.Sprintf(`{"to": "a-%d", "cents": %d}`, random.IntN(savedAccounts+2), 1+random.IntN(10_000))
-	if err := b.post("account", fmt.Sprint("a-", random.IntN(savedAccounts)), "Transfer", fmt.Sprint(number), body, &struct{}{}); err != nil {
+	if err := b.transfer(random); err != nil {
 		return err
 	}
 	err := b.post("account", fmt.Sprint("b-", number), "Open", "open", "{}", &struct{}{})
@@ -176,9 +181,9 @@ func (b *savedBank) transfer(number int64, random *rand.Rand) error {
 }
 
 // awaitPoint waits for a point that has all that was acknowledged until now.
-func (b *savedBank) awaitPoint() {
+func (b *savedBank) awaitPoint(m *member) {
 	b.t.Helper()
-	now, api := time.Now(), b.members[0].client()
+	now, api := time.Now(), m.client()
 	b.until("there is a new point", patience, func(ctx context.Context) error {
 		s, err := api.Status(ctx)
 		if err == nil && (s.Backup == nil || !s.Backup.Time.After(now) || s.Backup.Error != "") {
@@ -200,7 +205,7 @@ func (b *savedBank) outage() {
 	})
 	b.mustPost("account", "a-0", "Transfer", "outage", `{"to": "a-1", "cents": 1}`)
 	b.down.Store(false)
-	b.awaitPoint()
+	b.awaitPoint(b.members[0])
 }
 
 func (b *savedBank) hidesSecrets() {
@@ -376,17 +381,29 @@ func (b *savedBank) eachObject(visit func(name string, data []byte)) {
 
 // repair loses the only replicas of some partitions, and takes them from the store.
 func (b *savedBank) repair() {
-	first := b.members[0]
-	b.command(first, "kinds", "update", "account", "--replicas", "1")
+	b.command(b.members[0], "kinds", "update", "account", "--replicas", "1")
+	var lost uint64
+	api := b.members[0].client()
+	b.until("a partition has one replica", patience, func(ctx context.Context) error {
+		kind, err := api.Kind(ctx, "account")
+		if err == nil && (kind.Moving > 0 || len(kind.PartitionList[0].Voters) != 1) {
+			err = fmt.Errorf("the kind is %+v", kind)
+		}
+		if err == nil {
+			lost = kind.PartitionList[0].Voters[0]
+		}
+		return err
+	})
+	first := b.members[lost%3]
 	b.wait(first, 3)
-	b.awaitPoint()
-	b.members[2].kill()
+	b.awaitPoint(first)
+	b.members[lost-1].kill()
 	b.until("the repair succeeds", patience, func(context.Context) error {
-		if out, err := b.try(first, "repair", "apply", "--lost", "3", "--confirm-stopped", "--backup", b.to, "--identity", "key"); err != nil {
+		if out, err := b.try(first, "repair", "apply", "--lost", fmt.Sprint(lost), "--confirm-stopped", "--backup", b.to, "--identity", "key"); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		return nil
 	})
-	b.hasTotal(b.ports[0], len(b.opened), 2*witnessCents)
-	b.awaitPoint()
+	b.hasTotal(b.ports[first.id-1], len(b.opened), 2*witnessCents)
+	b.awaitPoint(first)
 }

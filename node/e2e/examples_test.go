@@ -34,7 +34,8 @@ type example struct {
 
 func startExample(t *testing.T, name string, flags ...string) *example {
 	t.Helper()
-	e := newExample(t, name, flags...)
+	e := newExample(t, name)
+	e.flags = flags
 	for _, m := range e.members {
 		e.run(m)
 	}
@@ -42,14 +43,15 @@ func startExample(t *testing.T, name string, flags ...string) *example {
 	return e
 }
 
-func newExample(t *testing.T, name string, flags ...string) *example {
+func newExample(t *testing.T, name string, buildFlags ...string) *example {
 	t.Helper()
 	e := &example{appCluster: newAppCluster(t, 3), seed: *killSeed}
 	if e.seed == 0 {
 		e.seed = rand.Uint64()
 	}
-	e.programs, e.flags = programs{node: filepath.Join(t.TempDir(), name)}, flags
-	if _, err := stdoutOf("go", "build", "-o", e.programs.node, "github.com/hupe1980/rivven-cluster/node/examples/"+name); err != nil {
+	e.programs = programs{node: filepath.Join(t.TempDir(), name)}
+	args := slices.Concat([]string{"build", "-o", e.programs.node}, buildFlags, []string{"github.com/hupe1980/rivven-cluster/node/examples/" + name})
+	if _, err := stdoutOf("go", args...); err != nil {
 		t.Fatal(err)
 	}
 	return e
