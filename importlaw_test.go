@@ -141,7 +141,7 @@ var laws = []law{
 	{"ringactor/internal/awaited", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
 	{"ringactor/internal/pauses", allow(belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/indexes", allow(belowSorts, protobuf), nil, aSort},
-	{"ringactor/internal/claims", allow([]string{"actors/consensus"}, belowSorts, ring("protocol"), protobuf), nil, aSort},
+	{"ringactor/internal/claims", allow([]string{"actors/consensus", "actors/partition"}, belowSorts, ring("protocol"), protobuf), nil, aSort},
 	{"ringactor/internal/transactions", allow([]string{"actors/consensus", "actors/partition"}, sorts, belowSorts, ring("protocol"), protobuf, xxhash), nil, "an intent has records of all sorts, and knows no turn"},
 	{"ringactor/internal/history", allow(belowSorts, protobuf), nil, aSort},
 	{"ringactor/internal/replies", allow(belowSorts, ring("messages"), protobuf), nil, aSort},
