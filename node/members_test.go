@@ -48,9 +48,10 @@ func TestDrainAndRemoveAMember(t *testing.T) {
 			}
 		}
 	}
-	if _, err := c.CreateTopic(ctx, client.CreateTopic{Name: "orders", Partitions: 8}); err != nil {
-		t.Fatal(err)
-	}
+	until(t, "the topic is created", time.Minute, func() error { // the metadata may be changing their leader
+		_, err := c.CreateTopic(ctx, client.CreateTopic{Name: "orders", Partitions: 8})
+		return err
+	})
 	count(1)
 	const drained = 3
 	if _, err := c.Group("meta").TransferLeadership(ctx, drained); err != nil {
