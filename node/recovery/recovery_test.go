@@ -235,7 +235,7 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 	if _, err := recovery.Restore(bytes.NewReader(backup[:len(backup)-1]), target(dir)); !errors.Is(err, recovery.ErrDamaged) {
 		t.Fatal(err)
 	}
-	if left, _ := filepath.Glob(filepath.Join(dir, "*")); len(left) != 1 {
+	if left, _ := filepath.Glob(filepath.Join(dir, "*")); len(left) != 0 {
 		t.Fatalf("half a restore left %v", left)
 	}
 }

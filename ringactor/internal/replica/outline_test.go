@@ -150,6 +150,11 @@ func (o *outlined) apply(t *testing.T, index uint64, command proto.Message) {
 	e, noted := consensus.Entry{Index: index, Command: command}, o.index
 	want, wantErr := o.machine.Apply(e)
 	got, err := o.outline.Apply(e)
+	for _, result := range []proto.Message{got, want} {
+		if held, ok := result.(*holds.Held); ok {
+			held.Digest = 0 // an outline lacks the records that make it up
+		}
+	}
 	switch {
 	case !proto.Equal(got, want) || (err == nil) != (wantErr == nil) || errors.Is(err, consensus.ErrHalt) != errors.Is(wantErr, consensus.ErrHalt):
 		t.Fatalf("%v: the outline returns %v, %v, and the machine %v, %v", command, got, err, want, wantErr)
