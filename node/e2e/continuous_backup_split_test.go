@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// slowSplits returns an overlay for go build, with which a split copies one record at a time. A few
-// thousand accounts then take as long as a large state does.
+// slowSplits returns an overlay for go build, with which a split copies few records at a time. Some
+// thousand accounts then take as long as a large state does. One caller adds records more slowly than that.
 func slowSplits(t *testing.T) string {
 	t.Helper()
 	source, err := filepath.Abs("../../ringactor/internal/split/walk.go")
@@ -29,7 +29,7 @@ func slowSplits(t *testing.T) string {
 	}
 	dir := t.TempDir()
 	edited, overlay := filepath.Join(dir, "walk.go"), filepath.Join(dir, "overlay.json")
-	writeFile(t, edited, limit.ReplaceAll(text, []byte("stepRecords = 1")))
+	writeFile(t, edited, limit.ReplaceAll(text, []byte("stepRecords = 16")))
 	if text, err = json.Marshal(map[string]map[string]string{"Replace": {source: edited}}); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func (b *savedBank) splitForLong(points float64) {
 		}
 		return sum
 	}
-	for accounts, outlasted := 4000, 0.0; outlasted < points; accounts *= 3 {
+	for accounts, outlasted := 40_000, 0.0; outlasted < points; accounts *= 3 {
 		b.openEmpty(accounts)
 		b.command(first, "kinds", "split", "account", "--partition", "0")
 		before := written()

@@ -111,6 +111,8 @@ func TestContinuousBackup(t *testing.T) {
 		b.mustPost("account", fmt.Sprint("a-", i), "Open", "open", fmt.Sprintf(`{"cents": %d}`, savedOpening))
 	}
 	b.mustPost("account", "witness", "Open", "open", fmt.Sprintf(`{"cents": %d}`, witnessCents))
+	b.command(b.members[0], "kinds", "split", "account") // so that messages cross partitions
+	b.wait(b.members[0], 3)
 	b.awaitPoint(b.members[0])
 	b.outage()
 	b.hidesSecrets()
@@ -165,11 +167,6 @@ func (b *savedBank) transfer(random *rand.Rand) error {
 }
 
 func (b *savedBank) transferAndOpen(number int64, random *rand.Rand) error {
-	if number == exampleCallers {
-		if out, err := b.try(b.members[0], "kinds", "split", "account", "--partition", "0"); err != nil {
-			b.t.Logf("the node was killed before the split has begun: %s", out)
-		}
-	}
 	if err := b.transfer(random); err != nil {
 		return err
 	}
