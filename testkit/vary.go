@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node"
@@ -79,7 +80,7 @@ func (l Workload) start(w *World) {
 		w.startBank(l.Rate)
 	}
 	hasKinds := l.Sums+l.Callers+l.Accounts > 0
-	if hasKinds || w.scenario.Chaos.Split > 0 {
+	if plan := w.scenario.Chaos; hasKinds || plan.Split > 0 || slices.ContainsFunc(plan.Fixed, func(f Fault) bool { return f.Kind == "split" }) {
 		// A split that has found a disk full copies again only after five minutes.
 		w.Eventually("kinds: splits go on when there is room", 7*time.Minute, func(v View) error {
 			if w.Counts()["checkpoint failed"] == 0 {
