@@ -48,7 +48,7 @@ func (b *savedBank) splitForLong(points float64) {
 		}
 		return sum
 	}
-	for accounts, outlasted := 40_000, 0.0; outlasted < points; accounts *= 3 {
+	for accounts, outlasted := 15_000, 0.0; outlasted < points; accounts *= 3 {
 		b.openEmpty(accounts)
 		b.command(first, "kinds", "split", "account", "--partition", "0")
 		before := written()
