@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
+	"github.com/hupe1980/rivven-cluster/remote/transport"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
@@ -169,6 +170,23 @@ func TestProcessThatStopsAndOneThatRestarts(t *testing.T) {
 	}
 	t.Logf("a restarted process was talked to %s after it was up", time.Since(c.up).Round(time.Millisecond))
 	ask(t, n, echo, text("again"))
+}
+
+// A goodbye would end the connection with another reason.
+func TestAbortedRemoteLooksKilled(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports refused packets")
+	}
+	a, b := startNode(t, 1), startNode(t, 2, WithGossip("127.0.0.1", 0))
+	got, events := b.inboxOf(t, "x"), subscribe(t, a)
+	a.Root.Send(b.pid("x"), text("hello"))
+	next(t, got)
+	next(t, events)
+	b.remote.Abort()
+	a.Root.Send(b.pid("x"), text("?"))
+	if down, ok := next(t, events).(*actors.PeerDown); !ok || !down.Exited || !strings.Contains(down.Reason, transport.ErrExited.Error()) {
+		t.Fatalf("got %+v, want a peer whose machine refuses packets", down)
+	}
 }
 
 // The machine refuses packets to a process that was killed, so its peer need not wait for the idle timeout.

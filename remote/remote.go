@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 )
 
 var extensionID = extensions.NextExtensionID()
@@ -123,6 +124,18 @@ func (r *Remote) Shutdown(graceful bool) {
 	r.system.Root.Stop(r.activator)
 	r.system.Root.Stop(r.manager)
 	c.Log.Info("stopped")
+}
+
+// Abort is Shutdown without a word to the peers, for trying out failures. To them it looks as if the process had been killed.
+// With a transport of [WithTransport], it is the same as Shutdown(false).
+func (r *Remote) Abort() {
+	if r.core == nil {
+		return
+	}
+	if t, ok := r.core.Transport.(*quictransport.Transport); ok {
+		t.CloseSockets()
+	}
+	r.Shutdown(false)
 }
 
 // Drain asks the actor "remote" to send what is queued, wait for the acknowledgement and close all connections. The answer is *[Drained],

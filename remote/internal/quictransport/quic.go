@@ -369,6 +369,12 @@ func (t *Transport) adopt(conn *quic.Conn, dialed bool) *Connection {
 	return c
 }
 
+// CloseSockets ends all connections without another packet, as the end of the process would. Close must follow.
+func (t *Transport) CloseSockets() {
+	_ = t.main.packets.Close()
+	_ = t.data.packets.Close() // it may be the same one
+}
+
 // Close closes all connections and waits for their goroutines.
 func (t *Transport) Close() {
 	t.Mu.Lock()
