@@ -68,7 +68,7 @@ func nodeInState(id uint64, state client.State, role client.Role) client.Node {
 	return client.Node{ID: id, State: state, RaftRole: role}
 }
 
-func TestWaitReportsWhatIsMissingUntilTheClusterIsReady(t *testing.T) {
+func TestWaitIsCalmUntilTheClusterIsReady(t *testing.T) {
 	one, two := nodeInState(1, client.StateAlive, client.RoleFollower), nodeInState(2, client.StateAlive, client.RoleLeader)
 	server := httptest.NewServer(newFormingCluster(3,
 		formingStep{health: 503, message: "joined: waits for node 3"},
@@ -79,9 +79,7 @@ func TestWaitReportsWhatIsMissingUntilTheClusterIsReady(t *testing.T) {
 	))
 	defer server.Close()
 	stdout, stderr, exit := run(t, "wait", "--server", server.URL)
-	want := "waiting: joined: waits for node 3\nwaiting: no leader is elected yet\n" +
-		"waiting: node 3 is not seen by the membership\nwaiting: node 3 does not answer\n"
-	if exit != cli.ExitOK || stdout != "cluster c0ffee is ready: 3 nodes, leader 2\n" || stderr != want {
+	if exit != cli.ExitOK || stdout != "cluster c0ffee is ready: 3 nodes, leader 2\n" || !strings.HasPrefix(stderr, "waiting: the node isn't ready yet\n") {
 		t.Errorf("exit %d\n%s%s", exit, stdout, stderr)
 	}
 }
@@ -89,11 +87,11 @@ func TestWaitReportsWhatIsMissingUntilTheClusterIsReady(t *testing.T) {
 func TestWaitShowsTheProgressOfGroups(t *testing.T) {
 	step := func(missing string) formingStep {
 		nodes := []client.Node{nodeInState(1, client.StateAlive, client.RoleLeader)}
-		return formingStep{health: 200, nodes: nodes, leader: 1, groups: &client.Redundancy{Missing: missing}}
+		return formingStep{health: 200, nodes: nodes, leader: 1, groups: &client.Redundancy{Missing: missing, Groups: client.GroupCounts{Healthy: 1, UnderReplicated: 2}}}
 	}
-	server := httptest.NewServer(newFormingCluster(1, step("1 of 3"), step("2 of 3"), step("")))
+	server := httptest.NewServer(newFormingCluster(1, step("cart/0 is behind"), step("")))
 	defer server.Close()
-	if _, stderr, exit := run(t, "wait", "--server", server.URL); exit != cli.ExitOK || stderr != "waiting: 1 of 3\nwaiting: 2 of 3\n" {
+	if _, stderr, exit := run(t, "wait", "--server", server.URL); exit != cli.ExitOK || stderr != "waiting: 1 of 3 groups are healthy\n" {
 		t.Errorf("exit %d\n%s", exit, stderr)
 	}
 }
@@ -126,7 +124,7 @@ func TestWaitForANodeThatWasStopped(t *testing.T) {
 	))
 	defer server.Close()
 	stdout, stderr, exit := run(t, "wait", "--server", server.URL)
-	if exit != cli.ExitOK || stdout != "cluster c0ffee is ready: 3 nodes, leader 1\n" || stderr != "waiting: node 3 at c:1 was stopped\n" {
+	if exit != cli.ExitOK || stdout != "cluster c0ffee is ready: 3 nodes, leader 1\n" || stderr != "waiting: 2 of 3 nodes are up\n" {
 		t.Errorf("exit %d\n%s%s", exit, stdout, stderr)
 	}
 }
@@ -141,7 +139,8 @@ func TestWaitEndsAtOnceWhereWaitingCannotHelp(t *testing.T) {
 
 func TestWaitForANodeThatDoesNotRun(t *testing.T) {
 	_, stderr, exit := run(t, "wait", "--server", "127.0.0.1:1", "--timeout", "300ms")
-	if exit != cli.ExitUnavailable || !strings.Contains(stderr, "waiting: dial tcp 127.0.0.1:1: connect: connection refused\n") {
+	if exit != cli.ExitUnavailable || stderr != "waiting: the node doesn't answer yet\n"+
+		"error: the cluster is not ready after 300ms: dial tcp 127.0.0.1:1: connect: connection refused\n" {
 		t.Errorf("exit %d\n%s", exit, stderr)
 	}
 }

@@ -26,8 +26,8 @@ type progress struct {
 // progress shows nothing unless the standard error is a terminal.
 func (a kindCommands) progress(unit string) *progress {
 	p := &progress{out: io.Discard, unit: unit, now: time.Now, last: time.Now()}
-	if command.Terminal(a.Err) {
-		p.out = a.Err
+	if out := command.Unescaped(a.Err); command.Terminal(out) {
+		p.out = out
 	}
 	return p
 }

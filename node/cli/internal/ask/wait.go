@@ -36,7 +36,10 @@ func (a program) wait() *cobra.Command {
 		Use: "wait", Short: "Wait until the cluster is ready", Args: cobra.NoArgs,
 		Long: `Wait until it is safe to stop the next node: the node that is asked is ready, all members are alive and answer, and every Raft group
 has a leader and the voters that it should have, all of which have caught up, and no split is under way. A node that was stopped remains a
-member until "members remove". The progress is written to the standard error. Copying the replicas of a replaced disk may take longer than the default timeout.
+member until "members remove". Copying the replicas of a replaced disk may take longer than the default timeout.
+
+One line on the standard error shows the progress. If that stands still for 15 s, the line also says why, as the error at the timeout
+does. Outside a terminal, a further line is written at most every 15 s.
 
 With --nodes N it is enough that N members answer, so that a cluster which lost a node can be waited for, too. Every group must still
 have a leader, and its replicas on the members that answer. Splits are not waited for while a replica is missing. "members can-stop" says whether a further node can stop then.
@@ -55,11 +58,9 @@ Exit codes: 0 the cluster is ready, 2 wrong usage, 5 it was not ready within --t
 			w := &waiter{client: asked, nodes: nodes}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
-			result, err := w.wait(ctx, func(missing error) {
-				if a.Output != command.FormatJSON {
-					_, _ = fmt.Fprintf(a.Err, "waiting: %v\n", missing) // progress: the result doesn't depend on it
-				}
-			})
+			line := a.waitLine()
+			result, err := w.wait(ctx, line.show)
+			line.end()
 			if errors.Is(err, context.DeadlineExceeded) {
 				return &client.Error{Code: client.CodeNotReady, Message: fmt.Sprintf("the cluster is not ready after %v: %v", limit, w.missing), Cause: err}
 			}
@@ -88,7 +89,7 @@ type waiter struct {
 	oldNode bool  // the last check could not see whether the replicas of kinds have caught up
 }
 
-// wait checks until nothing is missing, and calls report whenever something else is. It fails when ctx ends, and at once where
+// wait checks until nothing is missing, and reports each check that fails. It fails when ctx ends, and at once where
 // waiting can't help.
 func (w *waiter) wait(ctx context.Context, report func(missing error)) (*waitResult, error) {
 	poll := time.NewTicker(waitPoll)
@@ -98,14 +99,12 @@ func (w *waiter) wait(ctx context.Context, report func(missing error)) (*waitRes
 		if err == nil {
 			return result, nil
 		}
-		if ctx.Err() == nil || w.missing == nil {
-			if w.missing == nil || w.missing.Error() != err.Error() {
-				report(err)
-			}
-			w.missing = err
-		}
 		if errors.Is(err, client.CodeUnauthorized) || errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeInvalid) {
 			return nil, err
+		}
+		if ctx.Err() == nil || w.missing == nil {
+			report(err)
+			w.missing = err
 		}
 		select {
 		case <-poll.C:
@@ -118,17 +117,17 @@ func (w *waiter) wait(ctx context.Context, report func(missing error)) (*waitRes
 // check returns an error that names the first thing that is missing.
 func (w *waiter) check(ctx context.Context) (*waitResult, error) {
 	if _, err := w.client.Ready(ctx); err != nil {
-		return nil, withoutURL(err)
+		return nil, notServing(err)
 	}
 	status, err := w.client.Status(ctx)
 	if err != nil {
-		return nil, withoutURL(err)
+		return nil, notServing(err)
 	}
 	group, err := w.client.Group(metaGroup).Status(ctx)
 	if errors.Is(err, client.CodeNotFound) { // an observer has no replica
 		group = &client.RaftGroup{}
 	} else if err != nil {
-		return nil, withoutURL(err)
+		return nil, notServing(err)
 	}
 	result, err := checkCluster(status, group, w.nodes)
 	if err != nil {
@@ -148,7 +147,7 @@ func (w *waiter) checkRedundancy(ctx context.Context, status *client.Status) err
 		missing = status.Redundancy.MissingOnRunningNodes
 	}
 	if missing != "" {
-		return errors.New(missing)
+		return &stageError{groupsStage(status.Redundancy.Groups), errors.New(missing)}
 	}
 	for _, k := range status.Kinds {
 		switch {
@@ -162,13 +161,21 @@ func (w *waiter) checkRedundancy(ctx context.Context, status *client.Status) err
 	return nil
 }
 
+func groupsStage(c client.GroupCounts) string {
+	others := c.Moving + c.UnderReplicated + c.Leaderless + c.Lost + c.Unknown
+	if others == 0 { // a node or a kind is still to come
+		return "the cluster is setting up its groups"
+	}
+	return fmt.Sprintf("%d of %d groups are healthy", c.Healthy, c.Healthy+others)
+}
+
 // checkEachGroup is for a node of an earlier version, which is asked during an upgrade. It only
 // knows the leaders and the voters of partitions, not whether they have caught up.
 func (w *waiter) checkEachGroup(ctx context.Context, status *client.Status) error {
 	for _, k := range status.Kinds {
 		kind, err := w.client.Kind(ctx, k.Name)
 		if err != nil {
-			return withoutURL(err)
+			return notServing(err)
 		}
 		for _, p := range kind.PartitionList {
 			if p.Leader == 0 || len(p.Down) == 0 && (p.Moving || !slices.Equal(p.Voters, p.Replicas)) {
@@ -226,9 +233,10 @@ func checkCluster(status *client.Status, group *client.RaftGroup, nodes int) (*w
 	case !up[status.Leader]:
 		return nil, errors.New("no leader is elected yet")
 	case nodes == 0 && len(missing) > 0:
-		return nil, joinLine(missing)
+		return nil, &stageError{fmt.Sprintf("%d of %d nodes are up", result.Nodes, len(up)), joinLine(missing)}
 	case result.Nodes < nodes:
-		return nil, joinLine(append([]error{fmt.Errorf("%d of %d nodes answer", result.Nodes, nodes)}, missing...))
+		missing = slices.Insert(missing, 0, fmt.Errorf("%d of %d nodes answer", result.Nodes, nodes))
+		return nil, &stageError{fmt.Sprintf("%d of %d nodes are up", result.Nodes, nodes), joinLine(missing)}
 	}
 	return result, nil
 }
@@ -243,6 +251,14 @@ func joinLine(errs []error) error {
 		b.WriteString(err.Error())
 	}
 	return errors.New(b.String())
+}
+
+// notServing describes a request that has failed, as all do while a node starts.
+func notServing(err error) error {
+	if errors.Is(err, client.CodeUnreachable) {
+		return &stageError{"the node doesn't answer yet", withoutURL(err)}
+	}
+	return &stageError{"the node isn't ready yet", err}
 }
 
 // withoutURL shortens the error of a request that got no answer to what went wrong, which has the address in it.
