@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/events"
+	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -58,7 +59,9 @@ func (r *root) startHTTPServers(actor.Context) error {
 		return err
 	}
 	r.http = &httpServers{server: server, log: r.log}
-	if cfg.Bind != config.AdminOff {
+	if devhost.Of(n.System()) != nil { // the command dev listens, and passes the requests on
+		r.publish(func(f *nodeState) { f.adminAddress = cfg.Bind })
+	} else if cfg.Bind != config.AdminOff {
 		address, err := r.http.serve(cfg.Bind, r.adminTLS(cfg.Bind), server.Serve)
 		if err != nil {
 			return fmt.Errorf("admin API: %w", err)

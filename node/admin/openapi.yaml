@@ -1571,6 +1571,59 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
+  /v1/dev/nodes:
+    get:
+      summary: The nodes that the command dev runs. Elsewhere, the routes of dev answer with not_found.
+      description: |
+        The admin address of a node that is down stays open, and a running node answers there. If none is running, all
+        other routes answer with unavailable.
+      responses:
+        "200": {$ref: "#/components/responses/DevNodes"}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/dev/nodes/{node}/stop:
+    parameters:
+      - {name: node, in: path, required: true, schema: {type: integer, minimum: 1}}
+    post:
+      summary: Drain and stop a node of dev, unless it is down.
+      responses:
+        "200": {$ref: "#/components/responses/DevNodes"}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/dev/nodes/{node}/kill:
+    parameters:
+      - {name: node, in: path, required: true, schema: {type: integer, minimum: 1}}
+    post:
+      summary: End a node of dev without a word to the others, unless it is down.
+      responses:
+        "200": {$ref: "#/components/responses/DevNodes"}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/dev/nodes/{node}/restart:
+    parameters:
+      - {name: node, in: path, required: true, schema: {type: integer, minimum: 1}}
+    post:
+      summary: Start a node of dev again, after draining it if it is running.
+      responses:
+        "200": {$ref: "#/components/responses/DevNodes"}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
   /v1/log/level:
     get:
       summary: The log level of this node.
@@ -1762,6 +1815,9 @@ components:
     ifNoneMatch: {name: If-None-Match, in: header, description: "The key must not exist: *", schema: {type: string, enum: ["*"]}}
 
   responses:
+    DevNodes:
+      description: The nodes of dev, once the request has been carried out.
+      content: {application/json: {schema: {$ref: "#/components/schemas/DevNodes"}}}
     KindEvents:
       description: Server-sent events, whose data /v1/kinds/openapi.json describes. The last frame has the name end, and an Error as its data.
       content: {text/event-stream: {schema: {}}}
@@ -2253,6 +2309,18 @@ components:
               child: {type: integer, minimum: 1}
               reason: {type: string}
               begun: {type: boolean}
+    DevNodes:
+      type: object
+      required: [nodes]
+      properties:
+        nodes: {type: array, items: {$ref: "#/components/schemas/DevNode"}, description: By id.}
+    DevNode:
+      type: object
+      required: [id, running, admin]
+      properties:
+        id: {type: integer}
+        running: {type: boolean, description: False from the moment at which the node begins to stop.}
+        admin: {type: string, description: Its admin address.}
     LogLevel:
       type: object
       additionalProperties: false

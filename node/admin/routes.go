@@ -28,6 +28,7 @@ var slowPaths = map[string]bool{
 	"/v1/repair": true, "/v1/repair/plan": true, "/v1/repair/set-aside": true,
 	"/v1/backup": true, "/debug/bundle": true, "/v1/events": true, "/v1/watch": true,
 	kindEventsPath: true, keyEventsPath: true,
+	devStopPath: true, devKillPath: true, devRestartPath: true,
 }
 
 // pollRoutes may wait for a change. They call poll, which sets their time limits.
@@ -110,7 +111,7 @@ func (s *Server) routeTable() []route {
 	for i, r := range table {
 		table[i].serve = s.checked(r)
 	}
-	return append(s.healthTable(), table...)
+	return slices.Concat(s.healthTable(), table, s.devTable())
 }
 
 func (s *Server) healthTable() []route {
@@ -129,7 +130,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("/debug/pprof/profile", s.loopbackOnly(pprof.Profile))
 	mux.HandleFunc("/debug/pprof/symbol", s.loopbackOnly(pprof.Symbol))
 	mux.HandleFunc("/debug/pprof/trace", s.loopbackOnly(pprof.Trace))
-	return s.routeKinds(s.exactPaths(mux))
+	return s.refuseWhileDown(s.routeKinds(s.exactPaths(mux)))
 }
 
 func (s *Server) healthRoutes() http.Handler { return s.exactPaths(s.mux(s.healthTable())) }

@@ -21,6 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
 	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
+	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
 )
 
 // Server serves the admin API of one node. It is safe for concurrent use.
@@ -32,6 +33,7 @@ type Server struct {
 	backend *backend.Client
 	keys    configkeys.Reader
 	cluster *cluster
+	dev     *devhost.Host // nil unless the command dev runs the node
 
 	kindRoutes []kindRoute
 
@@ -53,7 +55,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	cfg.ensureDefaults()
 	s := &Server{
-		cfg: cfg, log: cfg.Log, metrics: actors.NoMetrics, tracer: newTracer(cfg.Tracing),
+		cfg: cfg, log: cfg.Log, metrics: actors.NoMetrics, tracer: newTracer(cfg.Tracing), dev: devhost.Of(cfg.System),
 		backend: backend.New(cfg.System, cmp.Or(cfg.PIDs.Metadata, cfg.PIDs.Meta), cfg.PIDs.Ring, cfg.RequestTimeout),
 	}
 	if system, ok := actors.From(cfg.System); ok {
@@ -71,6 +73,9 @@ func New(cfg Config) (*Server, error) {
 	failures := errorLog(s.log)
 	s.api = s.httpServer(s.limitByClass(console.Handler(s.authorize(s.routes()))), failures)
 	s.api.ConnState = s.countConnections
+	if s.dev != nil {
+		s.dev.API = s.api
+	}
 	s.health = s.httpServer(s.limitRequests(s.healthRoutes(), maxHealthRequests), failures) // with its own limit, so that health checks succeed while the API is busy
 	return s, nil
 }

@@ -40,7 +40,8 @@ type App struct {
 
 	// Serve does the app's work, such as answering its clients; see [HTTP]. It is called once for
 	// each node, when that belongs to a cluster. Under "dev" the calls run concurrently in one
-	// process, so keep what belongs to a node out of global variables.
+	// process, so keep what belongs to a node out of global variables. "dev stop" and "dev kill" end
+	// one node's call, whose error is then only logged, and "dev restart" calls Serve again.
 	//
 	// If Serve returns nil, the node keeps running. If it returns an error, the node is drained
 	// and the program exits with 1.

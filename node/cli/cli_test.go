@@ -245,7 +245,7 @@ func TestRunWithoutAConfigurationNamesTheFlag(t *testing.T) {
 
 func TestEveryCommandHasHelpAndTheShellsHaveCompletion(t *testing.T) {
 	for _, command := range []string{
-		"dev", "run", "config check", "config print", "tls ca create", "tls cert create", "wait", "status", "members", "members drain", "members undrain", "members remove", "peers", "ring owner",
+		"dev", "dev kill", "run", "config check", "config print", "tls ca create", "tls cert create", "wait", "status", "members", "members drain", "members undrain", "members remove", "peers", "ring owner",
 		"partitions explain", "partitions plan", "log level", "check perf", "debug bundle", "topics create", "topics list", "topics describe", "topics delete", "kv get", "kv put", "kv cas", "kv delete", "kv list", "kv watch", "events",
 	} {
 		stdout, stderr, exit := run(t, append(strings.Fields(command), "--help")...)

@@ -11,6 +11,7 @@
 // Run nodes:
 //
 //	dev                      a whole cluster in this process, for trying it out
+//	dev stop, kill, restart  take a node of a running dev down, and bring it back
 //	run                      one node, from a YAML file and RIVVEN_ variables
 //	config check, print      check a configuration; print the one in force, or all settings with their defaults
 //	tls ca, cert             create the cluster's certificate authority and the nodes' certificates

@@ -24,6 +24,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
+	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -67,8 +68,8 @@ func (a App) addFlags(c *cobra.Command) *cobra.Command {
 }
 
 // startNode runs a node on its own actor system. Its metrics include those of the Go runtime and of
-// the process. traces may be nil.
-func (a App) startNode(ctx context.Context, cfg node.Config, log *nodeLog, traces *sdktrace.TracerProvider) (*Node, error) {
+// the process. traces may be nil, and host is nil except under dev.
+func (a App) startNode(ctx context.Context, cfg node.Config, log *nodeLog, traces *sdktrace.TracerProvider, host *devhost.Host) (*Node, error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n := &Node{Metrics: registry, Traces: noop.NewTracerProvider()}
@@ -78,8 +79,10 @@ func (a App) startNode(ctx context.Context, cfg node.Config, log *nodeLog, trace
 		n.Traces = traces
 		options = append(options, node.WithTracerProvider(traces))
 	}
+	actorSystem := newActorSystem(log.Logger)
+	actorSystem.Extensions.Register(host)
 	var err error
-	if n.Node, err = node.Start(ctx, newActorSystem(log.Logger), cfg, options...); err != nil {
+	if n.Node, err = node.Start(ctx, actorSystem, cfg, options...); err != nil {
 		return nil, err
 	}
 	system, _ := actors.From(n.System()) // Start has installed it, with the logger that debug bundles follow

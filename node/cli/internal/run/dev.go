@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/hupe1980/rivven-cluster/node"
+	"github.com/hupe1980/rivven-cluster/node/cli/internal/ask"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/offline"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/otlp"
@@ -36,6 +38,10 @@ const (
 	devDrainTimeout = time.Second      // all nodes stop, so there is no other node to transfer leadership to
 	devPoll         = 200 * time.Millisecond
 )
+
+const devBreakHelp = `
+
+While it runs, "dev stop", "dev kill" and "dev restart" in another terminal take a node down and bring it back.`
 
 type devOptions struct {
 	nodes      int
@@ -90,6 +96,8 @@ longer than --exit-after and 15 s.`,
 	f.Uint32Var(&o.partitions, "partitions", 6, "partitions of the demo topic")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "log to the standard error instead of node.log in each node's directory")
 	a.devAppFlags(c, &o)
+	c.Long += devBreakHelp
+	c.AddCommand(ask.DevCommands(a.Program)...)
 	command.Must(c.MarkFlagDirname("data-dir"))
 	return c
 }
@@ -116,6 +124,7 @@ func (a program) dev(ctx context.Context, o devOptions) (err error) {
 	if !a.app.empty() {
 		return c.runApp(ctx, a)
 	}
+	c.open()
 	if a.Output == command.FormatJSON {
 		return c.printOnce(ctx, a)
 	}
@@ -125,18 +134,28 @@ func (a program) dev(ctx context.Context, o devOptions) (err error) {
 // cluster holds the nodes that run in this process.
 type cluster struct {
 	options   devOptions
-	nodes     []*Node
+	app       App // with the demo kind if it has nothing of its own
+	nodes     []*devNode
 	kinds     []ringactor.Kind      // of the app
-	listeners []net.Listener        // of the app, one for each node or none
+	listeners []net.Listener        // the first ones of the app, one for each node or none
 	traces    *trace.TracerProvider // nil without a collector
+	terminal  *nodeLog              // for what the app logs
+	notices   io.Writer             // for what happens to the nodes
 	logs      []*os.File
 	client    *client.Client
 	admin     map[uint64]string
 	failed    chan error // a node that stopped by itself, or whose app failed
+
+	// ctx is cancelled by endChanges.
+	ctx    context.Context
+	cancel context.CancelFunc
+	ending sync.Once
 }
 
+// startCluster starts the nodes. They serve no clients before open is called.
 func (a program) startCluster(ctx context.Context, o devOptions) (started *cluster, err error) {
-	c := &cluster{options: o, kinds: a.app.Kinds, admin: map[uint64]string{}, failed: make(chan error, 2*o.nodes)}
+	c := &cluster{options: o, app: a.app, kinds: a.app.Kinds, notices: a.Err, admin: map[uint64]string{}, failed: make(chan error, 1)}
+	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.stop())
@@ -147,47 +166,64 @@ func (a program) startCluster(ctx context.Context, o devOptions) (started *clust
 			return nil, err
 		}
 	}
-	configs, err := devConfigs(o)
-	if err != nil {
+	if err := c.prepareNodes(); err != nil {
 		return nil, err
 	}
-	terminal, err := newLogger(config.Log{Level: "info", Format: "console"}, a.Err)
-	if err != nil {
+	if c.terminal, err = newLogger(config.Log{Level: "info", Format: "console"}, a.Err); err != nil {
 		return nil, err
 	}
-	app := a.app
-	if app.empty() {
-		app.Kinds = []ringactor.Kind{visits}
-	} else if c.traces, err = otlp.FromEnvironment(app.Name, os.Getenv, terminal.Logger); err != nil {
+	if a.app.empty() {
+		c.app.Kinds, c.notices = []ringactor.Kind{visits}, io.Discard // its table shows which nodes are down
+	} else if c.traces, err = otlp.FromEnvironment(a.app.Name, os.Getenv, c.terminal.Logger); err != nil {
 		return nil, command.Usage("%w", err)
 	}
-	app.Kinds = withHistory(app.Kinds)
+	c.app.Kinds = withHistory(c.app.Kinds)
 	var addresses []string
-	for i, cfg := range configs {
-		log, err := a.devLogger(c, cfg)
-		if err != nil {
+	for i, n := range c.nodes {
+		if n.log, err = a.devLogger(c, n.config); err != nil {
 			return nil, err
 		}
-		n, err := app.startNode(ctx, cfg, log, c.traces)
-		if err != nil {
-			return nil, err
-		}
+		var listener net.Listener
 		if c.listeners != nil {
-			n.Listener = c.listeners[i]
+			listener = c.listeners[i]
 		}
-		if !o.verbose {
-			n.Log = newSlog(zapcore.NewTee(log.Core(), terminal.With(zap.Uint64("node_id", cfg.ID)).Core()), "app")
+		g, err := c.start(ctx, n, listener)
+		if err != nil {
+			return nil, err
 		}
-		c.nodes = append(c.nodes, n)
-		c.admin[cfg.ID] = n.AdminAddress()
-		addresses = append(addresses, n.AdminAddress())
-		go func() {
-			<-n.Done()
-			c.failed <- n.Err()
-		}()
+		n.last.Store(g)
+		addresses = append(addresses, n.config.Admin.Bind)
 	}
 	c.client, err = client.New(client.Config{Addresses: addresses})
 	return c, err
+}
+
+// prepareNodes gives each node its configuration, and opens its admin address.
+func (c *cluster) prepareNodes() error {
+	configs, err := devConfigs(c.options)
+	if err != nil {
+		return err
+	}
+	listeners, err := listenFrom(c.options.adminPort, c.options.nodes)
+	if err != nil {
+		return err
+	}
+	for i, cfg := range configs {
+		cfg.Admin.Bind = listeners[i].Addr().String()
+		c.admin[cfg.ID] = cfg.Admin.Bind
+		c.nodes = append(c.nodes, &devNode{config: cfg, admin: listeners[i]})
+	}
+	return nil
+}
+
+// open runs the app, and then serves the admin addresses, through which users can take its nodes down.
+func (c *cluster) open() {
+	for _, g := range c.running() {
+		c.serve(g)
+	}
+	for _, n := range c.nodes {
+		c.serveAdmin(n)
+	}
 }
 
 func (a program) devLogger(c *cluster, cfg node.Config) (*nodeLog, error) {
@@ -209,11 +245,16 @@ func (a program) devLogger(c *cluster, cfg node.Config) (*nodeLog, error) {
 
 // stop stops all nodes at once.
 func (c *cluster) stop() error {
+	c.endChanges()
+	running := c.running()
 	ctx, cancel := context.WithTimeout(context.Background(), devDrainTimeout)
 	defer cancel()
 	var all sync.WaitGroup
-	for _, n := range c.nodes {
-		all.Go(func() { _ = n.Shutdown(ctx) }) // a drain that is cut short is no fault, and Err has the rest
+	for _, g := range running {
+		all.Go(func() {
+			_ = g.Shutdown(ctx) // a drain that is cut short is no fault, and Err has the rest
+			g.end()
+		})
 	}
 	all.Wait()
 	closeListeners(c.listeners)
@@ -221,9 +262,12 @@ func (c *cluster) stop() error {
 	if c.client != nil {
 		c.client.Close()
 	}
-	var faults []error
 	for _, n := range c.nodes {
-		faults = append(faults, n.Err())
+		n.closeAdmin()
+	}
+	var faults []error
+	for _, g := range running {
+		faults = append(faults, g.Err())
 	}
 	for _, f := range c.logs {
 		faults = append(faults, f.Close())
@@ -241,10 +285,6 @@ func devConfigs(o devOptions) ([]node.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	admin, err := adminPorts(o.adminPort, o.nodes)
-	if err != nil {
-		return nil, err
-	}
 	var peers, gossip []string
 	for i, p := range ports {
 		peers = append(peers, fmt.Sprintf("%d@%s", i+1, local(p.Main)))
@@ -255,7 +295,6 @@ func devConfigs(o devOptions) ([]node.Config, error) {
 		cfg := node.Config{
 			ID: uint64(i) + 1, Name: ca.TrustDomain, NodeName: fmt.Sprintf("node%d", i+1),
 			DataDir: filepath.Join(o.dataDir, fmt.Sprintf("node%d", i+1)), Bind: local(p.Main), Advertise: local(p.Main),
-			Admin: config.Admin{Bind: local(admin[i])},
 		}
 		cfg.Gossip.BindPort = p.Gossip
 		if o.nodes > 1 {

@@ -67,34 +67,38 @@ func (c *cluster) runApp(ctx context.Context, a program) error {
 	if _, err := io.WriteString(out, c.addresses()); err != nil {
 		return err
 	}
-	var services []*service
-	for _, n := range c.nodes {
-		services = append(services, a.app.serve(ctx, n, c.failed))
-	}
+	c.open()
 	err := follow(ctx, a)
-	if _, ok := errors.AsType[*serveError](err); ok {
-		err = nil // its service returns it again
-	}
-	faults := make([]error, len(services))
+	c.endChanges()
+	running := c.running()
+	faults := make([]error, len(running))
 	var all sync.WaitGroup
-	for i, s := range services {
-		all.Go(func() { faults[i] = s.stop(defaultDrainTimeout) })
+	for i, g := range running {
+		all.Go(func() { faults[i] = g.service.stop(defaultDrainTimeout) })
 	}
 	all.Wait()
+	if failure, ok := errors.AsType[*serveError](err); ok && errors.Is(errors.Join(faults...), failure) {
+		err = nil // its service has returned it again
+	}
 	return errors.Join(err, errors.Join(faults...))
 }
 
 func (c *cluster) addresses() string {
 	var b strings.Builder
 	for _, n := range c.nodes {
-		fmt.Fprintf(&b, "node %d", n.Config().ID)
-		if n.Listener != nil {
-			fmt.Fprintf(&b, "  app: %s", n.Listener.Addr())
-		}
-		fmt.Fprintf(&b, "  console: http://%s\n", n.AdminAddress())
+		fmt.Fprintf(&b, "node %d%s\n", n.config.ID, n.last.Load().addresses())
 	}
 	fmt.Fprintf(&b, "stop: Ctrl-C  state and logs: %s\n", command.Escape(c.options.dataDir))
 	return b.String()
+}
+
+// addresses returns the end of the line that names a node.
+func (g *generation) addresses() string {
+	console := "  console: http://" + g.AdminAddress()
+	if g.Listener == nil {
+		return console
+	}
+	return fmt.Sprintf("  app: %s%s", g.Listener.Addr(), console)
 }
 
 // reportReady prints one line when the cluster has settled, and returns when ctx ends or something

@@ -97,14 +97,3 @@ func closeListeners(all []net.Listener) {
 		closeListener(l)
 	}
 }
-
-// adminPorts returns n TCP ports that are free now, chosen as by listenFrom.
-func adminPorts(first, n int) ([]int, error) {
-	listeners, err := listenFrom(first, n)
-	defer closeListeners(listeners)
-	var out []int
-	for _, l := range listeners {
-		out = append(out, l.Addr().(*net.TCPAddr).Port)
-	}
-	return out, err
-}

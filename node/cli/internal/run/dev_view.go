@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/ask"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
 
 const (
@@ -26,7 +27,8 @@ const (
 type clusterView struct {
 	status *client.Status
 	err    error
-	visits int64 // of the demo page
+	visits int64    // of the demo page
+	down   []uint64 // the nodes that a user has stopped or killed
 }
 
 // display shows views: on a terminal as a live table, elsewhere whatever changes.
@@ -81,6 +83,11 @@ func (c *cluster) watch(ctx context.Context, views chan<- clusterView) {
 		if v.err == nil {
 			v.visits = c.visit(ctx)
 		}
+		for _, n := range c.Nodes().Nodes {
+			if !n.Running {
+				v.down = append(v.down, n.ID)
+			}
+		}
 		select {
 		case views <- v:
 		case <-ctx.Done():
@@ -110,10 +117,16 @@ func (c *cluster) display(a program) display {
 // render returns a view as text, its tables at most width columns wide where that is not 0, and a line to stand below it.
 func (c *cluster) render(a program, v clusterView, width int) (body, footer string) {
 	var b bytes.Buffer
-	if v.err != nil {
-		fmt.Fprintf(&b, "forming a cluster of %d nodes: %v\n", c.options.nodes, v.err)
-	} else {
+	if len(v.down) > 0 {
+		fmt.Fprintf(&b, "down: %s  start again: %s dev restart %d\n", plural.Nodes(v.down), command.Escape(c.app.Name), v.down[0])
+	}
+	switch {
+	case v.err == nil:
 		ask.StatusTables(&b, v.status, c.admin, width, a.Color)
+	case len(v.down) == 0:
+		fmt.Fprintf(&b, "forming a cluster of %d nodes: %v\n", c.options.nodes, v.err)
+	case len(v.down) < c.options.nodes:
+		fmt.Fprintf(&b, "no status: %v\n", v.err)
 	}
 	if width > 0 && v.visits > 0 { // only in the live table, because it changes all the time
 		fmt.Fprintf(&b, "\npage home was visited %d times\n", v.visits)

@@ -17,9 +17,13 @@ var visits = ringactor.Durable("page", func(_ *ringactor.Turn, count *wrapperspb
 
 // visit visits the page home and returns how often it was visited, 0 if there is no answer in time.
 func (c *cluster) visit(ctx context.Context) int64 {
+	running := c.running()
+	if len(running) == 0 {
+		return 0
+	}
 	ctx, cancel := context.WithTimeout(ctx, devRefresh)
 	defer cancel()
-	count, err := ringactor.Request[*wrapperspb.Int64Value](ctx, c.nodes[0], visits, "home", &wrapperspb.StringValue{})
+	count, err := ringactor.Request[*wrapperspb.Int64Value](ctx, running[0], visits, "home", &wrapperspb.StringValue{})
 	if err != nil {
 		return 0
 	}

@@ -105,7 +105,7 @@ func (a program) runNode(ctx context.Context, o runOptions) error {
 	defer closeListener(listener)
 	starting, cancel := context.WithTimeout(ctx, cmp.Or(o.start, math.MaxInt64))
 	defer cancel()
-	n, err := a.app.startNode(starting, cfg, log, traces)
+	n, err := a.app.startNode(starting, cfg, log, traces, nil)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w: raise --start-timeout, which is %v", err, o.start)
 	}

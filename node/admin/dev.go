@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
+)
+
+const (
+	devNodesPath   = devhost.Path + "nodes"
+	devStopPath    = devNodesPath + "/{node}/stop"
+	devKillPath    = devNodesPath + "/{node}/kill"
+	devRestartPath = devNodesPath + "/{node}/restart"
+)
+
+// devHandlers let users stop, kill and restart the nodes of the command dev.
+type devHandlers struct{ *Server }
+
+// devTable has routes that a drain neither refuses nor waits for, because they may be what drains this node.
+func (s *Server) devTable() []route {
+	dev := devHandlers{s}
+	table := []route{
+		{http.MethodGet, devNodesPath, dev.listNodes},
+		{http.MethodPost, devStopPath, dev.change(devhost.Cluster.Stop)},
+		{http.MethodPost, devKillPath, dev.change(devhost.Cluster.Kill)},
+		{http.MethodPost, devRestartPath, dev.change(devhost.Cluster.Restart)},
+	}
+	for i, r := range table {
+		table[i].serve = input{}.only(dev.onlyUnderDev(r.serve))
+	}
+	return table
+}
+
+func (s devHandlers) onlyUnderDev(next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if s.dev == nil {
+			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf(`node %d was not started by the command "dev": stop and start its process instead`, s.cfg.Self.ID)}
+		}
+		return next(w, r)
+	}
+}
+
+func (s devHandlers) listNodes(w http.ResponseWriter, _ *http.Request) error {
+	return s.answer(w, http.StatusOK, s.dev.Cluster.Nodes())
+}
+
+func (s devHandlers) change(action func(devhost.Cluster, uint64) error) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		node, err := pathNode(r)
+		if err != nil {
+			return err
+		}
+		if err := action(s.dev.Cluster, node); err != nil {
+			return err
+		}
+		return s.listNodes(w, r)
+	}
+}
+
+// refuseWhileDown leaves only the routes of dev to a node that a user has taken down. It gets requests if no other node runs.
+func (s *Server) refuseWhileDown(next http.Handler) http.Handler {
+	if s.dev == nil {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.dev.Down.Load() && !strings.HasPrefix(r.URL.Path, devhost.Path) {
+			s.refuse(w, r, client.CodeUnavailable, fmt.Sprintf(`node %d is down: start it with "rivven-node dev restart %[1]d"`, s.cfg.Self.ID))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
