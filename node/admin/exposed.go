@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -50,6 +51,23 @@ func (s *Server) allowStep(r *http.Request, kind, key, message string) bool {
 func (s exposedHandlers) getDocument(w http.ResponseWriter, r *http.Request) error {
 	kinds := slices.DeleteFunc(slices.Clone(s.cfg.Kinds), func(k ringactor.Kind) bool { return !s.mayUse(r, access.Describe, k.Name) })
 	ringactor.HandlerWithTransactions(systemNode{s.cfg.System}, s.allowStep, kinds...).ServeHTTP(w, r)
+	return nil
+}
+
+// getKindDocument describes one kind. The role admin also learns the messages of a workflow that isn't exposed, since it may
+// send them.
+func (s exposedHandlers) getKindDocument(w http.ResponseWriter, r *http.Request) error {
+	name, handlerOf := r.PathValue("name"), ringactor.Handler
+	if s.mayUse(r, adminOnly, name) {
+		handlerOf = ringactor.HandlerForOperators
+	}
+	kinds := slices.DeleteFunc(slices.Clone(s.cfg.Kinds), func(k ringactor.Kind) bool { return k.Name != name })
+	if len(kinds) == 0 {
+		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the program of this node has no kind %.70q", name)}
+	}
+	r = r.Clone(r.Context())
+	r.URL = &url.URL{Path: documentPath}
+	handlerOf(systemNode{s.cfg.System}, kinds...).ServeHTTP(w, r)
 	return nil
 }
 

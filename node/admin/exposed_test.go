@@ -62,6 +62,8 @@ func exchangeWithKinds(t *testing.T, judge func(operation, base string, r reques
 		return agree()
 	})
 	judge("GET /v1/kinds/openapi.json", w.url, request{method: "GET", path: "/v1/kinds/openapi.json"}, 200, "")
+	judge("GET /v1/kinds/{name}/openapi.json", w.url, request{method: "GET", path: "/v1/kinds/cart/openapi.json"}, 200, "")
+	judge("GET /v1/kinds/{name}/openapi.json", w.url, request{method: "GET", path: "/v1/kinds/nil/openapi.json"}, 404, client.CodeNotFound)
 	post := func(r request, want int, code client.Code) {
 		t.Helper()
 		r.method = "POST"

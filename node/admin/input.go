@@ -83,6 +83,7 @@ var inputs = map[string]input{
 	"POST /v1/kinds/{name}/import":        {query: []string{"existing", "check", "first_line"}, body: true},
 
 	"GET /v1/kinds/{name}/keys/{key}/items/{collection}": {query: []string{"after", "limit"}},
+	"GET /v1/kinds/{name}/keys/{key}/published":          {query: []string{"before", "limit"}},
 
 	"GET /v1/kinds/{name}/indexes/{index}/entries": {query: slices.Concat(tupleParameters, []string{"starts_with", "descending", "after", "limit"})},
 	"GET /v1/kinds/{name}/indexes/{index}/count":   {query: slices.Concat(tupleParameters, []string{"starts_with"})},

@@ -30,6 +30,7 @@ func (s inspectHandlers) routes() []kindRoute {
 		{route{http.MethodDelete, kind + "/keys/{key}", s.serving(s.deleteKey)}, adminOnly},
 		{route{http.MethodGet, kind + "/keys/{key}/items/{collection}", s.serving(s.listItems)}, access.ReadStates},
 		{route{http.MethodGet, kind + "/keys/{key}/history", s.serving(s.getHistory)}, access.ReadStates},
+		{route{http.MethodGet, kind + "/keys/{key}/published", s.serving(s.listPublished)}, access.ReadStates},
 		{route{http.MethodGet, kind + "/indexes", s.serving(s.listIndexes)}, access.Describe},
 		{route{http.MethodGet, kind + "/indexes/{index}/entries", s.serving(s.listEntries)}, access.ReadStates},
 		{route{http.MethodGet, kind + "/indexes/{index}/count", s.serving(s.countEntries)}, access.ReadStates},

@@ -46,6 +46,7 @@ var inspections = []struct{ operation, path, body string }{
 	{"POST pause", "pause?key=idle", ""},
 	{"GET pauses", "pauses", ""},
 	{"GET keys/{key}/history", "keys/o%2F1/history?limit=3", ""},
+	{"GET keys/{key}/published", "keys/o%2F1/published?limit=3", ""},
 	{"POST purge", "purge?key=idle", ""},
 	{"POST resume", "resume?key=idle", ""},
 	{"POST pending/retry", "pending/retry?all", ""},
@@ -134,11 +135,12 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 	t.Run("pages", func(t *testing.T) { testKeysAndPendingInPages(t, shop) })
 	t.Run("ids", func(t *testing.T) { testIDsOfEarlierVersions(t, shop) })
 	t.Run("items", func(t *testing.T) { testItemsInPages(t, shop) })
+	t.Run("events", func(t *testing.T) { testEventsInPages(t, shop) })
 	t.Run("export", func(t *testing.T) { testExportRoundTrips(t, shop) })
 	t.Run("keys without a state", func(t *testing.T) { testExportHasKeysWithoutAState(t, shop) })
 	t.Run("import", func(t *testing.T) { testImportSaysHowFarItGot(t, shop) })
 
-	shop.Do("o/1", "note x", "line l", "charge", "hourly x", "send refuse", "send fail", "send note y")
+	shop.Do("o/1", "note x", "line l", "publish 1", "charge", "hourly x", "send refuse", "send fail", "send note y")
 	shop.Stuck(4)
 	ask := func(base, operation, kind, path, body string, want int, code client.Code) {
 		t.Helper()
@@ -240,6 +242,35 @@ func testInspectionNeedsPermissions(t *testing.T, shop *shoptest.Shop) {
 			return strings.Contains(line, `"support"`) && strings.Contains(line, "/v1/kinds/order/keys/o%2F1")
 		})
 	})
+}
+
+// The key has more events than a partition sends at once.
+func testEventsInPages(t *testing.T, shop *shoptest.Shop) {
+	shop.Do("loud", "publish 300", "publish 300")
+	next := 600
+	for before, more := uint64(0), true; more; {
+		_, body := request{method: "GET", path: fmt.Sprint("/v1/kinds/order/keys/loud/published?limit=250&before=", before), header: bearer(shoptest.SupportToken)}.do(t, "http://"+shop.AdminAddress())
+		var page struct {
+			Events []struct {
+				Sequence uint64
+				Message  client.Payload
+			}
+			More bool
+		}
+		if err := json.Unmarshal([]byte(body), &page); err != nil || len(page.Events) != min(next, 250) {
+			t.Fatalf("with %d events left: %v: %.300s", next, err, body)
+		}
+		for _, e := range page.Events {
+			if want := fmt.Sprintf(`"<b>event</b> %d"`, (next-1)%300+1); string(e.Message.Value) != want {
+				t.Fatalf("got %s, want %s", e.Message.Value, want)
+			}
+			next, before = next-1, e.Sequence
+		}
+		more = page.More
+	}
+	if next != 0 {
+		t.Errorf("the oldest %d events are missing", next)
+	}
 }
 
 func testKeysAndPendingInPages(t *testing.T, shop *shoptest.Shop) {

@@ -38,6 +38,7 @@ func (s *Server) kindRouteTable() []kindRoute {
 	exposed := s.newExposedHandlers()
 	table := []kindRoute{
 		{route{http.MethodGet, documentPath, exposed.getDocument}, access.Describe},
+		{route{http.MethodGet, kindsPath + "{name}/openapi.json", exposed.getKindDocument}, access.Describe},
 		{route{http.MethodGet, kindEventsPath, exposed.getEvents}, access.Watch},
 		{route{http.MethodGet, keyEventsPath, exposed.getEvents}, access.Watch},
 		{route{http.MethodPost, callPath, exposed.postMessage}, access.Call},

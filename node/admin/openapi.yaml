@@ -64,6 +64,17 @@ paths:
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
+  /v1/whoami:
+    get:
+      summary: The name and the role of the request's token.
+      responses:
+        "200":
+          description: Who has sent the request.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Sender"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
   /v1/members:
     get:
       summary: The membership as this node sees it.
@@ -495,6 +506,21 @@ paths:
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
+  /v1/kinds/{name}/openapi.json:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    get:
+      summary: The OpenAPI document of one kind.
+      description: For the role admin it also has the messages of a workflow that is not exposed.
+      responses:
+        "200":
+          description: The document.
+          content: {application/json: {schema: {}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
   /v1/kinds/{name}/keys/{key}/{message}:
     parameters:
       - $ref: "#/components/parameters/kind"
@@ -697,6 +723,26 @@ paths:
         "200":
           description: A page, by default of up to 100 turns, the newest first.
           content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /v1/kinds/{name}/keys/{key}/published:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+      - $ref: "#/components/parameters/kindKey"
+    get:
+      summary: List the stored events of a key, also those that are not exposed.
+      description: Needs the permission to read states, and is audited. An event is in base64 if the program of this node lacks its type.
+      parameters:
+        - {name: before, in: query, description: Only events with lower sequence numbers., schema: {type: integer, minimum: 0}}
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page, by default of up to 100 events, the newest first.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Published"}}}
         "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Error"}
         "403": {$ref: "#/components/responses/Error"}
@@ -2089,6 +2135,7 @@ components:
                   - unique_missing
                   - backup_failing
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
+              kinds: {type: array, items: {type: string}, description: The names of the affected kinds.}
               message: {type: string}
               next_step: {type: string, description: What the operator can do.}
     Repair:
@@ -2143,6 +2190,13 @@ components:
         name: {type: string}
         ok: {type: boolean}
         detail: {type: string}
+    Sender:
+      type: object
+      required: [role, audited]
+      properties:
+        name: {type: string, description: Absent if the node needs no token.}
+        role: {type: string, description: It is admin if the node needs no token.}
+        audited: {type: boolean, description: The node writes an audit stream.}
     Status:
       type: object
       additionalProperties: false
@@ -2695,6 +2749,20 @@ components:
         more: {type: boolean}
         kept_turns: {type: integer, description: How many turns the kind keeps of each key. 0 if it has no history.}
         kept_ms: {type: integer, description: For how long.}
+    Published:
+      type: object
+      required: [events, more]
+      properties:
+        events:
+          type: array
+          items:
+            type: object
+            required: [sequence, time, message]
+            properties:
+              sequence: {type: integer}
+              time: {type: string, format: date-time}
+              message: {$ref: "#/components/schemas/Payload"}
+        more: {type: boolean}
     Turn:
       type: object
       description: A message or an answer above 4 KiB has only its type.

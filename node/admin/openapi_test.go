@@ -235,6 +235,7 @@ var exchanges = []exchange{
 	{operation: "GET /v1/status", want: 200},
 	{operation: "GET /v1/status", fault: mute, want: 503, code: client.CodeUnavailable},
 	{operation: "GET /v1/status", fault: muteChanges, want: 504, code: client.CodeTimeout},
+	{operation: "GET /v1/whoami", want: 200},
 	{operation: "GET /v1/members", want: 200},
 	{operation: "GET /v1/members", fault: mute, want: 503, code: client.CodeUnavailable},
 	{operation: "PUT /v1/members/{node}/drain", path: "/v1/members/2/drain", want: 200},

@@ -80,3 +80,14 @@ func (inspectHandlers) getHistory(ctx context.Context, n ringactor.Node, name st
 	}
 	return kind.History(ctx, r.PathValue("key"), before, limit)
 }
+
+func (inspectHandlers) listPublished(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	q := numbers{query: r.URL.Query()}
+	before := q.optional("before")
+	limit, badLimit := number(r, "limit")
+	kind, err := ringactor.Inspect(ctx, n, name)
+	if err = cmp.Or(q.err, badLimit, err); err != nil {
+		return nil, err
+	}
+	return kind.Published(ctx, r.PathValue("key"), before, limit)
+}

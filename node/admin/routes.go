@@ -57,6 +57,7 @@ func (s *Server) routeTable() []route {
 	certificates, support := certificateHandlers{s}, supportHandlers{s}
 	table := []route{
 		{http.MethodGet, "/v1/status", status.getStatus},
+		{http.MethodGet, "/v1/whoami", status.getSender},
 		{http.MethodGet, "/v1/members", status.getMembers},
 		{http.MethodDelete, "/v1/members/{node}", members.removeMember},
 		{http.MethodGet, "/v1/members/{node}/drain", members.getDrain},

@@ -20,6 +20,7 @@ const (
 type Finding struct {
 	Cause    Cause    `json:"cause"`
 	Nodes    []uint64 `json:"nodes,omitempty"` // ids of the affected nodes
+	Kinds    []string `json:"kinds,omitempty"` // names of the affected kinds
 	Message  string   `json:"message"`         // what is wrong, with the values
 	NextStep string   `json:"next_step"`       // what the operator can do
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -62,8 +63,8 @@ var (
 )
 
 // handle does the step in a StringValue: "note TEXT", "send STEP" to the key stock, "soon STEP",
-// "later STEP", "hourly STEP", "line TEXT", "tag NAME", "charge", "echo KEY" for ever with that key,
-// "fail" or "refuse".
+// "later STEP", "hourly STEP", "line TEXT", "tag NAME", "publish COUNT", "charge", "echo KEY" for ever
+// with that key, "fail" or "refuse".
 func (s *Shop) handle(t *ringactor.Turn, state *structpb.Struct, message proto.Message) (proto.Message, error) {
 	text, _ := message.(*wrapperspb.StringValue)
 	verb, rest, _ := strings.Cut(text.GetValue(), " ")
@@ -84,6 +85,11 @@ func (s *Shop) handle(t *ringactor.Turn, state *structpb.Struct, message proto.M
 		lines.Put(t, uint64(lines.Len(t)+1), wrapperspb.String(rest))
 	case verb == "tag":
 		tags.Put(t, rest, nil)
+	case verb == "publish":
+		count, _ := strconv.Atoi(rest)
+		for i := range count {
+			t.Publish(wrapperspb.String("<b>event</b> " + strconv.Itoa(i+1)))
+		}
 	case verb == "charge":
 		t.Run(wrapperspb.Int64(1250))
 	case s.Mended.Load():

@@ -38,6 +38,28 @@ func nodesOf(groups []*Group, matches func(member) bool) []uint64 {
 	return nodeIDs(all, matches)
 }
 
+// kindsOf returns the kinds of groups, each once and in ascending order.
+func kindsOf(groups []*Group) (kinds []string) {
+	for _, g := range groups {
+		if g.Kind != nil {
+			kinds = append(kinds, g.Kind.GetName())
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}
+
+// kindsWith is kindsOf for the groups that have reported a cause.
+func kindsWith(cause string, problems []*Problem) (kinds []string) {
+	for _, p := range problems {
+		if kind := KindOf(p.Group); kind != "" && p.Cause == cause {
+			kinds = append(kinds, clip(kind))
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}
+
 // inspection returns the command that shows the group.
 func (g *Group) inspection() string {
 	if g.Kind != nil {
@@ -59,6 +81,7 @@ func summarize(cause client.Cause, groups []*Group, affected func(member) bool, 
 	return []client.Finding{{
 		Cause:    cause,
 		Nodes:    nodesOf(groups, affected),
+		Kinds:    kindsOf(groups),
 		Message:  fmt.Sprintf("%s in %s, such as %s", problem, groupCount(len(groups)), groups[0].example()),
 		NextStep: fmt.Sprintf("%s; %s shows the replicas", step, groups[0].inspection()),
 	}}
@@ -138,6 +161,7 @@ func (v *View) leaderFindings() []client.Finding {
 		out = append(out, client.Finding{
 			Cause: client.CauseMoveStuck,
 			Nodes: nodesOf(stuck, below(caughtUp)),
+			Kinds: kindsOf(stuck),
 			Message: fmt.Sprintf("a move makes no progress in %s, such as %s, for %v: %s",
 				groupCount(len(stuck)), g.title(), g.waited().Round(time.Second), clip(g.leader.Waits)),
 			NextStep: fmt.Sprintf("look at the log of node %d; %s shows the replicas", g.leader.node.id, g.inspection()),
@@ -148,6 +172,7 @@ func (v *View) leaderFindings() []client.Finding {
 		g := unserved[0]
 		out = append(out, client.Finding{
 			Cause:    client.CauseKindUnserved,
+			Kinds:    kindsOf(unserved),
 			Message:  fmt.Sprintf("the leader doesn't run the kind in %s, such as %s on node %d", groupCount(len(unserved)), g.title(), g.leader.node.id),
 			NextStep: fmt.Sprintf("start nodes with a program that has the kind %s, or delete the kind if it is no longer needed", g.Kind.GetName()),
 		})
@@ -158,6 +183,7 @@ func (v *View) leaderFindings() []client.Finding {
 		out = append(out, client.Finding{
 			Cause:    client.CausePartitionDown,
 			Nodes:    []uint64{g.leader.node.id},
+			Kinds:    kindsOf(idle),
 			Message:  fmt.Sprintf("the leader serves no requests in %s, such as %s", groupCount(len(idle)), g.example()),
 			NextStep: fmt.Sprintf(`look at the log of node %d, and at its connections with "rivven-node peers"`, g.leader.node.id),
 		})
@@ -208,6 +234,7 @@ func (v *View) replicaFindings() []client.Finding {
 			out = append(out, client.Finding{
 				Cause:    check.cause,
 				Nodes:    slices.Compact(slices.Sorted(slices.Values(nodes))),
+				Kinds:    kindsOf(groups),
 				Message:  fmt.Sprintf("%s in %s, such as %s", check.problem, groupCount(len(groups)), example),
 				NextStep: fmt.Sprintf("look at the log of node %d, %s", nodes[0], check.step),
 			})
@@ -237,7 +264,8 @@ func (v *View) reportedFindings() []client.Finding {
 			}
 			delete(left, p.Cause)
 			out = append(out, client.Finding{
-				Cause: client.Cause(clip(p.Cause)), Nodes: []uint64{n.id}, Message: where + ": " + v.message(n, p), NextStep: clip(p.NextStep),
+				Cause: client.Cause(clip(p.Cause)), Nodes: []uint64{n.id}, Kinds: kindsWith(p.Cause, n.problems),
+				Message: where + ": " + v.message(n, p), NextStep: clip(p.NextStep),
 			})
 		}
 	}

@@ -26,4 +26,7 @@ func TestProblemsOfOlderNodesArePrivateAsAWhole(t *testing.T) {
 			t.Errorf("who may read %s gets %s", kind, got)
 		}
 	}
+	if found := v.reportedFindings(); fmt.Sprint(found[0].Kinds, found[2].Kinds) != "[cart] []" {
+		t.Errorf("the findings name the wrong kinds: %v", found)
+	}
 }

@@ -35,7 +35,7 @@ func (v *View) splitFindings() []client.Finding {
 	}
 	name := v.Kinds[i].GetKind().GetName()
 	return []client.Finding{{
-		Cause: client.CauseSplitStuck, Message: fmt.Sprintf("the splits of kind %s can't begin: %s", name, limit),
+		Cause: client.CauseSplitStuck, Kinds: []string{name}, Message: fmt.Sprintf("the splits of kind %s can't begin: %s", name, limit),
 		NextStep: fmt.Sprintf(`delete a kind, or take them back with "rivven-node kinds split %s --stop"`, name),
 	}}
 }

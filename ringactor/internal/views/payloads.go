@@ -62,6 +62,11 @@ func (v *Partition) exportMessage(message *anypb.Any) *protocol.Payload {
 	return show(&protocol.Payload{Type: string(name)}, KnownType(name), message.GetValue())
 }
 
+// ShowEvent converts an event with the types of this program, which need not be the leader's.
+func ShowEvent(event *anypb.Any) *protocol.Payload {
+	return show(&protocol.Payload{Type: string(event.MessageName())}, KnownType(event.MessageName()), event.GetValue())
+}
+
 // KnownType returns nil for a type that this program doesn't have.
 func KnownType(name protoreflect.FullName) protoreflect.MessageType {
 	t, _ := protoregistry.GlobalTypes.FindMessageByName(name)
