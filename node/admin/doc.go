@@ -20,7 +20,7 @@
 // Transactions, leases and locks are passed to the node's coordapi.Service (coordination.go). Their
 // handlers, and those of configuration keys, limit a token to its prefixes and leases (scope.go).
 //
-// Browsers get a page at / that shows the cluster (package console).
+// Browsers get a page at / that shows the app and the cluster (package console).
 //
 // Guarantees:
 //

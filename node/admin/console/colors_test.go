@@ -25,9 +25,11 @@ func TestColors(t *testing.T) {
 		for _, m := range regexp.MustCompile(`--([a-z0-9-]+): #([0-9a-f]{6});`).FindAllStringSubmatch(text, -1) {
 			colors[m[1]] = parseColor(t, m[2])
 		}
-		for name, least := range map[string]float64{"ink": 7, "quiet": 4.5, "good": 4.5, "warn": 4.5, "bad": 4.5} {
-			if got := contrast(colors[name], colors["paper"]); got < least {
-				t.Errorf("%s: --%s has a contrast of %.1f with the paper, want %v (WCAG 2.2, 1.4.3 and 1.4.6)", theme, name, got, least)
+		for name, least := range map[string]float64{"ink": 7, "quiet": 4.5, "good": 4.5, "warn": 4.5, "bad": 4.5, "focus": 4.5, "control": 3} {
+			for _, paper := range []string{"paper", "hover", "warn-paper", "bad-paper"} {
+				if got := contrast(colors[name], colors[paper]); got < least {
+					t.Errorf("%s: --%s has a contrast of %.1f with --%s, want %v (WCAG 2.2, 1.4.3, 1.4.6 and 1.4.11)", theme, name, got, paper, least)
+				}
 			}
 		}
 		for i := range 8 {

@@ -17,7 +17,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/admin/console"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
-	"github.com/hupe1980/rivven-cluster/node/internal/browser"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -57,24 +56,22 @@ func startNode(t *testing.T) *node.Node {
 
 // TestPageInBrowser uses the page of a real node as an operator would: with a token, the keyboard, and while things happen.
 func TestPageInBrowser(t *testing.T) {
-	b := browser.New(t)
+	u := newUser(t)
 	n := startNode(t)
-	b.Open("http://" + n.AdminAddress() + "/")
+	u.Open("http://" + n.AdminAddress() + "/")
 
-	b.Wait("the form for the token", `document.activeElement?.id === "token"`)
-	b.Write("wrong")
-	b.Press("Enter")
-	b.Wait("that the token is wrong", `document.querySelector("[role=alert]")?.innerText.includes("does not accept")`)
-	b.Eval(`document.getElementById("token").select()`)
-	b.Write(token)
-	b.Press("Enter")
-	b.Wait("the verdict", `document.querySelector("h1[role=status]")?.innerText.trim() === "Healthy"`)
-	b.Wait("the node with its state and role", `/node1[^]*alive[^]*leader[^]*this node/.test(document.querySelector("table").innerText)`)
-	b.Wait("that there are no partitions", `document.querySelector(".partitions").innerText.includes("rivven-node topics create")`)
-	b.Wait("the connection", `document.querySelector(".connection").innerText.startsWith("Live")`)
-	if faults := b.Errors("401 (Unauthorized)"); len(faults) > 0 {
-		t.Errorf("the page reports errors: %q", faults)
-	}
+	u.Wait("the form for the token", `document.activeElement?.id === "token"`)
+	u.Write("wrong")
+	u.Press("Enter")
+	u.shows("[role=alert]", "does not accept")
+	u.Eval(`document.getElementById("token").select()`)
+	u.enter(token)
+	u.shows("h1", "Healthy")
+	u.shows(".kinds", "There are no kinds yet")
+	u.click("header a", "Cluster")
+	u.Wait("the node with its state and role", `/node1[^]*alive[^]*leader[^]*this node/.test(document.querySelector("table").innerText)`)
+	u.shows(".partitions", "rivven-node topics create")
+	u.shows(".connection", "Live")
 
 	c, err := client.New(client.Config{Addresses: []string{n.AdminAddress()}, Token: token})
 	if err != nil {
@@ -84,60 +81,34 @@ func TestPageInBrowser(t *testing.T) {
 	if _, err := c.CreateTopic(t.Context(), client.CreateTopic{Name: "orders", Partitions: 5, ReplicationFactor: 1}); err != nil {
 		t.Fatal(err)
 	}
-	b.Wait("the event", `document.querySelector(".events").innerText.includes("topic orders is created with 5 partitions")`)
+	u.shows(".events", "topic orders is created with 5 partitions")
 	if _, err := c.PutConfig(t.Context(), "a\u202eb", nil); err != nil {
 		t.Fatal(err)
 	}
-	b.Wait("a key that doesn't reverse its sentence", `document.querySelector(".events").innerText.includes("a\\u202eb")`)
-	b.Wait("a ring of five partitions in the color of the node", `document.querySelectorAll(".ring .segment .leader.owner-0").length === 5`)
+	u.shows(".events", `a\u202eb`)
+	u.Wait("a ring of five partitions in the color of the node", `document.querySelectorAll(".ring .segment .leader.owner-0").length === 5`)
 
-	b.Eval(`document.querySelector(".ring").focus()`)
-	b.Press("ArrowRight")
-	b.Press("ArrowRight")
-	b.Wait("the selected partition", `document.getElementById(document.querySelector(".ring").getAttribute("aria-activedescendant"))?.getAttribute("aria-label") === "Partition 1: led by node1"`)
-	b.Press("Escape")
-	b.Wait("no selected partition", `!document.querySelector(".ring [aria-selected=true]")`)
-	b.Wait("that all groups are healthy", `/Groups([1-9]\d*) of \1 healthy$/.test(document.querySelector(".facts").textContent)`)
-	checkNames(t, b)
+	u.Eval(`document.querySelector(".ring").focus()`)
+	u.Press("ArrowRight")
+	u.Press("ArrowRight")
+	u.Wait("the selected partition", `document.getElementById(document.querySelector(".ring").getAttribute("aria-activedescendant"))?.getAttribute("aria-label") === "Partition 1: led by node1"`)
+	u.Press("Escape")
+	u.lacks(".ring [aria-selected=true]", "")
+	u.Wait("that all groups are healthy", `/Groups([1-9]\d*) of \1 healthy$/.test(document.querySelector(".facts").textContent)`)
+	u.lacks(".dev", "")
+	u.look("cluster", 1280, "light")
+	u.checkErrors()
 
+	breakNode(t, u, n.AdminAddress())
+
+	u.Open("http://" + n.AdminAddress() + "/#topic/orders") // as the previous release wrote it
+	u.shows(".partitions", "leads 5")
+	u.shows(".connection", "Live")
 	if err := n.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	b.Wait("that the node is gone, with its last state", `document.querySelector(".banner[role=alert]") && document.querySelector("table")`)
-	if faults := b.Errors("ERR_", "503 (Service Unavailable)"); len(faults) > 0 {
-		t.Errorf("the page reports errors: %q", faults)
-	}
-}
-
-// checkNames fails if a screen reader can't name an element that the keyboard reaches.
-func checkNames(t *testing.T, b *browser.Browser) {
-	t.Helper()
-	var tree struct {
-		Nodes []struct {
-			Ignored    bool
-			Role, Name struct{ Value any }
-			Properties []struct {
-				Name  string
-				Value struct{ Value any }
-			}
-		}
-	}
-	b.Call("Accessibility.getFullAXTree", nil, &tree)
-	named := 0
-	for _, n := range tree.Nodes {
-		for _, p := range n.Properties {
-			if n.Ignored || p.Name != "focusable" || p.Value.Value != true {
-				continue
-			}
-			if name, _ := n.Name.Value.(string); name == "" {
-				t.Errorf("a focusable element with the role %v has no name", n.Role.Value)
-			}
-			named++
-		}
-	}
-	if named < 6 { // the document, the select, the ring, the details and the filters
-		t.Errorf("%d focusable elements", named)
-	}
+	u.Wait("that the node is gone, with its last state", `document.querySelector(".banner[role=alert]") && document.querySelector("table")`)
+	u.checkErrors("ERR_")
 }
 
 func TestHandler(t *testing.T) {
@@ -183,15 +154,15 @@ func TestHandler(t *testing.T) {
 			t.Errorf("%s: status %d for an unchanged file", queue[0], again.StatusCode)
 		}
 		queue = queue[1:]
-		for _, m := range regexp.MustCompile(`(?:href=|src=|from |url\()"(?:\./|console/)?([a-z-]+\.[a-z0-9]+)"`).FindAllStringSubmatch(text, -1) {
+		for _, m := range regexp.MustCompile(`(?:href=|src=|from |import |url\()"(?:\./|console/)?([a-z-]+\.[a-z0-9]+)"`).FindAllStringSubmatch(text, -1) {
 			if path := "/console/" + m[1]; !seen[path] {
 				seen[path] = true
 				queue = append(queue, path)
 			}
 		}
 	}
-	if len(seen) != 12 { // index, style, eight scripts, icon, font
-		t.Errorf("the page has %d files: %v", len(seen), seen)
+	if all, _ := os.ReadDir("page"); len(seen) != len(all)-1 { // the font's license is not linked
+		t.Errorf("the page uses %d of %d files: %v", len(seen), len(all), seen)
 	}
 	for _, other := range [][2]string{{http.MethodPost, "/"}, {http.MethodGet, "/console/"}, {http.MethodGet, "/console/none.js"}, {http.MethodGet, "/v1/status"}} {
 		if res, _ := request(other[0], other[1]); res.StatusCode != http.StatusTeapot {

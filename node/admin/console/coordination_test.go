@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/coord"
-	"github.com/hupe1980/rivven-cluster/node/internal/browser"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 func TestCoordinationInBrowser(t *testing.T) {
-	b := browser.New(t)
-	shop := shoptest.Start(t)
+	u := newUser(t)
+	shop := shoptest.StartWithLimit(t, ringactor.Limit("bank", ringactor.Running(4)))
 	const odd, shown = "eu/../<img src=x>\u202e?#", `eu/../<img src=x>\u202e?#`
 	c, ctx := shop.Admin.Coordination(), t.Context()
 	must := func(_ any, err error) {
@@ -34,49 +34,33 @@ func TestCoordinationInBrowser(t *testing.T) {
 	must(c.Txn(ctx, coord.Txn{Then: ops}))
 	go waiter.Lock(ctx, odd)
 
-	shows, activate := controls(t, b)
-	noMarkup := func() {
-		t.Helper()
-		if b.Eval(`document.querySelectorAll(".coordination img, .coordination b").length`) != 0.0 {
-			t.Error("a user's text has become markup")
-		}
-	}
-	b.Open("http://" + shop.AdminAddress() + "/")
-	b.Wait("the form for the token", `document.activeElement?.id === "token"`)
-	b.Write(shoptest.ViewerToken)
-	b.Press("Enter")
-	shows(".coordination", "Choose a list")
-	activate("[data-list=locks]")
-	shows(".coordination .list", shown+"1 of 11", "uploads1 of 30")
-	activate(`.coordination [data-name=".."]`)
-	shows(".coordination .detail", "Lock ..", "Holds")
-	activate(`.coordination [data-name^="eu/"]`)
-	shows(".coordination .detail", fmt.Sprintf("Holds%d%d<b>10.0.0.1</b>", holder.ID(), lock.Token()), fmt.Sprint("Waits, 1.", waiter.ID()))
-	noMarkup()
-	screenshot(t, b, ".coordination", "locks", 1280)
+	u.Open("http://" + shop.AdminAddress() + "/#/coordination")
+	u.enter(shoptest.ViewerToken)
+	u.shows(".list", shown+"1 of 11", "uploads1 of 30")
+	u.click(`[aria-label="Lock .."]`, "")
+	u.shows(".detail", "Lock ..", "Holds")
+	u.click(".list a", shown)
+	u.shows(".detail", fmt.Sprintf("Holds%d%d<b>10.0.0.1</b>", holder.ID(), lock.Token()), fmt.Sprint("Waits, 1.", waiter.ID()))
+	u.look("locks", 1280, "light")
 
-	activate("[data-list=leases]")
-	shows(".coordination .list", "<b>worker-1</b>", "worker-2")
-	activate(".coordination .list .key")
-	shows(".coordination .detail", "granted to alice", "uploads", shown)
-	noMarkup()
-	screenshot(t, b, ".coordination", "leases", 390)
+	u.click(".tabs a", "Limits")
+	u.shows(".list", "bank4 at once")
+	u.click(".tabs a", "Leases")
+	u.shows(".list", "<b>worker-1</b>", "worker-2")
+	u.click(".list a", fmt.Sprint(holder.ID()))
+	u.shows(".detail", "granted to alice", "uploads", shown)
+	u.look("leases", 390, "light")
 
-	activate("[data-list=keys]")
-	shows(".coordination .list", shown+"<b>busy</b>", "2 bytes that are no text", "400 characters")
-	noMarkup()
-	screenshot(t, b, ".coordination", "config", 1280)
-	checkNames(t, b)
-	activate(".coordination .next")
-	shows(".coordination .list", "us/21")
-	b.Eval(`document.getElementById("coordination-prefix").focus()`)
-	b.Write("eu/")
-	b.Press("Enter")
-	shows(".coordination .list", shown)
+	u.click(".tabs a", "Configuration")
+	u.shows(".list", shown+"<b>busy</b>", "2 bytes that are no text", "400 characters")
+	u.look("config", 1280, "dark")
+	u.click(".list a", "Next page")
+	u.shows(".list", "us/21")
+	u.fill(".finder input", "eu/")
+	u.Press("Enter")
+	u.shows(".list", shown)
+	u.click(".list a", fmt.Sprint(holder.ID()))
 	must(nil, holder.Close(ctx))
-	shows(".coordination", "There are no such keys", "It has ended")
-
-	if faults := b.Errors("401 (Unauthorized)", "404 (Not Found)"); len(faults) > 0 {
-		t.Errorf("the page reports errors: %q", faults)
-	}
+	u.shows(".coordination", "There are no such keys", "It has ended")
+	u.checkErrors("404 (Not Found)")
 }

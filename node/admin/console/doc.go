@@ -1,21 +1,21 @@
-// Package console serves a page that shows the state of a cluster in a browser: the verdict, the nodes, the partitions with their leaders, and
-// what happens.
+// Package console serves the pages on which a browser shows an app's kinds, keys and runs, and the cluster that they run on.
 //
 // Apps don't need this package: it is part of the implementation of node.
 //
 //	handler = console.Handler(handler) // the page is at /, its files are below /console/
 //
-// The page is static and contains no data, so it needs no token. Its script reads the admin API like any other client: /v1/status,
-// /v1/members, /v1/kinds/{name}, what is below that, and /v1/events. If the API requires a token, the page asks for it and keeps it in the browser's tab.
+// The page is static and contains no data, so it needs no token. Its script uses the admin API like any other client, so the node checks
+// and audits each of its requests. If the API requires a token, the page asks for it and keeps it in the browser's tab.
 //
-// The files in page are served as they are, without a build step:
+// The files in page are served as they are, without a build step. A page is a function of the state (state.js) and the address
+// (routes.js). It asks for the answers that it needs while it is drawn, and is drawn again when they come:
 //
-//   - api.js requests JSON and follows the events.
-//   - dom.js creates elements, and changes the document to match them.
-//   - model.js derives what is shown from the answers of the API.
-//   - views.js and ring.js turn that into elements.
-//   - inside.js reads and shows the figures, keys, items and pending work of a durable kind.
-//   - console.js has the state of the page and reacts to the user.
+//   - console.js draws, and frame.js chooses the page. dom.js creates elements, and changes the document to match them.
+//   - api.js sends requests. live.js follows the status and the events, and reads.js has the answers for the present page.
+//   - overview.js, kind.js, key.js, run.js, cluster.js and coordination.js are the pages. parts.js and format.js have what they share.
+//   - keys.js, indexes.js, runs.js and pending.js are the lists of a kind. figures.js collects its figures for chart.js.
+//   - journal.js derives the steps of a run from its state, for timeline.js. model.js does the like for the cluster and ring.js.
+//   - actions.js, signals.js and dev.js have all that changes something, and dialog.js asks before it.
 //
-// The browser executes only these files, because the Content-Security-Policy forbids inline scripts and styles.
+// The browser executes only these files, because the Content-Security-Policy forbids inline scripts and styles, and any HTML made of text.
 package console

@@ -221,7 +221,7 @@ func (b *Browser) Eval(expression string) any {
 func (b *Browser) Wait(what, expression string) {
 	b.t.Helper()
 	found := b.Eval(fmt.Sprintf(`new Promise((resolve) => {
-		const check = () => { if (%s) { observer.disconnect(); resolve(true) } };
+		const check = () => { if (%s) { observer.disconnect(); document.removeEventListener("focusin", check); resolve(true) } };
 		const observer = new MutationObserver(check);
 		observer.observe(document, { subtree: true, childList: true, attributes: true, characterData: true });
 		document.addEventListener("focusin", check);

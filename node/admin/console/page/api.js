@@ -20,13 +20,28 @@ export class ApiError extends Error {
     this.status = status;
     this.code = code;
   }
+
+  // passing says whether the same request may succeed later.
+  get passing() {
+    return [0, 502, 503, 504].includes(this.status);
+  }
 }
 
-async function request(path, signal, headers = {}) {
+// withQuery leaves out the parameters that are empty, and repeats those that are lists.
+export function withQuery(path, query = {}) {
+  const pairs = Object.entries(query).flatMap(([name, values]) => [values].flat().filter((value) => value || value === 0).map((value) => [name, value]));
+  return pairs.length ? `${path}?${new URLSearchParams(pairs)}` : path;
+}
+
+// kindPath returns the path of something that belongs to a kind.
+export const kindPath = (kind, segments, query) => withQuery(["v1", "kinds", kind, ...segments].map(encodeURIComponent).join("/"), query);
+
+async function request(path, signal, headers = {}, options = {}) {
+  if (/\/\.\.?(\/|\?|$)/.test(path)) throw new ApiError(400, "invalid", 'a browser can\'t ask for the names "." and "..": use the command line');
   if (token.get()) headers.Authorization = `Bearer ${token.get()}`;
   let response;
   try {
-    response = await fetch(new URL(path, document.baseURI), { headers, signal, cache: "no-store" });
+    response = await fetch(new URL(path, document.baseURI), { ...options, headers, signal, cache: "no-store" });
   } catch (error) {
     throw new ApiError(0, "unreachable", error.name === "TimeoutError" ? "the node does not answer" : "the node can't be reached");
   }
@@ -35,14 +50,27 @@ async function request(path, signal, headers = {}) {
   throw new ApiError(response.status, answer.code ?? "failed", answer.message ?? `the node answered with status ${response.status}`);
 }
 
-// get returns the JSON at a path.
-export async function get(path) {
-  const response = await request(path, AbortSignal.timeout(requestTimeout));
+// exactly keeps the digits of an integer that is too large for a number, so that a state is shown as it is stored.
+const exactly = (_, value, context) => (Number.isInteger(value) && !Number.isSafeInteger(value) && context?.source ? JSON.rawJSON(context.source) : value);
+
+async function jsonOf(response, reviver) {
   try {
-    return await response.json();
+    return JSON.parse(await response.text(), reviver);
   } catch {
     throw new ApiError(0, "unreachable", "the answer of the node was cut off");
   }
+}
+
+// get returns the JSON at a path. The signal is optional.
+export async function get(path, signal) {
+  const response = await request(path, AbortSignal.any([AbortSignal.timeout(requestTimeout), signal].filter(Boolean)));
+  return jsonOf(response, path.startsWith("v1/kinds/") ? exactly : undefined);
+}
+
+// post asks for a change. A message to a key has a body, which is JSON text, and an id that makes it safe to repeat.
+export async function post(path, { body, id, timeout = requestTimeout } = {}) {
+  const headers = body ? { "Content-Type": "application/json", "Idempotency-Key": id } : {};
+  return jsonOf(await request(path, AbortSignal.timeout(timeout), headers, { method: "POST", body }));
 }
 
 // attempt returns the answer of a request, or its error.

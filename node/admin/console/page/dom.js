@@ -4,12 +4,14 @@ const svgNamespace = "http://www.w3.org/2000/svg";
 
 // Characters that would reorder or hide the text around them are shown as \uXXXX.
 const controls = /(?![\n\t])[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
-const visible = (value) => (typeof value === "string" ? value.replace(controls, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`) : value);
+export const visible = (value) => (typeof value === "string" ? value.replace(controls, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`) : value);
 const shownAttributes = ["title", "aria-label"];
+const handlers = ["onclick", "onchange", "onsubmit", "onclose"];
 
 function build(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
-    if (value === true) element.setAttribute(name, "");
+    if (handlers.includes(name)) element[name] = value;
+    else if (value === true) element.setAttribute(name, "");
     else if (value !== false && value !== null && value !== undefined) element.setAttribute(name, shownAttributes.includes(name) ? visible(value) : value);
   }
   for (const child of children.flat(Infinity)) {
@@ -18,7 +20,7 @@ function build(element, attributes, children) {
   return element;
 }
 
-// h returns an HTML element. Attributes and children that are false, null or undefined are left out.
+// h returns an HTML element. Attributes and children that are false, null or undefined are left out. Handlers are functions.
 export const h = (name, attributes, ...children) => build(document.createElement(name), attributes, children);
 
 // s returns an SVG element.
@@ -28,12 +30,14 @@ const keyOf = (node) => (node.nodeType === Node.ELEMENT_NODE ? node.dataset.key 
 const similar = (a, b) => a.nodeName === b.nodeName && keyOf(a) === keyOf(b);
 
 // The user changes these attributes.
-const keptAttributes = { DETAILS: "open" };
+const keptAttributes = { DETAILS: "open", DIALOG: "open" };
 
 // patch changes an element until it equals another one. Elements that exist in both stay, with the focus and running transitions.
 // Children with the attribute data-key are found by it, others by their position.
 export function patch(element, wanted) {
   const kept = keptAttributes[element.nodeName];
+  for (const name of handlers) element[name] = wanted[name];
+  if (element.nodeName === "INPUT") patchInput(element, wanted);
   for (const { name } of [...element.attributes]) {
     if (!wanted.hasAttribute(name) && name !== kept) element.removeAttribute(name);
   }
@@ -42,9 +46,15 @@ export function patch(element, wanted) {
   }
   patchChildren(element, wanted);
   if (element.nodeName === "SELECT" && element !== document.activeElement) {
-    const selected = wanted.querySelector("option[selected]");
+    const selected = element.querySelector("option[selected]");
     if (selected) element.value = selected.value;
   }
+}
+
+// patchInput keeps what the user has entered, unless the page wants another value than before.
+function patchInput(element, wanted) {
+  if (element.defaultValue !== wanted.defaultValue) element.value = wanted.defaultValue;
+  if (element.defaultChecked !== wanted.defaultChecked) element.checked = wanted.defaultChecked;
 }
 
 function patchChildren(element, wanted) {

@@ -1,4 +1,4 @@
-// What the page shows, derived from the answers of the admin API. These functions change nothing but their first argument.
+// What the page shows of the cluster, derived from the answers of the admin API. These functions change nothing but their first argument.
 
 export const ownerColors = 8; // console.css defines them
 
@@ -51,12 +51,11 @@ export const collectionsOf = (status) => [
 
 // partitionsOf returns the partitions of a kind or a topic in the same form. stored lists the nodes that have a replica, the leader first;
 // missing lists those that should have one, or whose replica is not in sync.
-export function partitionsOf(collection, status, details) {
+export function partitionsOf(collection, status, kind) {
   if (collection.type === "topic") {
     const topic = status.topics.find(({ name }) => name === collection.name);
     return topic.partitions.map((p) => partition(p.partition, p.leader, p.isr, p.replicas, false));
   }
-  const kind = details.get(collection.name);
   return kind?.partition_list.map((p) => ({ ...partition(p.partition, p.leader, p.caught_up ?? [], p.replicas, p.moving), detail: p.detail, split: splitOf(p) }));
 }
 
@@ -142,6 +141,3 @@ export function messageOf({ event, places }) {
   }
   return event.message;
 }
-
-// plural returns a number with its noun.
-export const plural = (n, noun) => `${n.toLocaleString("en")} ${noun}${n === 1 ? "" : "s"}`;

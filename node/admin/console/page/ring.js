@@ -1,7 +1,7 @@
 // The ring of partitions: an arc for each partition, in the color of its leader, and thinner arcs inside for the other replicas.
 
 import { s } from "./dom.js";
-import { plural } from "./model.js";
+import { plural } from "./format.js";
 
 const center = 220;
 const leaderBand = [164, 196]; // radii

@@ -1,0 +1,156 @@
+// The page about the cluster: its nodes, the partitions of one kind or topic, and what has happened.
+
+import { kindPath } from "./api.js";
+import { devSection } from "./dev.js";
+import { h, s } from "./dom.js";
+import { backupFact, nodesFact, verdictSection } from "./findings.js";
+import { clock, count, duration, plural } from "./format.js";
+import { collectionsOf, groupOf, groupsOf, messageOf, nodesOf, partitionsOf, sharesOf } from "./model.js";
+import { chip, command, fact } from "./parts.js";
+import { readPath } from "./reads.js";
+import { describe, ring } from "./ring.js";
+import { clusterUrl, go } from "./routes.js";
+import { state } from "./state.js";
+
+const partitionsInterval = 5_000;
+
+function facts() {
+  const { status } = state;
+  const leader = status.nodes.find((node) => node.id === status.leader);
+  const groups = groupsOf(status);
+  return [
+    nodesFact(),
+    fact("Leader", leader ? leader.name || `node ${leader.id}` : "none", `term ${status.term}`),
+    fact("Partitions", count(collectionsOf(status).reduce((sum, { size }) => sum + size, 0)), `in ${plural(status.kinds.length, "kind")}, ${plural(status.topics.length, "topic")}`),
+    fact("Groups", `${count(groups.healthy)} of ${count(groups.total)}`, ["healthy", ...groups.others].join(", ")),
+    backupFact(),
+  ];
+}
+
+const roles = { leader: "leader", follower: "follower", learner: "learner", candidate: "candidate", pre_candidate: "candidate", unknown: "no answer" };
+
+function nodeRow(node) {
+  const details = [node.zone && `zone ${node.zone}`, node.version !== "devel" && node.version, node.address].filter(Boolean).join(" · ");
+  const gone = node.state === "dead" || node.state === "left";
+  return h(
+    "tr",
+    { "data-key": `node${node.id}`, "data-node": node.id, "data-target": state.route.query.getAll("node").includes(String(node.id)) },
+    h("th", { scope: "row" }, h("div", { class: "node" }, chip(node.id), h("div", { class: "name", title: details }, node.name || `node ${node.id}`, h("small", {}, details)))),
+    h("td", {}, h("span", { class: `state ${node.draining ? "draining" : node.state}` }, node.draining && !gone ? "draining" : node.state)),
+    h("td", { class: node.raft_role === "leader" ? "strong" : "" }, gone ? "–" : (roles[node.raft_role] ?? node.raft_role)),
+    h("td", { class: "number" }, node.lag === null ? "–" : node.lag.toLocaleString("en")),
+    h("td", { class: "number optional" }, node.self ? "this node" : node.rtt && !gone ? duration(node.rtt / 1000) : "–"),
+  );
+}
+
+function nodes() {
+  return h(
+    "section",
+    { class: "nodes", "aria-labelledby": "nodes" },
+    h("h2", { id: "nodes" }, "Nodes"),
+    h(
+      "table",
+      {},
+      h("thead", {}, h("tr", {}, h("th", { scope: "col" }, "Node"), h("th", { scope: "col" }, "State"), h("th", { scope: "col" }, "Raft role"), h("th", { scope: "col", class: "number", title: "Entries of the metadata's log that the leader has applied and the node has not" }, "Lag"), h("th", { scope: "col", class: "number optional", title: "Round-trip time" }, "RTT"))),
+      h("tbody", {}, nodesOf(state.status, state.members).map((node) => nodeRow(node))),
+    ),
+    devSection(),
+  );
+}
+
+function legend(shares) {
+  const most = Math.max(1, ...shares.nodes.map(({ leads }) => leads));
+  return h(
+    "ul",
+    { class: "legend" },
+    shares.nodes.map(({ node, leads, stores }) =>
+      h(
+        "li",
+        { "data-key": `share${node.id}`, "data-node": node.id },
+        chip(node.id),
+        h("span", { class: "name" }, node.name || `node ${node.id}`),
+        s("svg", { class: `bar owner-${state.colors.get(node.id)}`, viewBox: "0 0 100 6", preserveAspectRatio: "none", "aria-hidden": "true" }, s("rect", { width: (100 * leads) / most, height: 6 })),
+        h("span", { class: "number" }, h("strong", {}, `leads ${leads.toLocaleString("en")}`), h("span", { class: "quiet" }, `, stores ${stores.toLocaleString("en")}`)),
+      ),
+    ),
+  );
+}
+
+const maxRows = 1000;
+
+function partitionTable(partitions, nameOf) {
+  return h(
+    "details",
+    {},
+    h("summary", {}, "All partitions as text"),
+    h("ol", { start: partitions[0]?.index ?? 0 }, partitions.slice(0, maxRows).map((p) => h("li", {}, describe(p, nameOf)))),
+    partitions.length > maxRows && h("p", { class: "quiet" }, `and ${(partitions.length - maxRows).toLocaleString("en")} more`),
+  );
+}
+
+function select({ target }) {
+  const { type, name } = collectionsOf(state.status).find(({ id }) => id === target.value);
+  state.partition = null;
+  go(clusterUrl({ [type]: name }));
+}
+
+function partitions() {
+  const collections = collectionsOf(state.status);
+  const heading = h("h2", { id: "partitions" }, "Partitions");
+  if (!collections.length) {
+    return h(
+      "section",
+      { class: "partitions", "aria-labelledby": "partitions" },
+      heading,
+      h("p", { class: "empty" }, "There are no kinds of actors and no topics yet. A program that runs on the nodes brings its kinds. To create a topic, run"),
+      h("p", {}, command("rivven-node topics create orders --partitions 6")),
+    );
+  }
+  const selected = collections.find(({ type, name }) => state.route.query.get(type) === name) ?? collections[0];
+  const option = (collection) => h("option", { value: collection.id, selected: collection === selected }, collection.name);
+  const group = (label, type) => {
+    const options = collections.filter((collection) => collection.type === type).map(option);
+    return options.length > 0 && h("optgroup", { label }, options);
+  };
+  const kind = selected.type === "kind" ? readPath(kindPath(selected.name, [], { stale: true }), partitionsInterval) : null;
+  const list = partitionsOf(selected, state.status, kind?.answer);
+  const nameOf = (id) => state.status.nodes.find((node) => node.id === id)?.name || `node ${id}`;
+  const shares = list && sharesOf(list, state.status.nodes);
+  return h(
+    "section",
+    { class: "partitions", "aria-labelledby": "partitions" },
+    h("div", { class: "heading" }, heading, h("label", { class: "select" }, h("span", { class: "hidden" }, "Kind or topic"), h("select", { onchange: select }, group("Kinds", "kind"), group("Topics", "topic")))),
+    !list && h("p", { class: "empty" }, `Reading the partitions of ${selected.name}.`),
+    list && [ring(selected, list, shares, { colors: state.colors, active: state.partition, node: state.node, nameOf }), legend(shares), partitionTable(list, nameOf)],
+  );
+}
+
+const filters = { all: "All", nodes: "Nodes", elections: "Elections", moves: "Moves" };
+
+function eventRow(entry) {
+  const { type } = entry.event;
+  return h(
+    "li",
+    { "data-key": entry.id },
+    h("time", { datetime: entry.time.toISOString(), title: entry.time.toLocaleString() }, clock(entry.time)),
+    h("span", { class: `mark ${type}`, "aria-hidden": "true" }),
+    h("span", {}, messageOf(entry), entry.outage > 0 && h("span", { class: "quiet" }, ` (${entry.places.size > 1 ? "up to " : ""}${duration(entry.outage)} without a leader)`)),
+  );
+}
+
+function events() {
+  const shown = state.events.filter((entry) => state.filter === "all" || groupOf(entry.event.type) === state.filter);
+  return h(
+    "section",
+    { class: "events", "aria-labelledby": "events" },
+    h(
+      "div",
+      { class: "heading" },
+      h("h2", { id: "events" }, "Events"),
+      h("div", { class: "filters", role: "group", "aria-label": "Show" }, Object.entries(filters).map(([id, name]) => h("button", { type: "button", onclick: () => (state.filter = id), "aria-pressed": String(id === state.filter) }, name))),
+    ),
+    shown.length ? h("ol", { tabindex: 0, "aria-labelledby": "events" }, shown.map(eventRow)) : h("p", { class: "empty" }, "Nothing has happened yet. New events appear here by themselves."),
+  );
+}
+
+export const clusterPage = () => h("div", { class: "cluster-page" }, verdictSection(facts()), nodes(), partitions(), events());

@@ -1,0 +1,68 @@
+// The verdict on the cluster, and its findings with links to what they are about.
+
+import { h } from "./dom.js";
+import { duration, sentence } from "./format.js";
+import { verdictOf } from "./model.js";
+import { command, fact, link, symbol, withCommands } from "./parts.js";
+import { clusterUrl, coordinationUrl, kindUrl } from "./routes.js";
+import { state } from "./state.js";
+
+const maxFindings = 8;
+const maxKinds = 4; // that a finding links to
+
+// The list of a kind that shows a cause: its name, and its parameters.
+const lists = {
+  activities_failing: ["Failing activities", { view: "stuck", place: "activities" }],
+  messages_failing: ["Failing messages", { view: "stuck", place: "inbox" }],
+  reminders_failing: ["Failing reminders", { view: "stuck", place: "reminders" }],
+  outbox_stuck: ["Outbox", { view: "stuck", place: "outbox" }],
+  dead_letters: ["Dead letters", { view: "stuck", place: "dead_letters" }],
+  app_crashes: ["Stuck work", { view: "stuck" }],
+  activities_waiting: ["Activities", { view: "pending", place: "activities" }],
+  queues_full: ["Pending work", { view: "pending" }],
+  handler_blocked: ["Pending work", { view: "pending" }],
+  keys_locked: ["Locked keys", { view: "locked" }],
+  transaction_in_doubt: ["Locked keys", { view: "locked" }],
+  index_failing: ["Indexes", { view: "index" }],
+  unique_duplicates: ["Indexes", { view: "index" }],
+  unique_missing: ["Indexes", { view: "index" }],
+};
+
+function linksOf({ cause, kinds = [], nodes = [] }) {
+  const [name, query] = lists[cause] ?? [];
+  const links = kinds.slice(0, maxKinds).map((kind) => (name ? link(kindUrl(kind, query), `${name} of ${kind}`) : link(clusterUrl({ kind }), `Partitions of ${kind}`)));
+  if (cause === "activities_waiting") links.push(link(coordinationUrl({ list: "limits" }), "Limits"));
+  if (nodes.length && !(name && kinds.length)) links.push(link(clusterUrl({ node: nodes }), `${nodes.length > 1 ? "Nodes" : "Node"} ${nodes.join(", ")}`));
+  return links.length || state.route.page === "cluster" ? links : [link(clusterUrl(), "Cluster")];
+}
+
+function findingList(findings) {
+  if (!findings.length) return null;
+  const item = (finding) => h("li", {}, h("p", {}, sentence(finding.message)), finding.next_step && h("p", { class: "step" }, withCommands(sentence(finding.next_step))), h("p", { class: "links" }, linksOf(finding)));
+  const rest = findings.length - maxFindings;
+  return [h("ul", { class: "findings" }, findings.slice(0, maxFindings).map(item)), rest > 0 && h("p", { class: "quiet" }, `${rest} more: run `, command("rivven-node status"))];
+}
+
+export function nodesFact() {
+  const members = state.status.nodes.filter((node) => node.state !== "left");
+  return fact("Nodes", `${members.filter((node) => node.state === "alive").length} of ${members.length}`, "alive");
+}
+
+// backupFact is null without backups on a schedule. Their error is among the findings.
+export function backupFact() {
+  const { backup } = state.status;
+  if (!backup) return null;
+  const trouble = backup.error ? "failing" : backup.overdue && "overdue";
+  return backup.point ? fact("Backup", `${duration(backup.age_ms)} old`, trouble || `point ${backup.point}`) : fact("Backup", "none yet", trouble);
+}
+
+export function verdictSection(facts) {
+  const { level, headline, findings } = verdictOf(state.status);
+  return h(
+    "section",
+    { class: `verdict ${level}`, "aria-label": "Verdict" },
+    h("h1", { tabindex: -1, "aria-live": "polite" }, symbol(level), state.error ? `Last known: ${headline.toLowerCase()}` : headline),
+    h("dl", { class: "facts" }, facts),
+    findingList(findings),
+  );
+}

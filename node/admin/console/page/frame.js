@@ -1,0 +1,115 @@
+// What surrounds every page, and what stands in for one: the header, the lost connection, and the form for the token.
+
+import { token } from "./api.js";
+import { clusterPage } from "./cluster.js";
+import { coordinationPage } from "./coordination.js";
+import { devSection } from "./dev.js";
+import { dialog, notice } from "./dialog.js";
+import { h } from "./dom.js";
+import { clock, sentence } from "./format.js";
+import { keyPage } from "./key.js";
+import { kindPage } from "./kind.js";
+import { onUnauthorized, refresh } from "./live.js";
+import { verdictOf } from "./model.js";
+import { overviewPage } from "./overview.js";
+import { button, command, empty, symbol, title, withCommands } from "./parts.js";
+import { appUrl, clusterUrl, coordinationUrl } from "./routes.js";
+import { runPage } from "./run.js";
+import { kindNamed, state } from "./state.js";
+
+function navigation() {
+  const { page } = state.route;
+  const item = (href, name, current) => h("a", { href, "aria-current": current ? "page" : null }, name);
+  return h("nav", { "aria-label": "Pages" }, item(appUrl(), "App", page === "app" || state.route.kind), item(clusterUrl(), "Cluster", page === "cluster"), item(coordinationUrl(), "Coordination", page === "coordination"));
+}
+
+function forgetToken() {
+  token.clear();
+  onUnauthorized();
+}
+
+function header() {
+  const { status, members, sender, route } = state;
+  const [dot, connection] = state.error ? ["lost", "Reconnecting"] : state.connected ? ["live", "Live"] : ["waiting", "Connecting"];
+  const self = status?.nodes.find((node) => node.id === members?.self);
+  const verdict = status && !state.error && route.page !== "app" && route.page !== "cluster" && verdictOf(status);
+  return h(
+    "header",
+    {},
+    h("span", { class: "brand" }, h("img", { src: "console/icon.svg", alt: "", width: 22, height: 22 }), "rivven"),
+    status && navigation(),
+    h(
+      "div",
+      { class: "session", "data-key": "session" },
+      verdict && verdict.level !== "healthy" && h("a", { href: appUrl(), class: "alarm", "data-key": "alarm", "aria-label": verdict.headline }, symbol(verdict.level), h("span", {}, verdict.headline)),
+      status?.cluster_id && h("span", { class: "quiet optional", "data-key": "id", title: `Cluster ${status.cluster_id}` }, "cluster ", h("code", {}, status.cluster_id.slice(0, 8))),
+      !state.needsToken && h("span", { class: "connection" }, h("span", { class: `dot ${dot}`, "aria-hidden": "true" }), connection, self && h("span", { class: "quiet optional" }, ` ${state.error ? "to" : "from"} ${self.name || `node ${self.id}`}`)),
+      token.get() !== "" && button("Forget token", forgetToken, { title: sender?.name && `${sender.name} has the role ${sender.role}` }),
+    ),
+  );
+}
+
+function banner() {
+  return h(
+    "div",
+    { class: "banner", role: "alert", "data-key": "banner" },
+    h("strong", {}, withCommands(sentence(state.error.message))),
+    ` This is the state of ${clock(state.at)}. The page reconnects by itself.`,
+  );
+}
+
+function useToken({ target }) {
+  token.set(new FormData(target).get("token").trim());
+  refresh();
+}
+
+function tokenForm() {
+  return h(
+    "section",
+    { class: "gate" },
+    h("h1", {}, "This node asks for a token"),
+    h("p", {}, "A read-only token is enough to look around. An administrator makes one with ", command("rivven-node access create NAME --read-only --read-states"), ". The page keeps it until you close this tab."),
+    h(
+      "form",
+      { onsubmit: useToken },
+      h("label", { for: "token" }, "Token"),
+      h("input", { id: "token", name: "token", type: "password", autocomplete: "off", required: true, "aria-describedby": state.refused ? "refused" : null, "aria-invalid": state.refused ? "true" : null }),
+      h("button", { type: "submit", class: "primary" }, "Continue"),
+    ),
+    state.refused && h("p", { id: "refused", class: "fault", role: "alert" }, "The node does not accept this token."),
+  );
+}
+
+function failure() {
+  return h(
+    "section",
+    { class: "gate" },
+    h("h1", { role: "status" }, symbol("unavailable"), "No answer yet"),
+    h("p", {}, withCommands(sentence(state.error.message))),
+    h("p", { class: "quiet" }, "The page tries again by itself."),
+    devSection(), // its buttons may be the remedy
+  );
+}
+
+const pages = { app: overviewPage, cluster: clusterPage, coordination: coordinationPage, kind: kindPage, key: keyPage, run: runPage };
+const missing = (why) => h("div", {}, title({ name: "Not found" }), empty(why));
+
+function page() {
+  if (state.needsToken) return tokenForm();
+  if (!state.status) return state.error ? failure() : h("p", { class: "gate quiet" }, "Asking the node.");
+  const { page: name, kind, key } = state.route;
+  if (kind && !kindNamed(kind)) return missing(`The cluster has no kind ${JSON.stringify(kind)}.`);
+  return pages[name]?.(kind, key) ?? missing("The console has no page with this address.");
+}
+
+export function frame() {
+  const main = h("main", { "data-key": state.status ? state.route.path : "gate" }, page());
+  return h("div", { id: "app", class: state.error ? "outdated" : "" }, header(), state.error && state.status && banner(), main, notice(), dialog());
+}
+
+// titleOf returns the title of the browser's tab.
+export function titleOf() {
+  const { status, error, route } = state;
+  const name = { cluster: "Cluster", coordination: "Coordination" }[route.page];
+  return [route.key, route.kind, name, status && !error && !route.kind && verdictOf(status).headline, "rivven"].filter(Boolean).join(" – ");
+}

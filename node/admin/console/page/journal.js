@@ -1,0 +1,90 @@
+// What a run has done, derived from its stored journal. ringactor/workflow/journal.go describes that format, in which a field is absent
+// if it is zero. Unlike a message to the run, reading it needs no admin token, and works while the run is paused.
+
+import { get, kindPath } from "./api.js";
+
+const itemsPerRequest = 1000;
+
+// isRun says whether the answer about a key is that of a run.
+export const isRun = (key) => Boolean(key.state?.value?.Rules && key.state.value.Phase);
+
+export const isOpen = (run) => run.Phase === "running" || run.Phase === "parked";
+
+// endOf returns when a run has ended, or null.
+export const endOf = (run) => (isOpen(run) ? null : Date.parse(run.Ended));
+
+// stepOfWork returns the number of the step that a piece of a run's pending work belongs to, or null.
+export function stepOfWork({ name }) {
+  const match = /^\d+\/(\d+)$/.exec(name ?? "");
+  return match && Number(match[1]);
+}
+
+// readEntries returns the entries in a run's state, followed by those in one of its collections.
+async function readEntries(kind, { key, collections }, collection, first = [], signal) {
+  const all = [...first];
+  for (let after = "", more = collections.some(({ name }) => name === collection); more; ) {
+    const page = await get(kindPath(kind, ["keys", key, "items", collection], { after, limit: itemsPerRequest }), signal);
+    all.push(...page.items.map((item) => item.value ?? {}));
+    [after, more] = [page.items.at(-1)?.name, page.more && page.items.length > 0];
+  }
+  return all;
+}
+
+const versionOf = (run) => [run.Generation, run.Lifetime, run.Steps, run.Arrivals].join();
+
+// readRun returns the answer about a key, with the run and its journal if it is one. It takes the journal from the previous answer if that
+// hasn't changed.
+export async function readRun(kind, id, signal, previous) {
+  const key = await get(kindPath(kind, ["keys", id]), signal);
+  if (!isRun(key)) return { key };
+  const run = key.state.value;
+  if (previous?.run && versionOf(previous.run) === versionOf(run)) return { ...previous, key, run };
+  const steps = await readEntries(kind, key, "steps", run.FirstSteps, signal);
+  const arrivals = await readEntries(kind, key, "arrivals", run.FirstArrivals, signal);
+  return { key, run, steps: steps.slice(0, run.Steps ?? 0), arrivals: arrivals.slice(0, run.Arrivals) }; // the run may have gone on meanwhile
+}
+
+const isCancellation = (error) => error?.Reason === "cancelled";
+
+// arrive notes the outcome of a step, or returns an entry for another arrival.
+function arrive(run, taken, { Sort: sort, Step: number = 0, Steps: before = 0, AtMs: at, Signal: name, Value: value, Error: error }) {
+  const step = taken.get(number);
+  if (sort !== "outcome" && sort !== "retried") return { sort, name, value, from: at, to: at, outcome: "arrived" };
+  if (step && sort === "retried") step.earlier.push({ error, at });
+  else if (step) {
+    const failed = Boolean(error) && !isCancellation(error);
+    Object.assign(step, { to: at, value, error, outcome: failed ? "failed" : error ? "cancelled" : "done", retryable: failed && run.Phase === "failed" && before === run.Steps });
+  }
+  return null;
+}
+
+// entriesOf returns the steps, the start, the signals and the cancellation of a run in their order. Each has the times from and to, of which
+// the second is null while it is open. A step has no time of its own: the run has taken it when the arrival before it came.
+export function entriesOf({ run, steps, arrivals }, work) {
+  const entries = [];
+  const taken = new Map();
+  const workByName = Map.groupBy(work, (it) => it.name);
+  arrivals.forEach((arrival, i) => {
+    entries.push(arrive(run, taken, arrival));
+    const until = i + 1 < arrivals.length ? (arrivals[i + 1].Steps ?? 0) : steps.length;
+    for (let number = arrival.Steps ?? 0; number < Math.min(until, steps.length); number++) {
+      const { Sort: sort, Name: name, Key: key } = steps[number];
+      const at = arrival.AtMs;
+      if (sort === "cancellation") {
+        const target = taken.get(Number(name));
+        if (target) target.cancelledBy = number;
+        if (target?.sort === "timer" && target.to === null) Object.assign(target, { to: at, outcome: "cancelled" }); // the others get an outcome
+        continue;
+      }
+      const step = { number, sort, name, key, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
+      entries.push(sort === "patch" ? { ...step, to: at, outcome: "done" } : step);
+      taken.set(number, step);
+    }
+  });
+  for (const step of taken.values()) {
+    if (step.to !== null) continue;
+    if (!isOpen(run)) Object.assign(step, { to: endOf(run), outcome: "abandoned" });
+    else if (step.work.some((it) => it.stuck)) step.outcome = "failing";
+  }
+  return entries.filter(Boolean);
+}

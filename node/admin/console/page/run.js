@@ -1,0 +1,70 @@
+// The page of a run: where it stands, and how it got there.
+
+import { runButtons } from "./actions.js";
+import { h } from "./dom.js";
+import { duration } from "./format.js";
+import { endOf, entriesOf, isOpen, readRun, stepOfWork } from "./journal.js";
+import { ownPauseButton, restraints } from "./key.js";
+import { callout, dotted, empty, freshness, link, notAllowed, payload, section, shown, time, title } from "./parts.js";
+import { workList, workOf } from "./pending.js";
+import { readData } from "./reads.js";
+import { here, keyUrl, kindUrl } from "./routes.js";
+import { attributeLinks, phaseBadge } from "./runs.js";
+import { mayReadStates } from "./state.js";
+import { errorText, nameOf, timeline } from "./timeline.js";
+
+function about(kind, id, run) {
+  const end = endOf(run);
+  return dotted([
+    phaseBadge(run.Phase),
+    isOpen(run) && run.Cancelled && "asked to end",
+    run.Status,
+    ["started ", time(run.Started)],
+    end && `took ${duration(end - Date.parse(run.Started))}`,
+    `version ${run.Version}`,
+    ...attributeLinks(kind, run.Attributes),
+    link(keyUrl(kind, id), "State and history"),
+  ]);
+}
+
+// trouble says what has gone wrong, and links to the step.
+function trouble(run, entries) {
+  const stepLink = (step) => link(here({ step: step.number }), `Step ${step.number}, ${nameOf(step)}`);
+  const failing = entries.find(({ outcome }) => outcome === "failing");
+  if (run.Problem) return callout("degraded", h("p", {}, h("strong", {}, "The run is parked: "), run.Problem));
+  if (failing) return callout("degraded", stepLink(failing), ", is stuck. The run waits for it.");
+  if (run.Phase !== "failed") return null;
+  const failed = entries.findLast(({ outcome, error }) => outcome === "failed" && error.Reason === run.Failure.Reason);
+  const final = failed && !entries.some(({ retryable }) => retryable);
+  return callout(
+    "unavailable",
+    h("p", {}, h("strong", {}, "The run has failed: "), errorText(run.Failure)),
+    failed && h("p", {}, stepLink(failed), ", failed.", final && " The run can't be retried, because it has taken further steps since, such as compensations."),
+  );
+}
+
+function content(kind, id, { key, run }, entries, at) {
+  if (!run) return empty("This key is no run. ", link(keyUrl(kind, id), "Show it as a key"));
+  const otherWork = workOf(key).filter((it) => it.stuck && !entries.some((entry) => entry.to === null && entry.number === stepOfWork(it)));
+  return [
+    h("div", {}, restraints(kind, key), trouble(run, entries)),
+    run.Result !== undefined && section("Result", payload({ value: run.Result })),
+    section("Steps", timeline(kind, id, run, entries, at)),
+    otherWork.length > 0 && section("Stuck", workList(kind, otherWork, false)),
+  ];
+}
+
+export function runPage(kind, id) {
+  const trail = [link(kindUrl(kind), kind)];
+  if (!mayReadStates()) return h("div", {}, title({ trail, name: id }), notAllowed());
+  const read = readData(`run/${kind}/${id}`, (signal, previous) => readRun(kind, id, signal, previous));
+  const { key, run } = read.answer ?? {};
+  const entries = run && entriesOf(read.answer, workOf(key));
+  const actions = run && [runButtons(kind, id, run, entries.some(({ retryable }) => retryable)), (isOpen(run) || key.paused) && ownPauseButton(kind, key)];
+  return h(
+    "div",
+    {},
+    title({ trail, name: id, about: run && about(kind, id, run), actions: [actions, freshness(read)] }),
+    read.error?.code === "not_found" ? empty("There is no such run. One that has ended is kept only for a while.") : shown(read, (answer) => content(kind, id, answer, entries, read.at)),
+  );
+}

@@ -1,0 +1,41 @@
+// The fields in which an operator chooses a signal and writes its value. They come from the workflow's OpenAPI document.
+
+import { kindPath } from "./api.js";
+import { h } from "./dom.js";
+import { field } from "./parts.js";
+import { readPath } from "./reads.js";
+
+// Every workflow takes these messages. Its others are signals.
+const commands = ["Start", "Execute", "Result", "Status", "Steps", "Cancel", "Kill", "Retry"];
+const maxDepth = 4;
+
+// blank returns the zero value of a schema, for the operator to fill in.
+function blank(schema, schemas, depth = 0) {
+  if (schema?.$ref) return blank(schemas[schema.$ref.split("/").at(-1)], schemas, depth);
+  if (schema?.type !== "object") return { string: "", boolean: false, integer: 0, number: 0, array: [] }[schema?.type] ?? null;
+  const fields = depth < maxDepth ? Object.entries(schema.properties ?? {}).filter(([, of]) => of.format !== "date-time") : [];
+  return Object.fromEntries(fields.map(([name, of]) => [name, blank(of, schemas, depth + 1)]));
+}
+
+function signalsOf({ paths, components }) {
+  const all = Object.entries(paths).filter(([, { post }]) => post).map(([path, { post }]) => ({ name: path.split("/").at(-1), schema: post.requestBody.content["application/json"].schema }));
+  return all.filter(({ name }) => !commands.includes(name)).map(({ name, schema }) => ({ name, value: JSON.stringify(blank(schema, components.schemas) ?? {}, null, 2) }));
+}
+
+const valueField = ({ name, value }) => h("label", { "data-key": `value/${name}` }, h("span", {}, "Value, as JSON"), h("textarea", { name: "value", rows: 5, spellcheck: "false" }, value));
+
+// signalForm returns a function that draws the fields.
+export function signalForm(kind) {
+  let chosen;
+  return () => {
+    const { answer, error } = readPath(kindPath(kind, ["openapi.json"]));
+    const signals = answer ? signalsOf(answer) : [];
+    if (!signals.length) {
+      const why = answer ? "This workflow takes no signal, as far as this node knows." : error ? `The signals can't be read: ${error.message}.` : "Reading the signals…";
+      return [h("p", { class: "quiet" }, why), field("Signal", "signal", "", { required: true }), valueField({ name: "", value: "{}" })];
+    }
+    const signal = signals.find(({ name }) => name === chosen) ?? signals[0];
+    const select = h("select", { name: "signal", onchange: ({ target }) => (chosen = target.value) }, signals.map(({ name }) => h("option", { value: name, selected: name === signal.name }, name)));
+    return [h("label", { "data-key": "choice" }, h("span", {}, "Signal"), h("span", { class: "select" }, select)), valueField(signal)];
+  };
+}
