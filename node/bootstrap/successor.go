@@ -38,18 +38,30 @@ func (b *bootstrap) requireNewest(ctx actor.Context, peer *actors.PeerInfo, then
 		decide(0)
 		return
 	}
-	actors.Ask(ctx, b.cfg.Metadata, consensus.NewStaleQuery(&metadata.ListNodes{}), askTimeout, func(res any, err error) {
-		list, err := consensus.Reply[*metadata.NodeList](res, err)
+	b.readNodes(ctx, consensus.NewStaleQuery(&metadata.ListNodes{}), func(nodes []*metadata.Node, err error) {
 		if err != nil {
 			b.refuseJoin(ctx, peer, &JoinRefused{Message: "the metadata group does not answer here: " + err.Error(), Temporary: true})
 			return
 		}
 		var registered uint64
-		nodes := list.GetNodes()
 		if i := slices.IndexFunc(nodes, func(n *metadata.Node) bool { return n.GetNodeId() == peer.NodeID && n.GetReplica() != peer.Replica() }); i >= 0 {
 			registered = nodes[i].GetGeneration()
 		}
 		decide(registered)
+	})
+}
+
+// readNodes returns the registered nodes. A replica that doesn't find itself among them has only just
+// joined and may lack the others, too, so it asks again through the leader.
+func (b *bootstrap) readNodes(ctx actor.Context, query *consensus.Query, then func([]*metadata.Node, error)) {
+	actors.Ask(ctx, b.cfg.Metadata, query, askTimeout, func(res any, err error) {
+		list, err := consensus.Reply[*metadata.NodeList](res, err)
+		isSelf := func(n *metadata.Node) bool { return n.GetReplica() == actors.ReplicaID(b.id.DirectoryID) }
+		if err == nil && query.GetStale() && !slices.ContainsFunc(list.GetNodes(), isSelf) {
+			b.readNodes(ctx, consensus.NewQuery(&metadata.ListNodes{}), then)
+			return
+		}
+		then(list.GetNodes(), err)
 	})
 }
 
