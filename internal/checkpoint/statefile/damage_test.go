@@ -170,6 +170,41 @@ func TestBranchKeyThatIsTooHighHidesNoLeaf(t *testing.T) {
 	}
 }
 
+// The sound branch is still in memory, but bbolt follows the one in the file, to the leaf before the right one.
+func TestWriteFindsABranchKeyThatHasBecomeTooHigh(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		keys    int
+		deleted bool
+		suffix  string
+	}{
+		{"a deletion below the root", 500, true, ""},
+		{"an insertion below the root", 500, false, "a"},
+		{"a deletion below another branch", 20_000, true, ""},
+		{"an insertion below another branch", 20_000, false, "a"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			f := newFile(t, quickDir(t)).(*file)
+			defer f.Close()
+			fillFile(t, f, c.keys, 1)
+			check(t, f.Tree().Walk("", func(_, _ []byte) bool { return true })) // it fills the cache
+			id := f.tree.rootID
+			if f.tree.height > 1 {
+				id = f.tree.root.Child(1)
+			}
+			image, err := os.ReadFile(f.path)
+			check(t, err)
+			first := boltfile.Page(image[id*boltfile.PageSize:]).Key(5)
+			key := string(first) + c.suffix
+			first[len(first)-1]++
+			check(t, os.WriteFile(f.path, image, 0o600))
+			if writeKeys(f, c.deleted, []string{key}) == nil {
+				t.Errorf("the write of %s succeeds in the wrong leaf", key)
+			}
+		})
+	}
+}
+
 // bbolt merges a leaf that has lost its records with a neighbour, which no change leads to.
 func TestDamagedNeighbourIsNotMerged(t *testing.T) {
 	for _, side := range []int{-1, 1} {
@@ -182,7 +217,6 @@ func TestDamagedNeighbourIsNotMerged(t *testing.T) {
 		check(t, err)
 		binary.NativeEndian.PutUint64(image[f.tree.rootID*boltfile.PageSize:][24+16*(leaf+side):], f.tree.rootID)
 		check(t, os.WriteFile(f.path, image, 0o600))
-		f.tree.root = nil // as if it were read only now
 		if err := writeKeys(f, true, keys[first+1:end]); err == nil || !strings.Contains(err.Error(), "its place") {
 			t.Errorf("side %d: the neighbour is the root, and the write returns %v", side, err)
 		}
@@ -190,7 +224,6 @@ func TestDamagedNeighbourIsNotMerged(t *testing.T) {
 	}
 }
 
-// A disk that drops a write and reports it as synced leaves a valid page. Only the sums show that.
 // Deletions from a further leaf of the same branch take a shorter way.
 func TestDamagedNeighbourOfALaterLeafIsNotMerged(t *testing.T) {
 	for _, side := range []int{-1, 1} {
@@ -213,6 +246,7 @@ func TestDamagedNeighbourOfALaterLeafIsNotMerged(t *testing.T) {
 	}
 }
 
+// A disk that drops a write and reports it as synced leaves a valid page. Only the sums show that.
 func TestScrubFindsALostWrite(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 6))
 	f := newFile(t, quickDir(t))

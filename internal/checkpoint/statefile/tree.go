@@ -131,7 +131,7 @@ func (t *tree) load(id uint64, how access) (boltfile.Page, error) {
 }
 
 func (t *tree) top(how access) (boltfile.Page, error) {
-	if t.root != nil {
+	if t.root != nil && (!how.again || t.rootID == 0) { // the root of a tiny bucket has no page of its own
 		return t.root, nil
 	}
 	return t.page(t.rootID, how)

@@ -188,11 +188,14 @@ type verifiedPath struct {
 
 // find returns the stored value of a key, nil if it has none.
 func (p *verifiedPath) find(key string) ([]byte, error) {
-	page := p.root
+	page, next := p.root, []byte(nil) // next is where the branches say that the following leaf begins
 	for height := p.tree.height - 1; height >= 0; height-- {
 		i := page.Search(key)
 		if i == page.Len() || string(page.Key(i)) != key {
 			i--
+		}
+		if i+1 < page.Len() {
+			next = page.Key(i + 1)
 		}
 		if id := page.Child(i); p.ids[height] != id || id == 0 {
 			child, err := p.beside.read(page, i, height)
@@ -205,10 +208,10 @@ func (p *verifiedPath) find(key string) ([]byte, error) {
 	}
 	switch i := page.Search(key); {
 	case i == page.Len(): // it belongs here only if the next leaf begins above it
-		next, _, err := p.tree.seek(key, access{from: p.tree.file.data, keep: true})
-		if err == nil && string(next) == key {
-			err = errors.New("a record is not where the branches lead")
+		if next == nil {
+			return nil, errors.New("the last record is missing")
 		}
+		_, _, err := p.beside.at(string(next), false, 0)
 		return nil, err
 	case string(page.Key(i)) == key:
 		return page.Value(i), nil
