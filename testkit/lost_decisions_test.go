@@ -89,6 +89,31 @@ func VaryLostDecisions(r *rand.Rand, s *Scenario) {
 	})
 }
 
+// TestTransactionsWaitForAHold lets the hold of a backup end late on one kind of the chain.
+func TestTransactionsWaitForAHold(t *testing.T) {
+	t.Parallel()
+	Run(t, Scenario{Vary: VaryLateHold})
+}
+
+// VaryLateHold draws the kind that is still held while the others go on. Its copy is the state at the end
+// of its hold, so any step that it takes meanwhile is missing from the other copies.
+func VaryLateHold(r *rand.Rand, s *Scenario) {
+	late := 2 + r.IntN(3)
+	playChain(s, func(c *chain) {
+		c.RunFor(time.Duration(50+r.IntN(50)) * time.Millisecond)
+		delayed := false
+		c.On(Match{Message: (*durable.Hold)(nil), Node: late}, func(Event) {
+			if !delayed {
+				delayed = true
+				c.Net().CutFor(1, late, 300*time.Millisecond) // node 1 takes the backup
+			}
+		})
+		c.checkCut(c.readBackup())
+		c.Require("transactions: the backup holds each kind", delayed, "node %d got no hold", late)
+		c.stop = true
+	})
+}
+
 func (c *chain) run(task func(context.Context, *node.Node) error) error {
 	ended, result := false, errors.New("it has not returned")
 	c.Node(1).Go("task", func(ctx context.Context, n *node.Node) error {

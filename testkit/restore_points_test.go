@@ -25,3 +25,18 @@ func varyPoints(r *rand.Rand, s *testkit.Scenario) {
 	}
 	testkit.AddPoints(r, s)
 }
+
+// TestExpiryAcrossChains writes so many points that the chains of all groups begin again. Only then are
+// there objects that an older point needs and the newest one doesn't.
+func TestExpiryAcrossChains(t *testing.T) {
+	testkit.Run(t, randomDurable(varyLongChains))
+}
+
+func varyLongChains(r *rand.Rand, s *testkit.Scenario) {
+	*s = testkit.Scenario{
+		Nodes: 3, For: 90 * time.Second, Net: lossy,
+		Chaos:    testkit.Plan{Transfer: 10 * time.Second, Crash: 30 * time.Second},
+		Workload: testkit.Workload{Sums: 1, Keys: 6, Rate: 2},
+	}
+	testkit.AddPoints(r, s)
+}
