@@ -150,16 +150,21 @@ func TestOrderThroughReconnects(t *testing.T) {
 			a, b := startNode(t, 1, opts...), startNode(t, 2, opts...)
 			random := rand.New(rand.NewPCG(1, 2))
 			cuts := 0
-			newOrderly(t, a, b, "x", "y", "z").through(40, func(int) {
+			cut := func(int) {
 				kind := transport.Kind(random.IntN(2)) // main or bulk
 				if random.IntN(2) == 0 {
 					cuts += a.cutConnections(kind, true)
 				} else {
 					cuts += b.cutConnections(kind, false)
 				}
-			})
-			if n := reconnects(t, a); cuts < 10 || n < 10 {
-				t.Errorf("%d connections were cut, and %d sessions came after the first", cuts, n)
+			}
+			// A cut ends no session if the connection is just being replaced, which is common on a busy machine.
+			o := newOrderly(t, a, b, "x", "y", "z")
+			for rounds := 0; cuts < 10 || reconnects(t, a) < 10; rounds += 40 {
+				if rounds == 400 {
+					t.Fatalf("%d connections were cut, and %d sessions came after the first", cuts, reconnects(t, a))
+				}
+				o.through(40, cut)
 			}
 		})
 	}
