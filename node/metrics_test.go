@@ -69,9 +69,9 @@ func TestSeriesAreBounded(t *testing.T) {
 	}
 }
 
-// Each of hundreds of kinds serves, and has series of its own.
+// Each of hundreds of kinds serves, and has series of its own. The test runs alone, because its
+// groups would keep the nodes of other tests waiting for the processor.
 func TestHundredsOfKinds(t *testing.T) {
-	t.Parallel()
 	const count, seriesOfAKind = 300, 150
 	kinds := manyKinds(count, 64)
 	f, registry := newFleet(t, 1), prometheus.NewRegistry()
