@@ -1,0 +1,25 @@
+package page
+
+import (
+	"context"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+type (
+	Charge   struct{ Cents int }
+	Receipt  struct{ ID string }
+	Payments struct{}
+)
+
+// insert: type Cart
+// insert: var charge
+// insert: func TestSchema(
+
+func init() { validate(kinds(&Payments{})...) }
+
+func _() {
+	// insert: add.Request(
+	use(count, err)
+}

@@ -1,0 +1,33 @@
+package page
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/cli"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+)
+
+// insert: type Order struct
+
+var remind = ringactor.DefineActivity[Order, string]("Remind")
+
+var payments struct {
+	Charge func(context.Context, string, Order) (string, error)
+}
+
+func init() { validate(checkout.Kind) }
+
+func _(order Order, yesterday time.Time) {
+	// insert: checkout.Start(
+	// insert: payments.Charge
+	// insert: workflow.Filter{
+	use(parcels, err)
+}
+
+func _(w *workflow.Run, o Order, tea, milk string) {
+	// insert: labels, err :=
+	use(labels, err)
+}
