@@ -183,11 +183,11 @@ func TestScenarioOperatorsRespectALock(t *testing.T) {
 		x.lock("a")
 		x.must(func(ctx context.Context, n *node.Node) error {
 			k, _ := ringactor.Inspect(ctx, n, "early")
-			page, err := k.Locks(ctx, false, "", 0)
-			if err != nil || len(page.Locks) != 1 || page.Locks[0].WaitsFor.Kind != "late" || !strings.Contains(string(page.Locks[0].State.Value), "before both") {
-				return fmt.Errorf("the locks are %+v: %w", page, err)
+			lock, err := k.LockOf(ctx, "a")
+			if err != nil || lock == nil || lock.WaitsFor.Kind != "late" || !strings.Contains(string(lock.State.Value), "before both") {
+				return fmt.Errorf("the lock is %+v: %w", lock, err)
 			}
-			if err := k.Decide(ctx, "a", page.Locks[0].Transaction, false); !errors.Is(err, ringactor.ErrInvalid) {
+			if err := k.Decide(ctx, "a", lock.Transaction, false); !errors.Is(err, ringactor.ErrInvalid) {
 				return fmt.Errorf("a transaction that is not in doubt was decided: %w", err)
 			}
 			if err := k.Delete(ctx, "a"); !errors.Is(err, ringactor.ErrUnavailable) {
@@ -219,6 +219,38 @@ func TestScenarioOperatorsRespectALock(t *testing.T) {
 		err := x.do(x.transact("", "a", "paused"))
 		x.Require("a paused key aborts", errors.Is(err, ringactor.ErrUnavailable) && x.words(x.early, "a") == early, "%v", err)
 	})
+}
+
+// Keys stay locked when a partition is down, so that is when operators need their list.
+func TestScenarioLocksAreListedWhileAPartitionIsDown(t *testing.T) {
+	t.Parallel()
+	kind := ringactor.Durable("words", keepWords, ringactor.Partitions(3), ringactor.Replicas(1))
+	testkit.Run(t, testkit.Scenario{Nodes: 3, For: time.Millisecond, Bubble: true, Kinds: []ringactor.Kind{kind}, Setup: func(w *testkit.World) {
+		formed(w)
+		w.RunFor(time.Minute)
+		w.Await("the partitions are spread", time.Minute, testkit.Placed)
+		down := w.NodeOf(w.View().Table().KindPartition(kind.Name, 1).GetReplicas()[0].GetReplica())
+		x := &tellers{World: w, via: w.NodesWithout(down)[0]}
+		down.Crash(testkit.KeepPageCache)
+		for i := range 40 {
+			begin(w, x.via, func(ctx context.Context, n *node.Node) error {
+				step := func(side string) ringactor.Step {
+					return ringactor.On[*wrapperspb.StringValue](kind, fmt.Sprint(side, i), wrapperspb.String("both"))
+				}
+				return ringactor.Transact(ctx, n, step("left"), step("right"))
+			})
+		}
+		w.RunFor(5 * time.Second)
+		x.must(func(ctx context.Context, n *node.Node) error {
+			k, _ := ringactor.Inspect(ctx, n, kind.Name)
+			page, err := k.Locks(ctx, false, "", 0)
+			if err != nil || len(page.Locks) == 0 || fmt.Sprint(page.Unanswered) != "[1]" {
+				return fmt.Errorf("the locks are %+v: %w", page, err)
+			}
+			return nil
+		})
+		down.Restart()
+	}})
 }
 
 // The inbox of early is full of messages that wait for a lock, and late has more of them. The decision must get past.

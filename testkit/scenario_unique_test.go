@@ -207,7 +207,8 @@ func TestScenarioOperatorsKeepUniqueValuesRight(t *testing.T) {
 		g.Require("the import succeeds", err == nil, "%v", err)
 		g.awaitValues(301)
 		err = g.importNames(map[string]string{"u1": "renamed", "x": "n2"})
-		g.Require("unique: an import is refused", g.byName.Violated(err) && strings.Contains(err.Error(), "line 2"), "%v", err)
+		g.Require("unique: an import is refused", g.byName.Violated(err) && strings.Contains(err.Error(), `line 2: key "x"`), "%v", err)
+		g.importSwappedNames()
 		err = g.operate(func(ctx context.Context, n *node.Node) error {
 			k, _ := ringactor.Inspect(ctx, n, "user")
 			return k.Delete(ctx, "u2")
@@ -236,6 +237,16 @@ func TestScenarioOperatorsKeepUniqueValuesRight(t *testing.T) {
 		deleteKind(g.World, g.kind)
 		g.awaitValues(0)
 	})
+}
+
+// importSwappedNames follows the manual: the keys are emptied first.
+func (g *registry) importSwappedNames() {
+	swapped := map[string]string{"u5": "n6", "u6": "n5"}
+	g.Require("unique: an import takes no value from its owner", g.byName.Violated(g.importNames(swapped)), "")
+	err := cmp.Or(g.importNames(map[string]string{"u5": "", "u6": ""}), g.importNames(swapped))
+	g.Require("unique: emptied keys can swap their values", err == nil, "%v", err)
+	g.wantOwner("n5", "u6")
+	g.wantOwner("n6", "u5")
 }
 
 func (g *registry) check(repair bool) (keys []string) {

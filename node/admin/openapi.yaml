@@ -2606,10 +2606,11 @@ components:
         results: {type: array, items: {}}
     KeyLocks:
       type: object
-      required: [locks, more]
+      required: [locks, more, unanswered]
       properties:
         locks: {type: array, items: {$ref: "#/components/schemas/KeyLock"}}
         more: {type: boolean}
+        unanswered: {$ref: "#/components/schemas/Unanswered"}
     KeyLock:
       type: object
       description: A key that has run its turn of a transaction, and waits for the decision.

@@ -26,8 +26,9 @@ type KeyLock struct {
 
 // KeyLocks is a page of locked keys, in the order of their bytes.
 type KeyLocks struct {
-	Locks []KeyLock `json:"locks"`
-	More  bool      `json:"more"`
+	Locks      []KeyLock `json:"locks"`
+	More       bool      `json:"more"`
+	Unanswered []uint32  `json:"unanswered"` // partitions whose keys are missing
 }
 
 // KeyLockOptions are the options of [Durable.Locks].

@@ -72,8 +72,8 @@ func TestExampleMarketplaceKills(t *testing.T) {
 	for _, kind := range []string{"order", "product", "user"} {
 		e.until("no key is locked", patience, func(ctx context.Context) error {
 			page, err := e.api.Durable(kind).Locks(ctx, client.KeyLockOptions{})
-			if err == nil && len(page.Locks) > 0 {
-				return fmt.Errorf("%s has %+v", kind, page.Locks)
+			if err == nil && len(page.Locks)+len(page.Unanswered) > 0 {
+				return fmt.Errorf("%s has %+v", kind, page)
 			}
 			return err
 		})

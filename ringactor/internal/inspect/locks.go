@@ -3,20 +3,22 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"strings"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
 // Locks is a page of locked keys.
 type Locks struct {
-	Locks []Lock `json:"locks"`
-	More  bool   `json:"more"`
+	Locks      []Lock   `json:"locks"`
+	More       bool     `json:"more"`
+	Unanswered []uint32 `json:"unanswered"` // the partitions whose keys are missing
 }
 
 // Lock is a key that waits for the decision of a transaction.
@@ -67,20 +69,21 @@ func lockOf(v *protocol.LockView) Lock {
 	return lock
 }
 
-// Locks returns in order the next locked keys, or only those whose transaction is in doubt.
+// Locks returns in order the next locked keys, or only those whose transaction is in doubt. It goes on without the
+// partitions that don't answer, because those are the usual reason why keys of the others stay locked.
 func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint32) (*Locks, error) {
 	if err := checkText("after", after); err != nil {
 		return nil, err
 	}
 	limit = pageLimit(limit)
-	lists, err := readAll[*protocol.LockList](ctx, &k, func(int) proto.Message { return &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt} })
+	lists, unanswered, err := gather[*protocol.LockList](ctx, &k, &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt})
 	if reach.IsUnknownRequest(err) { // while such a leader exists, no transaction begins
-		return &Locks{Locks: []Lock{}}, nil
+		return &Locks{Locks: []Lock{}, Unanswered: []uint32{}}, nil
 	} else if err != nil {
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.LockList).GetLocks, limit)
-	out := &Locks{Locks: []Lock{}, More: more}
+	out := &Locks{Locks: []Lock{}, More: more, Unanswered: unanswered}
 	for _, v := range views {
 		out.Locks = append(out.Locks, lockOf(v))
 	}
@@ -132,6 +135,9 @@ func (k Kind) importByKey(ctx context.Context, s *share, rule protocol.ImportKey
 			failure := failureOf(answer)
 			if faults[i] != nil {
 				failure = errorOf(faults[i])
+			}
+			if strings.HasPrefix(failure.Reason, claims.Reason("")) {
+				failure.Message = fmt.Sprintf("key %.100q: %s: change or delete that other key first, even if the file replaces it too", rest[i].GetKey(), failure.Message)
 			}
 			if s.failure = cmp.Or(s.failure, failure); failure.Code == partition.CodeUnknownOutcome {
 				s.failure.Code = failure.Code

@@ -7,15 +7,17 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
 const (
-	// statsTimeout is for how long the figures wait for a partition.
-	statsTimeout = 3 * time.Second
-	hottest      = 10
+	// gatherTimeout is for how long gather waits for a partition.
+	gatherTimeout = 3 * time.Second
+	hottest       = 10
 )
 
 // Stats has the figures of a kind. Package node/client describes them.
@@ -60,13 +62,13 @@ type HotKey struct {
 }
 
 // gather asks all partitions. It fails only if none answers.
-func (k *Kind) gather(ctx context.Context) (all []*protocol.Stats, unanswered []uint32, _ error) {
+func gather[T proto.Message](ctx context.Context, k *Kind, request proto.Message) (all []T, unanswered []uint32, _ error) {
 	faults, _ := reach.Retry(ctx, &k.reach, func() ([]error, error) { // each fault is reported below
-		all = make([]*protocol.Stats, len(k.reach.All()))
+		all = make([]T, len(k.reach.All()))
 		faults := k.each(func(i int, index uint32) (err error) {
-			ctx, cancel := context.WithTimeout(ctx, statsTimeout)
+			ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 			defer cancel()
-			all[i], err = reach.Read[*protocol.Stats](ctx, k.reach, index, &protocol.GetStats{})
+			all[i], err = reach.Read[T](ctx, k.reach, index, request)
 			return err
 		})
 		if i := slices.IndexFunc(faults, reach.IsSplit); i >= 0 {
@@ -93,7 +95,7 @@ func perSecond(count uint64, of *protocol.Stats) float64 {
 
 // Stats sums the figures of the partitions that answer.
 func (k Kind) Stats(ctx context.Context) (*Stats, error) {
-	all, unanswered, err := k.gather(ctx)
+	all, unanswered, err := gather[*protocol.Stats](ctx, &k, &protocol.GetStats{})
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +137,7 @@ func percentile(histogram []float64, share float64) int64 {
 
 // HotKeys returns the hottest keys of the partitions that answer.
 func (k Kind) HotKeys(ctx context.Context) (*HotKeys, error) {
-	all, unanswered, err := k.gather(ctx)
+	all, unanswered, err := gather[*protocol.Stats](ctx, &k, &protocol.GetStats{})
 	if err != nil {
 		return nil, err
 	}

@@ -52,8 +52,9 @@ export function lockDetails(kind, lock) {
 
 export function lockedList(kind) {
   const entry = (lock) => h("li", { "data-key": lock.key, class: lock.in_doubt ? "stuck" : null }, h("p", {}, keyLink(kind, lock.key)), lockDetails(kind, lock));
-  return listed(readPage(kind, "locks"), null, ({ locks, more }) => [
-    locks.length ? h("ul", { class: "entries" }, locks.map(entry)) : empty("No transaction has locked a key."),
+  return listed(readPage(kind, "locks"), null, ({ locks, more, unanswered }) => [
+    unanswered.length > 0 && h("p", { class: "fault" }, `The list lacks the partitions that did not answer: ${unanswered.join(", ")}.`),
+    locks.length ? h("ul", { class: "entries" }, locks.map(entry)) : !unanswered.length && empty("No transaction has locked a key."),
     pager(more && locks.at(-1)?.key),
   ]);
 }

@@ -20,22 +20,28 @@ func (a kindCommands) lockedKeys(o *command.Connection) *cobra.Command {
 		Long: `List the keys of a durable kind that wait for the decision of a transaction. That
 normally takes milliseconds. "-o json" has the whole states.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.KeyLocks{Locks: []client.KeyLock{}, More: true}
+			all := client.KeyLocks{Locks: []client.KeyLock{}, More: true, Unanswered: []uint32{}}
 			for all.More && rowsLeft(limit, len(all.Locks)) > 0 {
 				options.Limit = rowsLeft(limit, len(all.Locks))
 				page, err := c.Durable(args[0]).Locks(ctx, options)
 				if err != nil {
 					return err
 				}
+				all.Unanswered = append(all.Unanswered, page.Unanswered...)
 				if all.Locks, all.More = append(all.Locks, page.Locks...), page.More && len(page.Locks) > 0; all.More {
 					options.After = page.Locks[len(page.Locks)-1].Key
 				}
 			}
+			slices.Sort(all.Unanswered)
+			all.Unanswered = slices.Compact(all.Unanswered)
 			return a.Print(all, func(b *bytes.Buffer) {
+				if len(all.Unanswered) > 0 {
+					fmt.Fprintf(b, "the list lacks the partitions %v, which did not answer\n", all.Unanswered)
+				}
 				switch a.writeLocks(b, args[0], all.Locks...); {
 				case all.More:
 					b.WriteString("more keys are locked: use --limit 0 for all\n")
-				case len(all.Locks) > 0:
+				case len(all.Locks)+len(all.Unanswered) > 0:
 				case options.InDoubt:
 					b.WriteString("no transaction is in doubt\n")
 				default:
