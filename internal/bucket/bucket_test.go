@@ -71,4 +71,7 @@ func TestDirectory(t *testing.T) {
 	if _, err := missing.Get(ctx, "a", 0, 1); err == nil || errors.Is(err, fs.ErrNotExist) || missing.Put(ctx, "a", nil) == nil {
 		t.Errorf("a missing directory is used, or passes for a missing object: %v", err)
 	}
+	if _, err := bucket.Directory("directory.go").List(ctx, "", ""); err == nil || !strings.Contains(err.Error(), "is a file") {
+		t.Errorf("a file in place of the directory: %v", err)
+	}
 }

@@ -31,8 +31,11 @@ func (d Directory) path(name string) (string, error) {
 		return "", fmt.Errorf("%.200q is no name of an object", name)
 	}
 	// The error doesn't wrap the cause, which would pass for a missing object.
-	if info, err := os.Stat(string(d)); err != nil || !info.IsDir() {
+	switch info, err := os.Stat(string(d)); {
+	case err != nil:
 		return "", fmt.Errorf("the directory %s does not exist or can't be read: create or mount it", d)
+	case !info.IsDir():
+		return "", fmt.Errorf(`%s is a file, and restore points need a directory or a bucket: for a file of "backup save", use "backup inspect" or "backup restore"`, d)
 	}
 	return filepath.Join(string(d), filepath.FromSlash(name)), nil
 }

@@ -2,9 +2,11 @@ package events
 
 import (
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -44,7 +46,8 @@ func (r *recorder) onApplied(m *consensus.Applied) {
 		}
 	}
 	for _, change := range configkeys.Record(r.history.Config, m) {
-		record(configEvent(change), true)
+		// Each restore point changes the schedule's key several times, which would crowd out all other events.
+		record(configEvent(change), !strings.HasPrefix(change.Key, actors.ReservedPrefix+"backup/"))
 	}
 	if m.Err == nil {
 		eachCommand(m.Entry.Command, m.Result, func(command, result proto.Message) { record(eventOf(index, command, result)) })

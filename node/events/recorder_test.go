@@ -155,6 +155,7 @@ func TestCommandsOfTheMetadata(t *testing.T) {
 	l.apply(&metadata.DeleteTopic{Name: "orders"})
 	l.apply(&metadata.SetConfig{Key: "cluster$blocked/3", Value: []byte("stolen")})
 	l.apply(&metadata.SetConfig{Key: "cluster$blocked/3", Delete: true})
+	l.apply(&metadata.SetConfig{Key: "cluster$backup/schedule", Value: []byte("{}")})
 	l.expect("topic_deleted: topic orders is deleted", "node_blocked: node 3 is blocked: stolen", "node_unblocked: node 3 may join again")
 }
 

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -92,6 +93,9 @@ func (s *store) explain(err error) error {
 	case err == nil:
 		return nil
 	case !answered:
+		if request, ok := errors.AsType[*url.Error](err); ok {
+			err = request.Err // the URL is so long that the status would cut off the cause
+		}
 		return fmt.Errorf("the store at %s can't be reached: %w", s.Endpoint.Host, err)
 	}
 	switch answer.Code {

@@ -252,7 +252,7 @@ func (s *scheduler) report(ctx actor.Context, role consensus.Role) {
 		if s.note.Error != "" {
 			problem.Message += ", and backups fail: " + s.note.Error
 		} else {
-			problem.NextStep = "wait if a large upload is under way; otherwise make sure that all nodes have the setting backup.to, and " + problem.NextStep
+			problem.NextStep = "wait if a large upload is under way; otherwise make sure that every group has a quorum and that all nodes have the setting backup.to, and " + problem.NextStep
 		}
 	}
 	if problem.Message != "" || s.reported {

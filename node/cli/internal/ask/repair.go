@@ -141,6 +141,7 @@ func (r *repairCommands) report(result *client.Repair) error {
 		r.partitionTable(b, result.Partitions)
 		if len(result.Partitions) > left {
 			fmt.Fprintf(b, "\nPartitions repaired: %d. If nodes are still down, start them with empty disks, or\ndrain and remove them. Then run \"wait\", and save a backup.\n", len(result.Partitions)-left)
+			b.WriteString("If your app has unique indexes, also run \"indexes rebuild\" for each of them.\n")
 		}
 	})
 	if err == nil && left > 0 {
