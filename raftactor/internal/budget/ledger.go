@@ -43,7 +43,7 @@ type Ledger struct {
 	state     atomic.Uint64
 	memory    atomic.Uint64 // the part of state that is in memory
 	diskFull  atomic.Bool
-	overfull  atomic.Bool // the changes have reached twice their limit
+	overfull  atomic.Bool // the changes have reached one and a half times their limit
 	overflown atomic.Bool // four times
 	logsFull  atomic.Bool
 	pressed   atomic.Bool
@@ -213,8 +213,11 @@ func (l *Ledger) update(change func()) {
 	room := min(l.stateLimit-min(l.state.Load(), l.stateLimit), l.memoryLimit-min(l.memory.Load(), l.memoryLimit))
 	asked = append(asked, l.unmeasured.limit(max(room/4, limit/64))...)
 	asked = append(asked, l.deleted.limit(limit/4)...)
-	forChanges := l.changes.limit(l.changesLimit)
-	l.overfull.Store(l.changes.total/2 >= l.changesLimit)
+	// Only the replicas that were asked ever wait. So while their checkpoints lag, the others get less and less
+	// room. Some always remains, so that quiet replicas don't wait for busy ones.
+	most := l.changesLimit + l.changesLimit/2
+	forChanges := l.changes.limit(min(max(most-min(l.changes.asked, most), l.changesLimit/4), l.changesLimit))
+	l.overfull.Store(l.changes.total >= most)
 	l.overflown.Store(l.changes.total/4 >= l.changesLimit)
 	l.mu.Unlock()
 	l.wake(asked)

@@ -63,3 +63,25 @@ func TestAGroupIsRefusedOnlyForItsOwnReasons(t *testing.T) {
 	a.Appended(1000)
 	expect("snapshots fail and the logs are full", consensus.ErrOverBudget)
 }
+
+// Replicas wait only once they are asked, so the others must not go on to fill the limit again and again.
+func TestChangesAreBoundedWhileCheckpointsLag(t *testing.T) {
+	const limit = 32_000
+	l := New(1, 0, 0, actors.NoMetrics)
+	l.LimitMemory(0, limit)
+	quiet, busy := l.Open(func() {}), make([]*Account, 16)
+	quiet.SetChanges(10)
+	for i := range busy {
+		busy[i] = l.Open(func() {})
+	}
+	for bytes := range uint64(2 * limit) {
+		for _, a := range busy {
+			if !a.MustWait() {
+				a.SetChanges(bytes)
+			}
+		}
+	}
+	if _, changes := l.UsedMemory(); changes > 2*limit || quiet.MustWait() {
+		t.Errorf("the changes have %d bytes, want at most %d; the quiet replica waits: %t", changes, 2*limit, quiet.MustWait())
+	}
+}
