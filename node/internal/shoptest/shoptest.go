@@ -273,3 +273,10 @@ func (s *Shop) Until(what string, holds func() bool) {
 		}
 	}
 }
+
+// DeployWithBackups is [Shop.Deploy] for a node that writes a restore point to a directory every second.
+func (s *Shop) DeployWithBackups(dir string, kinds ...ringactor.Kind) {
+	s.t.Helper()
+	s.config.Backup = config.Backup{To: dir, Every: time.Second}
+	s.Deploy(kinds...)
+}

@@ -156,7 +156,7 @@ func (b *Batch) settle(lock *transactions.Lock, h *transactions.Hop) {
 	b.touch(key)
 }
 
-// conclude gives the outcome to whoever has begun a transaction.
+// conclude gives the outcome to the request, message or reminder that began a transaction.
 func (b *Batch) conclude(key string, origin *transactions.Origin, h *transactions.Hop) {
 	failed, answer := h.GetFailed(), h.Answer(origin.GetAnswer())
 	deferred := failed == nil && origin.GetAnswer() == transactions.Origin_ANSWER_NONE

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -22,6 +23,7 @@ import (
 type Selection struct{ Kind, Prefix, Key string }
 
 // Extract writes the lines that "kinds export" would have written at the point, and returns their number.
+// They have each transaction whole or not at all.
 func (p *Point) Extract(ctx context.Context, out io.Writer, s Selection) (lines int, err error) {
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
@@ -39,45 +41,91 @@ func (p *Point) Extract(ctx context.Context, out io.Writer, s Selection) (lines 
 		case kind.GetType() != metadata.KindDurable:
 			return command.Usage("%s is no durable kind, so it has no keys to extract", s.Kind)
 		default:
-			return b.extract(ctx, kind, s, write)
+			x := &extraction{bench: b, Selection: s, kind: kind, write: write, moduli: map[uint32]uint32{}, committed: map[string]bool{}, deciders: map[string]bool{}}
+			return x.run(ctx)
 		}
 	})
 	return lines, err
 }
 
-// extract takes each key from the partition that would have it after a restore. In a split both halves
+// extraction reads the selected keys of one kind.
+type extraction struct {
+	*bench
+	Selection
+	kind  *metadata.Kind
+	write func(key string, line any) error
+
+	moduli    map[uint32]uint32 // of the partitions that were read
+	committed map[string]bool   // the transactions whose commits are under way
+	deciders  map[string]bool   // the kinds that may have such commits for the selected keys
+	waiting   []*points.Chain   // the partitions in which selected keys are locked
+}
+
+// run takes each key from the partition that would have it after a restore. In a split both halves
 // have its records. The metadata decide, unless the parent has given up the key since they were read.
-func (b *bench) extract(ctx context.Context, kind *metadata.Kind, s Selection, write func(key string, line any) error) error {
-	chains := slices.DeleteFunc(b.chainsOf(s.Kind), func(c *points.Chain) bool {
+//
+// A transaction may have committed at some of its keys while others are still locked. So a partition
+// with locks is put off until all commits are known, and then read again.
+func (x *extraction) run(ctx context.Context) error {
+	chains := slices.DeleteFunc(x.chainsOf(x.Kind), func(c *points.Chain) bool {
 		group, _ := partition.ParseGroup(c.Group)
-		return s.Key != "" && router.PartitionOf(s.Key, keyspace.First(kind, group.Partition).Modulus) != group.Partition
+		return x.Key != "" && router.PartitionOf(x.Key, keyspace.First(x.kind, group.Partition).Modulus) != group.Partition
 	})
-	b.ShowProgress(chains)
-	moduli := map[uint32]uint32{}
+	x.ShowProgress(chains)
 	for _, c := range chains {
+		if err := x.readKeys(ctx, c, false); err != nil {
+			return err
+		}
+	}
+	others := slices.DeleteFunc(x.chainsOf(slices.Collect(maps.Keys(x.deciders))...), func(c *points.Chain) bool {
 		group, _ := partition.ParseGroup(c.Group)
-		p := b.metadata.KindPartition(s.Kind, group.Partition)
-		if p == nil {
-			return fmt.Errorf("the metadata of the point don't name its group %s", c.Group)
+		return slices.Contains(chains, c) || x.metadata.Kind(group.Kind).GetType() != metadata.KindDurable
+	})
+	x.ShowProgress(slices.Concat(others, x.waiting))
+	for _, c := range others {
+		saved := ringactor.InspectSaved(ringactor.Kind{})
+		if err := x.rebuild(ctx, c, saved.Machine(), func(*applier.Replayer) error { return saved.AddCommits(x.committed) }); err != nil {
+			return err
 		}
-		if p.GetFilling() && moduli[keyspace.Parent(kind, group.Partition)] < kind.Modulus(p) {
-			continue
-		}
-		saved := ringactor.InspectSaved(b.kindOf(s.Kind))
-		if err := b.rebuild(ctx, c, saved.Machine(), func(*applier.Replayer) error {
-			moduli[group.Partition] = max(kind.Modulus(p), saved.Modulus())
-			for line, err := range saved.Lines(group.Partition, moduli[group.Partition], cmp.Or(s.Key, s.Prefix)) {
-				if err == nil {
-					err = cmp.Or(ctx.Err(), write(line.Key, line))
-				}
-				if err != nil {
-					return err
-				}
-			}
-			return nil
-		}); err != nil {
+	}
+	for _, c := range x.waiting {
+		if err := x.readKeys(ctx, c, true); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readKeys writes the keys of a partition, or puts it off. decided says that all commits are known.
+func (x *extraction) readKeys(ctx context.Context, c *points.Chain, decided bool) error {
+	group, _ := partition.ParseGroup(c.Group)
+	p := x.metadata.KindPartition(x.Kind, group.Partition)
+	if p == nil {
+		return fmt.Errorf("the metadata of the point don't name its group %s", c.Group)
+	}
+	if p.GetFilling() && x.moduli[keyspace.Parent(x.kind, group.Partition)] < x.kind.Modulus(p) {
+		return nil
+	}
+	saved, prefix := ringactor.InspectSaved(x.kindOf(x.Kind)), cmp.Or(x.Key, x.Prefix)
+	return x.rebuild(ctx, c, saved.Machine(), func(*applier.Replayer) error {
+		x.moduli[group.Partition] = max(x.kind.Modulus(p), saved.Modulus())
+		deciders, err := saved.Deciders(prefix)
+		if err = cmp.Or(err, saved.AddCommits(x.committed)); err != nil {
+			return err
+		}
+		if len(deciders) > 0 && !decided {
+			maps.Copy(x.deciders, deciders)
+			x.waiting = append(x.waiting, c)
+			return nil
+		}
+		for line, err := range saved.Lines(group.Partition, x.moduli[group.Partition], prefix, x.committed) {
+			if err == nil {
+				err = cmp.Or(ctx.Err(), x.write(line.Key, line))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
