@@ -88,6 +88,10 @@ func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 	expect("kinds abort account bob "+bob, 0, "is aborted")
 	expect("kinds locks account", 0, "no key is locked")
 	expect("kinds get account ann", 0, "\n\"new\"\n", "transaction go.account.Set")
+	shop.Until("the key's last hop is confirmed", func() bool { // until then it has pending work
+		_, _, exit := run(t, "kinds", "get", "account", "bob")
+		return exit != 0
+	})
 	expect("kinds get account bob", 3, "has no state")
 }
 
