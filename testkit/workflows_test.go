@@ -240,7 +240,7 @@ func (f *flows) start(w *testkit.World) {
 	}
 	w.Eventually(flowsSettle, 5*time.Minute, f.settled)
 	w.On(testkit.Match{Kind: "restore"}, func(testkit.Event) {
-		clear(f.ids) // a step that the backup lacks is taken anew
+		clear(f.ids) // a step that the backup lacks is taken again
 		f.open = len(f.runs)
 		for _, r := range f.runs {
 			w.After(time.Millisecond, func() { f.launch(r) })
