@@ -26,9 +26,20 @@ func TestDocs(t *testing.T) {
 	t.Run("links", checkLinks)
 	t.Run("names", checkNamesInDocs)
 	t.Run("excerpts", checkExcerpts)
+	t.Run("coverage", checkAllBlocksRun)
 	t.Run("tutorial", runTutorial)
-	t.Run("examples", func(t *testing.T) { runPage(t, "examples.md") })
-	t.Run("coordination", func(t *testing.T) { runPage(t, "coordination.md") })
+	t.Run("operations", runOperations)
+	for _, page := range standalonePages {
+		t.Run(strings.TrimSuffix(page, ".md"), func(t *testing.T) { runPage(t, page) })
+	}
+}
+
+// standalonePages start their own clusters.
+var standalonePages = []string{"examples.md", "coordination.md"}
+
+// blockHeader returns the command that precedes a block in a script, and prints where it is from.
+func blockHeader(page string, b readmeBlock) string {
+	return fmt.Sprintf("echo '== %s:%d'\n", page, b.line)
 }
 
 // tutorialCommands returns the blocks of a page that pass a filter as a script, and what it must
@@ -41,9 +52,10 @@ func tutorialCommands(t *testing.T, page string, use func(readmeBlock) bool) (st
 		switch {
 		case !use(b):
 		case b.saveAs != "":
+			script.WriteString(blockHeader(page, b))
 			fmt.Fprintf(&script, "cat > %s <<'END OF FILE'\n%sEND OF FILE\n", b.saveAs, b.text)
 		case b.language == "sh":
-			fmt.Fprintf(&script, "echo '== %s:%d'\n%s", page, b.line, b.text)
+			script.WriteString(blockHeader(page, b) + b.text)
 		case b.language == "text":
 			want = append(want, b.text)
 		default:
@@ -56,9 +68,10 @@ func tutorialCommands(t *testing.T, page string, use func(readmeBlock) bool) (st
 	return script.String(), want
 }
 
-// runTutorial builds and tests the app of the manual, and operates its cluster as other pages say.
-func runTutorial(t *testing.T) {
-	needPrograms(t, "curl", "protoc")
+// tutorialScript returns a script that builds and tests the app of the manual, and what it must
+// print. It operates the app's cluster as other pages say, and saves its metrics in the file served.
+func tutorialScript(t *testing.T, served string) (string, []string) {
+	t.Helper()
 	script := "rivven-node() { ./shop \"$@\"; }\n"
 	var want []string
 	add := func(page string, use func(readmeBlock) bool) {
@@ -73,7 +86,6 @@ func runTutorial(t *testing.T) {
 	add("backup.md", func(b readmeBlock) bool { return b.section == "Save a backup" })
 	add("repair.md", func(b readmeBlock) bool { return strings.Contains(b.text, "kinds update") })
 	add("security.md", all)
-	served := filepath.Join(t.TempDir(), "metrics")
 	script += fmt.Sprintf("curl -fsS -o %q 127.0.0.1:9291/metrics\n", served)
 	add("getting-started.md", func(b readmeBlock) bool { return b.section == "Stop" })
 	add("testing.md", all)
@@ -82,7 +94,13 @@ func runTutorial(t *testing.T) {
 	})
 	add("workflows.md", func(b readmeBlock) bool { return b.section == "An order" })
 	add("protobuf.md", all)
+	return script, want
+}
 
+func runTutorial(t *testing.T) {
+	needPrograms(t, "curl", "protoc")
+	served := filepath.Join(t.TempDir(), "metrics")
+	script, want := tutorialScript(t, served)
 	out := runCommands(t, script)
 	for _, text := range want {
 		if !strings.Contains(out, text) {
@@ -101,10 +119,15 @@ func runTutorial(t *testing.T) {
 	}
 }
 
-// runPage runs the commands of a page that needs no other. Its Go is for reading.
+// pageScript returns the commands of a standalone page, and what they must print.
+func pageScript(t *testing.T, page string) (string, []string) {
+	t.Helper()
+	return tutorialCommands(t, page, func(b readmeBlock) bool { return b.language != "go" })
+}
+
 func runPage(t *testing.T, page string) {
 	needPrograms(t, "curl")
-	script, want := tutorialCommands(t, page, func(b readmeBlock) bool { return b.language != "go" })
+	script, want := pageScript(t, page)
 	out := runCommands(t, script)
 	for _, text := range want {
 		if !strings.Contains(out, strings.TrimSpace(text)) {
@@ -181,7 +204,7 @@ func anchorsOf(t *testing.T, file string) []string {
 }
 
 // checkNamesInDocs checks that the commands, flags and metrics in the manual exist. That covers
-// the commands that the tutorial can't run, because they need other machines or a disaster.
+// the commands in sentences and tables, and those of blocksNotRun.
 func checkNamesInDocs(t *testing.T) {
 	root := repositoryRoot(t)
 	commands := regexp.MustCompile("(?m)(?:^ *|`|-- /usr/bin/)rivven-node ([a-z][^`#&|>\n]*)")
