@@ -27,6 +27,7 @@ func TestDocs(t *testing.T) {
 	t.Run("names", checkNamesInDocs)
 	t.Run("excerpts", checkExcerpts)
 	t.Run("coverage", checkAllBlocksRun)
+	t.Run("go", runGoBlocks)
 	t.Run("tutorial", runTutorial)
 	t.Run("operations", runOperations)
 	for _, page := range standalonePages {
