@@ -42,7 +42,7 @@ func varyTransactions(r *rand.Rand, s *testkit.Scenario) {
 	s.Chaos.Split = s.For / time.Duration(2+r.IntN(4))
 	m := &market{period: s.For, count: 20 + r.IntN(40)}
 	for i, name := range []string{"purse", "vault"} {
-		m.kinds[i] = definePurses(name, ringactor.Partitions(1+r.Uint32N(3)), ringactor.History(r.IntN(2)+1, time.Minute))
+		m.kinds[i] = m.definePurses(name, ringactor.Partitions(1+r.Uint32N(3)), ringactor.History(r.IntN(2)+1, time.Minute))
 	}
 	for i := range 2 + r.IntN(7) {
 		m.accounts = append(m.accounts, purseKey{Kind: i / 2 % 2, Key: fmt.Sprint("k", i)})
@@ -76,14 +76,16 @@ type purseChange struct {
 	Rename    *string
 	// Later makes the turn send the change to its own key, as a "message" or as a "reminder".
 	Later string
-	// Until ends a reminder, which would come again for as long as its name is taken.
-	Until time.Time
+	// Until ends a reminder, which would come again for as long as its name is taken. It is a time of the
+	// world, because that of turns stands still after a clock was ahead.
+	Until time.Duration
 }
 
 const overdraft = -10
 
 type purses struct {
 	*ringactor.Typed[purse]
+	market    *market
 	change    *ringactor.Method[purse, purseChange, purse]
 	byBalance *ringactor.DeclaredIndex[purse]
 	byName    *ringactor.UniqueIndex
@@ -101,8 +103,8 @@ var (
 	})
 )
 
-func definePurses(name string, options ...ringactor.KindOption) *purses {
-	p := &purses{Typed: ringactor.Define[purse](name, options...)}
+func (m *market) definePurses(name string, options ...ringactor.KindOption) *purses {
+	p := &purses{Typed: ringactor.Define[purse](name, options...), market: m}
 	p.items = ringactor.DefineItems[uint64, int](p.Typed, "changes")
 	p.change = ringactor.Handle(p.Typed, "Change", p.handle)
 	ringactor.OnResult(p.Typed, p.change, func(*ringactor.Turn, *purse, purse, *ringactor.Failure) error { return nil })
@@ -120,9 +122,9 @@ func (p *purses) handle(t *ringactor.Turn, x *purse, c purseChange) (purse, erro
 	case later == "message":
 		p.change.Call(t, t.Key(), c) // a violation would make a dead letter of a Send
 	case later == "reminder":
-		c.Until = t.Time().Add(2 * time.Second).UTC()
+		c.Until = p.market.Now() + 2*time.Second
 		t.After(50*time.Millisecond, p.change.Message(c))
-	case !c.Until.IsZero() && t.Time().After(c.Until):
+	case c.Until != 0 && p.market.Now() > c.Until:
 	case c.Operation != 0:
 		x.Balance, x.Log = x.Balance+c.Amount, append(x.Log, c.Operation)
 		if c.Rename != nil {
