@@ -83,11 +83,7 @@ func (m *member) start(ctx context.Context, system string) (cluster, error) {
 		}
 		return c, c.startAs(ctx, m.At, embed.ClusterStateFlagNew)
 	case dragon:
-		c := newDragonboat(m.Dir, m.Addresses, setup{groups: 1, timers: shortTimers})
-		if m.Again {
-			return c, c.start(ctx, m.At)
-		}
-		return c, c.startHost(m.At, c.members())
+		return dragonboatPeer.openMember(ctx, m)
 	}
 	cfg := m.Nodes[m.At]
 	if system == fastProfile {

@@ -30,17 +30,23 @@ const (
 	catchingUp        = "catchup/100MB"
 )
 
+// dragonboatPeer is empty unless the build has the overlay in _dragonboat, as ../README.md describes.
+var dragonboatPeer struct {
+	systems    []runner.System
+	open       func(context.Context, string, setup) (cluster, error)
+	openMember func(context.Context, *member) (cluster, error)
+}
+
 func systems() []runner.System {
-	return []runner.System{
+	return append([]runner.System{
 		{Name: own, Settings: rivvenSettings, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"}},
 		{Name: fastProfile, Modules: []string{"github.com/hupe1980/rivven-cluster"},
 			Settings: "this project with raft.profile fast: elections 150–300 ms, as the peers have for failover"},
 		{Name: hashicorp, Settings: hashicorpSettings, Modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2"}},
 		{Name: etcd, Settings: etcdSettings, Modules: []string{"go.etcd.io/etcd/server/v3"}},
-		{Name: dragon, Settings: dragonboatSettings, Modules: []string{"github.com/lni/dragonboat/v4"}},
 		{Name: oneGroup, Settings: "this project with all proposers at one group, beside the same number spread over many"},
 		{Name: floor, Settings: "4 KiB overwritten in a file written beforehand, fdatasync after each"},
-	}
+	}, dragonboatPeer.systems...)
 }
 
 func cases() []runner.Case {
@@ -114,7 +120,7 @@ func (t task) run(ctx context.Context, dir string) (runner.Sample, error) {
 		return runner.Sample{}, err
 	}
 	open := map[string]func(context.Context, string, setup) (cluster, error){
-		own: openRivven, oneGroup: openRivven, hashicorp: openHashicorp, etcd: openEtcd, dragon: openDragonboat,
+		own: openRivven, oneGroup: openRivven, hashicorp: openHashicorp, etcd: openEtcd, dragon: dragonboatPeer.open,
 	}
 	s := setup{groups: groups, timers: shortTimers, wholeLog: t.Case == catchingUp}
 	if proposers > 0 {

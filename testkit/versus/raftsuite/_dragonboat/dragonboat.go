@@ -26,6 +26,18 @@ const dragonboatSettings = "three hosts, TCP without TLS as in its published ben
 // dragonboatTimeout is how long dragonboat itself keeps a proposal. Contexts end the wait for it earlier.
 const dragonboatTimeout = 5 * time.Second
 
+func init() {
+	dragonboatPeer.systems = []runner.System{{Name: dragon, Settings: dragonboatSettings, Modules: []string{"github.com/lni/dragonboat/v4"}}}
+	dragonboatPeer.open = openDragonboat
+	dragonboatPeer.openMember = func(ctx context.Context, m *member) (cluster, error) {
+		c := newDragonboat(m.Dir, m.Addresses, setup{groups: 1, timers: shortTimers})
+		if m.Again {
+			return c, c.start(ctx, m.At)
+		}
+		return c, c.startHost(m.At, c.members())
+	}
+}
+
 type dragonboatCluster struct {
 	dir       string
 	addresses []string
