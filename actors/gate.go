@@ -138,10 +138,12 @@ type stoppingInvoker struct {
 }
 
 func (c *stoppingInvoker) InvokeSystemMessage(message any) {
-	switch message.(type) {
+	switch m := message.(type) {
 	case *actor.Stop:
 		c.stopping = true
-	case *actor.Started, *actor.Restart, *actor.Watch, *actor.Unwatch, *actor.Terminated, *actor.Failure:
+	case *actor.Terminated:
+		forgetStopped(m.GetWho())
+	case *actor.Started, *actor.Restart, *actor.Watch, *actor.Unwatch, *actor.Failure:
 	default:
 		if c.stopping {
 			return

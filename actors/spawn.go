@@ -2,6 +2,7 @@ package actors
 
 import (
 	"reflect"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -89,4 +90,18 @@ func hasSpawner(props *actor.Props) bool {
 func mailboxOfProcess(process *actor.ActorProcess) actor.Mailbox {
 	field := reflect.ValueOf(process).Elem().FieldByName("mailbox")
 	return *(*actor.Mailbox)(unsafe.Pointer(field.UnsafeAddr()))
+}
+
+// forgetStopped makes the PID of a stopped actor drop the process that it has cached, as the next message to it would.
+// A parent keeps the PIDs of its former children in the spare part of a slice, and with them all their memory.
+func forgetStopped(pid *actor.PID) {
+	if pid == nil {
+		return
+	}
+	cache := (*atomic.Pointer[actor.Process])(reflect.ValueOf(pid).Elem().FieldByName("p").Addr().UnsafePointer())
+	if process := cache.Load(); process != nil {
+		if _, isLocal := (*process).(*actor.ActorProcess); isLocal {
+			cache.Store(nil)
+		}
+	}
 }
