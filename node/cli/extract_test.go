@@ -65,6 +65,9 @@ func TestExtractHasWholeTransactions(t *testing.T) {
 	}
 	stop()
 
+	if _, messages, exit := run(t, "backup", "extract", dir, "--kind", "account", "--key", "left"); exit != 3 || !strings.Contains(messages, `had no key "left"`) {
+		t.Errorf("for a key that doesn't exist, the exit code is %d: %s", exit, messages)
+	}
 	for _, point := range taken {
 		all, pages := extract(t, dir, "--point", point, "--kind", "account"), extract(t, dir, "--point", point, "--kind", "book")
 		all["left0"] = extract(t, dir, "--point", point, "--kind", "account", "--key", "left0")["left0"]

@@ -45,7 +45,7 @@ func deleteKind(t *testing.T, shop *shoptest.Shop, name string) {
 // TestCommandsDecideTransactionsInDoubt deletes the middle kind of a chain, which might have passed the transactions on.
 func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 	accounts, books, carts := defineTexts("account"), defineTexts("book"), defineTexts("cart")
-	shop := shoptest.StartWithKind(t, books.Kind)
+	points, shop := t.TempDir(), shoptest.StartWithKind(t, books.Kind)
 	books.store(t, shop, "b", "old")
 	shop.Deploy(accounts.Kind, carts.Kind)
 	expect := commandsFor(t, shop)
@@ -79,10 +79,14 @@ func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
 
 	deleteKind(t, shop, "book")
-	shop.Deploy(accounts.Kind, books.Kind, carts.Kind) // without a new kind of that name, the keys would wait for one
+	shop.DeployWithBackups(points, accounts.Kind, books.Kind, carts.Kind) // without a new kind of that name, the keys would wait for one
 	expect = commandsFor(t, shop)
 	shop.Until("both are in doubt", func() bool { return len(locks(true)) == 2 })
 	expect("kinds locks account --in-doubt", 0, ann+", in doubt", "kinds commit account KEY TRANSACTION")
+	out, warnings, exit := run(t, "backup", "extract", points, "--point", nextPoint(t, shop), "--kind", "account", "--key", "ann")
+	if exit != 0 || !strings.Contains(out, `"ann"`) || !strings.Contains(warnings, `key "ann" lacks a transaction that was in doubt`) || strings.Contains(warnings, "bob") {
+		t.Errorf("backup extract exits with %d:\n%s%s", exit, out, warnings)
+	}
 	expect("kinds commit account ann "+bob, 3, "is not locked by transaction")
 	expect("kinds commit account ann "+ann, 0, "is committed")
 	expect("kinds abort account bob "+bob, 0, "is aborted")

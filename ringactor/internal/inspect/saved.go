@@ -62,6 +62,18 @@ func (s *Saved) Deciders(prefix string) (map[string]bool, error) {
 	})
 }
 
+// InDoubt returns the keys with a prefix that are locked by a transaction whose decision is lost.
+func (s *Saved) InDoubt(prefix string) (keys []string, err error) {
+	err = stored.Catch(func() {
+		for lock := range transactions.Locks.Range(s.replica.State().Tx(), prefix, "") {
+			if lock.GetInDoubt() {
+				keys = append(keys, lock.GetKey())
+			}
+		}
+	})
+	return keys, err
+}
+
 // Lines yields the export of the keys that have a prefix, and the remainder partition by modulus. During
 // a split, the state has records of other keys too. Locked keys have the changes of the committed transactions.
 func (s *Saved) Lines(partition, modulus uint32, prefix string, committed map[string]bool) iter.Seq2[Line, error] {

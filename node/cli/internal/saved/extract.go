@@ -23,7 +23,7 @@ import (
 type Selection struct{ Kind, Prefix, Key string }
 
 // Extract writes the lines that "kinds export" would have written at the point, and returns their number.
-// They have each transaction whole or not at all.
+// They have each transaction whole or not at all. It warns of those in doubt, which it leaves out.
 func (p *Point) Extract(ctx context.Context, out io.Writer, s Selection) (lines int, err error) {
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
@@ -45,6 +45,9 @@ func (p *Point) Extract(ctx context.Context, out io.Writer, s Selection) (lines 
 			return x.run(ctx)
 		}
 	})
+	if err == nil && s.Key != "" && lines == 0 {
+		err = notFound("%s had no key %.200q", s.Kind, s.Key)
+	}
 	return lines, err
 }
 
@@ -109,15 +112,22 @@ func (x *extraction) readKeys(ctx context.Context, c *points.Chain, decided bool
 	saved, prefix := ringactor.InspectSaved(x.kindOf(x.Kind)), cmp.Or(x.Key, x.Prefix)
 	return x.rebuild(ctx, c, saved.Machine(), func(*applier.Replayer) error {
 		x.moduli[group.Partition] = max(x.kind.Modulus(p), saved.Modulus())
-		deciders, err := saved.Deciders(prefix)
-		if err = cmp.Or(err, saved.AddCommits(x.committed)); err != nil {
+		if !decided {
+			deciders, err := saved.Deciders(prefix)
+			if err = cmp.Or(err, saved.AddCommits(x.committed)); err != nil {
+				return err
+			}
+			if len(deciders) > 0 {
+				maps.Copy(x.deciders, deciders)
+				x.waiting = append(x.waiting, c)
+				return nil
+			}
+		}
+		inDoubt, err := saved.InDoubt(prefix)
+		if err != nil {
 			return err
 		}
-		if len(deciders) > 0 && !decided {
-			maps.Copy(x.deciders, deciders)
-			x.waiting = append(x.waiting, c)
-			return nil
-		}
+		x.warnOf(inDoubt, group.Partition)
 		for line, err := range saved.Lines(group.Partition, x.moduli[group.Partition], prefix, x.committed) {
 			if err == nil {
 				err = cmp.Or(ctx.Err(), x.write(line.Key, line))
@@ -128,4 +138,13 @@ func (x *extraction) readKeys(ctx context.Context, c *points.Chain, decided bool
 		}
 		return nil
 	})
+}
+
+// warnOf names the selected keys among those that a partition has in doubt.
+func (x *extraction) warnOf(inDoubt []string, in uint32) {
+	for _, key := range inDoubt {
+		if (x.Key == "" || key == x.Key) && router.PartitionOf(key, x.moduli[in]) == in {
+			_, _ = fmt.Fprintf(x.program.Err, "warning: key %q lacks a transaction that was in doubt, and that other keys may have\n", key) // the work goes on without it
+		}
+	}
 }
