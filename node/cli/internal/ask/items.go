@@ -46,7 +46,7 @@ func (a kindCommands) items(o *command.Connection) *cobra.Command {
 		}),
 	}
 	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most items to list; 0: all")
-	c.Flags().StringVar(&options.After, "after", "", "begin behind the item with this name")
+	c.Flags().StringVar(&options.After, "after", "", "begin after the item with this name")
 	return c
 }
 

@@ -68,7 +68,7 @@ func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 		}),
 	}
 	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most keys to list; 0: all")
-	c.Flags().StringVar(&after, "after", "", "begin behind this key")
+	c.Flags().StringVar(&after, "after", "", "begin after this key")
 	return c
 }
 

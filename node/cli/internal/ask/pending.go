@@ -156,7 +156,7 @@ func (a kindCommands) retry(o *command.Connection) *cobra.Command {
 	return a.resolving(o, resolution{"retried", client.Durable.Retry, client.Durable.RetryStuck}, &cobra.Command{
 		Use: "retry NAME [ID...]", Short: "Try stuck messages, activities, reminders or dead letters again now",
 		Long: `Try pending work of a durable kind again now: what has the ids, or what is stuck
-and the flags select. A dead letter goes behind the other messages between its
+and the flags select. A dead letter goes after the other messages between its
 keys. "kinds pending NAME --stuck" then shows what has failed again.`,
 	})
 }
