@@ -22,9 +22,6 @@ const (
 	MaxProgress = 256 << 10
 )
 
-// timeBytes is the length of the time with which a position in byDeadline begins.
-const timeBytes = 8
-
 var (
 	// Table has the records by key and name.
 	Table = store.Declare(store.Spec[*Awaited]{ID: 129, Key: (*Awaited).Position, OwnerAt: table.Text, Indexes: []*store.Index[*Awaited]{byDeadline}})
@@ -33,7 +30,7 @@ var (
 		if x.GetDeadlineMs() == 0 {
 			return "", false
 		}
-		return make(table.Key, 0, timeBytes).Int(x.GetDeadlineMs()).With(x.Position()), true
+		return table.AtTime(x.GetDeadlineMs(), x.Position()), true
 	}}
 )
 
@@ -82,13 +79,7 @@ func Named(tx *store.Tx, key, name string) iter.Seq[*Awaited] {
 }
 
 // Deadlines iterates over the deadlines and the positions of their records, the earliest first.
-func Deadlines(tx *store.Tx) iter.Seq2[int64, string] {
-	return func(yield func(deadlineMs int64, position string) bool) {
-		if rows := byDeadline.Rows(tx); rows.Len() > 0 {
-			rows.Range("", "")(func(at string, _ []byte) bool { return yield(table.Int(at), at[timeBytes:]) })
-		}
-	}
-}
+func Deadlines(tx *store.Tx) iter.Seq2[int64, string] { return byDeadline.Rows(tx).Times("") }
 
 // KeyAt returns the key whose record is at a position.
 func KeyAt(position string) string { return table.Text(position) }

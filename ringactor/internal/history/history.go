@@ -19,8 +19,7 @@ const (
 	MaxEffects = 16
 )
 
-// numberBytes is the length of the number with which a position ends, and of the time with which one in
-// byTime begins.
+// numberBytes is the length of the number with which a position ends.
 const numberBytes = 8
 
 var (
@@ -31,7 +30,7 @@ var (
 	})
 
 	byTime = &store.Index[*PastTurn]{ID: 133, Key: func(x *PastTurn) (string, bool) {
-		return make(table.Key, 0, numberBytes).Int(x.GetElapsedMs()).With(x.position()), true
+		return table.AtTime(x.GetElapsedMs(), x.position()), true
 	}}
 )
 
@@ -83,9 +82,9 @@ func Before(tx *store.Tx, key string, end uint64) iter.Seq[*PastTurn] {
 
 // Until iterates over the positions of the records up to an elapsed time, the oldest first.
 func Until(tx *store.Tx, elapsedMs int64) iter.Seq[string] {
-	all := byTime.Rows(tx).Range("", "")
+	all := byTime.Rows(tx).Times("")
 	return func(yield func(string) bool) {
-		all(func(at string, _ []byte) bool { return table.Int(at) <= elapsedMs && yield(at[numberBytes:]) })
+		all(func(timeMs int64, position string) bool { return timeMs <= elapsedMs && yield(position) })
 	}
 }
 

@@ -27,9 +27,6 @@ const (
 	ForgottenPerEntry = 1024
 )
 
-// timeBytes is the length of the time with which a position in byTime begins.
-const timeBytes = 8
-
 var (
 	// Table has the ids by key.
 	Table = store.Declare(store.Spec[*RequestID]{
@@ -46,7 +43,7 @@ var (
 		Format: &store.Format[*RequestID]{Kind: 4, Rank: 5, Family: store.Keys, Overhead: 224},
 	})
 	byTime = &store.Index[*RequestID]{ID: 6, Key: func(r *RequestID) (string, bool) {
-		return make(table.Key, 0, timeBytes).Int(r.GetTimeMs()).With(keyOf(r.GetKey(), r.GetId())), true
+		return table.AtTime(r.GetTimeMs(), keyOf(r.GetKey(), r.GetId())), true
 	}}
 )
 
@@ -59,13 +56,7 @@ func Get(tx *store.Tx, key string, id []byte) *RequestID { return Table.Get(tx, 
 func Forget(tx *store.Tx, key string, id []byte) { Table.Delete(tx, keyOf(key, id)) }
 
 // ByTime iterates over the times of the ids and their positions in Table, the oldest first.
-func ByTime(tx *store.Tx) iter.Seq2[int64, string] {
-	return func(yield func(timeMs int64, position string) bool) {
-		if Table.Len(tx) > 0 {
-			byTime.Rows(tx).Range("", "")(func(at string, _ []byte) bool { return yield(table.Int(at), at[timeBytes:]) })
-		}
-	}
-}
+func ByTime(tx *store.Tx) iter.Seq2[int64, string] { return byTime.Rows(tx).Times("") }
 
 // Expire forgets a bounded number of the ids that are too old, or too many for a partition without a
 // clock. Every entry ends with it.

@@ -1,6 +1,9 @@
 package table
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"iter"
+)
 
 // A Key is being built from parts. Keys are ordered as their parts are. The encoding is a stored
 // format.
@@ -50,3 +53,20 @@ func Text(s string) string {
 
 // Prefix begins a key with a text, such as the key of an actor.
 func Prefix(text string) Key { return make(Key, 0, 64).Text(text) }
+
+// timeBytes is the length of the time with which a key of AtTime begins.
+const timeBytes = 8
+
+// AtTime returns the key of a record in an index by time. position is where the record is in its table.
+func AtTime(timeMs int64, position string) string {
+	return make(Key, 0, timeBytes).Int(timeMs).With(position)
+}
+
+// Times iterates over the times and the positions in such an index, from a key on.
+func (t *Table) Times(from string) iter.Seq2[int64, string] {
+	return func(yield func(timeMs int64, position string) bool) {
+		if t.Len() > 0 {
+			t.Range("", from)(func(k string, _ []byte) bool { return yield(Int(k), k[timeBytes:]) })
+		}
+	}
+}
