@@ -87,12 +87,7 @@ func Of(tx *store.Tx, key string) []*Collection {
 }
 
 // NextKey returns the first key that has items and is not below from, and "" if there is none.
-func NextKey(tx *store.Tx, from string) string {
-	if k, _, ok := Collections.Rows(tx).From(table.Prefix(from).String()); ok {
-		return table.Text(k)
-	}
-	return ""
-}
+func NextKey(tx *store.Tx, from string) string { return Collections.Rows(tx).NextText(from) }
 
 // Get returns the value of an item, and false if there is none. c may be nil.
 func Get(tx *store.Tx, c *Collection, name string) ([]byte, bool) {

@@ -57,6 +57,14 @@ func Scheduled(tx *store.Tx, lane string) iter.Seq2[uint64, int64] {
 	}
 }
 
+// FirstScheduled returns the record of a lane that is due first, or nil.
+func FirstScheduled(tx *store.Tx, lane string) *Pending {
+	for number := range Scheduled(tx, lane) {
+		return Get(tx, number)
+	}
+	return nil
+}
+
 // Held iterates in order over the numbers above after of the messages that wait until their key is resumed.
 func Held(tx *store.Tx, after uint64) iter.Seq[uint64] {
 	all := schedule.Rows(tx).Range(table.Prefix(heldLane).String(), table.Prefix(heldLane).Int(0).Uint(after+1).String())
@@ -68,9 +76,7 @@ func Held(tx *store.Tx, after uint64) iter.Seq[uint64] {
 // FirstLockedOut returns the oldest message that waits until a key is no longer locked, or nil.
 func FirstLockedOut(tx *store.Tx, key string) *Pending {
 	if UsageOf(tx, Inbox).Count > 0 {
-		for number := range Scheduled(tx, lockLanes+key) {
-			return Get(tx, number)
-		}
+		return FirstScheduled(tx, lockLanes+key)
 	}
 	return nil
 }
@@ -93,12 +99,8 @@ func ActivityLanes(tx *store.Tx) iter.Seq[string] { return lanesAfter(tx, Activi
 func lanesAfter(tx *store.Tx, place Place, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for lane := after; UsageOf(tx, place).Count > 0; {
-			at, _, ok := schedule.Rows(tx).From(table.Prefix(lane + "\x00").String())
-			if !ok {
-				return
-			}
-			lane = table.Text(at)
-			if !yield(lane) {
+			lane = schedule.Rows(tx).NextText(lane + "\x00")
+			if lane == "" || !yield(lane) {
 				return
 			}
 		}

@@ -141,12 +141,7 @@ func OfKey(tx *store.Tx, key string, from *ReminderID) iter.Seq[*ReminderID] {
 }
 
 // NextKey returns the first key that has reminders and is not below from, and "" if there is none.
-func NextKey(tx *store.Tx, from string) string {
-	if at, _, ok := byKey.Rows(tx).From(table.Prefix(from).String()); ok {
-		return table.Text(at)
-	}
-	return ""
-}
+func NextKey(tx *store.Tx, from string) string { return byKey.Rows(tx).NextText(from) }
 
 // Remove removes a reminder, if it is there.
 func Remove(tx *store.Tx, id *ReminderID) { Table.Delete(tx, keyOf(id)) }

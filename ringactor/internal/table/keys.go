@@ -70,3 +70,12 @@ func (t *Table) Times(from string) iter.Seq2[int64, string] {
 		}
 	}
 }
+
+// NextText returns the first text that is not below from, in a table whose keys begin with a [Prefix].
+// It returns "" if there is none.
+func (t *Table) NextText(from string) string {
+	if k, _, ok := t.From(Prefix(from).String()); ok {
+		return Text(k)
+	}
+	return ""
+}

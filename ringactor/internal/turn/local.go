@@ -211,7 +211,7 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 				offer(k, l.nowMs, func(b *Batch) { b.Wake(&Request{Key: key}) })
 			}
 		}
-		if it := firstDue(tx, messages.InboxLane); it != nil {
+		if it := messages.FirstScheduled(tx, messages.InboxLane); it != nil {
 			offer(k, it.GetDueMs(), func(b *Batch) { b.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })
 		}
 		for deadlineMs, position := range awaited.Deadlines(tx) {
@@ -219,7 +219,7 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			break
 		}
 		for lane := range messages.ActivityLanes(tx) {
-			if it := firstDue(tx, lane); l.startMs(k, it) < atMs && l.running.kind == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
+			if it := messages.FirstScheduled(tx, lane); l.startMs(k, it) < atMs && l.running.kind == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
 				atMs, step = l.startMs(k, it), func() { l.runActivity(ctx, k, it) }
 			}
 		}
@@ -234,13 +234,6 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 		}
 	}
 	return atMs, step
-}
-
-func firstDue(tx *store.Tx, lane string) *messages.Pending {
-	for number := range messages.Scheduled(tx, lane) {
-		return messages.Get(tx, number)
-	}
-	return nil
 }
 
 // canSend reports whether a message will leave the outbox.
