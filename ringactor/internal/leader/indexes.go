@@ -61,8 +61,8 @@ func (x *deriving) tend(ctx actor.Context) {
 	now, settings, tx := x.clock.now(), &x.p.Settings, x.head.Tx()
 	nowMs, began := now.elapsedMs+now.missedMs, x.env.Boot()
 	if !x.upkeepJob.queued && x.isDue(ctx, &x.upkeepJob, turn.UpkeepMs(settings, tx, x.upkeep, nowMs), nowMs) {
-		var next turn.Upkeep
-		x.waiting.queueJob("", func(b *turn.Batch, r *turn.Request) { next = b.TendIndexes(r, x.upkeep) }, func() {
+		step := func(b *turn.Batch, r *turn.Request) turn.Upkeep { return b.TendIndexes(r, x.upkeep) }
+		queueStep(x.waiting, &x.upkeepJob.queued, step, func(next turn.Upkeep) {
 			x.upkeep, x.upkeepJob = next, recurring{notBefore: x.splits.afterRest(began, upkeepRest)}
 			if next.Blocked {
 				x.upkeepJob.notBefore += blockedPause
@@ -71,8 +71,8 @@ func (x *deriving) tend(ctx actor.Context) {
 	}
 	// Nothing expires while the app's code is paused, because no turn could keep a key alive.
 	if !x.expiryJob.queued && !x.crashes.Paused() && x.isDue(ctx, &x.expiryJob, turn.ExpiryMs(settings, tx, x.expiring), nowMs) {
-		var next turn.Expiring
-		x.waiting.queueJob("", func(b *turn.Batch, r *turn.Request) { next = b.ExpireKeys(r, x.expiring) }, func() {
+		step := func(b *turn.Batch, r *turn.Request) turn.Expiring { return b.ExpireKeys(r, x.expiring) }
+		queueStep(x.waiting, &x.expiryJob.queued, step, func(next turn.Expiring) {
 			x.expiring, x.expiryJob = next, recurring{}
 			if turn.ExpiryMs(settings, x.head.Tx(), next) > nowMs {
 				x.expiryJob.notBefore = began + expiryPause
@@ -81,7 +81,7 @@ func (x *deriving) tend(ctx actor.Context) {
 	}
 }
 
-// isDue reports whether a job is to be queued now, and notes that it is. Otherwise it wakes the server in time.
+// isDue reports whether a job is to be queued now. Otherwise it wakes the server in time.
 func (x *deriving) isDue(ctx actor.Context, job *recurring, dueMs, nowMs int64) bool {
 	if dueMs > nowMs+renewInterval.Milliseconds() {
 		return false
@@ -90,8 +90,7 @@ func (x *deriving) isDue(ctx actor.Context, job *recurring, dueMs, nowMs int64) 
 	if wait > 0 {
 		x.wakeIn(ctx, wait)
 	}
-	job.queued = wait <= 0
-	return job.queued
+	return wait <= 0
 }
 
 func (f *findings) indexProblem(tx *store.Tx) actors.Problem {

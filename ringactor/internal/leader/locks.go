@@ -128,13 +128,10 @@ func (l *locks) review() {
 }
 
 func (l *locks) askAfter(key string) {
-	l.asking = l.isOpen() && transactions.Locks.Len(l.head.Tx()) > 0
-	if !l.asking {
+	if !l.isOpen() || transactions.Locks.Len(l.head.Tx()) == 0 {
 		return
 	}
-	var next string
-	l.waiting.queueJob("", func(b *turn.Batch, r *turn.Request) { next = b.AskAboutLocks(r, key) }, func() {
-		l.asking = false
+	queueStep(l.waiting, &l.asking, func(b *turn.Batch, r *turn.Request) string { return b.AskAboutLocks(r, key) }, func(next string) {
 		if next != "" {
 			l.askAfter(next)
 		}

@@ -36,10 +36,7 @@ func (x *release) tend(ctx actor.Context) {
 		return
 	}
 	from, walks := x.at, x.walks
-	var next turn.Release
-	x.queued = true
-	x.waiting.queueJob("", func(b *turn.Batch, r *turn.Request) { next = b.Release(r, from) }, func() {
-		x.queued = false
+	queueStep(x.waiting, &x.queued, func(b *turn.Batch, r *turn.Request) turn.Release { return b.Release(r, from) }, func(next turn.Release) {
 		if x.walks == walks {
 			x.at = next
 		}
@@ -68,10 +65,7 @@ func (x *historyExpiry) tend() {
 	if !turn.HasOldHistory(tx, x.p.Settings.History, nowMs) {
 		return
 	}
-	x.queued = true
-	var more bool
-	x.waiting.queueJob("", func(b *turn.Batch, r *turn.Request) { more = b.ExpireHistory(r) }, func() {
-		x.queued = false
+	queueStep(x.waiting, &x.queued, (*turn.Batch).ExpireHistory, func(more bool) {
 		if more {
 			x.tend()
 		}

@@ -218,14 +218,12 @@ func (s *splits) queueSweep(ctx actor.Context) {
 		s.wakeIn(ctx, s.sweepAt-began)
 		return
 	}
-	var next split.Sweep
-	s.sweeping = true
-	s.waiting.queueJob("", func(b *turn.Batch, _ *turn.Request) { next = b.Sweep(s.swept) }, func() {
+	queueStep(s.waiting, &s.sweeping, func(b *turn.Batch, _ *turn.Request) split.Sweep { return b.Sweep(s.swept) }, func(next split.Sweep) {
 		rest := sweepRest
 		if s.head.Share.GetFilledBy() != 0 || !s.replica.HasRoomToSpare() || s.course().Child != 0 && s.filler == nil {
 			rest = hurriedSweepRest
 		}
-		s.sweeping, s.swept, s.sweepAt = false, next, s.afterRest(began, rest)
+		s.swept, s.sweepAt = next, s.afterRest(began, rest)
 		s.stall.progressAt = s.env.Boot()
 	})
 }

@@ -32,14 +32,6 @@ func (u *uniques) mayWork() bool {
 	return !u.queued && u.isOpen() && u.replica.Level.Load() >= entry.LevelWork
 }
 
-func (u *uniques) queue(run func(*turn.Batch, *turn.Request), done func()) {
-	u.queued = true
-	u.waiting.queueJob("", run, func() {
-		u.queued = false
-		done()
-	})
-}
-
 // tend goes on with a fill.
 func (u *uniques) tend(ctx actor.Context) {
 	if u.settled || !u.mayWork() {
@@ -54,8 +46,8 @@ func (u *uniques) tend(ctx actor.Context) {
 		return
 	}
 	from := u.fill
-	var next turn.ClaimFill
-	u.queue(func(b *turn.Batch, r *turn.Request) { next = b.FillClaims(r, from) }, func() {
+	step := func(b *turn.Batch, r *turn.Request) turn.ClaimFill { return b.FillClaims(r, from) }
+	queueStep(u.waiting, &u.queued, step, func(next turn.ClaimFill) {
 		pause := time.Duration(0)
 		if u.p.Directory().Kind(claims.Kind).ID == 0 {
 			pause = claimsKindPause
@@ -76,8 +68,8 @@ func (u *uniques) review() {
 		u.dropOrphans()
 	case claims.HasConflicts(u.head.Tx()):
 		from := u.conflict
-		var next *claims.Claim
-		u.queue(func(b *turn.Batch, r *turn.Request) { next = b.RetryConflicts(r, from) }, func() { u.conflict = next })
+		step := func(b *turn.Batch, r *turn.Request) *claims.Claim { return b.RetryConflicts(r, from) }
+		queueStep(u.waiting, &u.queued, step, func(next *claims.Claim) { u.conflict = next })
 	}
 }
 
@@ -87,8 +79,7 @@ func (u *uniques) dropOrphans() {
 	if prefix == "" {
 		return
 	}
-	var dropped bool
-	u.queue(func(b *turn.Batch, r *turn.Request) { dropped = b.DropValues(r, prefix) }, func() {
+	queueStep(u.waiting, &u.queued, func(b *turn.Batch, r *turn.Request) bool { return b.DropValues(r, prefix) }, func(dropped bool) {
 		if dropped && u.mayWork() {
 			u.dropOrphans()
 		}

@@ -80,6 +80,17 @@ func (w *waiting) queueJob(key string, run func(*turn.Batch, *turn.Request), don
 	return r
 }
 
+// queueStep queues the next step of background work that belongs to no key, and has one job at a time.
+// queued is true while that job waits or is in flight. done gets the result of the run that has taken effect.
+func queueStep[T any](w *waiting, queued *bool, step func(*turn.Batch, *turn.Request) T, done func(T)) {
+	var result T
+	*queued = true
+	w.queueJob("", func(b *turn.Batch, r *turn.Request) { result = step(b, r) }, func() {
+		*queued = false
+		done(result)
+	})
+}
+
 // fetch starts the reads of the keys that were parked since the last call.
 func (w *waiting) fetch(ctx actor.Context) {
 	if len(w.cold) == 0 {
