@@ -139,8 +139,8 @@ func (x *activities) reschedule(number uint64) {
 // forget makes the next call of start read all activities again.
 func (x *activities) forget() {
 	x.scanned, x.held = 0, nil
-	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
-		x.lanes[name].forget()
+	for _, l := range inOrder(x.lanes) {
+		l.forget()
 	}
 }
 
@@ -229,7 +229,7 @@ func (x *activities) close(a *attempt) {
 // check ends the attempts whose lease has lapsed, and counts those as failed that ignore their context.
 func (x *activities) check(ctx actor.Context) {
 	now := x.env.Boot()
-	for _, a := range x.sorted() {
+	for _, a := range inOrder(x.open) {
 		switch {
 		case a.running == nil && now >= a.leaseEnd:
 			x.release(a.activity.GetNumber())
@@ -243,7 +243,7 @@ func (x *activities) check(ctx actor.Context) {
 
 // endTerm ends the contexts of all attempts. Their outcomes are ignored.
 func (x *activities) endTerm() {
-	for _, a := range x.sorted() {
+	for _, a := range inOrder(x.open) {
 		x.close(a)
 	}
 	x.takeover, x.findings.queued = takeover{}, queuedWork{}
@@ -285,12 +285,4 @@ func (x *activities) longestQueued(nowMs int64) (found queuedWork) {
 		}
 	}
 	return found
-}
-
-func (x *activities) sorted() []*attempt {
-	var all []*attempt
-	for _, number := range slices.Sorted(maps.Keys(x.open)) {
-		all = append(all, x.open[number])
-	}
-	return all
 }

@@ -76,7 +76,7 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves func(key string) bool) {
 	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()
 	adopt, list := &attempts.Adopt{Kind: x.p.Group.Kind}, &protocol.Handover{Term: term}
-	for _, a := range x.sorted() {
+	for _, a := range inOrder(x.open) {
 		if !moves(a.activity.GetKey()) {
 			continue
 		}

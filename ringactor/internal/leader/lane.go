@@ -3,7 +3,6 @@ package leader
 import (
 	"cmp"
 	"maps"
-	"slices"
 
 	"github.com/hupe1980/rivven-cluster/internal/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
@@ -164,15 +163,14 @@ func (l *lane) count(it activity, change int) {
 
 // forget drops the activities that wait. The functions that are running still count.
 func (l *lane) forget() {
-	for _, name := range slices.Sorted(maps.Keys(l.tenants)) {
-		t := l.tenants[name]
+	for _, t := range inOrder(l.tenants) {
 		for _, k := range t.ready.All() {
 			k.due = nil
 		}
 		maps.DeleteFunc(t.keys, func(_ string, k *laneKey) bool { return k.running == 0 })
 		t.due, t.ready, t.permits, t.isChanged = 0, priority.Queue[*laneKey]{}, nil, false
 		if len(t.keys) == 0 {
-			delete(l.tenants, name)
+			delete(l.tenants, t.name)
 		}
 	}
 	l.ready, l.later, l.changed = priority.Queue[*laneTenant]{}, priority.Queue[*scheduled]{}, nil

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -98,11 +97,11 @@ func (p *pipeline) SendsRemoved() bool {
 	if p.courier.routing == nil {
 		return false
 	}
-	applied, kinds := p.replica.State().Tx(), p.courier.kinds
+	applied := p.replica.State().Tx()
 	isRemoved := func(it outgoing) bool { return messages.Get(applied, it.number) == nil }
-	for _, name := range slices.Sorted(maps.Keys(kinds)) {
-		for _, index := range slices.Sorted(maps.Keys(kinds[name].routes)) {
-			if r := kinds[name].routes[index]; slices.ContainsFunc(r.queue[:r.sending], isRemoved) {
+	for _, to := range inOrder(p.courier.kinds) {
+		for _, r := range inOrder(to.routes) {
+			if slices.ContainsFunc(r.queue[:r.sending], isRemoved) {
 				return true
 			}
 		}

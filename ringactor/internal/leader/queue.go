@@ -146,8 +146,8 @@ func (q *queue) takeAll(requests []*request) []*request {
 	for _, key := range slices.Sorted(maps.Keys(q.aside)) {
 		q.restore(key)
 	}
-	for _, key := range slices.Sorted(maps.Keys(q.byKey)) {
-		q.unpark(q.byKey[key])
+	for _, k := range inOrder(q.byKey) {
+		q.unpark(k)
 	}
 	for q.count > 0 {
 		requests = append(requests, q.pop())

@@ -1,9 +1,7 @@
 package leader
 
 import (
-	"maps"
 	"math"
-	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -40,14 +38,6 @@ type router struct {
 	pid              *actor.PID
 	stream, position uint64
 	open             map[uint64]*request // received and not answered, by number
-}
-
-func (rs *routers) sorted() []*router {
-	out := make([]*router, 0, len(rs.byNode))
-	for _, node := range slices.Sorted(maps.Keys(rs.byNode)) {
-		out = append(out, rs.byNode[node])
-	}
-	return out
 }
 
 // hasOpen reports whether a node waits for an answer.
@@ -144,8 +134,8 @@ func (rs *routers) noteSearch(ctx actor.Context, node uint64, m *protocol.Reques
 
 // answerSearches tells the routers that look for the leader that it is this node.
 func (rs *routers) answerSearches(ctx actor.Context) {
-	for _, node := range slices.Sorted(maps.Keys(rs.searches)) {
-		rs.redirect(ctx, rs.searches[node], 0)
+	for _, pid := range inOrder(rs.searches) {
+		rs.redirect(ctx, pid, 0)
 	}
 	clear(rs.searches)
 }
@@ -216,7 +206,7 @@ func (rs *routers) sendReplies(ctx actor.Context, to *router, replies []*protoco
 // tellWatchers tells the nodes that have read all events that there are new ones. Watchers don't wait
 // at the server, because an open request would stall its router's stream.
 func (rs *routers) tellWatchers(ctx actor.Context) {
-	for _, r := range rs.sorted() {
+	for _, r := range inOrder(rs.byNode) {
 		if r.Watching {
 			r.Watching = false
 			actors.Send(actors.Default, ctx, r.pid, &protocol.Replies{Group: rs.name, Published: true})
@@ -226,14 +216,14 @@ func (rs *routers) tellWatchers(ctx actor.Context) {
 
 // voidUnsent discards the answers that may depend on entries without an effect.
 func (rs *routers) voidUnsent() {
-	for _, r := range rs.sorted() {
+	for _, r := range inOrder(rs.byNode) {
 		r.Passives.VoidUnsent()
 	}
 }
 
 // endTerm sends the routers that wait for answers to the next leader.
 func (rs *routers) endTerm(ctx actor.Context) {
-	for _, r := range rs.sorted() {
+	for _, r := range inOrder(rs.byNode) {
 		if len(r.open) > 0 {
 			rs.redirect(ctx, r.pid, r.stream)
 		}

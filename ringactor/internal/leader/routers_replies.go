@@ -53,7 +53,7 @@ func (rs *routers) tellAskers(ctx actor.Context, tokens []string) {
 		delete(rs.askers.recent, token)
 		delete(rs.askers.older, token)
 	}
-	for _, r := range rs.sorted() {
+	for _, r := range inOrder(rs.byNode) {
 		if replied := slices.Compact(byRouter[r]); len(replied) > 0 {
 			actors.Send(actors.Default, ctx, r.pid, &protocol.Replies{Group: rs.name, Replied: replied})
 		}

@@ -1,6 +1,9 @@
 package leader
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -91,4 +94,13 @@ func (s *shared) wakeIn(ctx actor.Context, d time.Duration) {
 // ask is actors.Ask with the answer under the server's guard.
 func (s *shared) ask(ctx actor.Context, to *actor.PID, request any, timeout time.Duration, then func(any, error)) {
 	actors.Ask(ctx, to, request, timeout, func(res any, err error) { s.guard(ctx, func() { then(res, err) }) })
+}
+
+// inOrder returns the values of a map in the order of their keys, so that a simulation can be replayed.
+func inOrder[K cmp.Ordered, V any](m map[K]V) []V {
+	values := make([]V, 0, len(m))
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		values = append(values, m[key])
+	}
+	return values
 }
