@@ -2,6 +2,7 @@ package views
 
 import (
 	"fmt"
+	"iter"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
@@ -14,8 +15,8 @@ import (
 const (
 	// maxCounted is how many entries a page of a count looks at.
 	maxCounted = 16 << 10
-	// maxCountedMarks is the same for the marks of an index in a list.
-	maxCountedMarks = 10_000
+	// maxCountedKeys is the same for the marks and the conflicts of an index in a list. It bounds the work of a status.
+	maxCountedKeys = 10_000
 )
 
 func (v *Partition) queryIndex(m *protocol.QueryIndex) (*protocol.IndexPage, *partition.Failed) {
@@ -97,7 +98,8 @@ func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
 		view := &protocol.IndexView{
 			Name: index.GetName(), Version: index.GetVersion(), Declared: v.Settings.Indexes.Of(index) != nil,
 			Filled: index.GetFilled(), Walking: index.GetWalk() != nil, Removing: index.GetRemoving(),
-			Stale: v.countMarked(index, indexes.Stale), Failed: v.countMarked(index, indexes.Failed),
+			Stale:  v.countOwned(indexes.Marked(v.tx(), index.GetId(), indexes.Stale, "")),
+			Failed: v.countOwned(indexes.Marked(v.tx(), index.GetId(), indexes.Failed, "")),
 		}
 		if view.Walking {
 			view.Left = list.Keys - min(index.GetWalk().DoneIn(v.State.Share), list.Keys)
@@ -107,12 +109,13 @@ func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
 	return list
 }
 
-func (v *Partition) countMarked(index *indexes.Index, mark indexes.Mark) (count uint64) {
-	for key := range indexes.Marked(v.tx(), index.GetId(), mark, "") {
+// countOwned counts the keys that belong to the partition, up to maxCountedKeys.
+func (v *Partition) countOwned(keys iter.Seq[string]) (count uint64) {
+	for key := range keys {
 		if v.State.Share.Owns(key) {
 			count++
 		}
-		if count == maxCountedMarks {
+		if count == maxCountedKeys {
 			break
 		}
 	}

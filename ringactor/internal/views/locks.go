@@ -7,9 +7,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )
 
-// maxCountedConflicts bounds the work of a status.
-const maxCountedConflicts = 10_000
-
 func (v *Partition) listLocks(m *protocol.ListLocks) *protocol.LockList {
 	list, size := &protocol.LockList{}, 0
 	if m.GetKey() != "" {
@@ -54,14 +51,7 @@ func (v *Partition) listUniques() *protocol.UniqueList {
 		view := &protocol.UniqueView{
 			Index: d.GetIndex(), Version: d.GetVersion(), Known: v.Settings.Uniques.Named(d.GetIndex()).IsActive(),
 			Retired: d.GetRetired(), Filled: d.GetFilled() || list.GetKeys() == 0 && !d.GetRetired(), Examined: v.Leader.ClaimsExamined(),
-		}
-		for key := range claims.Conflicts(v.tx(), d.GetIndex(), "") {
-			if view.Conflicts == maxCountedConflicts {
-				break
-			}
-			if v.State.Share.Owns(key) {
-				view.Conflicts++
-			}
+			Conflicts: uint32(v.countOwned(claims.Conflicts(v.tx(), d.GetIndex(), ""))), //nolint:gosec // bounded
 		}
 		list.Uniques = append(list.Uniques, view)
 	}
