@@ -102,12 +102,9 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 // readAll reads from all partitions. request is told how many there are.
 func readAll[T proto.Message](ctx context.Context, k *Kind, request func(partitions int) proto.Message) ([]T, error) {
 	return reach.Retry(ctx, &k.reach, func() ([]T, error) {
-		answers := make([]T, len(k.reach.All()))
-		m := request(len(answers))
-		return answers, cmp.Or(k.each(func(i int, index uint32) (err error) {
-			answers[i], err = reach.Read[T](ctx, k.reach, index, m)
-			return err
-		})...)
+		m := request(len(k.reach.All()))
+		answers, faults := askEach(k.reach.All(), func(index uint32) (T, error) { return reach.Read[T](ctx, k.reach, index, m) })
+		return answers, cmp.Or(faults...)
 	})
 }
 
@@ -186,10 +183,13 @@ func readAt[T proto.Message](ctx context.Context, k *Kind, key string, request p
 	return reach.Retry(ctx, &k.reach, func() (T, error) { return reach.Read[T](ctx, k.reach, k.reach.Of(key), request) })
 }
 
-// each calls ask for all partitions, several at once, and returns their errors. i counts them.
-func (k Kind) each(ask func(i int, index uint32) error) []error {
-	partitions := k.reach.All()
-	return fanout.Wait(len(partitions), atOnce, func(i int) error { return ask(i, partitions[i]) })
+// askEach calls ask for the partitions, several at once, and returns the answer and the error of each.
+func askEach[T any](partitions []uint32, ask func(index uint32) (T, error)) ([]T, []error) {
+	answers := make([]T, len(partitions))
+	return answers, fanout.Wait(len(partitions), atOnce, func(i int) (err error) {
+		answers[i], err = ask(partitions[i])
+		return err
+	})
 }
 
 func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
@@ -36,10 +35,8 @@ func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*PauseSet, e
 		if m.GetKey() != "" {
 			partitions = []uint32{k.reach.Of(m.GetKey())}
 		}
-		answers := make([]*protocol.PauseSet, len(partitions))
-		faults := fanout.Wait(len(partitions), atOnce, func(i int) (err error) {
-			answers[i], err = reach.Change[*protocol.PauseSet](ctx, k.reach, partitions[i], m)
-			return err
+		answers, faults := askEach(partitions, func(index uint32) (*protocol.PauseSet, error) {
+			return reach.Change[*protocol.PauseSet](ctx, k.reach, index, m)
 		})
 		for _, answer := range answers {
 			out.Changed, out.Paused = out.Changed || answer.GetChanged(), answer.GetPaused()

@@ -63,13 +63,11 @@ type HotKey struct {
 
 // gather asks all partitions. It fails only if none answers.
 func gather[T proto.Message](ctx context.Context, k *Kind, request proto.Message) (all []T, unanswered []uint32, _ error) {
-	faults, _ := reach.Retry(ctx, &k.reach, func() ([]error, error) { // each fault is reported below
-		all = make([]T, len(k.reach.All()))
-		faults := k.each(func(i int, index uint32) (err error) {
+	faults, _ := reach.Retry(ctx, &k.reach, func() (faults []error, _ error) { // each fault is reported below
+		all, faults = askEach(k.reach.All(), func(index uint32) (T, error) {
 			ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 			defer cancel()
-			all[i], err = reach.Read[T](ctx, k.reach, index, request)
-			return err
+			return reach.Read[T](ctx, k.reach, index, request)
 		})
 		if i := slices.IndexFunc(faults, reach.IsSplit); i >= 0 {
 			return faults, faults[i]

@@ -161,11 +161,11 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 	if err := k.checkReleases(ctx); err != nil {
 		return err
 	}
-	_, err = reach.Retry(ctx, &k.reach, func() (struct{}, error) {
-		return struct{}{}, cmp.Or(k.each(func(_ int, at uint32) error {
-			_, err := reach.Change[proto.Message](ctx, k.reach, at, &protocol.RetireUnique{Index: index})
-			return err
-		})...)
+	_, err = reach.Retry(ctx, &k.reach, func() ([]proto.Message, error) {
+		answers, faults := askEach(k.reach.All(), func(at uint32) (proto.Message, error) {
+			return reach.Change[proto.Message](ctx, k.reach, at, &protocol.RetireUnique{Index: index})
+		})
+		return answers, cmp.Or(faults...)
 	})
 	return err
 }
