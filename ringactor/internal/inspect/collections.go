@@ -28,13 +28,7 @@ type Item struct {
 	*Payload
 }
 
-func itemsOf(v *protocol.CollectionView) []Item {
-	items := make([]Item, len(v.GetItems()))
-	for i, it := range v.GetItems() {
-		items[i] = Item{it.GetName(), payloadOf(it.GetValue())}
-	}
-	return items
-}
+func itemOf(v *protocol.NamedValue) Item { return Item{v.GetName(), payloadOf(v.GetValue())} }
 
 // Items is a page of a collection.
 type Items struct {
@@ -54,7 +48,7 @@ func (k Kind) Items(ctx context.Context, key, collection, after string, limit ui
 	if err != nil {
 		return nil, err
 	}
-	return &Items{collectionOf(page), itemsOf(page), page.GetMore()}, nil
+	return &Items{collectionOf(page), listOf(page.GetItems(), itemOf), page.GetMore()}, nil
 }
 
 // LineCollection is items of one collection in a Line.

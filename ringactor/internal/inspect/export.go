@@ -45,9 +45,7 @@ func (k Kind) Export(ctx context.Context, prefix, cursor string) (*Exported, err
 		if err != nil {
 			return nil, err
 		}
-		for _, record := range page.GetRecords() {
-			out.Lines = append(out.Lines, lineOf(record))
-		}
+		out.Lines = append(out.Lines, listOf(page.GetRecords(), lineOf)...)
 		size += page.SizeVT()
 		at = k.advance(at, page.GetNext())
 	}

@@ -199,12 +199,12 @@ func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*IndexEntries, e
 	if err != nil {
 		return nil, q.k.reach.WithProgress(ctx, whole, err)
 	}
-	out := &IndexEntries{Entries: []IndexEntry{}, Next: whole.Cursor(last)}
-	for _, hit := range hits {
-		position := string(hit.GetPosition())
-		out.Entries = append(out.Entries, IndexEntry{indexes.KeyAt(position), indexes.TextsAt(position), payloadOf(hit.GetShown())})
-	}
-	return out, nil
+	return &IndexEntries{Entries: listOf(hits, entryOf), Next: whole.Cursor(last)}, nil
+}
+
+func entryOf(hit *reach.Hit) IndexEntry {
+	position := string(hit.GetPosition())
+	return IndexEntry{indexes.KeyAt(position), indexes.TextsAt(position), payloadOf(hit.GetShown())}
 }
 
 // IndexCount is the number of entries of a query.

@@ -92,11 +92,8 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 		return nil, err
 	}
 	keys, more := merge(lists, (*protocol.KeyList).GetKeys, limit)
-	out := &Keys{Keys: []KeySize{}, More: more}
-	for _, key := range keys {
-		out.Keys = append(out.Keys, KeySize{key.GetKey(), key.GetBytes(), key.GetItems()})
-	}
-	return out, nil
+	sizeOf := func(key *protocol.KeySize) KeySize { return KeySize{key.GetKey(), key.GetBytes(), key.GetItems()} }
+	return &Keys{Keys: listOf(keys, sizeOf), More: more}, nil
 }
 
 // readAll reads from all partitions. request is told how many there are.
@@ -153,12 +150,9 @@ func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Key{Key: key, Partition: k.reach.Of(key), State: payloadOf(state), Collections: []Collection{}, PendingPage: *pending}
+	out := &Key{Key: key, Partition: k.reach.Of(key), State: payloadOf(state), Collections: listOf(list.GetCollections(), collectionOf), PendingPage: *pending}
 	if out.Work, err = k.workOf(ctx, key); err != nil {
 		return nil, err
-	}
-	for _, c := range list.GetCollections() {
-		out.Collections = append(out.Collections, collectionOf(c))
 	}
 	if out.State == nil && len(out.Collections)+len(out.Pending) == 0 && out.Next == "" && out.isEmpty() {
 		return nil, failf(partition.CodeNotFound, "key %.100q of kind %s has no state, items, reminders, messages or activities", key, k.reach.Name)
@@ -190,6 +184,15 @@ func askEach[T any](partitions []uint32, ask func(index uint32) (T, error)) ([]T
 		answers[i], err = ask(partitions[i])
 		return err
 	})
+}
+
+// listOf converts what the partitions have sent. The result is never nil, so its JSON is an array.
+func listOf[V, T any](views []V, convert func(V) T) []T {
+	list := make([]T, len(views))
+	for i, view := range views {
+		list[i] = convert(view)
+	}
+	return list
 }
 
 func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }

@@ -44,7 +44,7 @@ func lineOf(record *protocol.KeyRecord) Line {
 		line.Reminders = append(line.Reminders, Reminder{r.GetName(), timeOf(r.GetDueMs()), r.GetRelative(), r.GetEveryMs(), r.GetCron(), payloadOf(r.GetMessage())})
 	}
 	for _, c := range record.GetCollections() {
-		line.Collections = append(line.Collections, LineCollection{c.GetName(), c.GetType(), c.GetNumbered(), itemsOf(c)})
+		line.Collections = append(line.Collections, LineCollection{c.GetName(), c.GetType(), c.GetNumbered(), listOf(c.GetItems(), itemOf)})
 	}
 	return line
 }

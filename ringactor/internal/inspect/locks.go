@@ -83,11 +83,7 @@ func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint3
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.LockList).GetLocks, limit)
-	out := &Locks{Locks: []Lock{}, More: more, Unanswered: unanswered}
-	for _, v := range views {
-		out.Locks = append(out.Locks, lockOf(v))
-	}
-	return out, nil
+	return &Locks{Locks: listOf(views, lockOf), More: more, Unanswered: unanswered}, nil
 }
 
 // LockOf returns the lock of a key, nil if it has none.

@@ -80,11 +80,7 @@ func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*Pauses, 
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.PauseList).GetPauses, limit)
-	out := &Pauses{Pauses: []Pause{}, More: more}
-	for _, view := range views {
-		out.Pauses = append(out.Pauses, pauseOf(view))
-	}
-	return out, nil
+	return &Pauses{Pauses: listOf(views, pauseOf), More: more}, nil
 }
 
 // Paused says what is paused in a kind.

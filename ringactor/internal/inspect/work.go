@@ -105,19 +105,19 @@ func (k Kind) History(ctx context.Context, key string, before uint64, limit uint
 	if err != nil {
 		return nil, err
 	}
-	out := &History{Turns: []Turn{}, More: page.GetMore(), KeptTurns: page.GetKeptTurns(), KeptMs: page.GetKeptMs()}
-	for _, v := range page.GetTurns() {
-		t := Turn{
-			Number: v.GetNumber(), Time: timeOf(v.GetTimeMs()), Trigger: v.GetTrigger(), From: addressOf(v.GetSenderKind(), v.GetSenderKey()), Name: v.GetName(),
-			Message: cmp.Or(messageOf(v.GetMessage()), &Payload{}), Answer: messageOf(v.GetAnswer()), Deferred: v.GetDeferred(),
-			ChangedState: v.GetChangedState(), ChangedItems: v.GetChangedItems(), Effects: []Effect{}, EffectCount: v.GetEffectCount(),
-		}
-		for _, e := range v.GetEffects() {
-			t.Effects = append(t.Effects, Effect{e.GetAction(), e.GetType(), addressOf(e.GetKind(), e.GetKey()), e.GetName()})
-		}
-		out.Turns = append(out.Turns, t)
+	return &History{Turns: listOf(page.GetTurns(), turnOf), More: page.GetMore(), KeptTurns: page.GetKeptTurns(), KeptMs: page.GetKeptMs()}, nil
+}
+
+func turnOf(v *protocol.TurnView) Turn {
+	return Turn{
+		Number: v.GetNumber(), Time: timeOf(v.GetTimeMs()), Trigger: v.GetTrigger(), From: addressOf(v.GetSenderKind(), v.GetSenderKey()), Name: v.GetName(),
+		Message: cmp.Or(messageOf(v.GetMessage()), &Payload{}), Answer: messageOf(v.GetAnswer()), Deferred: v.GetDeferred(),
+		ChangedState: v.GetChangedState(), ChangedItems: v.GetChangedItems(), Effects: listOf(v.GetEffects(), effectOf), EffectCount: v.GetEffectCount(),
 	}
-	return out, nil
+}
+
+func effectOf(e *protocol.EffectView) Effect {
+	return Effect{e.GetAction(), e.GetType(), addressOf(e.GetKind(), e.GetKey()), e.GetName()}
 }
 
 func addressOf(kind, key string) *Address {
