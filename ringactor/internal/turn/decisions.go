@@ -164,10 +164,7 @@ func (b *Batch) conclude(key string, origin *transactions.Origin, h *transaction
 		if failed != nil {
 			answer = consensus.Pack(&protocol.Aborted{Failed: failed})
 		}
-		var e changes
-		b.fork(&e)
-		b.closeRequest(&e, open, answer, nil)
-		b.addTurn(key, e)
+		b.endRequest(open, answer, nil)
 	}
 	if origin.GetSender() != nil {
 		if it := messages.FirstInInbox(b.tx, origin.GetSender()); it != nil {

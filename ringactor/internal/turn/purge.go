@@ -173,10 +173,7 @@ func (p *purge) hasLeft() bool {
 
 // reject ends a deferred request for an operator.
 func (b *Batch) reject(open *replies.OpenRequest, reason, text string) {
-	var e changes
-	b.fork(&e)
-	b.closeRequest(&e, open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
-	b.addTurn(open.GetKey(), e)
+	b.endRequest(open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
 }
 
 // dropOpen rejects a deferred request, or gives the key of an unanswered call a Failure.

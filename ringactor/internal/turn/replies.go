@@ -96,7 +96,7 @@ func (b *Batch) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
 
 // closeRequest gives an open request its answer or its failure.
 func (b *Batch) closeRequest(e *changes, open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
-	replies.Table.Delete(e.tx, open.Position())
+	replies.Table.Delete(b.fork(e), open.Position())
 	request := open.GetRequest()
 	switch {
 	case request.GetCall() && failed != nil:
@@ -114,6 +114,13 @@ func (b *Batch) closeRequest(e *changes, open *replies.OpenRequest, answer *anyp
 			MessageType: requestids.TypeOf(request.GetMessage()), Reply: &protocol.Reply{Message: answer, Failed: failed},
 		})
 	}
+}
+
+// endRequest is closeRequest outside of a turn.
+func (b *Batch) endRequest(open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+	var e changes
+	b.closeRequest(&e, open, answer, failed)
+	b.addTurn(open.GetKey(), e)
 }
 
 // addReplies adds the late answers of a turn to the entry.
