@@ -177,11 +177,6 @@ func WallMs(r *Reminder) int64 {
 	return r.GetId().GetDueMs()
 }
 
-// Inherit gives a reminder the name and the repetition of the one that it replaces.
-func Inherit(r, from *Reminder) {
-	r.Name, r.EveryMs, r.Cron = from.GetName(), from.GetEveryMs(), from.GetCron()
-}
-
 // Memory estimates what a reminder takes. It leaves out number and time, so that setting a reminder
 // again is never growth.
 func Memory(r *Reminder) int64 {

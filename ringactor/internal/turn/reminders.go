@@ -155,9 +155,10 @@ func (b *Batch) repetition(delivered *reminders.Reminder) (*reminders.Reminder, 
 	return next, nil
 }
 
-// inherit is reminders.Inherit, and lets operators go on knowing the reminder under the same id.
+// inherit gives a reminder the name and the repetition of the one that it replaces, and lets operators
+// go on knowing the reminder under the same id.
 func (b *Batch) inherit(r, from *reminders.Reminder) {
-	reminders.Inherit(r, from)
+	r.Name, r.EveryMs, r.Cron = from.GetName(), from.GetEveryMs(), from.GetCron()
 	if b.hasWork() {
 		r.FirstNumber = from.Origin()
 	}
