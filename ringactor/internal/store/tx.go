@@ -34,11 +34,15 @@ type Sum struct {
 
 // journal is what a fork has done.
 type journal struct {
-	began   int64 // Bytes at the time of the fork
-	freed   int64 // see WillFree
-	changes []*Change
-	written int
+	began    int64 // Bytes at the time of the fork
+	freed    int64 // see WillFree
+	changes  []*Change
+	written  int
+	observer Observer // may be nil
 }
+
+// An Observer is told whenever the Changes of a fork have grown, and by how many bytes.
+type Observer interface{ Wrote(bytes int) }
 
 // Fork returns a transaction whose changes reach tx only through [Tx.Join]. It collects those of
 // plain tables for an entry.
@@ -48,6 +52,9 @@ func (tx *Tx) Fork() *Tx {
 	return &fork
 }
 
+// Observe gives a fork an observer. Its own forks have none, and their changes are reported by Join.
+func (tx *Tx) Observe(o Observer) { tx.journal.observer = o }
+
 // Join takes over the changes of a fork. tx must be a fork itself, and must not have changed since
 // the other one was made. fork may be nil, also for Changes, Written and Growth.
 func (tx *Tx) Join(fork *Tx) {
@@ -55,8 +62,7 @@ func (tx *Tx) Join(fork *Tx) {
 		return
 	}
 	own := tx.journal
-	own.changes = append(own.changes, fork.journal.changes...)
-	own.written += fork.journal.written
+	own.extend(fork.journal.written, fork.journal.changes...)
 	own.freed += fork.journal.freed
 	*tx = *fork
 	tx.journal = own
@@ -135,7 +141,12 @@ func (tx *Tx) journals(d *Declaration) bool { return tx.journal != nil && d.fami
 // changeBytes is what a change adds to an entry beside its own encoding.
 const changeBytes = 8
 
-func (j *journal) add(c *Change) {
-	j.changes = append(j.changes, c)
-	j.written += c.SizeVT() + changeBytes
+func (j *journal) add(c *Change) { j.extend(c.SizeVT()+changeBytes, c) }
+
+func (j *journal) extend(bytes int, changes ...*Change) {
+	j.changes = append(j.changes, changes...)
+	j.written += bytes
+	if j.observer != nil && bytes > 0 {
+		j.observer.Wrote(bytes)
+	}
 }

@@ -49,13 +49,11 @@ func (b *Batch) await(it newWork) {
 		it.Awaited, it.awaited.KindId = it.awaited.GetId(), it.GetKindId()
 	}
 	awaited.Table.Put(b.tx, it.awaited)
-	b.noteRecords()
 }
 
 // stopAwaiting removes the record for a call, its answer or an activity, if there is one.
 func (b *Batch) stopAwaiting(position string) {
 	awaited.Table.Delete(b.tx, position)
-	b.noteRecords()
 }
 
 // cancelRuns moves the deadlines of the activities that a turn cancels. Their Failures repeat their

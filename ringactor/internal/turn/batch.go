@@ -82,7 +82,8 @@ type Start struct {
 // Batch evaluates requests on a state, and collects what they change in one entry.
 //
 // Whatever changes Entry changes tx in the same way and raises edits, so that later turns see it. The
-// exceptions are sessions, shares and parts, which no turn of the same batch reads.
+// exceptions are sessions, shares and parts, which no turn of the same batch reads. Plain tables are
+// only written to tx, which passes their changes on to Entry.
 type Batch struct {
 	// Entry lacks its id and its term.
 	Entry *entry.Entry
@@ -110,7 +111,6 @@ type Batch struct {
 
 	requests int // so far
 	size     int // of the entry, roughly
-	written  int // what size has of the changes of plain tables
 	edits    int // rises with each change of the entry
 
 	keys   map[string]*keystates.Key // in the entry, which has each key once
@@ -131,6 +131,7 @@ func NewBatch(p *Partition, start Start) *Batch {
 		keys: map[string]*keystates.Key{},
 	}
 	b.tx = b.base.Tx().Fork()
+	b.tx.Observe(b)
 	return b
 }
 
@@ -195,7 +196,6 @@ func (b *Batch) join(fork *store.Tx, draft *items.Draft) {
 	b.edited(draft.Written())
 	b.tx.Join(fork)
 	b.Entry.Items = append(b.Entry.Items, draft.Changes()...)
-	b.noteRecords()
 }
 
 // fork returns the transaction of a turn's changes, and begins it if the turn has not.
@@ -206,12 +206,10 @@ func (b *Batch) fork(e *changes) *store.Tx {
 	return e.tx
 }
 
-// noteRecords gives the entry what has been written to the plain tables of tx.
-func (b *Batch) noteRecords() {
-	if written := b.tx.Written(); written != b.written {
-		b.edited(written - b.written)
-		b.written, b.Entry.Records = written, b.tx.Changes()
-	}
+// Wrote implements store.Observer. It gives the entry what has been written to the plain tables of tx.
+func (b *Batch) Wrote(bytes int) {
+	b.edited(bytes)
+	b.Entry.Records = b.tx.Changes()
 }
 
 // nextNumber returns the number for a new message, activity or event. After a restore or a repair it

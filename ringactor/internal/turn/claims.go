@@ -29,7 +29,6 @@ func (b *Batch) declareUniques() {
 		if next := nextDeclaration(b.tx, u); next != nil {
 			next.SinceMs = b.Entry.TimeMs
 			claims.Declarations.Put(b.tx, next)
-			b.noteRecords()
 		}
 	}
 }
@@ -144,7 +143,6 @@ func (b *Batch) addClaimStep(e *changes, index, value string, c *claims.Change) 
 func (b *Batch) noteConflict(x *claims.Claim, why string) {
 	if old := claims.Get(b.tx, x.GetKey(), x.GetIndex()); old.GetValue() != x.GetValue() || old.GetConflict() != why {
 		claims.Set(b.tx, &claims.Claim{Key: x.GetKey(), Index: x.GetIndex(), Value: x.GetValue(), Conflict: why})
-		b.noteRecords()
 	}
 }
 
@@ -224,7 +222,6 @@ func (b *Batch) retireUnique(index string) error {
 	if next := nextDeclaration(b.tx, &settings.Unique{Name: index}); next != nil {
 		next.SinceMs = b.Entry.TimeMs
 		claims.Declarations.Put(b.tx, next)
-		b.noteRecords()
 	}
 	return nil
 }

@@ -95,7 +95,6 @@ func (b *Batch) FillClaims(r *Request, at ClaimFill) ClaimFill {
 			claims.Declarations.Put(b.tx, &claims.Declaration{Index: d.GetIndex(), Version: d.GetVersion(), Filled: true, SinceMs: d.GetSinceMs()})
 		}
 	}
-	b.noteRecords()
 	return ClaimFill{}
 }
 

@@ -70,7 +70,6 @@ func (b *Batch) send(from string, h *transactions.Hop) (number uint64) {
 	}
 	if phase := h.GetPhase(); phase == transactions.Commit || phase == transactions.Abort {
 		transactions.Remember(b.tx, &transactions.Outcome{Id: h.GetId(), Committed: phase == transactions.Commit}, transactions.MaxOutcomes)
-		b.noteRecords()
 	}
 	return b.postHop(from, h, &Request{})
 }
@@ -107,7 +106,6 @@ func (b *Batch) visit(h *transactions.Hop) bool {
 	case phase == transactions.Unknown:
 		lock.InDoubt = true
 		transactions.Locks.Put(b.tx, lock)
-		b.noteRecords()
 		return false
 	default:
 		b.settle(lock, h)
@@ -145,7 +143,6 @@ func (b *Batch) recall(h *transactions.Hop) bool {
 func (b *Batch) settle(lock *transactions.Lock, h *transactions.Hop) {
 	key := lock.GetKey()
 	transactions.Locks.Delete(b.tx, key)
-	b.noteRecords()
 	if h.GetPhase() == transactions.Commit {
 		b.commitStep(h.Step(), lock.DecodeIntent())
 	}

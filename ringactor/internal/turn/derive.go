@@ -61,17 +61,12 @@ func (b *Batch) derive(key string, e *changes, mayFail bool) error {
 	return nil
 }
 
-// catalog returns the catalog after the changes so far. Whoever changes it calls storeCatalog.
+// catalog returns the catalog after the changes so far. Whoever changes it stores it in tx.
 func (b *Batch) catalog() *indexes.Catalog {
 	if b.derives == nil {
 		b.derives = indexes.CatalogOf(b.tx)
 	}
 	return b.derives
-}
-
-func (b *Batch) storeCatalog() {
-	b.catalog().Store(b.tx)
-	b.noteRecords()
 }
 
 // clockMs returns the time on the clock of relative reminders, on which the time counts while the

@@ -37,7 +37,6 @@ func (b *Batch) DropOldEvents() {
 		upTo := keep.LastToDrop(b.tx, b.nowMs(), b.p.Low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry))
 		if b.level >= entry.LevelWork {
 			events.NoteDrop(b.tx, upTo)
-			b.noteRecords()
 		}
 		b.Change(entry.DropEvents(upTo))
 	}

@@ -80,7 +80,6 @@ func (b *Batch) expireKey(stamp *indexes.Stamp) bool {
 		}
 	}
 	indexes.Stamps.Delete(b.tx, key)
-	b.noteRecords()
 	return true
 }
 

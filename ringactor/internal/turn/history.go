@@ -28,13 +28,11 @@ func (b *Batch) noteTurn(key string, deleted, wrote bool, describe func() *histo
 	before := b.tx.Bytes()
 	history.Add(b.tx, describe(), keep)
 	b.allowance.growth += b.tx.Bytes() - before
-	b.noteRecords()
 }
 
 func (b *Batch) clearHistory(key string) {
 	if history.Table.Len(b.tx) > 0 {
 		history.Clear(b.tx, key)
-		b.noteRecords()
 	}
 }
 
@@ -110,7 +108,6 @@ func (b *Batch) ExpireHistory(r *Request) (more bool) {
 			return true
 		}
 		history.Table.Delete(b.tx, position)
-		b.noteRecords()
 	}
 	return false
 }

@@ -89,7 +89,7 @@ func (b *Batch) TendIndexes(r *Request, at Upkeep) Upkeep {
 	u.removeEntries()
 	u.removeStamps()
 	if !bytes.Equal(before, records.Encode(catalog)) {
-		b.storeCatalog()
+		catalog.Store(b.tx)
 	}
 	return u.Upkeep
 }
@@ -115,7 +115,6 @@ func (u *upkeep) grows(write func() bool) bool {
 	before := u.tx.Bytes()
 	u.Blocked = !write()
 	u.allowance.growth += u.tx.Bytes() - before
-	u.noteRecords()
 	return !u.Blocked
 }
 
@@ -235,7 +234,6 @@ func (u *upkeep) removeEntries() {
 			}
 			isGone := func(in *indexes.Entries) bool { return in.GetIndex() == index.GetId() || !u.base.Share.Owns(key) }
 			indexes.Set(u.tx, key, slices.DeleteFunc(indexes.Table.Get(u.tx, key).GetIndexes(), isGone))
-			u.noteRecords()
 		}
 		u.catalog().Drop(index)
 		u.index, u.key = 0, "" // its id may be used again
@@ -251,7 +249,6 @@ func (u *upkeep) removeStamps() {
 			return
 		}
 		indexes.Stamps.Delete(u.tx, key)
-		u.noteRecords()
 	}
 	u.catalog().Stamps = nil
 }

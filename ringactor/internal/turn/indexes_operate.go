@@ -34,7 +34,7 @@ func (b *Batch) rebuildIndex(m *protocol.RebuildIndex) error {
 		return failed.AsError()
 	}
 	index.Walk = &indexes.Walk{}
-	b.storeCatalog()
+	b.catalog().Store(b.tx)
 	return nil
 }
 

@@ -144,7 +144,6 @@ func (b *Batch) AskAboutLocks(r *Request, after string) string {
 		if lock := b.lockFor(h, after); lock != nil && number != 0 {
 			lock.SentMs, lock.SentNumber = b.nowMs(), number
 			transactions.Locks.Put(b.tx, lock)
-			b.noteRecords()
 		}
 	}
 	return ""

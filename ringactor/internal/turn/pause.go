@@ -39,7 +39,6 @@ func (b *Batch) setPause(m *protocol.SetPause) (*protocol.PauseSet, error) {
 		pauses.Table.Put(b.tx, &pauses.Pause{Key: key, SinceMs: cmp.Or(old.GetSinceMs(), b.Entry.TimeMs), ForPurge: m.GetForPurge()})
 		out.Changed = true
 	}
-	b.noteRecords()
 	b.PausesChanged = b.PausesChanged || out.Changed
 	out.Paused = pauses.Holds(b.tx, key)
 	return out, nil

@@ -229,7 +229,6 @@ func (b *Batch) lockLeg(l *leg) {
 		}
 		transactions.Locks.Put(b.tx, lock)
 	}
-	b.noteRecords()
 }
 
 // waiterOf returns the record with which a prepare waits in the inbox, without its message. Like the result of

@@ -38,7 +38,6 @@ func (b *Batch) noteBound(it *messages.Pending) {
 	if a := awaited.For(b.tx, it); a != nil && it.GetCall() {
 		a.KindId, a.BoundNumber = it.GetKindId(), it.GetNumber()
 		awaited.Table.Put(b.tx, a)
-		b.noteRecords()
 	}
 }
 
