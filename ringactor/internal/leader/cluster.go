@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 )
@@ -25,23 +26,12 @@ type Cluster struct {
 	directory atomic.Pointer[keymap.Directory]
 	mu        sync.Mutex
 	totals    map[total]int
-	loads     map[string]Load
+	loads     map[string]*partition.GroupLoad
 }
 
 type total struct {
 	kind  string
 	place int // in instruments.pending
-}
-
-// Load is what a partition costs its leader. partition.GroupLoad describes the fields.
-type Load struct {
-	Group     string
-	Bytes     uint64
-	Busy      uint32
-	Sustained uint32
-	HotKey    bool
-	Splitting bool
-	Modulus   uint32
 }
 
 // SetDirectory replaces the directory.
@@ -68,11 +58,11 @@ func (c *Cluster) count(kind string, place, change int, report func(sum float64)
 }
 
 // setLoad notes the load of a partition that this node leads.
-func (c *Cluster) setLoad(l Load) {
+func (c *Cluster) setLoad(l *partition.GroupLoad) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.loads == nil {
-		c.loads = map[string]Load{}
+		c.loads = map[string]*partition.GroupLoad{}
 	}
 	c.loads[l.Group] = l
 }
@@ -84,9 +74,9 @@ func (c *Cluster) forgetLoad(group string) {
 	delete(c.loads, group)
 }
 
-// Loads returns the loads in the order of the groups' names.
-func (c *Cluster) Loads() []Load {
+// Loads returns the loads in the order of the groups' names. They must not be changed.
+func (c *Cluster) Loads() []*partition.GroupLoad {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.SortedFunc(maps.Values(c.loads), func(a, b Load) int { return strings.Compare(a.Group, b.Group) })
+	return slices.SortedFunc(maps.Values(c.loads), func(a, b *partition.GroupLoad) int { return strings.Compare(a.Group, b.Group) })
 }

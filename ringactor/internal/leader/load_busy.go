@@ -3,6 +3,8 @@ package leader
 import (
 	"slices"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 )
 
 // busyWindows is how many times between two renewals the controller's figures cover.
@@ -47,7 +49,7 @@ func (l *load) endWindow() {
 		m.windows = nil
 	}
 	m.windows = append(m.windows[max(len(m.windows)+1-busyWindows, 0):], uint32(min(1000*m.time/(now-m.since), 1000))) //nolint:gosec // bounded
-	load := Load{
+	load := &partition.GroupLoad{
 		Group: l.name, Bytes: uint64(max(l.head.Bytes()-l.replica.GivenAway(), 0)), HotKey: m.key != "" && m.lead > m.turns/5, Splitting: splitting, Modulus: l.head.Share.GetModulus(),
 	}
 	for _, busy := range m.windows {

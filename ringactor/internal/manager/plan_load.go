@@ -40,9 +40,7 @@ func (m *manager) reportLoad(ctx actor.Context) {
 	}
 	for _, l := range m.groups.opened.cluster.Loads() {
 		if l.Bytes >= reportedBytes || l.Busy >= reportedBusy {
-			report.Groups = append(report.Groups, &partition.GroupLoad{
-				Group: l.Group, Bytes: l.Bytes, Busy: l.Busy, Sustained: l.Sustained, HotKey: l.HotKey, Splitting: l.Splitting, Modulus: l.Modulus,
-			})
+			report.Groups = append(report.Groups, l)
 		}
 	}
 	slices.SortStableFunc(report.Groups, func(a, b *partition.GroupLoad) int {
