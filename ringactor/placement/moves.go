@@ -153,22 +153,12 @@ func (s *replicaSolver) reason(i, from, to int32) Reason {
 		return NodeDrained
 	case s.mustLeave(c, from):
 		return KindRemoved
-	case s.zone[from] != s.zone[to] && s.originalsInZone(i, s.zone[from]) > c.limit:
+	case s.zone[from] != s.zone[to] && s.inZone(s.originals(i), s.zone[from]) > c.limit:
 		return ZoneSpread
 	case 2*s.before[to] < s.target[to]:
 		return NodeJoined
 	}
 	return ReplicaBalance
-}
-
-func (s *replicaSolver) originalsInZone(i, zone int32) int {
-	count := 0
-	for _, n := range s.originals(i) {
-		if s.zone[n] == zone {
-			count++
-		}
-	}
-	return count
 }
 
 // isLoss reports whether the data of a replica is lost.

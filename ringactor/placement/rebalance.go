@@ -90,7 +90,7 @@ func (b *replicaBalancer) canMove(i, from, to int32) bool {
 	c := &s.classes[s.parts[i].class]
 	replicas := s.replicas(i)
 	return c.up[to] && !slices.Contains(replicas, to) && slices.Contains(replicas, from) &&
-		(s.zone[from] == s.zone[to] || c.limit >= c.factor || s.inZone(i, s.zone[to]) < c.limit)
+		(s.zone[from] == s.zone[to] || c.limit >= c.factor || s.inZone(s.replicas(i), s.zone[to]) < c.limit)
 }
 
 // replicaEdge moves the replica of a partition from one node to another.

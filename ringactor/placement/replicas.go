@@ -266,9 +266,9 @@ func (s *replicaSolver) originals(i int32) []int32 {
 }
 
 // inZone returns the number of a partition's replicas in a zone.
-func (s *replicaSolver) inZone(i, zone int32) int {
+func (s *replicaSolver) inZone(replicas []int32, zone int32) int {
 	count := 0
-	for _, n := range s.replicas(i) {
+	for _, n := range replicas {
 		if s.zone[n] == zone {
 			count++
 		}
@@ -323,7 +323,7 @@ func (s *replicaSolver) complete(i int32) {
 
 func (s *replicaSolver) leaveFullZones(i int32, c *replicaClass) {
 	for _, from := range s.originals(i) {
-		if !c.up[from] || !slices.Contains(s.replicas(i), from) || s.inZone(i, s.zone[from]) <= c.limit {
+		if !c.up[from] || !slices.Contains(s.replicas(i), from) || s.inZone(s.replicas(i), s.zone[from]) <= c.limit {
 			continue
 		}
 		if to := s.candidate(i, from, true); to >= 0 {
