@@ -19,10 +19,9 @@ type indexCommands struct{ program }
 
 func (a indexCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("indexes", "List, query, verify and rebuild the indexes of a durable kind", a.list(&o), a.query(&o), a.verify(&o), a.rebuild(&o),
+	c := o.Group("indexes", "List, query, verify and rebuild the indexes of a durable kind", a.list(&o), a.query(&o), a.verify(&o), a.rebuild(&o),
 		a.lookup(&o), a.duplicates(&o), a.drop(&o))
 	c.Long = c.Short + ".\nApps declare indexes with ringactor.Index and ringactor.Unique."
-	o.Flags(c)
 	return c
 }
 

@@ -21,10 +21,8 @@ type kvCommands struct{ program }
 
 func (a kvCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("kv", "Read and write the cluster's replicated configuration",
+	return o.Group("kv", "Read and write the cluster's replicated configuration",
 		a.get(&o), a.put(&o), a.compareAndSet(&o), a.delete(&o), a.txn(&o), a.list(&o), a.watch(&o))
-	o.Flags(c)
-	return c
 }
 
 func (a kvCommands) get(o *command.Connection) *cobra.Command {

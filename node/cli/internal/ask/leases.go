@@ -23,10 +23,8 @@ type leaseCommands struct{ program }
 
 func (a leaseCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("leases", "Grant, keep alive, list and revoke leases",
+	return o.Group("leases", "Grant, keep alive, list and revoke leases",
 		a.grant(&o), a.keepAlive(&o), a.revoke(&o), a.list(&o), a.describe(&o))
-	o.Flags(c)
-	return c
 }
 
 // withLease makes the body of a command whose argument is the id of a lease.

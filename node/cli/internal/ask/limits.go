@@ -18,9 +18,8 @@ type limitCommands struct{ program }
 
 func (a limitCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("limits", "See and change the cluster's limits for activities", a.list(&o), a.set(&o), a.reset(&o))
+	c := o.Group("limits", "See and change the cluster's limits for activities", a.list(&o), a.set(&o), a.reset(&o))
 	c.Long = c.Short + ".\nApps declare limits, such as ringactor.Limit(\"llm\", ringactor.Running(50))."
-	o.Flags(c)
 	return c
 }
 

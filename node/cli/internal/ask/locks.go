@@ -20,10 +20,8 @@ type lockCommands struct{ program }
 
 func (a lockCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("locks", "Show the holders and waiters of locks, semaphores and elections",
+	return o.Group("locks", "Show the holders and waiters of locks, semaphores and elections",
 		a.list(&o), a.describe(&o), a.leader(&o), a.raiseTokens(&o))
-	o.Flags(c)
-	return c
 }
 
 func (a lockCommands) list(o *command.Connection) *cobra.Command {

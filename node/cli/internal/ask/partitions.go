@@ -14,9 +14,7 @@ import (
 
 func (a program) partitions() *cobra.Command {
 	var o command.Connection
-	c := command.Group("partitions", "Show why replicas are where they are, and which would move", a.explain(&o), a.plan(&o))
-	o.Flags(c)
-	return c
+	return o.Group("partitions", "Show why replicas are where they are, and which would move", a.explain(&o), a.plan(&o))
 }
 
 func (a program) explain(o *command.Connection) *cobra.Command {

@@ -20,13 +20,11 @@ type raftCommands struct{ program }
 
 func (a raftCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("raft", "Look at Raft groups, move their leadership, take snapshots", a.status(&o), a.transfer(&o), a.snapshot(&o),
+	return o.Group("raft", "Look at Raft groups, move their leadership, take snapshots", a.status(&o), a.transfer(&o), a.snapshot(&o),
 		a.changeMember(&o, client.RaftAddLearner, "Add a node's replica to a group (default meta) as a learner"),
 		a.changeMember(&o, client.RaftPromote, "Give a learner a vote"),
 		a.changeMember(&o, client.RaftDemote, "Make a voter a learner"),
 		a.changeMember(&o, client.RaftRemove, "Remove a node's replica; stop the node first, or the autopilot adds it again"))
-	o.Flags(c)
-	return c
 }
 
 // raftOverview is what raft status shows: a node's groups and disk, and the replicas of one group.

@@ -210,10 +210,9 @@ func (a program) ring() *cobra.Command {
 			return a.Print(member, func(b *bytes.Buffer) { a.memberTable(b, &client.Members{Members: []client.Member{*member}}) })
 		}),
 	}
-	c := command.Group("ring", "Look up keys on the hash ring over the members that are alive", owner)
+	c := o.Group("ring", "Look up keys on the hash ring over the members that are alive", owner)
 	c.Long = c.Short + ".\nApps use the ring to shard work that needs no consensus. The partitions of topics are placed by the cluster's metadata\n" +
 		"instead: see \"topics describe\"."
-	o.Flags(c)
 	return c
 }
 

@@ -36,9 +36,7 @@ func (a program) log() *cobra.Command {
 			return a.Print(level, func(b *bytes.Buffer) { b.WriteString(level.Level + "\n") })
 		}),
 	}
-	c := command.Group("log", "Show or change the log level of a running node", level)
-	o.Flags(c)
-	return c
+	return o.Group("log", "Show or change the log level of a running node", level)
 }
 
 func (a program) check() *cobra.Command {
@@ -67,9 +65,7 @@ Otherwise the command says what is too slow and ends with exit code 1.`,
 			return err
 		}),
 	}
-	c := command.Group("check", "Check a running node", perf)
-	o.Flags(c)
-	return c
+	return o.Group("check", "Check a running node", perf)
 }
 
 func (a program) performanceTable(b *bytes.Buffer, p *client.Performance) {
@@ -122,9 +118,7 @@ Nodes that don't answer are listed in errors.txt.`,
 			})
 		},
 	}
-	c := command.Group("debug", "Collect what is needed to analyse a problem", bundle)
-	o.Flags(c)
-	return c
+	return o.Group("debug", "Collect what is needed to analyse a problem", bundle)
 }
 
 // writeBundle writes the bundles of all servers into one archive. It fails if none of them answers.

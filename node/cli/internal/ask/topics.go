@@ -15,10 +15,8 @@ type topicCommands struct{ program }
 
 func (a topicCommands) command() *cobra.Command {
 	var o command.Connection
-	c := command.Group("topics", "Create, list, describe and delete topics",
+	return o.Group("topics", "Create, list, describe and delete topics",
 		a.create(&o), a.list(&o), a.describe(&o), a.delete(&o))
-	o.Flags(c)
-	return c
 }
 
 func (a topicCommands) create(o *command.Connection) *cobra.Command {

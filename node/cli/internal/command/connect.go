@@ -46,6 +46,13 @@ func (o *Connection) Flags(c *cobra.Command) {
 	o.timeoutFlag(c)
 }
 
+// Group returns a [Group] whose commands share the flags of this connection.
+func (o *Connection) Group(use, short string, commands ...*cobra.Command) *cobra.Command {
+	c := Group(use, short, commands...)
+	o.Flags(c)
+	return c
+}
+
 // FlagsWithCADir adds the flags to a command that signs certificates: --ca names the directory with the CA's certificate and key.
 func (o *Connection) FlagsWithCADir(c *cobra.Command, dir *string, defaultDir string) {
 	o.accessFlags(c)

@@ -45,11 +45,7 @@ func (a recoverCommands) plan() *cobra.Command {
 	var compare, from []string
 	c := &cobra.Command{
 		Use: "plan --config CONFIG", Short: "Step 2: show what can be recovered from a stopped node and the exports of the others", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			cfg, err := config.Load(file)
-			if err != nil {
-				return command.Usage("%w", err)
-			}
+		RunE: withConfig(&file, func(cfg config.Config, _ []string) error {
 			plan, err := recovery.MakePlanWith(cfg.DataDir, cfg.ID, time.Now(), from)
 			if err != nil {
 				return err
@@ -67,7 +63,7 @@ func (a recoverCommands) plan() *cobra.Command {
 				return err
 			}
 			return behind
-		},
+		}),
 	}
 	configFlag(c, &file)
 	c.Flags().StringVar(&out, "out", "", "file for the plan, which apply asks for")
@@ -205,11 +201,7 @@ func (a recoverCommands) skip() *cobra.Command {
 
 Where a newer version wrote the command, run that version instead. Otherwise stop the nodes that have a replica of the group, run this on each of
 them with the same group and index, and start them. A node that is left out halts again. The command has no effect; everything else is kept.`,
-		RunE: func(*cobra.Command, []string) error {
-			cfg, err := config.Load(file)
-			if err != nil {
-				return command.Usage("%w", err)
-			}
+		RunE: withConfig(&file, func(cfg config.Config, _ []string) error {
 			skipped, err := recovery.Skip(cfg.DataDir, cfg.ID, groupName, index, time.Now())
 			if err != nil {
 				return err
@@ -222,7 +214,7 @@ them with the same group and index, and start them. A node that is left out halt
 				fmt.Fprintf(b, "entry %d of group %s is empty on node %d now, it was a command of type %s\n", index, groupName, cfg.ID, skipped.Command)
 				b.WriteString("do the same on all nodes that have the group, then start them\n")
 			})
-		},
+		}),
 	}
 	configFlag(c, &file)
 	c.Flags().StringVar(&groupName, "group", "", "group that halted, as raft status names it")
@@ -230,4 +222,15 @@ them with the same group and index, and start them. A node that is left out halt
 	command.Must(c.MarkFlagRequired("group"))
 	command.Must(c.MarkFlagRequired("index"))
 	return c
+}
+
+// withConfig runs a command with the configuration that its configFlag names.
+func withConfig(file *string, run func(cfg config.Config, args []string) error) func(*cobra.Command, []string) error {
+	return func(_ *cobra.Command, args []string) error {
+		cfg, err := config.Load(*file)
+		if err != nil {
+			return command.Usage("%w", err)
+		}
+		return run(cfg, args)
+	}
 }

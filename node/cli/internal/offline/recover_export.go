@@ -17,11 +17,7 @@ func (a recoverCommands) export() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use: "export FILE --config CONFIG", Short: "Step 1: write the replicas of a stopped node to a file, for a recovery on another node", Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			cfg, err := config.Load(file)
-			if err != nil {
-				return command.Usage("%w", err)
-			}
+		RunE: withConfig(&file, func(cfg config.Config, args []string) error {
 			var plan *recovery.Plan
 			if err := command.CreateFile(args[0], func(f *os.File) (err error) {
 				plan, err = recovery.Export(cfg.DataDir, cfg.ID, time.Now(), f)
@@ -37,7 +33,7 @@ func (a recoverCommands) export() *cobra.Command {
 				a.replicaTable(b, plan, groups)
 				fmt.Fprintf(b, "copy %s to the node that will begin the new cluster, and pass it to \"recover plan --from\" there\n", args[0])
 			})
-		},
+		}),
 	}
 	configFlag(c, &file)
 	return c

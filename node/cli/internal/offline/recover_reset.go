@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
@@ -17,11 +16,7 @@ func (a recoverCommands) reset() *cobra.Command {
 	c := &cobra.Command{
 		Use: "reset --config CONFIG", Short: "Step 4: archive the state of a stopped node, so that it joins the cluster again as a new replica", Args: cobra.NoArgs,
 		Long: "Move the state of a stopped node to an archive within its data directory. Its certificates and its configuration stay. When it is\nstarted, it joins the cluster of its peers as a new replica and gets all data from them. If it has no other peers, it waits for\nthe members that it knew, which the file known-members lists, and forms no second cluster. Reset one node at a time: a majority that\nforgets at once loses the cluster's data.",
-		RunE: func(*cobra.Command, []string) error {
-			cfg, err := config.Load(file)
-			if err != nil {
-				return command.Usage("%w", err)
-			}
+		RunE: withConfig(&file, func(cfg config.Config, _ []string) error {
 			archive, err := recovery.Reset(cfg.DataDir, time.Now())
 			if err != nil {
 				return err
@@ -29,7 +24,7 @@ func (a recoverCommands) reset() *cobra.Command {
 			return a.Print(map[string]string{"archive": archive}, func(b *bytes.Buffer) {
 				fmt.Fprintf(b, "the old state is in %s\nstart node %d: it joins the cluster of its peers\n", archive, cfg.ID)
 			})
-		},
+		}),
 	}
 	configFlag(c, &file)
 	return c
