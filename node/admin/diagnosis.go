@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
 )
@@ -44,12 +45,8 @@ func (s memberHandlers) canStop(w http.ResponseWriter, r *http.Request) error {
 		if !o.view.Knows(node) {
 			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("node %d knows no node %d", s.cfg.Self.ID, node)}
 		}
-		if o.view.MayStopSoon(node) {
-			select {
-			case <-time.After(changePoll):
-				continue
-			case <-patience.Done():
-			}
+		if o.view.MayStopSoon(node) && live.Sleep(patience, nil, changePoll) == nil {
+			continue
 		}
 		return s.answer(w, http.StatusOK, o.view.CanStop(node))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/origin"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -106,14 +107,9 @@ func (s *Server) untilRevoked(next http.Handler) http.Handler {
 		defer cancel()
 		checked := r.Clone(ctx)
 		go func() {
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case <-time.After(time.Second):
-					if s.stillAllowed(checked) != nil {
-						cancel()
-					}
+			for live.Sleep(ctx, nil, time.Second) == nil {
+				if s.stillAllowed(checked) != nil {
+					cancel()
 				}
 			}
 		}()

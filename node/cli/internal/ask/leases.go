@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -86,12 +87,7 @@ when the lease has ended, or when no renewal was confirmed for a time to live.`,
 
 // keepRenewing continues after a keep-alive that was sent at renewed.
 func keepRenewing(ctx context.Context, leases client.Leases, id uint64, ttl time.Duration, renewed time.Time) error {
-	for next := renewed.Add(ttl / 3); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(time.Until(next)):
-		}
+	for next := renewed.Add(ttl / 3); live.Sleep(ctx, nil, time.Until(next)) == nil; {
 		sent := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, ttl/3)
 		_, err := leases.KeepAlive(attempt, id)
@@ -105,6 +101,7 @@ func keepRenewing(ctx context.Context, leases client.Leases, id uint64, ttl time
 			next = time.Now().Add(ttl / 30)
 		}
 	}
+	return nil
 }
 
 func (a leaseCommands) revoke(o *command.Connection) *cobra.Command {
