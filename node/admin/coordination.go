@@ -124,8 +124,8 @@ func (s coordHandlers) checkTxn(r *http.Request, t coordapi.Txn) error {
 }
 
 func (s coordHandlers) getChanges(w http.ResponseWriter, r *http.Request) error {
-	q := numbers{query: r.URL.Query()}
-	request := coordapi.ChangesRequest{Prefix: q.query.Get("prefix"), After: q.required("after"), Until: q.optional("until"), Wait: q.wait()}
+	q := parametersOf(r)
+	request := coordapi.ChangesRequest{Prefix: q.Get("prefix"), After: q.required("after", 64), Until: q.number("until", 64), Wait: q.wait()}
 	if q.err != nil {
 		return q.err
 	}

@@ -23,13 +23,15 @@ func afterOf(r *http.Request) string {
 
 // getEvents streams what this node has seen happen.
 func (s eventHandlers) getEvents(w http.ResponseWriter, r *http.Request) error {
-	tail, err := number(r, "tail")
-	if err != nil {
-		return err
+	q := parametersOf(r)
+	tail := q.count("tail")
+	if q.err != nil {
+		return q.err
 	}
 	history := s.cfg.History
 	position, complete := history.Tail(uint64(tail)), false
 	if after := afterOf(r); after != "" {
+		var err error
 		if position, complete, err = history.Resume(after); err != nil {
 			return invalid("%v", err)
 		}

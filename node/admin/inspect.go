@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -57,7 +56,7 @@ func (s inspectHandlers) routes() []kindRoute {
 }
 
 // inspection returns the body of an answer, or nil if that has none.
-type inspection func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error)
+type inspection func(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error)
 
 // serving writes the answer without the escapes for HTML, which would change states in an export.
 func (s inspectHandlers) serving(inspect inspection) handler {
@@ -66,7 +65,7 @@ func (s inspectHandlers) serving(inspect inspection) handler {
 		if err := metadata.ValidKindName(name); err != nil {
 			return err
 		}
-		body, err := inspect(r.Context(), systemNode{s.cfg.System}, name, r)
+		body, err := inspect(r.Context(), systemNode{s.cfg.System}, name, r, parametersOf(r))
 		if err != nil {
 			return err
 		}
@@ -89,7 +88,7 @@ func (s inspectHandlers) serving(inspect inspection) handler {
 	}
 }
 
-func (inspectHandlers) getStats(ctx context.Context, n ringactor.Node, name string, _ *http.Request) (any, error) {
+func (inspectHandlers) getStats(ctx context.Context, n ringactor.Node, name string, _ *http.Request, _ *parameters) (any, error) {
 	kind, err := ringactor.Inspect(ctx, n, name)
 	if err != nil {
 		return nil, err
@@ -97,7 +96,7 @@ func (inspectHandlers) getStats(ctx context.Context, n ringactor.Node, name stri
 	return kind.Stats(ctx)
 }
 
-func (inspectHandlers) getHotKeys(ctx context.Context, n ringactor.Node, name string, _ *http.Request) (any, error) {
+func (inspectHandlers) getHotKeys(ctx context.Context, n ringactor.Node, name string, _ *http.Request, _ *parameters) (any, error) {
 	kind, err := ringactor.Inspect(ctx, n, name)
 	if err != nil {
 		return nil, err
@@ -105,16 +104,16 @@ func (inspectHandlers) getHotKeys(ctx context.Context, n ringactor.Node, name st
 	return kind.HotKeys(ctx)
 }
 
-func (inspectHandlers) listKeys(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	limit, badLimit := number(r, "limit")
+func (inspectHandlers) listKeys(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
+	limit := q.count("limit")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(badLimit, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
-	return kind.Keys(ctx, r.URL.Query().Get("prefix"), r.URL.Query().Get("after"), limit)
+	return kind.Keys(ctx, q.Get("prefix"), q.Get("after"), limit)
 }
 
-func (s inspectHandlers) getKey(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+func (s inspectHandlers) getKey(ctx context.Context, n ringactor.Node, name string, r *http.Request, _ *parameters) (any, error) {
 	kind, err := ringactor.Inspect(ctx, n, name)
 	if err != nil {
 		return nil, err
@@ -127,7 +126,7 @@ func (s inspectHandlers) getKey(ctx context.Context, n ringactor.Node, name stri
 	return key, nil
 }
 
-func (inspectHandlers) deleteKey(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+func (inspectHandlers) deleteKey(ctx context.Context, n ringactor.Node, name string, r *http.Request, _ *parameters) (any, error) {
 	kind, err := ringactor.Inspect(ctx, n, name)
 	if err != nil {
 		return nil, err
@@ -135,36 +134,34 @@ func (inspectHandlers) deleteKey(ctx context.Context, n ringactor.Node, name str
 	return nil, kind.Delete(ctx, r.PathValue("key"))
 }
 
-func (inspectHandlers) listItems(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	limit, badLimit := number(r, "limit")
+func (inspectHandlers) listItems(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
+	limit := q.count("limit")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(badLimit, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
-	return kind.Items(ctx, r.PathValue("key"), r.PathValue("collection"), r.URL.Query().Get("after"), limit)
+	return kind.Items(ctx, r.PathValue("key"), r.PathValue("collection"), q.Get("after"), limit)
 }
 
-func (inspectHandlers) listPending(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	limit, badLimit := number(r, "limit")
-	stuck, badFlag := flag(r, "stuck")
+func (inspectHandlers) listPending(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
+	limit := q.count("limit")
+	stuck := q.flag("stuck")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(badLimit, badFlag, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
-	q := r.URL.Query()
 	return kind.Select(q.Get("key"), q.Get("place"), q.Get("type")).Pending(ctx, stuck, q.Get("after"), limit)
 }
 
 func (inspectHandlers) resolvePending(drop bool) inspection {
-	return func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-		if err := checkSelection(r); err != nil {
+	return func(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
+		if err := checkSelection(q); err != nil {
 			return nil, err
 		}
 		kind, err := ringactor.Inspect(ctx, n, name)
 		if err != nil {
 			return nil, err
 		}
-		q := r.URL.Query()
 		if q.Has("id") {
 			return kind.ResolveOne(ctx, drop, q.Get("id"))
 		}
@@ -173,16 +170,15 @@ func (inspectHandlers) resolvePending(drop bool) inspection {
 }
 
 // checkSelection refuses a request that might select more than its sender means.
-func checkSelection(r *http.Request) error {
-	q := r.URL.Query()
+func checkSelection(q *parameters) error {
 	for _, name := range [...]string{"id", "key", "place", "type"} {
 		if q.Has(name) && q.Get(name) == "" {
 			return invalid("parameter %s is empty: give a value, or leave it out", name)
 		}
 	}
-	all, err := flag(r, "all")
-	if err != nil {
-		return err
+	all := q.flag("all")
+	if q.err != nil {
+		return q.err
 	}
 	ways := 0
 	for _, used := range [...]bool{q.Has("id"), q.Has("key") || q.Has("place") || q.Has("type"), all} {
@@ -196,34 +192,24 @@ func checkSelection(r *http.Request) error {
 	return nil
 }
 
-func (inspectHandlers) export(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+func (inspectHandlers) export(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
 	kind, err := ringactor.Inspect(ctx, n, name)
 	if err != nil {
 		return nil, err
 	}
-	return kind.Export(ctx, r.URL.Query().Get("prefix"), r.URL.Query().Get("after"))
+	return kind.Export(ctx, q.Get("prefix"), q.Get("after"))
 }
 
-func (inspectHandlers) importLines(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+func (inspectHandlers) importLines(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
 	lines, err := readBody(nil, r, maxImportBody, ": send fewer lines at once")
 	if err != nil {
 		return nil, err
 	}
-	first, badNumber := number(r, "first_line")
-	check, badFlag := flag(r, "check")
+	first := q.count("first_line")
+	check := q.flag("check")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(badNumber, badFlag, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
-	return kind.Import(ctx, lines, int(max(first, 1)), r.URL.Query().Get("existing"), check)
-}
-
-// number returns the value of a parameter, 0 if it is absent.
-func number(r *http.Request, name string) (uint32, error) {
-	text := r.URL.Query().Get(name)
-	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 31)
-	if err != nil {
-		return 0, invalid("parameter %s is %.50q, want a number", name, text)
-	}
-	return uint32(n), nil
+	return kind.Import(ctx, lines, int(max(first, 1)), q.Get("existing"), check)
 }

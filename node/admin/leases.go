@@ -189,8 +189,8 @@ func (s coordHandlers) getLease(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s coordHandlers) listLeases(w http.ResponseWriter, r *http.Request) error {
-	q := numbers{query: r.URL.Query()}
-	after, limit := q.optional("after"), int(min(q.optional("limit"), maxPage))
+	q := parametersOf(r)
+	after, limit := q.number("after", 64), int(min(q.number("limit", 64), maxPage))
 	if q.err != nil {
 		return q.err
 	}

@@ -9,14 +9,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-func (s inspectHandlers) listLockedKeys(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	limit, badLimit := number(r, "limit")
-	inDoubt, badFlag := flag(r, "in_doubt")
+func (s inspectHandlers) listLockedKeys(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
+	limit := q.count("limit")
+	inDoubt := q.flag("in_doubt")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(badLimit, badFlag, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
-	page, err := kind.Locks(ctx, inDoubt, r.URL.Query().Get("after"), limit)
+	page, err := kind.Locks(ctx, inDoubt, q.Get("after"), limit)
 	if err != nil {
 		return nil, err
 	}
@@ -40,11 +40,11 @@ func (s inspectHandlers) readableKinds(r *http.Request) func(kind string) bool {
 }
 
 func (inspectHandlers) decide(commit bool) inspection {
-	return func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
+	return func(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
 		kind, err := ringactor.Inspect(ctx, n, name)
 		if err != nil {
 			return nil, err
 		}
-		return nil, kind.Decide(ctx, r.URL.Query().Get("key"), r.URL.Query().Get("transaction"), commit)
+		return nil, kind.Decide(ctx, q.Get("key"), q.Get("transaction"), commit)
 	}
 }

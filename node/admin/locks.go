@@ -31,8 +31,8 @@ func (s coordHandlers) listLocks(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s coordHandlers) getLock(w http.ResponseWriter, r *http.Request) error {
-	q := numbers{query: r.URL.Query()}
-	request := coordapi.LockRequest{Name: r.PathValue("name"), Token: q.optional("token"), Wait: q.wait()}
+	q := parametersOf(r)
+	request := coordapi.LockRequest{Name: r.PathValue("name"), Token: q.number("token", 64), Wait: q.wait()}
 	if q.err != nil {
 		return q.err
 	}
@@ -58,7 +58,7 @@ func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid("body: %v", err)
 	}
-	q := numbers{query: r.URL.Query()}
+	q := parametersOf(r)
 	request := coordapi.AcquireRequest{
 		ClaimID: coordapi.ClaimID{Lock: r.PathValue("name"), Lease: in.Lease, Number: in.Number},
 		Limit:   in.Limit, Value: value, Try: in.Try, Wait: q.wait(),
@@ -92,8 +92,8 @@ func (s coordHandlers) acquire(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s coordHandlers) release(w http.ResponseWriter, r *http.Request) error {
-	q := numbers{query: r.URL.Query()}
-	claim := coordapi.ClaimID{Lock: r.PathValue("name"), Lease: q.required("lease"), Number: q.optional("number")}
+	q := parametersOf(r)
+	claim := coordapi.ClaimID{Lock: r.PathValue("name"), Lease: q.required("lease", 64), Number: q.number("number", 64)}
 	if q.err != nil {
 		return q.err
 	}

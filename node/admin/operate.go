@@ -12,44 +12,43 @@ import (
 
 // keyOrAll returns the key that a request is for, or "" for the whole kind. A missing key must not
 // silently mean all of them.
-func keyOrAll(r *http.Request) (string, error) {
-	all, err := flag(r, "all")
-	key := r.URL.Query().Get("key")
-	if err == nil && (all == r.URL.Query().Has("key") || !all && key == "") {
-		err = invalid("give either a key that is not empty, or all for the whole kind")
+func (q *parameters) keyOrAll() string {
+	all, key := q.flag("all"), q.Get("key")
+	if all == q.Has("key") || !all && key == "" {
+		q.refuse("give either a key that is not empty, or all for the whole kind")
 	}
-	return key, err
+	return key
 }
 
 func (inspectHandlers) setPause(paused bool) inspection {
-	return func(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-		key, badKey := keyOrAll(r)
+	return func(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
+		key := q.keyOrAll()
 		kind, err := ringactor.Inspect(ctx, n, name)
-		if err = cmp.Or(badKey, err); err != nil {
+		if err = cmp.Or(q.err, err); err != nil {
 			return nil, err
 		}
 		return kind.SetPause(ctx, key, paused)
 	}
 }
 
-func (inspectHandlers) listPauses(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	limit, badLimit := number(r, "limit")
+func (inspectHandlers) listPauses(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
+	limit := q.count("limit")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(badLimit, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
-	return kind.Pauses(ctx, r.URL.Query().Get("after"), limit)
+	return kind.Pauses(ctx, q.Get("after"), limit)
 }
 
-func (s inspectHandlers) purge(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	key, badKey := keyOrAll(r)
-	keepReminders, badFlag := flag(r, "keep_reminders")
+func (s inspectHandlers) purge(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
+	key := q.keyOrAll()
+	keepReminders := q.flag("keep_reminders")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(badKey, badFlag, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
 	senders := func() ([]string, error) { return s.durableKinds(ctx) }
-	return kind.Purge(key, keepReminders, senders).Continue(ctx, r.URL.Query().Get("after"))
+	return kind.Purge(key, keepReminders, senders).Continue(ctx, q.Get("after"))
 }
 
 // durableKinds reads this node's copy of the metadata, so a purge works while those have no leader.
@@ -70,23 +69,21 @@ func (s inspectHandlers) durableKinds(ctx context.Context) (names []string, _ er
 	return names, nil
 }
 
-func (inspectHandlers) getHistory(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	q := numbers{query: r.URL.Query()}
-	before := q.optional("before")
-	limit, badLimit := number(r, "limit")
+func (inspectHandlers) getHistory(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
+	before := q.number("before", 64)
+	limit := q.count("limit")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, badLimit, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
 	return kind.History(ctx, r.PathValue("key"), before, limit)
 }
 
-func (inspectHandlers) listPublished(ctx context.Context, n ringactor.Node, name string, r *http.Request) (any, error) {
-	q := numbers{query: r.URL.Query()}
-	before := q.optional("before")
-	limit, badLimit := number(r, "limit")
+func (inspectHandlers) listPublished(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
+	before := q.number("before", 64)
+	limit := q.count("limit")
 	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, badLimit, err); err != nil {
+	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
 	}
 	return kind.Published(ctx, r.PathValue("key"), before, limit)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -19,67 +20,73 @@ type page struct {
 }
 
 func pageOf(r *http.Request) (page, error) {
-	parameters := r.URL.Query()
-	p := page{prefix: parameters.Get("prefix"), after: parameters.Get("after")}
+	q := parametersOf(r)
+	p := page{prefix: q.Get("prefix"), after: q.Get("after"), limit: uint32(q.number("limit", 32)), stale: q.flag("stale")}
 	for _, f := range []struct{ name, text string }{{"prefix", p.prefix}, {"after", p.after}} {
 		if len(f.text) > metadata.MaxConfigKey || !utf8.ValidString(f.text) {
 			return page{}, invalid("parameter %s has %d bytes or is not UTF-8, allowed are %d bytes of UTF-8", f.name, len(f.text), metadata.MaxConfigKey)
 		}
 	}
-	if text := parameters.Get("limit"); text != "" {
-		n, err := strconv.ParseUint(text, 10, 32)
-		if err != nil {
-			return page{}, invalid("parameter limit is %.50q, want a number", text)
-		}
-		p.limit = uint32(n)
-	}
-	var err error
-	p.stale, err = flag(r, "stale")
-	return p, err
+	return p, q.err
+}
+
+// parameters reads the query of a request, and keeps the first error. A handler reads all values, and
+// checks err before it uses any of them.
+type parameters struct {
+	url.Values
+	err error
+}
+
+func parametersOf(r *http.Request) *parameters { return &parameters{Values: r.URL.Query()} }
+
+func (q *parameters) refuse(format string, args ...any) {
+	q.err = cmp.Or(q.err, invalid(format, args...))
 }
 
 // flag returns the value of a boolean parameter. A parameter without a value is true.
-func flag(r *http.Request, name string) (bool, error) {
-	if !r.URL.Query().Has(name) {
-		return false, nil
-	}
-	switch value := r.URL.Query().Get(name); value {
+func (q *parameters) flag(name string) bool {
+	switch value := q.Get(name); value {
 	case "", "true", "1":
-		return true, nil
+		return q.Has(name)
 	case "false", "0":
-		return false, nil
 	default:
-		return false, invalid("parameter %s is %.50q, want true or false", name, value)
+		q.refuse("parameter %s is %.50q, want true or false", name, value)
 	}
+	return false
 }
 
-// numbers reads parameters that are numbers, and keeps the first error.
-type numbers struct {
-	query url.Values
-	err   error
-}
-
-func (q *numbers) required(name string) uint64 {
-	n, err := strconv.ParseUint(q.query.Get(name), 10, 64)
-	if err != nil && q.err == nil {
-		q.err = invalid("parameter %s is %.50q, want a number", name, q.query.Get(name))
+// required returns a number that must be given, and must fit into so many bits.
+func (q *parameters) required(name string, bits int) uint64 {
+	n, err := strconv.ParseUint(q.Get(name), 10, bits)
+	if err != nil {
+		q.refuse("parameter %s is %.50q, want a number", name, q.Get(name))
 	}
 	return n
 }
 
-// optional returns 0 for a parameter that is missing or empty.
-func (q *numbers) optional(name string) uint64 {
-	if q.query.Get(name) == "" {
+// number is like required, but returns 0 for a parameter that is missing or empty.
+func (q *parameters) number(name string, bits int) uint64 {
+	if q.Get(name) == "" {
 		return 0
 	}
-	return q.required(name)
+	return q.required(name, bits)
 }
 
+// count returns a number that also fits into an int, 0 if it is absent.
+func (q *parameters) count(name string) uint32 { return uint32(q.number(name, 31)) }
+
 // wait returns how long a request may wait for a change.
-func (q *numbers) wait() time.Duration {
-	ms := q.optional("wait_ms")
-	if most := uint64(coordapi.MaxWait.Milliseconds()); ms > most && q.err == nil {
-		q.err = invalid("parameter wait_ms is %d, at most %d are allowed", ms, most)
+func (q *parameters) wait() time.Duration {
+	ms := q.number("wait_ms", 64)
+	if most := uint64(coordapi.MaxWait.Milliseconds()); ms > most {
+		q.refuse("parameter wait_ms is %d, at most %d are allowed", ms, most)
 	}
 	return time.Duration(ms) * time.Millisecond
+}
+
+// flag is for a handler that has only one parameter to check.
+func flag(r *http.Request, name string) (bool, error) {
+	q := parametersOf(r)
+	value := q.flag(name)
+	return value, q.err
 }

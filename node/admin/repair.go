@@ -77,8 +77,8 @@ func (s repairHandlers) deleteSetAside(w http.ResponseWriter, r *http.Request) e
 }
 
 func repairOptionsOf(r *http.Request) (o client.RepairOptions, err error) {
-	query := r.URL.Query()
-	for _, text := range query["lost"] {
+	query := parametersOf(r)
+	for _, text := range query.Values["lost"] {
 		id, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
 			return o, invalid("parameter lost is %.50q, want the id of a node", text)
@@ -91,11 +91,9 @@ func repairOptionsOf(r *http.Request) (o client.RepairOptions, err error) {
 			return o, invalid("a repair from one copy needs its group and the id of its node, and takes no backup")
 		}
 	}
-	if o.Empty, err = flag(r, "empty"); err != nil {
-		return o, err
-	}
-	o.OtherCluster, err = flag(r, "other_cluster")
-	return o, err
+	o.Empty = query.flag("empty")
+	o.OtherCluster = query.flag("other_cluster")
+	return o, query.err
 }
 
 // newRun asks the nodes what they have.
