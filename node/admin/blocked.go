@@ -36,11 +36,7 @@ func (s blockHandlers) listBlocked(w http.ResponseWriter, r *http.Request) error
 }
 
 // blockNode first removes the node's replica from the metadata group, so that its vote no longer counts, and then blocks the node.
-func (s blockHandlers) blockNode(w http.ResponseWriter, r *http.Request) error {
-	node, err := pathNode(r)
-	if err != nil {
-		return err
-	}
+func (s blockHandlers) blockNode(w http.ResponseWriter, r *http.Request, node uint64) error {
 	reason := r.URL.Query().Get("reason")
 	switch {
 	case node == s.cfg.Self.ID:
@@ -60,11 +56,7 @@ func (s blockHandlers) blockNode(w http.ResponseWriter, r *http.Request) error {
 	return s.answer(w, http.StatusOK, client.BlockedNode{ID: node, Reason: reason})
 }
 
-func (s blockHandlers) unblockNode(w http.ResponseWriter, r *http.Request) error {
-	node, err := pathNode(r)
-	if err != nil {
-		return err
-	}
+func (s blockHandlers) unblockNode(w http.ResponseWriter, r *http.Request, node uint64) error {
 	changed, err := backend.Propose[*metadata.ConfigChanged](r.Context(), s.backend, &metadata.SetConfig{Key: bootstrap.BlockedKey(node), Delete: true})
 	if err != nil {
 		return err
@@ -75,14 +67,6 @@ func (s blockHandlers) unblockNode(w http.ResponseWriter, r *http.Request) error
 	s.log.Info("node unblocked", zap.Uint64("node_id", node), zap.String("client", r.RemoteAddr))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-func pathNode(r *http.Request) (uint64, error) {
-	node, err := strconv.ParseUint(r.PathValue("node"), 10, 64)
-	if err != nil || node == 0 {
-		return 0, invalid("%.50q is not a node id", r.PathValue("node"))
-	}
-	return node, nil
 }
 
 // removeReplicas removes a node from the metadata group. If the node leads the group, another one takes over first.

@@ -48,16 +48,12 @@ func (s devHandlers) listNodes(w http.ResponseWriter, _ *http.Request) error {
 }
 
 func (s devHandlers) change(action func(devhost.Cluster, uint64) error) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		node, err := pathNode(r)
-		if err != nil {
-			return err
-		}
+	return withNode(func(w http.ResponseWriter, r *http.Request, node uint64) error {
 		if err := action(s.dev.Cluster, node); err != nil {
 			return err
 		}
 		return s.listNodes(w, r)
-	}
+	})
 }
 
 // refuseWhileDown leaves only the routes of dev to a node that a user has taken down. It gets requests if no other node runs.

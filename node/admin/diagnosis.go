@@ -30,11 +30,7 @@ const (
 	changePatience = 5 * time.Second
 )
 
-func (s memberHandlers) canStop(w http.ResponseWriter, r *http.Request) error {
-	node, err := pathNode(r)
-	if err != nil {
-		return err
-	}
+func (s memberHandlers) canStop(w http.ResponseWriter, r *http.Request, node uint64) error {
 	patience, cancel := context.WithTimeout(r.Context(), changePatience)
 	defer cancel()
 	for {

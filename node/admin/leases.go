@@ -23,23 +23,6 @@ const (
 	ownerReads = 32
 )
 
-func leaseID(r *http.Request) (uint64, error) {
-	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
-	if err != nil {
-		return 0, invalid("the id of the lease is %.50q, want a number", r.PathValue("id"))
-	}
-	return id, nil
-}
-
-// ownLease returns the id in the path, if the sender may use that lease.
-func (s coordHandlers) ownLease(r *http.Request) (uint64, error) {
-	id, err := leaseID(r)
-	if err != nil {
-		return 0, err
-	}
-	return id, s.checkOwner(r.Context(), scopeOf(r), id)
-}
-
 func leaseEnded(id uint64) error {
 	return coordapi.Errorf(coordapi.ErrLeaseEnded, "lease %d has ended, or never existed", id)
 }
@@ -62,22 +45,15 @@ func (s coordHandlers) grantLease(w http.ResponseWriter, r *http.Request) error 
 	return s.answer(w, http.StatusCreated, coordwire.Alive{ID: id, TTLMillis: ttl.Milliseconds()})
 }
 
-func (s coordHandlers) revokeLease(w http.ResponseWriter, r *http.Request) error {
-	id, err := s.ownLease(r)
-	if err == nil {
-		err = s.service.Revoke(r.Context(), id)
-	}
-	if err == nil {
-		w.WriteHeader(http.StatusNoContent)
-	}
-	return err
-}
-
-func (s coordHandlers) keepAlive(w http.ResponseWriter, r *http.Request) error {
-	id, err := s.ownLease(r)
-	if err != nil {
+func (s coordHandlers) revokeLease(w http.ResponseWriter, r *http.Request, id uint64) error {
+	if err := s.service.Revoke(r.Context(), id); err != nil {
 		return err
 	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (s coordHandlers) keepAlive(w http.ResponseWriter, r *http.Request, id uint64) error {
 	ttl, err := s.service.KeepAlive(r.Context(), id)
 	if err != nil {
 		return err
@@ -173,11 +149,7 @@ func (o *owners) add(id uint64, owner string) {
 	o.byID[id] = owner
 }
 
-func (s coordHandlers) getLease(w http.ResponseWriter, r *http.Request) error {
-	id, err := s.ownLease(r)
-	if err != nil {
-		return err
-	}
+func (s coordHandlers) getLease(w http.ResponseWriter, r *http.Request, id uint64) error {
 	lease, err := s.service.Lease(r.Context(), id)
 	if err != nil {
 		return err
@@ -222,5 +194,19 @@ func leaseOf(l coordapi.LeaseInfo) client.Lease {
 	return client.Lease{
 		ID: l.ID, TTLMillis: l.TTL.Milliseconds(), Name: l.Name, Owner: l.Owner, RemainingMillis: l.Remaining.Milliseconds(),
 		KeyCount: l.KeyCount, ClaimCount: l.ClaimCount,
+	}
+}
+
+// withOwnLease gives a handler the lease in the path of the request, if the caller may use it.
+func (s coordHandlers) withOwnLease(serve func(w http.ResponseWriter, r *http.Request, id uint64) error) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+		if err != nil {
+			return invalid("the id of the lease is %.50q, want a number", r.PathValue("id"))
+		}
+		if err := s.checkOwner(r.Context(), scopeOf(r), id); err != nil {
+			return err
+		}
+		return serve(w, r, id)
 	}
 }

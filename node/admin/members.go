@@ -20,16 +20,16 @@ import (
 )
 
 // drainMember marks a node as draining. The partition manager then moves its replicas and its leaderships.
-func (s memberHandlers) drainMember(w http.ResponseWriter, r *http.Request) error {
-	return s.setDrain(w, r, true)
+func (s memberHandlers) drainMember(w http.ResponseWriter, r *http.Request, id uint64) error {
+	return s.setDrain(w, r, id, true)
 }
 
-func (s memberHandlers) undrainMember(w http.ResponseWriter, r *http.Request) error {
-	return s.setDrain(w, r, false)
+func (s memberHandlers) undrainMember(w http.ResponseWriter, r *http.Request, id uint64) error {
+	return s.setDrain(w, r, id, false)
 }
 
-func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, drain bool) error {
-	n, err := s.registeredNode(r)
+func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, id uint64, drain bool) error {
+	n, err := s.registeredNode(r.Context(), id)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (s memberHandlers) setDrain(w http.ResponseWriter, r *http.Request, drain b
 		}
 		s.log.Info("drain of a node changed", zap.Uint64("node_id", n.GetNodeId()), zap.Bool("drain", drain), zap.String("client", r.RemoteAddr))
 	}
-	return s.getDrain(w, r)
+	return s.getDrain(w, r, id)
 }
 
 // checkOthersStay refuses the drain of the last node, which could never end.
@@ -64,13 +64,9 @@ func (s memberHandlers) checkOthersStay(ctx context.Context, id uint64) error {
 	return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("node %d can't be drained, because %s", id, reason)}
 }
 
-// registeredNode returns the node in the request's path as the metadata has it.
-func (s memberHandlers) registeredNode(r *http.Request) (*metadata.Node, error) {
-	id, err := pathNode(r)
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := backend.Query[*metadata.NodeList](r.Context(), s.backend, &metadata.ListNodes{}, false)
+// registeredNode returns a node as the metadata has it.
+func (s memberHandlers) registeredNode(ctx context.Context, id uint64) (*metadata.Node, error) {
+	nodes, err := backend.Query[*metadata.NodeList](ctx, s.backend, &metadata.ListNodes{}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -82,8 +78,8 @@ func (s memberHandlers) registeredNode(r *http.Request) (*metadata.Node, error) 
 }
 
 // getDrain returns what the node still has, whether it drains or not.
-func (s memberHandlers) getDrain(w http.ResponseWriter, r *http.Request) error {
-	n, err := s.registeredNode(r) // a linearizable read: this node's replica then has all earlier moves
+func (s memberHandlers) getDrain(w http.ResponseWriter, r *http.Request, id uint64) error {
+	n, err := s.registeredNode(r.Context(), id) // a linearizable read: this node's replica then has all earlier moves
 	if err != nil {
 		return err
 	}
@@ -167,12 +163,11 @@ func (s memberHandlers) countLed(ctx context.Context, m *membership.Member, grou
 
 // removeMember removes a node that has stopped from the metadata. It refuses a node that still has replicas, because their data could be
 // lost.
-func (s memberHandlers) removeMember(w http.ResponseWriter, r *http.Request) error {
-	n, err := s.registeredNode(r)
+func (s memberHandlers) removeMember(w http.ResponseWriter, r *http.Request, id uint64) error {
+	n, err := s.registeredNode(r.Context(), id)
 	if err != nil {
 		return err
 	}
-	id := n.GetNodeId()
 	members, err := s.cluster.members(r.Context())
 	if err != nil {
 		return err

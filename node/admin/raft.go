@@ -36,20 +36,7 @@ func (s raftHandlers) getRaft(w http.ResponseWriter, r *http.Request) error {
 	return s.answer(w, http.StatusOK, out)
 }
 
-// knownGroup returns the group in the request's path if this node has it.
-func (s raftHandlers) knownGroup(r *http.Request) (string, error) {
-	group := r.PathValue("group")
-	if !slices.Contains(s.cfg.Store.Reader.Groups(), group) {
-		return "", &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("this node has no Raft group %.130q: GET /v1/raft lists its groups", group)}
-	}
-	return group, nil
-}
-
-func (s raftHandlers) getRaftGroup(w http.ResponseWriter, r *http.Request) error {
-	group, err := s.knownGroup(r)
-	if err != nil {
-		return err
-	}
+func (s raftHandlers) getRaftGroup(w http.ResponseWriter, r *http.Request, group string) error {
 	members, err := s.cluster.members(r.Context())
 	if err != nil {
 		return err
@@ -118,11 +105,7 @@ func replicaOf(st *consensus.Status) client.RaftReplica {
 
 func replicaID(p *consensus.Peer) string { return strconv.FormatUint(p.GetReplica(), 10) }
 
-func (s raftHandlers) transferLeadership(w http.ResponseWriter, r *http.Request) error {
-	group, err := s.knownGroup(r)
-	if err != nil {
-		return err
-	}
+func (s raftHandlers) transferLeadership(w http.ResponseWriter, r *http.Request, group string) error {
 	message := &consensus.TransferLeadership{}
 	if text := r.URL.Query().Get("to"); text != "" {
 		node, err := strconv.ParseUint(text, 10, 64)
@@ -154,11 +137,7 @@ func (s raftHandlers) voterOn(ctx context.Context, group string, node uint64) (u
 	return 0, invalid("node %d has no voter in group %s", node, group)
 }
 
-func (s raftHandlers) takeSnapshot(w http.ResponseWriter, r *http.Request) error {
-	group, err := s.knownGroup(r)
-	if err != nil {
-		return err
-	}
+func (s raftHandlers) takeSnapshot(w http.ResponseWriter, r *http.Request, group string) error {
 	taken, err := backend.AskReplica[*consensus.SnapshotTaken](r.Context(), s.backend, s.backend.Replica(group), &consensus.TakeSnapshot{})
 	if err != nil {
 		return backend.GroupError(group, err)
@@ -174,11 +153,7 @@ var changeKinds = map[client.RaftChange]consensus.ChangeKind{
 }
 
 // changeMembers adds, promotes, demotes or removes the replica of a node. The group refuses invalid changes with the reason.
-func (s raftHandlers) changeMembers(w http.ResponseWriter, r *http.Request) error {
-	group, err := s.knownGroup(r)
-	if err != nil {
-		return err
-	}
+func (s raftHandlers) changeMembers(w http.ResponseWriter, r *http.Request, group string) error {
 	query := r.URL.Query()
 	kind, ok := changeKinds[client.RaftChange(query.Get("change"))]
 	if !ok {
@@ -249,4 +224,15 @@ func nodeIDs(peers []*consensus.Peer) []uint64 {
 	}
 	slices.Sort(out)
 	return out
+}
+
+// withGroup gives a handler the group in the path of the request, which this node must have.
+func (s raftHandlers) withGroup(serve func(w http.ResponseWriter, r *http.Request, group string) error) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		group := r.PathValue("group")
+		if !slices.Contains(s.cfg.Store.Reader.Groups(), group) {
+			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("this node has no Raft group %.130q: GET /v1/raft lists its groups", group)}
+		}
+		return serve(w, r, group)
+	}
 }
