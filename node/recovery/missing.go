@@ -35,22 +35,22 @@ func readMetadata(ref *logstore.SnapshotRef, data io.Reader, log iter.Seq2[[]*ra
 	return machine.State(), nil
 }
 
-// notePartitions reads the snapshot of the metadata, for gaps.
+// notePartitions reads the snapshot of the metadata, for gaps and for the generation of a restored node.
 func (r *Reader) notePartitions(head *GroupHeader, data io.Reader) {
 	if head.Group != actors.GroupMeta {
 		return
 	}
-	state, err := readMetadata(head.ref(), data, nil)
-	r.partitions, r.metadataErr = nil, err
-	for p := range state.KindPartitions() {
-		r.partitions = append(r.partitions, state.Kind(p.GetKind()).Group(p).Name())
-	}
+	r.metadata, r.metadataErr = readMetadata(head.ref(), data, nil)
 }
 
 // gaps returns what a backup lacks that was read to its end.
 func (r *Reader) gaps() Gaps {
 	gaps := Gaps{SilentNodes: r.ending.SilentNodes}
-	for _, group := range slices.Concat(r.partitions, r.ending.Omitted) {
+	var partitions []string // the groups that the metadata name
+	for p := range r.metadata.KindPartitions() {
+		partitions = append(partitions, r.metadata.Kind(p.GetKind()).Group(p).Name())
+	}
+	for _, group := range slices.Concat(partitions, r.ending.Omitted) {
 		if !r.seen[group] {
 			gaps.Missing = append(gaps.Missing, group)
 		}

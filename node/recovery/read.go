@@ -12,6 +12,7 @@ import (
 	"io"
 
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // Reader reads and checks a backup. The backup is known to be intact only after Next has returned io.EOF.
@@ -26,7 +27,7 @@ type Reader struct {
 	failed error
 	ending endBody
 
-	partitions  []string // the groups that the metadata name
+	metadata    metadata.State // empty if the backup has none, or it can't be read
 	metadataErr error
 }
 

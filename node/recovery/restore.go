@@ -103,7 +103,8 @@ func (st *staging) readBackup(in io.Reader) (*NewCluster, error) {
 	if len(st.groups) == 0 {
 		return nil, errors.New("the backup contains no group")
 	}
-	if err := st.continueAfter(st.registeredGeneration()); err != nil {
+	// The generation is 0 if the metadata can't be read, which is reported among the gaps.
+	if err := st.continueAfter(r.metadata.Node(st.target.NodeID).GetGeneration()); err != nil {
 		return nil, err
 	}
 	cluster, err := st.writeIdentity(formerVoters)
