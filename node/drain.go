@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 	"github.com/hupe1980/rivven-cluster/remote"
@@ -164,27 +165,9 @@ func (r *root) runningGroups() []string {
 // transferLeaderships transfers the leadership of every group that this node leads.
 func (d *drainer) transferLeaderships(ctx actor.Context, then func()) {
 	d.notTransferred = 0
-	groups := d.root.runningGroups()
-	busy := min(len(groups), transfersMax)
-	if busy == 0 {
-		then()
-		return
-	}
-	var next func()
-	next = func() {
-		if len(groups) > 0 {
-			group := groups[0]
-			groups = groups[1:]
-			d.transferLeadership(ctx, group, next)
-			return
-		}
-		if busy--; busy == 0 {
-			then()
-		}
-	}
-	for range busy {
-		next()
-	}
+	fanout.Each(d.root.runningGroups(), transfersMax, func(group string, done func()) {
+		d.transferLeadership(ctx, group, done)
+	}, then)
 }
 
 func (d *drainer) transferLeadership(ctx actor.Context, group string, then func()) {

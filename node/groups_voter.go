@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 )
@@ -93,19 +94,14 @@ func consensusPeers(peers []raftactor.Peer) []*consensus.Peer {
 
 // findLeader asks all members for their status and returns that of the leader with the highest term, or nil.
 func (n *Node) findLeader(ctx context.Context, group string, known *consensus.Status, others []*consensus.Peer) *consensus.Status {
-	answers := make(chan *consensus.Status, len(others))
-	asked := 0
-	for _, p := range others {
-		if p.GetAddress() != "" {
-			asked++
-			go func() { answers <- n.statusOf(ctx, actor.NewPID(p.GetAddress(), actors.RaftName(group))) }()
+	answers := make([]*consensus.Status, len(others))
+	fanout.Wait(len(others), len(others), func(i int) error {
+		if address := others[i].GetAddress(); address != "" {
+			answers[i] = n.statusOf(ctx, actor.NewPID(address, actors.RaftName(group)))
 		}
-	}
-	found := []*consensus.Status{known}
-	for range asked {
-		found = append(found, <-answers)
-	}
-	found = slices.DeleteFunc(found, func(s *consensus.Status) bool { return s.GetRole() != consensus.RoleLeader })
+		return nil
+	})
+	found := slices.DeleteFunc(slices.Insert(answers, 0, known), func(s *consensus.Status) bool { return s.GetRole() != consensus.RoleLeader })
 	if len(found) == 0 {
 		return nil
 	}
