@@ -53,13 +53,8 @@ func Skip(dir string, nodeID uint64, group string, index uint64, now time.Time) 
 	entries[0] = members.Emptied(e)
 	done := make(chan logstore.Completion, 1)
 	s.store.Attach(func(d logstore.Completion) { done <- d })
-	s.store.Submit([]logstore.GroupWrite{{Group: group, Entries: entries}}, 1)
-	d := <-done
-	if d.Err == nil && len(d.Refused) > 0 {
-		d.Err = d.Refused[0].Err
-	}
-	if d.Err != nil {
-		return nil, fmt.Errorf("skip entry %d of group %q: %w", index, group, d.Err)
+	if err := writeAndWait(s.store, done, logstore.GroupWrite{Group: group, Entries: entries}); err != nil {
+		return nil, fmt.Errorf("skip entry %d of group %q: %w", index, group, err)
 	}
 	return skipped, nil
 }
@@ -77,8 +72,7 @@ func (s *dataDirectory) entriesFrom(group string, index uint64) ([]*raftpb.Entry
 	}
 	var out []*raftpb.Entry
 	size := 0
-	for next := index; next <= state.LastIndex; {
-		entries, err := s.store.Entries(group, next, state.LastIndex+1, copyBatchBytes)
+	for entries, err := range s.logAfter(GroupPlan{Group: group, LastIndex: state.LastIndex}, index-1) {
 		if err != nil {
 			return nil, err
 		}
@@ -89,7 +83,6 @@ func (s *dataDirectory) entriesFrom(group string, index uint64) ([]*raftpb.Entry
 			return nil, fmt.Errorf("%w: more than %d bytes follow entry %d of group %q", ErrUnusable, maxRewriteBytes, index, group)
 		}
 		out = append(out, entries...)
-		next += uint64(len(entries))
 	}
 	return out, nil
 }

@@ -123,8 +123,13 @@ func (st *staging) writeIdentity(formerVoters int) (*NewCluster, error) {
 
 // write changes a group's log, after the identity was written.
 func (st *staging) write(w logstore.GroupWrite) error {
-	st.store.Submit([]logstore.GroupWrite{w}, 1)
-	d := <-st.done
+	return writeAndWait(st.store, st.done, w)
+}
+
+// writeAndWait returns once a write is durable. The store must send its completions to done.
+func writeAndWait(store logstore.Store, done <-chan logstore.Completion, w logstore.GroupWrite) error {
+	store.Submit([]logstore.GroupWrite{w}, 1)
+	d := <-done
 	if d.Err == nil && len(d.Refused) > 0 {
 		d.Err = d.Refused[0].Err
 	}
