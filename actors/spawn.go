@@ -98,7 +98,8 @@ func forgetStopped(pid *actor.PID) {
 	if pid == nil {
 		return
 	}
-	cache := (*atomic.Pointer[actor.Process])(reflect.ValueOf(pid).Elem().FieldByName("p").Addr().UnsafePointer())
+	field := reflect.ValueOf(pid).Elem().FieldByName("p")
+	cache := (*atomic.Pointer[actor.Process])(unsafe.Pointer(field.UnsafeAddr()))
 	if process := cache.Load(); process != nil {
 		if _, isLocal := (*process).(*actor.ActorProcess); isLocal {
 			cache.Store(nil)
