@@ -94,8 +94,12 @@ func (e *errands) call(t *ringactor.Turn, log *wrapperspb.StringValue, message p
 }
 
 func (e *errands) answer(t *ringactor.Turn, count *wrapperspb.Int64Value, message proto.Message) (proto.Message, error) {
+	call, isCall := message.(*wrapperspb.Int64Value)
+	if !isCall { // the check of a broken link asks every kind
+		return count, nil
+	}
 	count.Value++
-	if number := message.(*wrapperspb.Int64Value).GetValue(); !e.returned {
+	if number := call.GetValue(); !e.returned {
 		e.taken[number] = true
 		if number%2 == 1 {
 			t.Defer() // only the deletion ends it
