@@ -54,6 +54,7 @@ func TestHunt(t *testing.T) {
 	t.Run("decisions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLostDecisions}) })
 	t.Run("holds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLateHold}) })
 	t.Run("locks", TestScenarioADecisionOvertakesAFullInbox)
+	t.Run("successor", TestScenarioWaitingCallMissesTheNextKindOfItsName)
 	t.Run("indexes", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyIndexes, Parallel: true}) })
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })

@@ -3,6 +3,7 @@ package testkit_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -44,15 +45,25 @@ func callCallee(t *ringactor.Turn, log *wrapperspb.StringValue, message proto.Me
 	return log, nil
 }
 
+func missingKindScenario(nodes int, callee []ringactor.Kind, script func(*testkit.World, *missingKind)) testkit.Scenario {
+	m := &missingKind{caller: ringactor.Durable("caller", callCallee, ringactor.Partitions(1)), callee: callee}
+	return testkit.Scenario{
+		Nodes: nodes, For: time.Millisecond,
+		KindsOf: func(int) []ringactor.Kind { return append([]ringactor.Kind{m.caller}, m.callee...) },
+		Setup: func(w *testkit.World) {
+			m.w = w
+			formed(w)
+			w.RunFor(time.Minute)
+			script(w, m)
+		},
+	}
+}
+
 func playMissingKind(t *testing.T, nodes int, callee []ringactor.Kind, script func(*testkit.World, *missingKind)) {
 	t.Helper()
-	m := &missingKind{caller: ringactor.Durable("caller", callCallee, ringactor.Partitions(1)), callee: callee}
-	s := testkit.Scenario{Nodes: nodes, KindsOf: func(int) []ringactor.Kind { return append([]ringactor.Kind{m.caller}, m.callee...) }}
-	once(t, s, func(w *testkit.World) {
-		m.w = w
-		w.RunFor(time.Minute)
-		script(w, m)
-	})
+	if err := testkit.Find(missingKindScenario(nodes, callee, script), 1); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // ask returns the Failures that a key has got.
@@ -198,4 +209,27 @@ func TestScenarioAcceptedCallFailsWhenItsKindIsDeleted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The other half of a split may already have reported such a call as failed, so the new kind must not get it.
+func TestScenarioWaitingCallMissesTheNextKindOfItsName(t *testing.T) {
+	t.Parallel()
+	script := func(w *testkit.World, m *missingKind) {
+		m.withdraw(w.Nodes()...)
+		m.call("a", "hello")
+		deleted := m.deleteCallee()
+		m.callee = []ringactor.Kind{ringactor.Durable("callee", func(_ *ringactor.Turn, count *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
+			w.Fail("a call to a deleted kind reaches no other", "the new kind has a turn")
+			return count, nil
+		}, ringactor.Partitions(1))}
+		for _, n := range w.Nodes() {
+			n.Restart()
+			w.RunFor(3 * time.Second)
+		}
+		m.requireAt(deleted+25*time.Second, "a", "no_such_kind(,hello)")
+		w.Await("the kind is placed", 30*time.Second, placed(m.callee[0], w.Nodes()...))
+	}
+	testkit.Run(t, testkit.Scenario{Vary: func(_ *rand.Rand, s *testkit.Scenario) {
+		*s = missingKindScenario(3, []ringactor.Kind{neverAnswers}, script)
+	}})
 }
