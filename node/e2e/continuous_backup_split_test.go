@@ -14,25 +14,33 @@ import (
 	"time"
 )
 
-// slowSplits returns an overlay for go build, with which a split copies few records at a time. Some
-// thousand accounts then take as long as a large state does. One caller adds records more slowly than that.
+// slowSplits returns an overlay for go build, with which a split copies few records at a time, and pauses
+// after each step. Some thousand accounts then take as long as a large state does, however fast the machine
+// is. One caller adds records more slowly than that.
 func slowSplits(t *testing.T) string {
 	t.Helper()
-	source, err := filepath.Abs("../../ringactor/internal/split/walk.go")
+	dir, replaced := t.TempDir(), map[string]string{}
+	for _, edit := range []struct{ file, pattern, with string }{
+		{"split/walk.go", `stepRecords += \d+`, "stepRecords = 16"},
+		{"leader/split_fill.go", `s\.afterRest\(sentAt, copyRest\)`, "max(${0}, sentAt+30*time.Millisecond)"},
+	} {
+		source, err := filepath.Abs("../../ringactor/internal/" + edit.file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(source)
+		pattern := regexp.MustCompile(edit.pattern)
+		if !pattern.Match(text) {
+			t.Fatalf("%s lacks %s: %v", source, pattern, err)
+		}
+		replaced[source] = filepath.Join(dir, filepath.Base(source))
+		writeFile(t, replaced[source], pattern.ReplaceAll(text, []byte(edit.with)))
+	}
+	text, err := json.Marshal(map[string]map[string]string{"Replace": replaced})
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(source)
-	limit := regexp.MustCompile(`stepRecords += \d+`)
-	if !limit.Match(text) {
-		t.Fatalf("%s lacks the constant stepRecords: %v", source, err)
-	}
-	dir := t.TempDir()
-	edited, overlay := filepath.Join(dir, "walk.go"), filepath.Join(dir, "overlay.json")
-	writeFile(t, edited, limit.ReplaceAll(text, []byte("stepRecords = 16")))
-	if text, err = json.Marshal(map[string]map[string]string{"Replace": {source: edited}}); err != nil {
-		t.Fatal(err)
-	}
+	overlay := filepath.Join(dir, "overlay.json")
 	writeFile(t, overlay, text)
 	return overlay
 }
