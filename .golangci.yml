@@ -475,6 +475,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/inspectwire$
             - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/node/coord$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$

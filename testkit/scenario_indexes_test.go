@@ -111,7 +111,7 @@ func (s *shelf) isListedAs(want string) {
 			return err
 		}
 		all, err := kind.Indexes(ctx)
-		if err == nil && (len(all.Indexes) != 1 || all.Indexes[0].State != want) {
+		if err == nil && (len(all.Indexes) != 1 || string(all.Indexes[0].State) != want) {
 			err = fmt.Errorf("it is %+v, want %s", all.Indexes, want)
 		}
 		return err

@@ -158,7 +158,7 @@ func (d *desks) purge(key string, senders ...string) (removed map[string]uint64,
 				return err
 			}
 			for place, count := range page.Removed {
-				removed[place] += count
+				removed[string(place)] += count
 			}
 			cursor, unreached = page.Next, append(unreached, page.Unreached...)
 		}

@@ -103,7 +103,7 @@ func (g *registry) await(states ...string) {
 		return g.operate(func(ctx context.Context, n *node.Node) error {
 			k, _ := ringactor.Inspect(ctx, n, "user")
 			all, err := k.Uniques(ctx)
-			if err != nil || len(all) != len(states) || len(all) > 0 && all[0].State != states[0] {
+			if err != nil || len(all) != len(states) || len(all) > 0 && string(all[0].State) != states[0] {
 				return fmt.Errorf("got %+v, want %v: %w", all, states, err)
 			}
 			return nil

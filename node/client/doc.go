@@ -12,6 +12,9 @@
 //	certificates          Certificates(): Request, Install, PutBundle, TakeBundle
 //	support               Backup, DebugBundle, CheckPerformance, SetLogLevel
 //
+// Most answers about durable kinds and limits, such as [Pending], are aliases. Their fields are documented
+// in package [github.com/hupe1980/rivven-cluster/internal/inspectwire].
+//
 // Guarantees:
 //
 //   - Every failed request returns an [*Error] with a stable [Code]: errors.Is(err, client.CodeNotFound).

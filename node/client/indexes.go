@@ -5,45 +5,33 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 )
 
 // Indexes describes the indexes of a kind.
-type Indexes struct {
-	Indexes []Index       `json:"indexes"` // by name and version
-	Uniques []UniqueIndex `json:"uniques"` // by name
-	// ExpireAfterMs is the kind's option ringactor.ExpireAfter, 0 if its keys don't expire.
-	ExpireAfterMs int64 `json:"expire_after_ms,omitempty"`
-}
+type Indexes = inspectwire.Indexes
 
 // Index is one version of an index, in all partitions together.
-type Index struct {
-	Name    string     `json:"name"`
-	Version uint32     `json:"version"`
-	State   IndexState `json:"state"`
-	Percent int        `json:"percent"` // about how far a fill or a rebuild has got
-	// StaleKeys have changed without the index, and on FailedKeys its function fails. Each counts up to
-	// 10,000 of a partition.
-	StaleKeys  uint64 `json:"stale_keys"`
-	FailedKeys uint64 `json:"failed_keys"`
-}
+type Index = inspectwire.Index
 
 // IndexState says whether an index answers queries, and if not, why.
-type IndexState string
+type IndexState = inspectwire.IndexState
 
 // The states of an index.
 const (
-	IndexReady          IndexState = "ready"
-	IndexRebuilding     IndexState = "rebuilding"      // it answers meanwhile
-	IndexCatchingUp     IndexState = "catching_up"     // with stale keys; queries wait for that
-	IndexFilling        IndexState = "filling"         // it is new, or has a new version
-	IndexFailing        IndexState = "failing"         // its function fails on stored states
-	IndexPartlyDeployed IndexState = "partly_deployed" // the programs of some leaders lack it
-	IndexUnused         IndexState = "unused"          // those of all do, so it is removed within an hour
-	IndexRemoving       IndexState = "removing"
+	IndexReady          = inspectwire.IndexReady
+	IndexRebuilding     = inspectwire.IndexRebuilding     // it answers meanwhile
+	IndexCatchingUp     = inspectwire.IndexCatchingUp     // with stale keys; queries wait for that
+	IndexFilling        = inspectwire.IndexFilling        // it is new, or has a new version
+	IndexFailing        = inspectwire.IndexFailing        // its function fails on stored states
+	IndexPartlyDeployed = inspectwire.IndexPartlyDeployed // the programs of some leaders lack it
+	IndexUnused         = inspectwire.IndexUnused         // those of all do, so it is removed within an hour
+	IndexRemoving       = inspectwire.IndexRemoving
 
 	// Only a unique index has these two.
-	IndexFailed  IndexState = "failed"  // keys have the same value
-	IndexMissing IndexState = "missing" // the programs of all leaders lack it, so they refuse changes
+	IndexFailed  = inspectwire.IndexFailed  // keys have the same value
+	IndexMissing = inspectwire.IndexMissing // the programs of all leaders lack it, so they refuse changes
 )
 
 // Indexes lists the indexes of the kind.
@@ -74,17 +62,10 @@ func (q IndexQuery) conditions() url.Values {
 }
 
 // IndexEntries is a page of a query.
-type IndexEntries struct {
-	Entries []IndexEntry `json:"entries"`
-	Next    string       `json:"next,omitempty"` // empty after the last page
-}
+type IndexEntries = inspectwire.IndexEntries
 
 // IndexEntry is an entry of an index, with the state of its key.
-type IndexEntry struct {
-	Key    string   `json:"key"`
-	Values []string `json:"values"` // as [IndexQuery] takes them
-	State  *Payload `json:"state,omitempty"`
-}
+type IndexEntry = inspectwire.IndexEntry
 
 func errNoIndex() error { return &Error{Code: CodeInvalid, Message: "the name of the index is empty"} }
 
@@ -125,17 +106,10 @@ func (d Durable) Count(ctx context.Context, index string, q IndexQuery) (uint64,
 }
 
 // IndexVerified is a page of a verification.
-type IndexVerified struct {
-	Keys   uint64       `json:"keys"` // that were compared
-	Faults []IndexFault `json:"faults"`
-	Next   string       `json:"next,omitempty"` // empty after the last page
-}
+type IndexVerified = inspectwire.IndexVerified
 
 // IndexFault is a key whose entries don't fit its state, or on whose state the function of the index fails.
-type IndexFault struct {
-	Key     string `json:"key"`
-	Problem string `json:"problem"`
-}
+type IndexFault = inspectwire.IndexFault
 
 // VerifyIndex lets the leaders compute the entries of the next keys again, and compare them with the stored
 // ones. It changes nothing. after is the Next of the page before.

@@ -2,11 +2,12 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 )
 
 // Durable looks into one durable kind. All its reads but Stats need the permission to read states,
@@ -20,26 +21,13 @@ type Durable struct {
 func (c *Client) Durable(kind string) Durable { return Durable{c, "/v1/kinds/" + segment(kind)} }
 
 // Payload is a state or a message of an app.
-type Payload struct {
-	Type  string          `json:"type,omitempty"`  // the full protobuf name, if the leader knows it
-	Value json.RawMessage `json:"value,omitempty"` // protobuf JSON, if the leader can write that
-	// Base64 is the encoding. It is set where Value is absent or lacks a part, such as fields that
-	// the leader's program doesn't know.
-	Base64 []byte `json:"base64,omitzero"`
-}
+type Payload = inspectwire.Payload
 
 // Keys is a page of the keys that have a state, items or reminders, in the order of their bytes.
-type Keys struct {
-	Keys []KeySize `json:"keys"`
-	More bool      `json:"more"`
-}
+type Keys = inspectwire.Keys
 
 // KeySize is a key with the size of its encoded state, and the number of its items.
-type KeySize struct {
-	Key   string `json:"key"`
-	Bytes int    `json:"bytes"`
-	Items uint64 `json:"items"`
-}
+type KeySize = inspectwire.KeySize
 
 // Keys returns a page of keys: by default up to 100, and at most 1,000. It is never stale.
 func (d Durable) Keys(ctx context.Context, o ListOptions) (*Keys, error) {
@@ -84,7 +72,7 @@ func (d Durable) DeleteKey(ctx context.Context, key string) error {
 func errNoKey() error { return &Error{Code: CodeInvalid, Message: "the key is empty"} }
 
 // Place says what a [Pending] is.
-type Place string
+type Place = inspectwire.Place
 
 // The places.
 const (
@@ -100,7 +88,7 @@ const (
 )
 
 // WorkState says what a [Pending] is waiting for.
-type WorkState string
+type WorkState = inspectwire.WorkState
 
 // The states. A dead letter has none.
 const (
@@ -113,48 +101,13 @@ const (
 )
 
 // Pending is an open message, an open activity, a dead letter or a reminder of a key.
-type Pending struct {
-	// ID stays the same through attempts, retries and splits. That of an activity is the one that its
-	// function gets, and its result keeps it.
-	ID      string    `json:"id"`
-	Place   Place     `json:"place"`
-	State   WorkState `json:"state,omitempty"`
-	Node    uint64    `json:"node,omitempty"` // that runs the attempt, if the leader knows it
-	Key     string    `json:"key"`            // empty for the dead letter that reports a gap after a repair
-	Message Payload   `json:"message"`        // only the type is kept of most calls and deferred requests
-
-	From       *KeyAddress `json:"from,omitempty"`        // the sender of a message to the key
-	To         *KeyAddress `json:"to,omitempty"`          // the receiver of a message of the key
-	Call       bool        `json:"call,omitempty"`        // the sender waits for an answer
-	ActivityID string      `json:"activity_id,omitempty"` // of an activity or its result; the same as ID
-	RequestID  string      `json:"request_id,omitempty"`  // of a deferred request, if its caller gave it one
-	Name       string      `json:"name,omitempty"`        // of a reminder, a call or an activity
-	Tenant     string      `json:"tenant,omitempty"`      // of an activity
-	EveryMs    int64       `json:"every_ms,omitempty"`    // of a reminder, as the next one
-	Cron       string      `json:"cron,omitempty"`
-
-	Since    *time.Time `json:"since,omitempty"`     // the turn that made it; nil for a reminder
-	Due      *time.Time `json:"due,omitempty"`       // the next attempt
-	Deadline *time.Time `json:"deadline,omitempty"`  // of a call or an activity with a timeout
-	WaitsFor string     `json:"waits_for,omitempty"` // an earlier message between the same keys
-	// Stuck is true for a dead letter, for what has failed or waits for a message that has, and
-	// after a minute in the outbox.
-	Stuck    bool   `json:"stuck"`
-	Failures int    `json:"failures"`
-	Error    string `json:"error,omitempty"` // the last one
-}
+type Pending = inspectwire.Pending
 
 // KeyAddress is a key of a kind.
-type KeyAddress struct {
-	Kind string `json:"kind"`
-	Key  string `json:"key"`
-}
+type KeyAddress = inspectwire.KeyAddress
 
 // PendingPage is a page of pending work. It may be empty although others follow.
-type PendingPage struct {
-	Pending []Pending `json:"pending"`
-	Next    string    `json:"next,omitempty"` // for PendingOptions.After; empty on the last page
-}
+type PendingPage = inspectwire.PendingPage
 
 // PendingFilter selects pending work. An empty field selects all.
 type PendingFilter struct {
@@ -238,33 +191,14 @@ func (d Durable) resolve(ctx context.Context, action string, query url.Values) (
 }
 
 // KindStats has what a kind holds, and what its leaders have done in the last 30 to 65 seconds.
-type KindStats struct {
-	Keys       uint64           `json:"keys"`  // that have a state
-	Bytes      uint64           `json:"bytes"` // as one replica of each partition counts in budgets
-	Items      uint64           `json:"items"` // with cleared ones that are still being removed
-	Pending    map[Place]uint64 `json:"pending"`
-	PerSecond  KindRates        `json:"per_second"`
-	Latency    KindLatency      `json:"latency"`
-	Unanswered []uint32         `json:"unanswered"` // partitions that the figures lack
-	Paused     KindPaused       `json:"paused"`
-}
+type KindStats = inspectwire.KindStats
 
 // KindRates are numbers per second.
-type KindRates struct {
-	Requests       float64 `json:"requests"`
-	FailedRequests float64 `json:"failed_requests"` // among them; refusals count
-	Messages       float64 `json:"messages"`        // turns for messages and results of activities
-	Reminders      float64 `json:"reminders"`
-	Activities     float64 `json:"activities"` // attempts
-}
+type KindRates = inspectwire.KindRates
 
 // KindLatency has percentiles of the time from a request's arrival at the leader to its answer, in
 // microseconds. They are up to a quarter too high, and 0 without requests.
-type KindLatency struct {
-	P50 int64 `json:"p50_us"`
-	P90 int64 `json:"p90_us"`
-	P99 int64 `json:"p99_us"`
-}
+type KindLatency = inspectwire.KindLatency
 
 // Stats returns the figures of the partitions that answer within three seconds.
 func (d Durable) Stats(ctx context.Context) (*KindStats, error) {
@@ -272,17 +206,10 @@ func (d Durable) Stats(ctx context.Context) (*KindStats, error) {
 }
 
 // HotKeys has up to ten keys with the most turns, the hottest first.
-type HotKeys struct {
-	Keys       []HotKey `json:"keys"`
-	Unanswered []uint32 `json:"unanswered"` // partitions whose keys are missing
-}
+type HotKeys = inspectwire.HotKeys
 
 // HotKey is a key with an estimate of its turns.
-type HotKey struct {
-	Key       string  `json:"key"`
-	Partition uint32  `json:"partition"`
-	PerSecond float64 `json:"per_second"`
-}
+type HotKey = inspectwire.HotKey
 
 // HotKeys returns the hottest keys of the time that [KindStats] is about.
 func (d Durable) HotKeys(ctx context.Context) (*HotKeys, error) {

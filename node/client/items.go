@@ -2,32 +2,19 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 )
 
 // Collection describes the items that a key has under one name.
-type Collection struct {
-	Name     string `json:"name"`
-	Type     string `json:"type"`     // the full protobuf name of the values
-	Numbered bool   `json:"numbered"` // the names of the items are numbers, not strings
-	Count    uint64 `json:"count"`
-	Bytes    uint64 `json:"bytes"` // of their names and encoded values
-}
+type Collection = inspectwire.Collection
 
 // Item is a value in a collection. Value and Base64 are those of a [Payload].
-type Item struct {
-	Name   string          `json:"name"` // a number is decimal
-	Value  json.RawMessage `json:"value,omitempty"`
-	Base64 []byte          `json:"base64,omitzero"`
-}
+type Item = inspectwire.Item
 
 // Items is a page of a collection, in the order of the names.
-type Items struct {
-	Collection Collection `json:"collection"`
-	Items      []Item     `json:"items"`
-	More       bool       `json:"more"`
-}
+type Items = inspectwire.Items
 
 // ItemOptions are the options of [Durable.Items].
 type ItemOptions struct {

@@ -6,14 +6,12 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 )
 
 // PauseSet is the outcome of pausing or resuming.
-type PauseSet struct {
-	Changed bool `json:"changed"` // false if it was so already
-	Paused  bool `json:"paused"`  // afterwards; a key that is resumed stays paused with its kind
-}
+type PauseSet = inspectwire.PauseSet
 
 // Pause stops the turns of all keys of the kind until [Durable.Resume]. Requests then fail without an
 // effect, while messages, results, reminders and activities wait. Attempts that are running go on.
@@ -45,18 +43,10 @@ func (d Durable) setPause(ctx context.Context, action string, query url.Values) 
 }
 
 // Pause is the pause of a key or of its kind.
-type Pause struct {
-	Key   string    `json:"key,omitempty"` // empty for the whole kind
-	Since time.Time `json:"since"`
-	// ForPurge says that a purge has set it, which is still running or was interrupted.
-	ForPurge bool `json:"for_purge,omitempty"`
-}
+type Pause = inspectwire.Pause
 
 // Pauses is a page of the keys that are paused one by one, in the order of their bytes.
-type Pauses struct {
-	Pauses []Pause `json:"pauses"`
-	More   bool    `json:"more"`
-}
+type Pauses = inspectwire.Pauses
 
 // Pauses returns the paused keys after one: by default up to 100, and at most 1,000.
 func (d Durable) Pauses(ctx context.Context, after string, limit int) (*Pauses, error) {
@@ -64,12 +54,7 @@ func (d Durable) Pauses(ctx context.Context, after string, limit int) (*Pauses, 
 }
 
 // KindPaused says what is paused in a kind.
-type KindPaused struct {
-	// Partitions counts those that are paused with all their keys. After [Durable.Pause] that is all of them.
-	Partitions int        `json:"partitions"`
-	Since      *time.Time `json:"since,omitempty"` // the first of those was paused
-	Keys       uint64     `json:"keys"`            // that are paused one by one
-}
+type KindPaused = inspectwire.KindPaused
 
 // PurgeOptions are the options of [Durable.Purge] and [Durable.PurgeKey].
 type PurgeOptions struct {
@@ -79,14 +64,7 @@ type PurgeOptions struct {
 }
 
 // Purged says what a purge has done.
-type Purged struct {
-	// Removed lacks the places where it found nothing. A call may count in PlaceOutbox and in PlaceCalls.
-	Removed map[Place]uint64 `json:"removed"`
-	// Unreached has the kinds whose outboxes did not answer or deliver. Their messages may still arrive.
-	Unreached []string `json:"unreached"`
-	// Paused says that the keys are still paused, because an operator had paused them before.
-	Paused bool `json:"paused"`
-}
+type Purged = inspectwire.Purged
 
 // Purge removes the pending work of all keys of the kind for good, with the messages that are on their way
 // to them. States, items and events stay. The keys are not told, but other keys that have called them get a

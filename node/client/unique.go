@@ -5,28 +5,15 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 )
 
 // UniqueIndex is a unique index, in all partitions together.
-type UniqueIndex struct {
-	Name    string `json:"name"`
-	Version uint32 `json:"version"`
-	// State is IndexReady, IndexFilling, IndexFailed, IndexPartlyDeployed, IndexMissing or IndexRemoving.
-	State IndexState `json:"state"`
-	// Examined is how many of the kind's Keys a fill has been through.
-	Examined   uint64 `json:"examined"`
-	Keys       uint64 `json:"keys"`
-	Duplicates uint64 `json:"duplicates"` // it counts up to 10,000 of a partition
-}
+type UniqueIndex = inspectwire.UniqueIndex
 
 // UniqueFault is a key whose state doesn't agree with a unique index.
-type UniqueFault struct {
-	Key       string `json:"key"`
-	Value     string `json:"value,omitempty"`
-	Owner     string `json:"owner,omitempty"` // the other key that has the value
-	Problem   string `json:"problem"`
-	Corrected bool   `json:"corrected,omitempty"` // by [Durable.RebuildUnique]
-}
+type UniqueFault = inspectwire.UniqueFault
 
 // askUnique sends a request about a unique index.
 func askUnique[T any](ctx context.Context, d Durable, method, index, action string, query url.Values) (*T, error) {
@@ -49,10 +36,7 @@ func (d Durable) Lookup(ctx context.Context, index, value string) (key string, _
 }
 
 // Duplicates is a page of the keys that keep a unique index from becoming ready, in the order of their bytes.
-type Duplicates struct {
-	Duplicates []UniqueFault `json:"duplicates"`
-	More       bool          `json:"more"`
-}
+type Duplicates = inspectwire.Duplicates
 
 // Duplicates returns those after a key: by default up to 100, and at most 1,000.
 func (d Durable) Duplicates(ctx context.Context, index, after string, limit int) (*Duplicates, error) {
@@ -60,11 +44,7 @@ func (d Durable) Duplicates(ctx context.Context, index, after string, limit int)
 }
 
 // UniqueCheck is a page of the comparison of a unique index with the states.
-type UniqueCheck struct {
-	Checked     int           `json:"checked"` // values and keys
-	Differences []UniqueFault `json:"differences"`
-	Next        string        `json:"next,omitempty"` // empty after the last page
-}
+type UniqueCheck = inspectwire.UniqueCheck
 
 // VerifyUnique checks for the next values that their owners have them, and after those for the next keys that they own
 // their values. It changes nothing, but locks each key for a moment. after is the Next of the page before.

@@ -6,40 +6,21 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
-// Collection describes the items that a key has under one name.
-type Collection struct {
-	Name     string `json:"name"`
-	Type     string `json:"type"`
-	Numbered bool   `json:"numbered"`
-	Count    uint64 `json:"count"`
-	Bytes    uint64 `json:"bytes"`
+func collectionOf(v *protocol.CollectionView) inspectwire.Collection {
+	return inspectwire.Collection{Name: v.GetName(), Type: v.GetType(), Numbered: v.GetNumbered(), Count: v.GetCount(), Bytes: v.GetBytes()}
 }
 
-func collectionOf(v *protocol.CollectionView) Collection {
-	return Collection{v.GetName(), v.GetType(), v.GetNumbered(), v.GetCount(), v.GetBytes()}
-}
-
-// Item is a value in a collection. A number as its name is decimal.
-type Item struct {
-	Name string `json:"name"`
-	*Payload
-}
-
-func itemOf(v *protocol.NamedValue) Item { return Item{v.GetName(), payloadOf(v.GetValue())} }
-
-// Items is a page of a collection.
-type Items struct {
-	Collection Collection `json:"collection"`
-	Items      []Item     `json:"items"`
-	More       bool       `json:"more"`
+func itemOf(v *protocol.NamedValue) inspectwire.Item {
+	return inspectwire.Item{Name: v.GetName(), Value: v.GetValue().GetJson(), Base64: v.GetValue().GetBinary()}
 }
 
 // Items returns in order the next items of a collection. It fails with partition.ErrNotFound if the
 // key has none in it.
-func (k Kind) Items(ctx context.Context, key, collection, after string, limit uint32) (*Items, error) {
+func (k Kind) Items(ctx context.Context, key, collection, after string, limit uint32) (*inspectwire.Items, error) {
 	if err := cmp.Or(checkText("key", key), checkText("collection", collection), checkText("after", after)); err != nil {
 		return nil, err
 	}
@@ -48,15 +29,15 @@ func (k Kind) Items(ctx context.Context, key, collection, after string, limit ui
 	if err != nil {
 		return nil, err
 	}
-	return &Items{collectionOf(page), listOf(page.GetItems(), itemOf), page.GetMore()}, nil
+	return &inspectwire.Items{Collection: collectionOf(page), Items: listOf(page.GetItems(), itemOf), More: page.GetMore()}, nil
 }
 
 // LineCollection is items of one collection in a Line.
 type LineCollection struct {
-	Name     string `json:"name"`
-	Type     string `json:"type"`
-	Numbered bool   `json:"numbered,omitempty"`
-	Items    []Item `json:"items"`
+	Name     string             `json:"name"`
+	Type     string             `json:"type"`
+	Numbered bool               `json:"numbered,omitempty"`
+	Items    []inspectwire.Item `json:"items"`
 }
 
 func lineCollections(to *[]*protocol.CollectionView) field {

@@ -10,33 +10,22 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
-// Indexes describes the indexes of a kind. Package node/client has the meaning of the fields.
-type Indexes struct {
-	Indexes       []Index  `json:"indexes"`
-	Uniques       []Unique `json:"uniques"`
-	ExpireAfterMs int64    `json:"expire_after_ms,omitempty"`
-}
-
-// Index is one version of an index, in all partitions together.
-type Index struct {
-	Name       string `json:"name"`
-	Version    uint32 `json:"version"`
-	State      string `json:"state"`
-	Percent    int    `json:"percent"`
-	StaleKeys  uint64 `json:"stale_keys"`
-	FailedKeys uint64 `json:"failed_keys"`
+// indexTally adds up what the partitions say of one version of an index.
+type indexTally struct {
+	inspectwire.Index
 
 	// These count partitions.
 	declared, filled, walking, removing int
 }
 
 // Indexes lists the indexes that a partition or the program of its leader has, by name and version.
-func (k Kind) Indexes(ctx context.Context) (*Indexes, error) {
+func (k Kind) Indexes(ctx context.Context) (*inspectwire.Indexes, error) {
 	out, err := k.sortedIndexes(ctx)
 	if err != nil {
 		return nil, err
@@ -46,32 +35,34 @@ func (k Kind) Indexes(ctx context.Context) (*Indexes, error) {
 }
 
 // sortedIndexes leaves out the unique ones.
-func (k Kind) sortedIndexes(ctx context.Context) (*Indexes, error) {
+func (k Kind) sortedIndexes(ctx context.Context) (*inspectwire.Indexes, error) {
 	lists, err := k.reach.Indexes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := &Indexes{Indexes: []Index{}}
+	out := &inspectwire.Indexes{Indexes: []inspectwire.Index{}}
+	var tallies []indexTally
 	for _, list := range lists {
 		out.ExpireAfterMs = max(out.ExpireAfterMs, list.GetExpireAfterMs())
 		for _, view := range list.GetIndexes() {
-			added := Index{Name: view.GetName(), Version: view.GetVersion()}
-			i, found := slices.BinarySearchFunc(out.Indexes, added, func(a, b Index) int {
+			added := indexTally{Index: inspectwire.Index{Name: view.GetName(), Version: view.GetVersion()}}
+			i, found := slices.BinarySearchFunc(tallies, added, func(a, b indexTally) int {
 				return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
 			})
 			if !found {
-				out.Indexes = slices.Insert(out.Indexes, i, added)
+				tallies = slices.Insert(tallies, i, added)
 			}
-			out.Indexes[i].add(view)
+			tallies[i].add(view)
 		}
 	}
-	for i, x := range out.Indexes {
-		out.Indexes[i].State, out.Indexes[i].Percent = x.state(len(lists)), reach.Progress(lists, x.Name, x.Version)
+	for _, x := range tallies {
+		x.State, x.Percent = x.state(len(lists)), reach.Progress(lists, x.Name, x.Version)
+		out.Indexes = append(out.Indexes, x.Index)
 	}
 	return out, nil
 }
 
-func (x *Index) add(view *protocol.IndexView) {
+func (x *indexTally) add(view *protocol.IndexView) {
 	if view.GetRemoving() {
 		x.removing++
 		return
@@ -89,24 +80,29 @@ func (x *Index) add(view *protocol.IndexView) {
 }
 
 // state names what most needs to be known.
-func (x *Index) state(partitions int) string {
+func (x *indexTally) state(partitions int) inspectwire.IndexState {
 	switch {
 	case x.declared == 0 && x.removing > 0:
-		return "removing"
+		return inspectwire.IndexRemoving
 	case x.declared == 0:
-		return "unused"
+		return inspectwire.IndexUnused
 	case x.declared < partitions:
-		return "partly_deployed"
+		return inspectwire.IndexPartlyDeployed
 	case x.FailedKeys > 0:
-		return "failing"
+		return inspectwire.IndexFailing
 	case x.filled < partitions:
-		return "filling"
+		return inspectwire.IndexFilling
 	case x.StaleKeys > 0:
-		return "catching_up"
+		return inspectwire.IndexCatchingUp
 	case x.walking > 0:
-		return "rebuilding"
+		return inspectwire.IndexRebuilding
 	}
-	return "ready"
+	return inspectwire.IndexReady
+}
+
+// isUndeclared reports whether the programs of all leaders lack an index.
+func isUndeclared(x inspectwire.Index) bool {
+	return x.State == inspectwire.IndexUnused || x.State == inspectwire.IndexRemoving
 }
 
 // IndexQuery is a query as an operator has typed it. indexes.Parse has the syntax of the values.
@@ -160,7 +156,7 @@ func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ error)
 	}
 	whole = reach.Query{Kind: q.k.reach.Name, Index: q.name, Span: span, Descending: q.descending}
 	var names []string
-	for _, x := range slices.DeleteFunc(all.Indexes, func(x Index) bool { return x.declared == 0 }) {
+	for _, x := range slices.DeleteFunc(all.Indexes, isUndeclared) {
 		if names = append(names, x.Name); x.Name == q.name {
 			whole.Version = x.Version
 		}
@@ -176,21 +172,8 @@ func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ error)
 	return whole, rest, err
 }
 
-// IndexEntries is a page of a query.
-type IndexEntries struct {
-	Entries []IndexEntry `json:"entries"`
-	Next    string       `json:"next,omitempty"`
-}
-
-// IndexEntry is an entry with the state of its key.
-type IndexEntry struct {
-	Key    string   `json:"key"`
-	Values []string `json:"values"`
-	State  *Payload `json:"state,omitempty"`
-}
-
 // Entries returns the next entries.
-func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*IndexEntries, error) {
+func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspectwire.IndexEntries, error) {
 	whole, rest, err := q.open(ctx)
 	if err != nil {
 		return nil, err
@@ -199,12 +182,12 @@ func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*IndexEntries, e
 	if err != nil {
 		return nil, q.k.reach.WithProgress(ctx, whole, err)
 	}
-	return &IndexEntries{Entries: listOf(hits, entryOf), Next: whole.Cursor(last)}, nil
+	return &inspectwire.IndexEntries{Entries: listOf(hits, entryOf), Next: whole.Cursor(last)}, nil
 }
 
-func entryOf(hit *reach.Hit) IndexEntry {
+func entryOf(hit *reach.Hit) inspectwire.IndexEntry {
 	position := string(hit.GetPosition())
-	return IndexEntry{indexes.KeyAt(position), indexes.TextsAt(position), payloadOf(hit.GetShown())}
+	return inspectwire.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.TextsAt(position), State: payloadOf(hit.GetShown())}
 }
 
 // IndexCount is the number of entries of a query.
@@ -225,26 +208,13 @@ func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
 	return &IndexCount{count}, nil
 }
 
-// Verified is a page of a verification.
-type Verified struct {
-	Keys   uint64       `json:"keys"`
-	Faults []IndexFault `json:"faults"`
-	Next   string       `json:"next,omitempty"`
-}
-
-// IndexFault is a key whose entries don't fit its state.
-type IndexFault struct {
-	Key     string `json:"key"`
-	Problem string `json:"problem"`
-}
-
 // VerifyIndex lets the leaders compare the entries of the next keys with their states.
-func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*Verified, error) {
+func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspectwire.IndexVerified, error) {
 	at, err := k.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("index", name)); err != nil {
 		return nil, err
 	}
-	out := &Verified{Faults: []IndexFault{}}
+	out := &inspectwire.IndexVerified{Faults: []inspectwire.IndexFault{}}
 	for asked := 0; at != nil && asked < pageRequests && len(out.Faults) < defaultLimit; asked++ {
 		step, err := askAt(ctx, &k, at, func(from *protocol.Bookmark) (*protocol.IndexVerified, error) {
 			return reach.Read[*protocol.IndexVerified](ctx, k.reach, from.GetPartition(), &protocol.VerifyIndex{Name: name, After: from.GetKey()})
@@ -254,7 +224,7 @@ func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*Verified, 
 		}
 		out.Keys += step.GetKeys()
 		for _, fault := range step.GetFaults() {
-			out.Faults = append(out.Faults, IndexFault{fault.GetKey(), fault.GetProblem()})
+			out.Faults = append(out.Faults, inspectwire.IndexFault{Key: fault.GetKey(), Problem: fault.GetProblem()})
 		}
 		var next *protocol.Bookmark
 		if step.GetLast() != "" {

@@ -3,7 +3,6 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
@@ -39,48 +39,24 @@ func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error)
 	return Kind{k}, err
 }
 
-// Payload is a state or a message. It has Base64 where JSON can't hold all of it.
-type Payload struct {
-	Type   string          `json:"type,omitempty"`
-	Value  json.RawMessage `json:"value,omitempty"`
-	Base64 *[]byte         `json:"base64,omitempty"`
-}
-
 // payloadOf returns nil for the state of a key that has none.
-func payloadOf(p *protocol.Payload) *Payload {
+func payloadOf(p *protocol.Payload) *inspectwire.Payload {
 	if p == nil || len(p.GetJson()) == 0 && p.Binary == nil {
 		return nil
 	}
-	out := &Payload{Type: p.GetType(), Value: p.GetJson()}
-	if p.Binary != nil {
-		out.Base64 = &p.Binary
-	}
-	return out
+	return &inspectwire.Payload{Type: p.GetType(), Value: p.GetJson(), Base64: p.Binary}
 }
 
 // messageOf is payloadOf for a message, of which only the type may be known.
-func messageOf(p *protocol.Payload) *Payload {
+func messageOf(p *protocol.Payload) *inspectwire.Payload {
 	if p == nil {
 		return nil
 	}
-	return cmp.Or(payloadOf(p), &Payload{Type: p.GetType()})
-}
-
-// Keys is a page of keys.
-type Keys struct {
-	Keys []KeySize `json:"keys"`
-	More bool      `json:"more"`
-}
-
-// KeySize is a key with the size of its state and the number of its items.
-type KeySize struct {
-	Key   string `json:"key"`
-	Bytes uint32 `json:"bytes"`
-	Items uint64 `json:"items"`
+	return cmp.Or(payloadOf(p), &inspectwire.Payload{Type: p.GetType()})
 }
 
 // Keys returns in order the next keys that have a state, items or reminders.
-func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Keys, error) {
+func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*inspectwire.Keys, error) {
 	if err := cmp.Or(checkText("prefix", prefix), checkText("after", after)); err != nil {
 		return nil, err
 	}
@@ -92,8 +68,10 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*Ke
 		return nil, err
 	}
 	keys, more := merge(lists, (*protocol.KeyList).GetKeys, limit)
-	sizeOf := func(key *protocol.KeySize) KeySize { return KeySize{key.GetKey(), key.GetBytes(), key.GetItems()} }
-	return &Keys{Keys: listOf(keys, sizeOf), More: more}, nil
+	sizeOf := func(key *protocol.KeySize) inspectwire.KeySize {
+		return inspectwire.KeySize{Key: key.GetKey(), Bytes: int(key.GetBytes()), Items: key.GetItems()}
+	}
+	return &inspectwire.Keys{Keys: listOf(keys, sizeOf), More: more}, nil
 }
 
 // readAll reads from all partitions. request is told how many there are.
@@ -125,11 +103,11 @@ func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists 
 
 // Key is all that belongs to a key, with the first page of what is pending.
 type Key struct {
-	Key         string       `json:"key"`
-	Partition   uint32       `json:"partition"`
-	State       *Payload     `json:"state,omitempty"`
-	Collections []Collection `json:"collections"`
-	PendingPage
+	Key         string                   `json:"key"`
+	Partition   uint32                   `json:"partition"`
+	State       *inspectwire.Payload     `json:"state,omitempty"`
+	Collections []inspectwire.Collection `json:"collections"`
+	inspectwire.PendingPage
 	Work
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limiter"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -24,54 +25,23 @@ const usagePatience = 3 * time.Second
 // Limits are the limits of the cluster as one node reaches them.
 type Limits struct{ System *actor.ActorSystem }
 
-// Limit is client.Limit.
-type Limit struct {
-	Name     string      `json:"name"`
-	InForce  LimitValues `json:"in_force"`
-	Declared LimitValues `json:"declared"`
-	Override LimitValues `json:"override"`
-	Usage    *LimitUsage `json:"usage,omitempty"`
-	Problem  string      `json:"problem,omitempty"`
-}
-
-// LimitValues is client.LimitValues.
-type LimitValues = struct {
-	Running   int   `json:"running,omitempty"`
-	PerTenant int   `json:"per_tenant,omitempty"`
-	Rate      int   `json:"rate,omitempty"`
-	PerMillis int64 `json:"per_ms,omitempty"`
-}
-
-// LimitUsage is client.LimitUsage.
-type LimitUsage struct {
-	Running uint32 `json:"running"`
-	Started uint32 `json:"started"`
-	Waiting uint64 `json:"waiting"`
-	Tenants uint32 `json:"tenants"`
-}
-
 // KeyPrefix and its name form the configuration key that each limit has.
 func (Limits) KeyPrefix() string { return limits.NotePrefix }
 
-// LimitList is client.Limits.
-type LimitList struct {
-	Limits []Limit `json:"limits"`
-}
-
 // Describe asks the actors of the limits that have these keys.
-func (l Limits) Describe(ctx context.Context, keys []*metadata.ConfigEntry) LimitList {
+func (l Limits) Describe(ctx context.Context, keys []*metadata.ConfigEntry) inspectwire.Limits {
 	ctx, cancel := context.WithTimeout(ctx, usagePatience)
 	defer cancel()
-	out := make([]Limit, len(keys))
+	out := make([]inspectwire.Limit, len(keys))
 	fanout.Wait(len(keys), atOnce, func(i int) error {
 		out[i] = l.describe(ctx, strings.TrimPrefix(keys[i].GetKey(), limits.NotePrefix), keys[i].GetValue())
 		return nil
 	})
-	return LimitList{out}
+	return inspectwire.Limits{Limits: out}
 }
 
 // describe falls back on the values that the limit's key stores.
-func (l Limits) describe(ctx context.Context, name string, stored []byte) Limit {
+func (l Limits) describe(ctx context.Context, name string, stored []byte) inspectwire.Limit {
 	out, err := l.ask(ctx, name, &limits.Describe{})
 	if err != nil {
 		note, _ := limits.ParseNote(stored) // its fault would be the actor's, too
@@ -82,42 +52,42 @@ func (l Limits) describe(ctx context.Context, name string, stored []byte) Limit 
 }
 
 // Override sets the values that aren't zero in place of the program's, until they are reset.
-func (l Limits) Override(ctx context.Context, name string, v LimitValues) (Limit, error) {
+func (l Limits) Override(ctx context.Context, name string, v inspectwire.LimitValues) (inspectwire.Limit, error) {
 	rule := limits.Rule{Running: v.Running, PerTenant: v.PerTenant, Starts: v.Rate, Per: time.Duration(max(min(v.PerMillis, 1<<40), -1)) * time.Millisecond}
 	err := rule.Validate()
 	if rule == (limits.Rule{}) {
 		err = errors.New("give at least one value that isn't 0")
 	}
 	if err != nil {
-		return Limit{}, &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf("limit %q: %v", name, err)}
+		return inspectwire.Limit{}, &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf("limit %q: %v", name, err)}
 	}
 	return l.ask(ctx, name, &limits.Override{Values: rule.Values()})
 }
 
 // Reset goes back to the program's values.
-func (l Limits) Reset(ctx context.Context, name string) (Limit, error) {
+func (l Limits) Reset(ctx context.Context, name string) (inspectwire.Limit, error) {
 	return l.ask(ctx, name, &limits.Override{Replace: true})
 }
 
-func (l Limits) ask(ctx context.Context, name string, request proto.Message) (Limit, error) {
+func (l Limits) ask(ctx context.Context, name string, request proto.Message) (inspectwire.Limit, error) {
 	u, err := partition.Reply[*limits.Usage](router.Request(ctx, l.System, limiter.Kind, name, request))
 	if e, ok := errors.AsType[*partition.Error](err); ok && e.Code == partition.CodeRefused { // it is moving
 		err = &partition.Error{Code: partition.CodeUnavailable, Message: e.Message}
 	}
 	if err != nil {
-		return Limit{}, err
+		return inspectwire.Limit{}, err
 	}
 	out := limitOf(name, u.GetDeclared().Rule(), u.GetOverride().Rule())
-	out.Usage = &LimitUsage{Running: u.GetRunning(), Started: u.GetStarts(), Waiting: u.GetWaiting(), Tenants: u.GetTenants()}
+	out.Usage = &inspectwire.LimitUsage{Running: u.GetRunning(), Started: u.GetStarts(), Waiting: u.GetWaiting(), Tenants: u.GetTenants()}
 	if len(u.GetAwaited()) > 0 {
 		out.Problem = fmt.Sprintf("its actor has moved, and waits up to %v to hear from the nodes %v", limits.Authority+limits.Lease, u.GetAwaited())
 	}
 	return out, nil
 }
 
-func limitOf(name string, declared, override limits.Rule) Limit {
-	values := func(r limits.Rule) LimitValues {
-		return LimitValues{Running: r.Running, PerTenant: r.PerTenant, Rate: r.Starts, PerMillis: r.Per.Milliseconds()}
+func limitOf(name string, declared, override limits.Rule) inspectwire.Limit {
+	values := func(r limits.Rule) inspectwire.LimitValues {
+		return inspectwire.LimitValues{Running: r.Running, PerTenant: r.PerTenant, Rate: r.Starts, PerMillis: r.Per.Milliseconds()}
 	}
-	return Limit{Name: name, InForce: values(declared.With(override)), Declared: values(declared), Override: values(override)}
+	return inspectwire.Limit{Name: name, InForce: values(declared.With(override)), Declared: values(declared), Override: values(override)}
 }

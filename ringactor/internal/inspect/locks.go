@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
@@ -32,11 +33,11 @@ type Lock struct {
 	Members  []Member `json:"members"`
 	WaitsFor Member   `json:"waits_for"`
 	// State is what a commit makes of the state. Deletes says that it removes it. Without either it stays as it is.
-	State   *Payload `json:"state,omitempty"`
-	Deletes bool     `json:"deletes,omitempty"`
+	State   *inspectwire.Payload `json:"state,omitempty"`
+	Deletes bool                 `json:"deletes,omitempty"`
 }
 
-// Member is a key of a transaction.
+// Member is a key of a transaction. Unlike an inspectwire.KeyAddress, its JSON leaves out a key that is concealed.
 type Member struct {
 	Kind string `json:"kind"`
 	Key  string `json:"key,omitempty"`

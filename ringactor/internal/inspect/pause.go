@@ -3,34 +3,28 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
-// PauseSet is the outcome of pausing or resuming.
-type PauseSet struct {
-	Changed bool `json:"changed"`
-	Paused  bool `json:"paused"`
-}
-
 // SetPause pauses or resumes a key, or with "" the whole kind. After an error some of the kind's
 // partitions may have changed, and it can be repeated.
-func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*PauseSet, error) {
+func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*inspectwire.PauseSet, error) {
 	return k.setPause(ctx, &protocol.SetPause{Key: key, Paused: paused})
 }
 
 // setPause needs no care for splits but to begin again after one: a child gets the pause of its parent.
-func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*PauseSet, error) {
+func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspectwire.PauseSet, error) {
 	if err := checkText("key", m.GetKey()); err != nil {
 		return nil, err
 	}
-	out := &PauseSet{}
-	_, err := reach.Retry(ctx, &k.reach, func() (*PauseSet, error) {
+	out := &inspectwire.PauseSet{}
+	_, err := reach.Retry(ctx, &k.reach, func() (*inspectwire.PauseSet, error) {
 		partitions := k.reach.All()
 		if m.GetKey() != "" {
 			partitions = []uint32{k.reach.Of(m.GetKey())}
@@ -52,25 +46,12 @@ func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*PauseSet, e
 	return nil, err
 }
 
-// Pause is that of a key, or without one that of the kind.
-type Pause struct {
-	Key      string    `json:"key,omitempty"`
-	Since    time.Time `json:"since"`
-	ForPurge bool      `json:"for_purge,omitempty"`
-}
-
-func pauseOf(v *protocol.PauseView) Pause {
-	return Pause{v.GetKey(), timeOf(v.GetSinceMs()), v.GetForPurge()}
-}
-
-// Pauses is a page of paused keys.
-type Pauses struct {
-	Pauses []Pause `json:"pauses"`
-	More   bool    `json:"more"`
+func pauseOf(v *protocol.PauseView) inspectwire.Pause {
+	return inspectwire.Pause{Key: v.GetKey(), Since: timeOf(v.GetSinceMs()), ForPurge: v.GetForPurge()}
 }
 
 // Pauses returns in order the next keys that are paused one by one.
-func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*Pauses, error) {
+func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*inspectwire.Pauses, error) {
 	if err := checkText("after", after); err != nil {
 		return nil, err
 	}
@@ -80,17 +61,10 @@ func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*Pauses, 
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.PauseList).GetPauses, limit)
-	return &Pauses{Pauses: listOf(views, pauseOf), More: more}, nil
+	return &inspectwire.Pauses{Pauses: listOf(views, pauseOf), More: more}, nil
 }
 
-// Paused says what is paused in a kind.
-type Paused struct {
-	Partitions int        `json:"partitions"`
-	Since      *time.Time `json:"since,omitempty"`
-	Keys       uint64     `json:"keys"`
-}
-
-func pausedOf(all []*protocol.Stats) (out Paused) {
+func pausedOf(all []*protocol.Stats) (out inspectwire.KindPaused) {
 	for _, p := range all {
 		out.Keys += p.GetPausedKeys()
 		if p == nil || p.PausedSinceMs == nil {

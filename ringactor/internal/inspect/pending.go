@@ -4,61 +4,24 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
-// PendingPage is a page of pending work. It may be empty although Next is not.
-type PendingPage struct {
-	Pending []Pending `json:"pending"`
-	Next    string    `json:"next,omitempty"`
-}
-
-// Pending is a message, an activity, a dead letter or a reminder. Package node/client describes it.
-type Pending struct {
-	ID         string     `json:"id"`
-	Place      string     `json:"place"`
-	State      string     `json:"state,omitempty"`
-	Node       uint64     `json:"node,omitempty"`
-	Key        string     `json:"key"`
-	Message    *Payload   `json:"message"`
-	From       *Address   `json:"from,omitempty"`
-	To         *Address   `json:"to,omitempty"`
-	Call       bool       `json:"call,omitempty"`
-	ActivityID string     `json:"activity_id,omitempty"`
-	Name       string     `json:"name,omitempty"`
-	Tenant     string     `json:"tenant,omitempty"`
-	RequestID  string     `json:"request_id,omitempty"`
-	EveryMs    int64      `json:"every_ms,omitempty"`
-	Cron       string     `json:"cron,omitempty"`
-	Since      *time.Time `json:"since,omitempty"`
-	Due        *time.Time `json:"due,omitempty"`
-	Deadline   *time.Time `json:"deadline,omitempty"`
-	WaitsFor   string     `json:"waits_for,omitempty"`
-	Stuck      bool       `json:"stuck"`
-	Failures   uint32     `json:"failures"`
-	Error      string     `json:"error,omitempty"`
-}
-
-// Address is a key of a kind.
-type Address struct {
-	Kind string `json:"kind"`
-	Key  string `json:"key"`
-}
-
-func pendingOf(index uint32, v *protocol.PendingView) Pending {
-	it := Pending{
-		ID: cmp.Or(v.GetId(), idOf(index, v.GetRef())), Place: v.GetPlace(), Key: v.GetKey(), Message: messageOf(v.GetMessage()), Call: v.GetCall(),
-		State: v.GetState(), Node: v.GetNode(), Tenant: v.GetTenant(), RequestID: v.GetRequestId(),
+func pendingOf(index uint32, v *protocol.PendingView) inspectwire.Pending {
+	it := inspectwire.Pending{
+		ID: cmp.Or(v.GetId(), idOf(index, v.GetRef())), Place: inspectwire.Place(v.GetPlace()), Key: v.GetKey(),
+		Message: *cmp.Or(messageOf(v.GetMessage()), &inspectwire.Payload{}), Call: v.GetCall(),
+		State: inspectwire.WorkState(v.GetState()), Node: v.GetNode(), Tenant: v.GetTenant(), RequestID: v.GetRequestId(),
 		ActivityID: v.GetActivityId(), Name: v.GetName(), EveryMs: v.GetEveryMs(), Cron: v.GetCron(),
-		Stuck: v.GetStuck(), Failures: v.GetFailures(), Error: v.GetError(),
+		Stuck: v.GetStuck(), Failures: int(v.GetFailures()), Error: v.GetError(),
 	}
-	if other := (&Address{v.GetOtherKind(), v.GetOtherKey()}); v.GetOutgoing() {
+	if other := (&inspectwire.KeyAddress{Kind: v.GetOtherKind(), Key: v.GetOtherKey()}); v.GetOutgoing() {
 		it.To = other
 	} else if other.Kind != "" {
 		it.From = other
@@ -125,12 +88,12 @@ func (s Selection) encode(stuck bool) *protocol.Selection {
 }
 
 // Pending returns a page of what is selected, or of what is stuck among that.
-func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit uint32) (*PendingPage, error) {
+func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit uint32) (*inspectwire.PendingPage, error) {
 	at, err := s.begin(cursor)
 	if err != nil {
 		return nil, err
 	}
-	out, left, size := &PendingPage{Pending: []Pending{}}, int(pageLimit(limit)), 0
+	out, left, size := &inspectwire.PendingPage{Pending: []inspectwire.Pending{}}, int(pageLimit(limit)), 0
 	for n := 0; n < pageRequests && at != nil && left > 0 && size < pageBytes; n++ {
 		list, err := askSelected(ctx, &s, at, func(from *protocol.Bookmark) (*protocol.PendingList, error) {
 			request := &protocol.ListPending{Selection: s.encode(stuck), After: from.GetAfter(), Limit: uint32(left)}

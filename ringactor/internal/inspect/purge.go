@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
@@ -45,10 +46,8 @@ func (k Kind) Purge(key string, keepReminders bool, listSenders func() ([]string
 
 // Purged says what one page of a purge has removed, and where to continue.
 type Purged struct {
-	Removed   map[string]uint64 `json:"removed"`
-	Unreached []string          `json:"unreached"`
-	Paused    bool              `json:"paused"`
-	Next      string            `json:"next,omitempty"`
+	inspectwire.Purged
+	Next string `json:"next,omitempty"`
 }
 
 // purge is one page of a Purge.
@@ -63,7 +62,8 @@ type purge struct {
 
 // Continue takes the next steps of the purge. The first page has no cursor.
 func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
-	p := &purge{Purge: x, cursor: &protocol.PurgeCursor{}, out: &Purged{Removed: map[string]uint64{}, Unreached: []string{}, Paused: true}}
+	p := &purge{Purge: x, cursor: &protocol.PurgeCursor{}, out: &Purged{}}
+	p.out.Purged = inspectwire.Purged{Removed: map[inspectwire.Place]uint64{}, Unreached: []string{}, Paused: true}
 	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
 	if err != nil || p.cursor.UnmarshalVT(encoded) != nil || !p.hasValidCursor() {
 		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
@@ -208,7 +208,7 @@ func (p *purge) walk(ctx context.Context, k *Kind, ask func(from *protocol.Bookm
 		}
 		for i, count := range answer.GetRemoved() {
 			if count > 0 && i < len(messages.AllPlaceNames) {
-				p.out.Removed[messages.AllPlaceNames[i]] += uint64(count)
+				p.out.Removed[inspectwire.Place(messages.AllPlaceNames[i])] += uint64(count)
 			}
 		}
 		switch next := answer.GetNext(); {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
@@ -19,47 +20,6 @@ const (
 	gatherTimeout = 3 * time.Second
 	hottest       = 10
 )
-
-// Stats has the figures of a kind. Package node/client describes them.
-type Stats struct {
-	Keys       uint64            `json:"keys"`
-	Bytes      uint64            `json:"bytes"`
-	Items      uint64            `json:"items"`
-	Pending    map[string]uint64 `json:"pending"`
-	PerSecond  Rates             `json:"per_second"`
-	Latency    Latency           `json:"latency"`
-	Unanswered []uint32          `json:"unanswered"`
-	Paused     Paused            `json:"paused"`
-}
-
-// Rates are numbers per second.
-type Rates struct {
-	Requests       float64 `json:"requests"`
-	FailedRequests float64 `json:"failed_requests"`
-	Messages       float64 `json:"messages"`
-	Reminders      float64 `json:"reminders"`
-	Activities     float64 `json:"activities"`
-}
-
-// Latency has upper bounds of percentiles.
-type Latency struct {
-	P50 int64 `json:"p50_us"`
-	P90 int64 `json:"p90_us"`
-	P99 int64 `json:"p99_us"`
-}
-
-// HotKeys has the keys with the most turns, the hottest first.
-type HotKeys struct {
-	Keys       []HotKey `json:"keys"`
-	Unanswered []uint32 `json:"unanswered"`
-}
-
-// HotKey is a key with its turns per second.
-type HotKey struct {
-	Key       string  `json:"key"`
-	Partition uint32  `json:"partition"`
-	PerSecond float64 `json:"per_second"`
-}
 
 // gather asks all partitions. It fails only if none answers.
 func gather[T proto.Message](ctx context.Context, k *Kind, request proto.Message) (all []T, unanswered []uint32, _ error) {
@@ -92,19 +52,19 @@ func perSecond(count uint64, of *protocol.Stats) float64 {
 }
 
 // Stats sums the figures of the partitions that answer.
-func (k Kind) Stats(ctx context.Context) (*Stats, error) {
+func (k Kind) Stats(ctx context.Context) (*inspectwire.KindStats, error) {
 	all, unanswered, err := gather[*protocol.Stats](ctx, &k, &protocol.GetStats{})
 	if err != nil {
 		return nil, err
 	}
-	out := &Stats{Pending: map[string]uint64{}, Unanswered: unanswered, Paused: pausedOf(all)}
+	out := &inspectwire.KindStats{Pending: map[inspectwire.Place]uint64{}, Unanswered: unanswered, Paused: pausedOf(all)}
 	var latencies [protocol.LatencyBuckets]float64
 	for _, p := range all {
 		out.Keys += p.GetKeys()
 		out.Items += p.GetStoredItems()
 		out.Bytes += p.GetBytes()
 		for i, count := range p.GetPending()[:min(len(p.GetPending()), len(messages.PlaceNames))] {
-			out.Pending[messages.PlaceNames[i]] += count
+			out.Pending[inspectwire.Place(messages.PlaceNames[i])] += count
 		}
 		for i, count := range p.GetLatencies()[:min(len(p.GetLatencies()), len(latencies))] {
 			latencies[i] += perSecond(count, p)
@@ -115,7 +75,7 @@ func (k Kind) Stats(ctx context.Context) (*Stats, error) {
 		out.PerSecond.Reminders += perSecond(p.GetReminders(), p)
 		out.PerSecond.Activities += perSecond(p.GetActivities(), p)
 	}
-	out.Latency = Latency{percentile(latencies[:], 0.5), percentile(latencies[:], 0.9), percentile(latencies[:], 0.99)}
+	out.Latency = inspectwire.KindLatency{P50: percentile(latencies[:], 0.5), P90: percentile(latencies[:], 0.9), P99: percentile(latencies[:], 0.99)}
 	return out, nil
 }
 
@@ -134,18 +94,18 @@ func percentile(histogram []float64, share float64) int64 {
 }
 
 // HotKeys returns the hottest keys of the partitions that answer.
-func (k Kind) HotKeys(ctx context.Context) (*HotKeys, error) {
+func (k Kind) HotKeys(ctx context.Context) (*inspectwire.HotKeys, error) {
 	all, unanswered, err := gather[*protocol.Stats](ctx, &k, &protocol.GetStats{})
 	if err != nil {
 		return nil, err
 	}
-	out := &HotKeys{Keys: []HotKey{}, Unanswered: unanswered}
+	out := &inspectwire.HotKeys{Keys: []inspectwire.HotKey{}, Unanswered: unanswered}
 	for _, p := range all {
 		for _, key := range p.GetHotKeys() {
-			out.Keys = append(out.Keys, HotKey{key.GetKey(), k.reach.Of(key.GetKey()), perSecond(key.GetTurns(), p)})
+			out.Keys = append(out.Keys, inspectwire.HotKey{Key: key.GetKey(), Partition: k.reach.Of(key.GetKey()), PerSecond: perSecond(key.GetTurns(), p)})
 		}
 	}
-	slices.SortFunc(out.Keys, func(a, b HotKey) int {
+	slices.SortFunc(out.Keys, func(a, b inspectwire.HotKey) int {
 		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), strings.Compare(a.Key, b.Key))
 	})
 	out.Keys = out.Keys[:min(len(out.Keys), hottest)]

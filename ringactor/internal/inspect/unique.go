@@ -14,35 +14,14 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
-// The states of a unique index.
-const (
-	UniqueReady    = "ready"
-	UniqueFilling  = "filling"
-	UniqueFailed   = "failed"
-	UniqueRemoving = "removing"
-	// UniquePartlyDeployed means that the programs of some leaders lack it, and UniqueMissing that those of all do.
-	UniquePartlyDeployed = "partly_deployed"
-	UniqueMissing        = "missing"
-)
-
-// Unique is a unique index.
-type Unique struct {
-	Name    string `json:"name"`
-	Version uint32 `json:"version"`
-	State   string `json:"state"`
-	// Examined is how many of the Keys the fill has been through.
-	Examined   uint64 `json:"examined"`
-	Keys       uint64 `json:"keys"`
-	Duplicates uint64 `json:"duplicates"`
-}
-
 // Uniques returns the unique indexes in the order of their names.
-func (k Kind) Uniques(ctx context.Context) ([]Unique, error) {
+func (k Kind) Uniques(ctx context.Context) ([]inspectwire.UniqueIndex, error) {
 	lists, err := k.reach.Uniques(ctx)
 	var names []string
 	for _, list := range lists {
@@ -51,21 +30,21 @@ func (k Kind) Uniques(ctx context.Context) ([]Unique, error) {
 		}
 	}
 	slices.Sort(names)
-	all := []Unique{}
+	all := []inspectwire.UniqueIndex{}
 	for _, name := range slices.Compact(names) {
 		s := reach.StateOf(name, lists)
-		u := Unique{Name: name, Version: s.Version, State: UniqueReady, Examined: s.Examined, Keys: s.Keys, Duplicates: s.Conflicts}
+		u := inspectwire.UniqueIndex{Name: name, Version: s.Version, State: inspectwire.IndexReady, Examined: s.Examined, Keys: s.Keys, Duplicates: s.Conflicts}
 		switch {
 		case s.Retired > 0:
-			u.State = UniqueRemoving
+			u.State = inspectwire.IndexRemoving
 		case s.Known == 0:
-			u.State = UniqueMissing
+			u.State = inspectwire.IndexMissing
 		case s.Known < s.Partitions:
-			u.State = UniquePartlyDeployed
+			u.State = inspectwire.IndexPartlyDeployed
 		case s.Filled < s.Partitions:
-			u.State = UniqueFilling
+			u.State = inspectwire.IndexFilling
 		case s.Conflicts > 0:
-			u.State = UniqueFailed
+			u.State = inspectwire.IndexFailed
 		}
 		all = append(all, u)
 	}
@@ -75,13 +54,13 @@ func (k Kind) Uniques(ctx context.Context) ([]Unique, error) {
 // checkUnique fails with partition.ErrNotFound unless the kind has a unique index of that name.
 func (k Kind) checkUnique(ctx context.Context, index string) error {
 	all, err := k.Uniques(ctx)
-	if err != nil || slices.ContainsFunc(all, func(u Unique) bool { return u.Name == index }) {
+	if err != nil || slices.ContainsFunc(all, func(u inspectwire.UniqueIndex) bool { return u.Name == index }) {
 		return err
 	}
 	return k.noSuchUnique(index, all)
 }
 
-func (k Kind) noSuchUnique(index string, all []Unique) error {
+func (k Kind) noSuchUnique(index string, all []inspectwire.UniqueIndex) error {
 	var names []string
 	for _, u := range all {
 		names = append(names, u.Name)
@@ -106,24 +85,8 @@ func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
 	return &Owner{key}, err
 }
 
-// Duplicates is a page of the keys that keep a unique index from becoming ready.
-type Duplicates struct {
-	Duplicates []Duplicate `json:"duplicates"`
-	More       bool        `json:"more"`
-}
-
-// Duplicate is a key that doesn't own its value. Owner is the key that does, if there is one.
-type Duplicate struct {
-	Key     string `json:"key"`
-	Value   string `json:"value,omitempty"`
-	Owner   string `json:"owner,omitempty"`
-	Problem string `json:"problem"`
-	// Corrected says that a repair has removed the problem.
-	Corrected bool `json:"corrected,omitempty"`
-}
-
 // Duplicates returns in order the next such keys.
-func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32) (*Duplicates, error) {
+func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32) (*inspectwire.Duplicates, error) {
 	if err := cmp.Or(checkText("after", after), k.checkUnique(ctx, index)); err != nil {
 		return nil, err
 	}
@@ -133,10 +96,10 @@ func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32)
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.ConflictList).GetConflicts, limit)
-	out := &Duplicates{Duplicates: make([]Duplicate, len(views)), More: more}
+	out := &inspectwire.Duplicates{Duplicates: make([]inspectwire.UniqueFault, len(views)), More: more}
 	fanout.Wait(len(views), atOnce, func(i int) error {
 		d := &out.Duplicates[i]
-		*d = Duplicate{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
+		*d = inspectwire.UniqueFault{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
 		if d.Value != "" {
 			d.Owner, _ = k.reach.Owner(ctx, index, d.Value) // the list is of use without it
 		}
@@ -152,10 +115,10 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 		return err
 	}
 	// The partitions would refuse one by one, after the others have begun.
-	switch i := slices.IndexFunc(all, func(u Unique) bool { return u.Name == index }); {
+	switch i := slices.IndexFunc(all, func(u inspectwire.UniqueIndex) bool { return u.Name == index }); {
 	case i < 0:
 		return k.noSuchUnique(index, all)
-	case all[i].State != UniqueMissing && all[i].State != UniqueRemoving:
+	case all[i].State != inspectwire.IndexMissing && all[i].State != inspectwire.IndexRemoving:
 		return failf(partition.CodeRefused, "the program of a leader has the unique index %q, and would add it again: deploy one without it, or with RemovedUnique", index)
 	}
 	if err := k.checkReleases(ctx); err != nil {
@@ -192,13 +155,6 @@ func (k Kind) checkReleases(ctx context.Context) error {
 // checkedAtOnce is the number of values or keys in one step of a check.
 const checkedAtOnce = 512
 
-// UniqueCheck is one step of the comparison of a unique index with the states.
-type UniqueCheck struct {
-	Checked     int         `json:"checked"`
-	Differences []Duplicate `json:"differences"`
-	Next        string      `json:"next,omitempty"`
-}
-
 // The cursor of a check is one of these, and then the last key in base64.
 const (
 	checksValues = "v"
@@ -207,7 +163,7 @@ const (
 
 // CheckUnique does the next step of a check, which begins with an empty cursor. It first asks the owner of each value
 // whether it has that, and then each key whether it owns its value. With repair it corrects what differs.
-func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor string) (*UniqueCheck, error) {
+func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor string) (*inspectwire.UniqueCheck, error) {
 	cursor = cmp.Or(cursor, checksValues)
 	stage := cursor[:1]
 	after, err := base64.RawURLEncoding.DecodeString(cursor[1:])
@@ -225,7 +181,7 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 		}
 	}
 	var page []*protocol.KeyState
-	out := &UniqueCheck{Differences: []Duplicate{}}
+	out := &inspectwire.UniqueCheck{Differences: []inspectwire.UniqueFault{}}
 	if stage == checksValues {
 		out.Next = checksKeys
 	}
@@ -238,21 +194,21 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 			break
 		}
 	}
-	found := make([]Duplicate, len(page))
+	found := make([]inspectwire.UniqueFault, len(page))
 	err = cmp.Or(fanout.Wait(len(page), atOnce, func(i int) (err error) {
 		found[i].Key = page[i].GetKey()
 		if stage == checksValues {
-			found[i] = Duplicate{Key: claims.OwnerIn(page[i].GetState()), Value: strings.TrimPrefix(page[i].GetKey(), prefix)}
+			found[i] = inspectwire.UniqueFault{Key: claims.OwnerIn(page[i].GetState()), Value: strings.TrimPrefix(page[i].GetKey(), prefix)}
 		}
 		return k.checkClaim(ctx, &protocol.CheckClaim{Index: index, Value: found[i].Value, Repair: repair}, &found[i])
 	})...)
 	out.Checked = len(page)
-	out.Differences = append(out.Differences, slices.DeleteFunc(found, func(d Duplicate) bool { return d.Problem == "" })...)
+	out.Differences = append(out.Differences, slices.DeleteFunc(found, func(d inspectwire.UniqueFault) bool { return d.Problem == "" })...)
 	return out, err
 }
 
 // checkClaim gives d a problem if its key has one.
-func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *Duplicate) error {
+func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *inspectwire.UniqueFault) error {
 	answer, err := reach.AskKey[proto.Message](ctx, k.reach, d.Key, &protocol.ForKey{Change: &protocol.ForKey_Check{Check: m}})
 	switch owner, differs := answer.(*claims.Owner); {
 	case protocol.RefusalReason(err) == claims.Reason(m.GetIndex()):

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
@@ -16,12 +17,12 @@ const shownTurns = 5
 
 // Work is what a key waits for, who waits for it, and what it has done lately.
 type Work struct {
-	Paused   *Pause       `json:"paused,omitempty"`
-	Calls    *PendingPage `json:"calls,omitempty"`
-	Deferred *PendingPage `json:"deferred,omitempty"`
-	History  []Turn       `json:"history,omitempty"`
-	Expires  *time.Time   `json:"expires,omitempty"`
-	Lock     *Lock        `json:"lock,omitempty"`
+	Paused   *inspectwire.Pause       `json:"paused,omitempty"`
+	Calls    *inspectwire.PendingPage `json:"calls,omitempty"`
+	Deferred *inspectwire.PendingPage `json:"deferred,omitempty"`
+	History  []inspectwire.Turn       `json:"history,omitempty"`
+	Expires  *time.Time               `json:"expires,omitempty"`
+	Lock     *Lock                    `json:"lock,omitempty"`
 }
 
 // isEmpty ignores the pause of the kind, which every key has.
@@ -39,7 +40,7 @@ func (k Kind) workOf(ctx context.Context, key string) (out Work, _ error) {
 	for _, view := range pause.GetPauses() {
 		out.Paused = new(pauseOf(view))
 	}
-	open := func(place string) (*PendingPage, error) {
+	open := func(place string) (*inspectwire.PendingPage, error) {
 		page, err := k.Select(key, place, "").Pending(ctx, false, "", 0)
 		if err != nil || len(page.Pending) == 0 && page.Next == "" {
 			return nil, err
@@ -64,40 +65,8 @@ func (k Kind) workOf(ctx context.Context, key string) (out Work, _ error) {
 	return out, err
 }
 
-// History is a page of the turns of a key. Package node/client describes it.
-type History struct {
-	Turns     []Turn `json:"turns"`
-	More      bool   `json:"more"`
-	KeptTurns uint32 `json:"kept_turns"`
-	KeptMs    int64  `json:"kept_ms"`
-}
-
-// Turn is a turn that has changed something.
-type Turn struct {
-	Number       uint64    `json:"number"`
-	Time         time.Time `json:"time"`
-	Trigger      string    `json:"trigger"`
-	From         *Address  `json:"from,omitempty"`
-	Name         string    `json:"name,omitempty"`
-	Message      *Payload  `json:"message"`
-	Answer       *Payload  `json:"answer,omitempty"`
-	Deferred     bool      `json:"deferred,omitempty"`
-	ChangedState bool      `json:"changed_state"`
-	ChangedItems bool      `json:"changed_items"`
-	Effects      []Effect  `json:"effects"`
-	EffectCount  uint32    `json:"effect_count"`
-}
-
-// Effect is something that a turn has asked for.
-type Effect struct {
-	Action string   `json:"action"`
-	Type   string   `json:"type,omitempty"`
-	To     *Address `json:"to,omitempty"`
-	Name   string   `json:"name,omitempty"`
-}
-
 // History returns the turns of a key with numbers below before, or the last ones for 0. The newest is first.
-func (k Kind) History(ctx context.Context, key string, before uint64, limit uint32) (*History, error) {
+func (k Kind) History(ctx context.Context, key string, before uint64, limit uint32) (*inspectwire.History, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err
 	}
@@ -105,24 +74,24 @@ func (k Kind) History(ctx context.Context, key string, before uint64, limit uint
 	if err != nil {
 		return nil, err
 	}
-	return &History{Turns: listOf(page.GetTurns(), turnOf), More: page.GetMore(), KeptTurns: page.GetKeptTurns(), KeptMs: page.GetKeptMs()}, nil
+	return &inspectwire.History{Turns: listOf(page.GetTurns(), turnOf), More: page.GetMore(), KeptTurns: int(page.GetKeptTurns()), KeptMs: page.GetKeptMs()}, nil
 }
 
-func turnOf(v *protocol.TurnView) Turn {
-	return Turn{
+func turnOf(v *protocol.TurnView) inspectwire.Turn {
+	return inspectwire.Turn{
 		Number: v.GetNumber(), Time: timeOf(v.GetTimeMs()), Trigger: v.GetTrigger(), From: addressOf(v.GetSenderKind(), v.GetSenderKey()), Name: v.GetName(),
-		Message: cmp.Or(messageOf(v.GetMessage()), &Payload{}), Answer: messageOf(v.GetAnswer()), Deferred: v.GetDeferred(),
-		ChangedState: v.GetChangedState(), ChangedItems: v.GetChangedItems(), Effects: listOf(v.GetEffects(), effectOf), EffectCount: v.GetEffectCount(),
+		Message: *cmp.Or(messageOf(v.GetMessage()), &inspectwire.Payload{}), Answer: messageOf(v.GetAnswer()), Deferred: v.GetDeferred(),
+		ChangedState: v.GetChangedState(), ChangedItems: v.GetChangedItems(), Effects: listOf(v.GetEffects(), effectOf), EffectCount: int(v.GetEffectCount()),
 	}
 }
 
-func effectOf(e *protocol.EffectView) Effect {
-	return Effect{e.GetAction(), e.GetType(), addressOf(e.GetKind(), e.GetKey()), e.GetName()}
+func effectOf(e *protocol.EffectView) inspectwire.Effect {
+	return inspectwire.Effect{Action: e.GetAction(), Type: e.GetType(), To: addressOf(e.GetKind(), e.GetKey()), Name: e.GetName()}
 }
 
-func addressOf(kind, key string) *Address {
+func addressOf(kind, key string) *inspectwire.KeyAddress {
 	if kind == "" {
 		return nil
 	}
-	return &Address{kind, key}
+	return &inspectwire.KeyAddress{Kind: kind, Key: key}
 }
