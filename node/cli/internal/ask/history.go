@@ -20,18 +20,15 @@ func (a kindCommands) history(o *command.Connection) *cobra.Command {
 A kind keeps them if it has the option ringactor.History, or runs under "dev".
 "-o json" has the whole messages.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.History{Turns: []client.Turn{}, More: true}
-			for before := uint64(0); all.More && rowsLeft(limit, len(all.Turns)) > 0; {
-				page, err := c.Durable(args[0]).History(ctx, args[1], client.HistoryOptions{Before: before, Limit: rowsLeft(limit, len(all.Turns))})
+			p := newPager[client.Turn](limit)
+			var all client.History
+			for p.needsPage() {
+				page, err := c.Durable(args[0]).History(ctx, args[1], client.HistoryOptions{Before: p.last.Number, Limit: p.pageSize()})
 				if err != nil {
 					return err
 				}
-				page.More = page.More && len(page.Turns) > 0
-				if page.More {
-					before = page.Turns[len(page.Turns)-1].Number
-				}
-				page.Turns = append(all.Turns, page.Turns...)
-				all = *page
+				p.add(page.Turns, page.More)
+				all = client.History{Turns: p.rows, More: p.more, KeptTurns: page.KeptTurns, KeptMs: page.KeptMs}
 			}
 			return a.Print(all, func(b *bytes.Buffer) {
 				a.writeTurns(b, all.Turns)

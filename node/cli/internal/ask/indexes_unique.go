@@ -73,16 +73,15 @@ func (a indexCommands) duplicates(o *command.Connection) *cobra.Command {
 		Long: `List the keys that have the value of another key in a unique index, or on whose
 states its function fails. The index is ready once all are changed or deleted.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.Duplicates{Duplicates: []client.UniqueFault{}, More: true}
-			for after := ""; all.More && rowsLeft(limit, len(all.Duplicates)) > 0; {
-				page, err := c.Durable(args[0]).Duplicates(ctx, args[1], after, rowsLeft(limit, len(all.Duplicates)))
+			p := newPager[client.UniqueFault](limit)
+			for p.needsPage() {
+				page, err := c.Durable(args[0]).Duplicates(ctx, args[1], p.last.Key, p.pageSize())
 				if err != nil {
 					return err
 				}
-				if all.Duplicates, all.More = append(all.Duplicates, page.Duplicates...), page.More && len(page.Duplicates) > 0; all.More {
-					after = page.Duplicates[len(page.Duplicates)-1].Key
-				}
+				p.add(page.Duplicates, page.More)
 			}
+			all := client.Duplicates{Duplicates: p.rows, More: p.more}
 			return a.Print(all, func(b *bytes.Buffer) {
 				if len(all.Duplicates) == 0 {
 					b.WriteString("the index has no duplicates\n")

@@ -13,24 +13,23 @@ import (
 
 func (a kindCommands) items(o *command.Connection) *cobra.Command {
 	var limit uint32
-	var options client.ItemOptions
+	var after string
 	c := &cobra.Command{
 		Use: "items NAME KEY COLLECTION", Short: "List the items that a key has in a collection", Args: cobra.ExactArgs(3),
 		Long: `List the items that a key has in a collection, in the order of their names.
 "kinds get" names the collections of a key. "-o json" has the whole values.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all, progress := client.Items{Items: []client.Item{}, More: true}, a.progress("item")
+			p := newPager[client.Item](limit)
+			p.last.Name = after
+			all, progress := client.Items{}, a.progress("item")
 			defer progress.end()
-			for all.More && rowsLeft(limit, len(all.Items)) > 0 {
-				options.Limit = rowsLeft(limit, len(all.Items))
-				page, err := c.Durable(args[0]).Items(ctx, args[1], args[2], options)
+			for p.needsPage() {
+				page, err := c.Durable(args[0]).Items(ctx, args[1], args[2], client.ItemOptions{After: p.last.Name, Limit: p.pageSize()})
 				if err != nil {
 					return err
 				}
-				if all.More = page.More && len(page.Items) > 0; all.More {
-					options.After = page.Items[len(page.Items)-1].Name
-				}
-				all.Collection, all.Items = page.Collection, append(all.Items, page.Items...)
+				p.add(page.Items, page.More)
+				all = client.Items{Collection: page.Collection, Items: p.rows, More: p.more}
 				progress.add(len(page.Items))
 			}
 			progress.end()
@@ -46,7 +45,7 @@ func (a kindCommands) items(o *command.Connection) *cobra.Command {
 		}),
 	}
 	c.Flags().Uint32Var(&limit, "limit", defaultRows, "the most items to list; 0: all")
-	c.Flags().StringVar(&options.After, "after", "", "begin after the item with this name")
+	c.Flags().StringVar(&after, "after", "", "begin after the item with this name")
 	return c
 }
 

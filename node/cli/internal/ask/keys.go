@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 	"time"
 
@@ -31,30 +30,25 @@ func (a kindCommands) inspection(o *command.Connection) []*cobra.Command {
 	}
 }
 
-// rowsLeft returns the limit of the next page. A limit of 0 is none.
-func rowsLeft(limit uint32, have int) int {
-	return min(int(cmp.Or(min(limit, math.MaxInt32), math.MaxInt32))-have, pageRows)
-}
-
 func (a kindCommands) keys(o *command.Connection) *cobra.Command {
 	var limit uint32
 	var after string
 	c := &cobra.Command{
 		Use: "keys NAME [PREFIX]", Short: "List the keys of a kind that have a state, items or reminders", Args: cobra.RangeArgs(1, 2),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all, progress := client.Keys{Keys: []client.KeySize{}, More: true}, a.progress("key")
+			p := newPager[client.KeySize](limit)
+			p.last.Key = after
+			progress := a.progress("key")
 			defer progress.end()
-			for all.More && rowsLeft(limit, len(all.Keys)) > 0 {
-				page, err := c.Durable(args[0]).Keys(ctx, client.ListOptions{Prefix: command.First(args[1:]), After: after, Limit: rowsLeft(limit, len(all.Keys))})
+			for p.needsPage() {
+				page, err := c.Durable(args[0]).Keys(ctx, client.ListOptions{Prefix: command.First(args[1:]), After: p.last.Key, Limit: p.pageSize()})
 				if err != nil {
 					return err
 				}
-				if all.More = page.More && len(page.Keys) > 0; all.More {
-					after = page.Keys[len(page.Keys)-1].Key
-				}
-				all.Keys = append(all.Keys, page.Keys...)
+				p.add(page.Keys, page.More)
 				progress.add(len(page.Keys))
 			}
+			all := client.Keys{Keys: p.rows, More: p.more}
 			progress.end()
 			return a.Print(all, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"KEY", "BYTES", "ITEMS"}}

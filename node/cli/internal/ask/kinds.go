@@ -30,18 +30,15 @@ func (a kindCommands) list(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List kinds", Args: cobra.NoArgs,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			all := client.Kinds{Kinds: []client.KindStatus{}}
-			for options := (client.ListOptions{}); ; {
-				page, err := c.Kinds(ctx, options)
+			p := newPager[client.KindStatus](0)
+			for p.needsPage() {
+				page, err := c.Kinds(ctx, client.ListOptions{After: p.last.Name})
 				if err != nil {
 					return err
 				}
-				all.Kinds = append(all.Kinds, page.Kinds...)
-				if !page.More || len(page.Kinds) == 0 {
-					break
-				}
-				options.After = page.Kinds[len(page.Kinds)-1].Name
+				p.add(page.Kinds, page.More)
 			}
+			all := client.Kinds{Kinds: p.rows}
 			return a.Print(all, func(b *bytes.Buffer) { kindTable(b, all.Kinds, a.Color) })
 		}),
 	}

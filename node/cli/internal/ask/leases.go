@@ -122,18 +122,15 @@ func (a leaseCommands) list(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List leases", Args: cobra.NoArgs,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			all := client.LeaseList{Leases: []client.Lease{}}
-			for after := uint64(0); ; {
-				page, err := c.Leases().List(ctx, after)
+			p := newPager[client.Lease](0)
+			for p.needsPage() {
+				page, err := c.Leases().List(ctx, p.last.ID)
 				if err != nil {
 					return err
 				}
-				all.Leases = append(all.Leases, page.Leases...)
-				if !page.More || len(page.Leases) == 0 {
-					break
-				}
-				after = page.Leases[len(page.Leases)-1].ID
+				p.add(page.Leases, page.More)
 			}
+			all := client.LeaseList{Leases: p.rows}
 			return a.Print(all, func(b *bytes.Buffer) { a.table(b, all.Leases...) })
 		}),
 	}

@@ -20,20 +20,19 @@ func (a kindCommands) lockedKeys(o *command.Connection) *cobra.Command {
 		Long: `List the keys of a durable kind that wait for the decision of a transaction. That
 normally takes milliseconds. "-o json" has the whole states.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.KeyLocks{Locks: []client.KeyLock{}, More: true, Unanswered: []uint32{}}
-			for all.More && rowsLeft(limit, len(all.Locks)) > 0 {
-				options.Limit = rowsLeft(limit, len(all.Locks))
+			p := newPager[client.KeyLock](limit)
+			unanswered := []uint32{}
+			for p.needsPage() {
+				options.After, options.Limit = p.last.Key, p.pageSize()
 				page, err := c.Durable(args[0]).Locks(ctx, options)
 				if err != nil {
 					return err
 				}
-				all.Unanswered = append(all.Unanswered, page.Unanswered...)
-				if all.Locks, all.More = append(all.Locks, page.Locks...), page.More && len(page.Locks) > 0; all.More {
-					options.After = page.Locks[len(page.Locks)-1].Key
-				}
+				p.add(page.Locks, page.More)
+				unanswered = append(unanswered, page.Unanswered...)
 			}
-			slices.Sort(all.Unanswered)
-			all.Unanswered = slices.Compact(all.Unanswered)
+			slices.Sort(unanswered)
+			all := client.KeyLocks{Locks: p.rows, More: p.more, Unanswered: slices.Compact(unanswered)}
 			return a.Print(all, func(b *bytes.Buffer) {
 				if len(all.Unanswered) > 0 {
 					fmt.Fprintf(b, "the list lacks the partitions %v, which did not answer\n", all.Unanswered)

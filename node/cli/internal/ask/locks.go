@@ -28,18 +28,15 @@ func (a lockCommands) list(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "list [PREFIX]", Short: "List the locks that are held", Args: cobra.MaximumNArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.LockList{Locks: []client.Lock{}}
-			for options := (client.ListOptions{Prefix: command.First(args)}); ; {
-				page, err := c.Locks().List(ctx, options)
+			p := newPager[client.Lock](0)
+			for p.needsPage() {
+				page, err := c.Locks().List(ctx, client.ListOptions{Prefix: command.First(args), After: p.last.Name})
 				if err != nil {
 					return err
 				}
-				all.Locks = append(all.Locks, page.Locks...)
-				if !page.More || len(page.Locks) == 0 {
-					break
-				}
-				options.After = page.Locks[len(page.Locks)-1].Name
+				p.add(page.Locks, page.More)
 			}
+			all := client.LockList{Locks: p.rows}
 			return a.Print(all, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"LOCK", "HOLDERS", "WAITERS", "LEASE", "TOKEN"}}
 				for _, lock := range all.Locks {

@@ -80,17 +80,15 @@ func (a kindCommands) paused(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "paused NAME", Short: "List the keys of a durable kind that are paused one by one", Args: cobra.ExactArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.Pauses{Pauses: []client.Pause{}, More: true}
-			for after := ""; all.More; {
-				page, err := c.Durable(args[0]).Pauses(ctx, after, pageRows)
+			p := newPager[client.Pause](0)
+			for p.needsPage() {
+				page, err := c.Durable(args[0]).Pauses(ctx, p.last.Key, p.pageSize())
 				if err != nil {
 					return err
 				}
-				all.Pauses, all.More = append(all.Pauses, page.Pauses...), page.More && len(page.Pauses) > 0
-				if all.More {
-					after = page.Pauses[len(page.Pauses)-1].Key
-				}
+				p.add(page.Pauses, page.More)
 			}
+			all := client.Pauses{Pauses: p.rows}
 			return a.Print(all, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"KEY", "SINCE", "BY"}}
 				for _, p := range all.Pauses {

@@ -41,18 +41,15 @@ func (a topicCommands) list(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "list [PREFIX]", Short: "List topics", Args: cobra.MaximumNArgs(1),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			all := client.Topics{Topics: []client.Topic{}}
-			for options := (client.ListOptions{Prefix: command.First(args)}); ; {
-				page, err := c.Topics(ctx, options)
+			p := newPager[client.Topic](0)
+			for p.needsPage() {
+				page, err := c.Topics(ctx, client.ListOptions{Prefix: command.First(args), After: p.last.Name})
 				if err != nil {
 					return err
 				}
-				all.Topics = append(all.Topics, page.Topics...)
-				if !page.More || len(page.Topics) == 0 {
-					break
-				}
-				options.After = page.Topics[len(page.Topics)-1].Name
+				p.add(page.Topics, page.More)
 			}
+			all := client.Topics{Topics: p.rows}
 			return a.Print(all, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"TOPIC", "PARTITIONS", "REPLICATION", "ID"}}
 				for _, topic := range all.Topics {
