@@ -322,6 +322,7 @@ linters:
             - github.com/hupe1980/rivven-cluster/internal/origin$
             - github.com/hupe1980/rivven-cluster/internal/sse$
             - github.com/hupe1980/rivven-cluster/internal/stopping$
+            - github.com/hupe1980/rivven-cluster/internal/urlpath$
             - github.com/hupe1980/rivven-cluster/ringactor/internal/footprint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/partition$

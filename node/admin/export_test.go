@@ -14,6 +14,3 @@ func (s *Server) Routes() []string {
 
 // Input returns the parameters that a route accepts, and whether it accepts a body.
 func Input(route string) ([]string, bool) { return inputs[route].query, inputs[route].body }
-
-// Segments splits a path.
-var Segments = segments

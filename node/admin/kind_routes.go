@@ -3,10 +3,10 @@ package admin
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/internal/urlpath"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -62,7 +62,7 @@ func (s *Server) findKindRoute(r *http.Request) kindMatch {
 	if !strings.HasPrefix(r.URL.Path, kindsPath) && r.URL.Path != transactionsPath {
 		return kindMatch{}
 	}
-	sent := segments(r.URL)
+	sent := urlpath.Segments(r.URL)
 	var allowed []string
 	for i, candidate := range s.kindRoutes {
 		values, ok := matchPath(candidate.path, sent)
@@ -78,19 +78,6 @@ func (s *Server) findKindRoute(r *http.Request) kindMatch {
 		}
 	}
 	return kindMatch{allowed: allowed}
-}
-
-// segments splits the path as ringactor.Handler does. URL.EscapedPath would turn %2F into a slash
-// if the client left another character unescaped.
-func segments(u *url.URL) []string {
-	if plain, err := url.PathUnescape(u.RawPath); err != nil || plain != u.Path {
-		return strings.Split(u.Path, "/")
-	}
-	s := strings.Split(u.RawPath, "/")
-	for i := range s {
-		s[i], _ = url.PathUnescape(s[i]) // the whole is valid
-	}
-	return s
 }
 
 // matchPath returns the values of a pattern's wildcards, none of which is empty.

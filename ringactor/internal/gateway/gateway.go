@@ -18,6 +18,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/origin"
+	"github.com/hupe1980/rivven-cluster/internal/urlpath"
 )
 
 // Kind is a kind as the gateway uses it. The errors of its functions are those of package
@@ -156,7 +157,7 @@ func (h *handler) kind(name string) (Kind, *failure) {
 type target struct{ kind, key, last string }
 
 func parsePath(u *url.URL) (target, *failure) {
-	s := segments(u)
+	s := urlpath.Segments(u)
 	switch {
 	case len(s) == 3 && s[0] == "" && s[1] == "v1" && s[2] == transactionsName:
 		return target{last: transactionsName}, nil
@@ -177,19 +178,6 @@ func checkKey(key string) *failure {
 		return failf(codeInvalid, "the key has %d bytes or is not UTF-8, want 1 to %d bytes of UTF-8", len(key), maxKeyBytes)
 	}
 	return nil
-}
-
-// segments splits the path as it was sent. URL.EscapedPath would turn %2F into a slash if the
-// client left another character unescaped.
-func segments(u *url.URL) []string {
-	if plain, err := url.PathUnescape(u.RawPath); err != nil || plain != u.Path {
-		return strings.Split(u.Path, "/")
-	}
-	s := strings.Split(u.RawPath, "/")
-	for i := range s {
-		s[i], _ = url.PathUnescape(s[i]) // the whole is valid
-	}
-	return s
 }
 
 // accept refuses other methods and parameters than those given, and returns the parameters.
