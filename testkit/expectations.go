@@ -22,8 +22,7 @@ func SameIndexes(v View) error {
 			return fmt.Errorf("node %d runs no group", n.ID())
 		}
 		for _, group := range sortedKeys(s.applied) {
-			_, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(group))
-			if last := v.w.observed.groupOf(n, group).Last(); runs && s.applied[group] < last {
+			if last := v.w.observed.groupOf(n, group).Last(); n.runsGroup(group) && s.applied[group] < last {
 				return fmt.Errorf("group %s: node %d applied %d of %d", group, n.ID(), s.applied[group], last)
 			}
 		}
@@ -85,7 +84,7 @@ func Placed(v View) error {
 		}
 		for _, n := range up {
 			wanted := slices.ContainsFunc(p.GetReplicas(), func(r *metadata.KindReplica) bool { return r.GetReplica() == n.Replica() })
-			if _, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(group)); runs != wanted {
+			if runs := n.runsGroup(group); runs != wanted {
 				return fmt.Errorf("group %s: node %d runs a replica: %v, wanted: %v", group, n.ID(), runs, wanted)
 			}
 		}

@@ -95,7 +95,7 @@ func (a *appGroups) ready(n *Node) {
 }
 
 func (a *appGroups) spawn(n *Node, g *appGroup) {
-	if _, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(g.name)); runs || n.running == nil || n.leaving {
+	if n.runsGroup(g.name) || n.running == nil || n.leaving {
 		return
 	}
 	props, err := raftactor.Props(raftactor.Config{
@@ -170,7 +170,7 @@ func (a *appGroups) remove(n *Node, g *appGroup) {
 	again := func() {
 		a.world.After(10*time.Millisecond, func() { n.host.WhenAwake(life, func() { a.remove(n, g) }) })
 	}
-	if _, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(g.name)); runs {
+	if n.runsGroup(g.name) {
 		n.System().Root.Stop(n.System().NewLocalPID(actors.RaftName(g.name)))
 		again()
 		return

@@ -133,7 +133,7 @@ func (ch *checks) checkVoters(group string, p *metadata.KindPartition) {
 			w.Fail(healthIsTrue, "group %s wants a replica on a disk that node %d has lost", group, r.GetNodeId())
 			return
 		}
-		st, err := consensus.Reply[*consensus.Status](n.Ask(actors.RaftName(group), &consensus.GetStatus{}, time.Second))
+		st, err := n.groupStatus(group)
 		unwanted := slices.ContainsFunc(st.GetVoters(), func(v *consensus.Peer) bool {
 			return !slices.ContainsFunc(p.GetReplicas(), func(r *metadata.KindReplica) bool { return r.GetReplica() == v.GetReplica() })
 		})

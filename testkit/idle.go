@@ -86,12 +86,12 @@ func (ch *checks) activity() (string, error) {
 			continue
 		}
 		// A node with an empty disk is quiet for longer than idleFor if its first dial is lost.
-		if _, joined := n.System().ProcessRegistry.GetLocal(actors.RaftName(actors.GroupMeta)); !joined {
+		if !n.runsGroup(actors.GroupMeta) {
 			behind = fmt.Errorf("node %d has not joined", n.ID())
 		}
 		fmt.Fprintf(&text, "node %d: %d snapshots", n.ID(), n.snapshots)
 		for _, group := range n.disk.Groups() {
-			if _, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(group)); !runs {
+			if !n.runsGroup(group) {
 				continue // of a removed replica, only its vote is left
 			}
 			if group == actors.GroupMeta && n.Status().GetRole() == consensus.RoleObserver {
@@ -140,7 +140,7 @@ func (ch *checks) checkSnapshots(n *Node) {
 // takeSnapshots asks all replicas of a node for a snapshot.
 func (n *Node) takeSnapshots(limit time.Duration, begun func(group string), ended func(group string, err error)) {
 	for _, group := range n.disk.Groups() {
-		if _, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(group)); runs {
+		if n.runsGroup(group) {
 			begun(group)
 			n.Request(actors.RaftName(group), &consensus.TakeSnapshot{}, limit, func(_ any, err error) { ended(group, err) })
 		}

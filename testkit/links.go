@@ -89,8 +89,8 @@ func (ch *checks) aimLink(f Fault, group string) Fault {
 		f = w.chaos.atLeader(f)
 	}
 	for _, n := range w.nodes {
-		if _, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(group)); runs && f.Arg&8 != 0 {
-			if st, _ := consensus.Reply[*consensus.Status](n.Ask(actors.RaftName(group), &consensus.GetStatus{}, time.Second)); st.GetRole() == consensus.RoleLeader {
+		if n.runsGroup(group) && f.Arg&8 != 0 {
+			if st, _ := n.groupStatus(group); st.GetRole() == consensus.RoleLeader {
 				f.Other = n.ID()
 			}
 		}

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
@@ -105,7 +103,7 @@ func (w *World) missingVoter() error {
 			if n == nil {
 				return fmt.Errorf("group %s wants a replica on a lost disk of node %d", group, r.GetNodeId())
 			}
-			status, err := consensus.Reply[*consensus.Status](n.Ask(actors.RaftName(group), &consensus.GetStatus{}, time.Second))
+			status, err := n.groupStatus(group)
 			if err != nil {
 				return fmt.Errorf("group %s on node %d: %w", group, n.ID(), err)
 			}

@@ -104,7 +104,7 @@ func (n *Node) Request(name string, message any, limit time.Duration, end func(a
 
 // Status returns the status of the node's replica of the metadata, an empty one if there is no answer.
 func (n *Node) Status() *consensus.Status {
-	status, err := consensus.Reply[*consensus.Status](n.Ask(actors.RaftName(actors.GroupMeta), &consensus.GetStatus{}, time.Second))
+	status, err := n.groupStatus(actors.GroupMeta)
 	if err != nil {
 		return &consensus.Status{}
 	}
@@ -159,4 +159,15 @@ func (w *World) PutEventually(client int, n *Node, key, value string, limit time
 	}
 	c.Put(n, key, value, next)
 	w.Require("a write goes through", w.RunUntil(func() bool { return done }, limit), "%s=%s through node %d not within %v", key, value, n.ID(), limit)
+}
+
+// runsGroup reports whether the node has an actor for a Raft group.
+func (n *Node) runsGroup(group string) bool {
+	_, runs := n.System().ProcessRegistry.GetLocal(actors.RaftName(group))
+	return runs
+}
+
+// groupStatus asks the node's replica of a group, and runs the world until it answers.
+func (n *Node) groupStatus(group string) (*consensus.Status, error) {
+	return consensus.Reply[*consensus.Status](n.Ask(actors.RaftName(group), &consensus.GetStatus{}, time.Second))
 }
