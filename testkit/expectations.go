@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -21,7 +22,7 @@ func SameIndexes(v View) error {
 		if s == nil {
 			return fmt.Errorf("node %d runs no group", n.ID())
 		}
-		for _, group := range sortedKeys(s.applied) {
+		for _, group := range slices.Sorted(maps.Keys(s.applied)) {
 			if last := v.w.observed.groupOf(n, group).Last(); n.runsGroup(group) && s.applied[group] < last {
 				return fmt.Errorf("group %s: node %d applied %d of %d", group, n.ID(), s.applied[group], last)
 			}

@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -30,7 +31,7 @@ func (ch *checks) checkLinearizable(model porcupine.Model) {
 			histories[o.Group] = append(histories[o.Group], o)
 		}
 	}
-	for _, group := range sortedKeys(histories) {
+	for _, group := range slices.Sorted(maps.Keys(histories)) {
 		err := w.observed.group(group).Linearizable(model, histories[group])
 		if errors.Is(err, check.ErrNoOrder) {
 			err = search(model, histories[group])

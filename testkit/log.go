@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,7 +30,7 @@ func (l *productLog) add(n *Node, e zapcore.Entry, fields []zapcore.Field) {
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "t=%.6fs #%d n%d %s %s: %s", l.world.Now().Seconds(), l.world.Steps(), n.ID(), e.Level, e.LoggerName, e.Message)
-	for _, key := range sortedKeys(encoder.Fields) {
+	for _, key := range slices.Sorted(maps.Keys(encoder.Fields)) {
 		fmt.Fprintf(&text, " %s=%v", key, encoder.Fields[key])
 	}
 	if len(l.lines) == logLines {

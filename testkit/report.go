@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -138,7 +139,7 @@ func (r *result) appendTo(t *testing.T, path string) {
 		return
 	}
 	line := seedReport{Seed: r.seed, Hash: r.hash, Steps: r.steps}
-	for _, name := range sortedKeys(r.sometimes) {
+	for _, name := range slices.Sorted(maps.Keys(r.sometimes)) {
 		if r.sometimes[name] {
 			line.Reached = append(line.Reached, name)
 		} else {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"runtime/debug"
 	"slices"
@@ -148,7 +149,7 @@ func (total *result) print(t *testing.T, took time.Duration, demand, actorsOnly 
 		t.Log("warning: no replica ever started or continued from a snapshot, so that code was not tested: let the scenario run longer, write more, or lower Raft.SnapshotThreshold")
 	}
 	var never []string
-	for _, name := range sortedKeys(total.sometimes) {
+	for _, name := range slices.Sorted(maps.Keys(total.sometimes)) {
 		t.Logf("sometimes %-50s %v", name, total.sometimes[name])
 		if !total.sometimes[name] {
 			never = append(never, name)
@@ -162,19 +163,10 @@ func (total *result) print(t *testing.T, took time.Duration, demand, actorsOnly 
 
 func counted(m map[string]int) string {
 	var parts []string
-	for _, k := range sortedKeys(m) {
+	for _, k := range slices.Sorted(maps.Keys(m)) {
 		parts = append(parts, fmt.Sprintf("%s=%d", k, m[k]))
 	}
 	return strings.Join(parts, " ")
-}
-
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 // runOptions change one run of a seed.
