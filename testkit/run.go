@@ -130,8 +130,13 @@ func (total *result) add(r result) {
 	for k, v := range r.sometimes {
 		total.sometimes[k] = total.sometimes[k] || v
 	}
-	for i, v := range r.ended {
-		total.ended[i] += v
+	total.addEnded(r.ended)
+}
+
+// addEnded adds the numbers of operations by outcome.
+func (total *result) addEnded(ended [3]int) {
+	for outcome, count := range ended {
+		total.ended[outcome] += count
 	}
 }
 
@@ -288,24 +293,16 @@ func (w *World) result() result {
 		injected: w.chaos.injected, failure: w.Failure(),
 	}
 	for _, id := range w.clientIDs {
-		for i, v := range w.clients[id].ended {
-			r.ended[i] += v
-		}
+		r.addEnded(w.clients[id].ended)
 	}
 	if w.sums != nil {
-		for i, v := range w.sums.Ended {
-			r.ended[i] += v
-		}
+		r.addEnded(w.sums.Ended)
 	}
 	if w.calls != nil {
-		for i, v := range w.calls.Ended {
-			r.ended[i] += v
-		}
+		r.addEnded(w.calls.Ended)
 	}
 	if w.bank != nil {
-		for i, v := range w.bank.Ended {
-			r.ended[i] += v
-		}
+		r.addEnded(w.bank.Ended)
 	}
 	if r.failure != nil {
 		r.report, r.log = w.report(60), w.report(1<<20)
