@@ -15,9 +15,8 @@ const (
 	recvErr4 = 11 // IP_RECVERR of linux/in.h
 	recvErr6 = 25 // IPV6_RECVERR of linux/in6.h
 
-	refusalsAtOnce   = 64  // reports that one call reads
-	socketErrorsMax  = 100 // in a row while reading, before the socket counts as broken
-	pendingErrorsMax = 4   // of earlier packets, which a call that sends may get
+	refusalsAtOnce   = 64 // reports that one call reads
+	pendingErrorsMax = 4  // of earlier packets, which a call that sends may get
 	quickRetries     = 3
 )
 
@@ -75,8 +74,9 @@ func (r *refusals) mayBeEarlier(err error) bool {
 }
 
 // wait handles an error while reading, and reports whether to read again. failures counts the errors in a row.
+// No number of them ends the reading: a node whose peers are all down receives nothing else, and quic-go never reads again after an error.
 func (r *refusals) wait(err error, failures int) bool {
-	if r.raw == nil || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) || failures > socketErrorsMax {
+	if r.raw == nil || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
 	}
 	r.report()

@@ -74,6 +74,34 @@ func TestRefusedPacketsAreReported(t *testing.T) {
 	}
 }
 
+// A node whose peers are all down receives nothing but refusals, for any length of time.
+func TestReadingOutlastsAnyNumberOfRefusals(t *testing.T) {
+	c, closed := listenLoopback(t), listenLoopback(t)
+	refused, ended := make(chan netip.AddrPort, 1000), make(chan error, 1)
+	c.OnRefused(func(a netip.AddrPort) { refused <- a })
+	_ = closed.Close()
+	go func() {
+		_, err := c.ReadBatch([]ipv4.Message{{Buffers: [][]byte{make([]byte, 100)}}}, 0)
+		ended <- err
+	}()
+	for i := range 300 {
+		if _, _, err := c.WriteMsgUDP([]byte("x"), nil, closed.LocalAddr().(*net.UDPAddr)); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-refused:
+		case err := <-ended:
+			t.Fatalf("reading has ended after %d refusals: %v", i, err)
+		}
+	}
+	if _, _, err := c.WriteMsgUDP([]byte("hello"), nil, c.LocalAddr().(*net.UDPAddr)); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-ended; err != nil {
+		t.Errorf("the first packet after the refusals can't be read: %v", err)
+	}
+}
+
 // A connection from a fresh socket ends as soon as one from the main socket when the peer's process exits.
 func TestExitIsNoticedOnFreshSockets(t *testing.T) {
 	listenLoopback(t) // skips the test where the kernel reports nothing
