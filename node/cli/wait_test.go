@@ -114,6 +114,30 @@ func TestWaitForSomeOfTheNodes(t *testing.T) {
 	}
 }
 
+// The membership lists a dead node for a day, also after it was removed from the cluster.
+func TestWaitIgnoresADeadNodeOnceItIsRemoved(t *testing.T) {
+	nodes := []client.Node{nodeInState(1, client.StateAlive, client.RoleLeader), nodeInState(2, client.StateDead, client.RoleUnknown)}
+	down := []client.Finding{{Cause: client.CauseNodeDown, Nodes: []uint64{2}}}
+	for name, c := range map[string]struct {
+		replicas int
+		down     []client.Finding
+		groups   *client.Redundancy
+		ready    bool
+	}{
+		"removed":               {replicas: 1, groups: &client.Redundancy{}, ready: true},
+		"registered":            {replicas: 1, groups: &client.Redundancy{}, down: down},
+		"with a replica":        {replicas: 2, groups: &client.Redundancy{}},
+		"of an earlier version": {replicas: 1},
+	} {
+		server := httptest.NewServer(newFormingCluster(c.replicas, formingStep{health: 200, nodes: nodes, leader: 1, down: c.down, groups: c.groups}))
+		_, stderr, exit := run(t, "wait", "--timeout", "2s", "--server", server.URL)
+		server.Close()
+		if (exit == cli.ExitOK) != c.ready || strings.HasSuffix(stderr, "node 2 is dead\n") == c.ready {
+			t.Errorf("%s: exit %d\n%s", name, exit, stderr)
+		}
+	}
+}
+
 // Between the restarts of two nodes, the first one has to be back before the second one stops.
 func TestWaitForANodeThatWasStopped(t *testing.T) {
 	one, two := nodeInState(1, client.StateAlive, client.RoleLeader), nodeInState(2, client.StateAlive, client.RoleFollower)

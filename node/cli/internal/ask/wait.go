@@ -196,6 +196,8 @@ func checkCluster(status *client.Status, group *client.RaftGroup, nodes int) (*w
 		switch {
 		case n.State == client.StateLeft:
 			continue // it is still a member if the metadata needs it, see below
+		case wasRemoved(n, status, group):
+			continue
 		case n.State != client.StateAlive:
 			missing = append(missing, fmt.Errorf("node %d is %s", n.ID, n.State))
 		case n.RaftRole == client.RoleUnknown:
@@ -239,6 +241,16 @@ func checkCluster(status *client.Status, group *client.RaftGroup, nodes int) (*w
 		return nil, &stageError{fmt.Sprintf("%d of %d nodes are up", result.Nodes, nodes), joinLine(missing)}
 	}
 	return result, nil
+}
+
+// wasRemoved reports whether a node is dead and no longer belongs to the cluster. The membership still
+// lists it for a day. Earlier versions, which report no redundancy, may not name all nodes that are down.
+func wasRemoved(n client.Node, status *client.Status, group *client.RaftGroup) bool {
+	missed := slices.ContainsFunc(status.Diagnosis.Findings, func(f client.Finding) bool {
+		return f.Cause == client.CauseNodeDown && slices.Contains(f.Nodes, n.ID)
+	})
+	hasReplica := slices.ContainsFunc(group.Replicas, func(r client.RaftReplica) bool { return r.NodeID == n.ID })
+	return n.State == client.StateDead && status.Redundancy != nil && !missed && !hasReplica
 }
 
 // joinLine joins errors on one line.
