@@ -326,7 +326,7 @@ func (g *Group) detail() string {
 	if obstacle := g.obstacle(); obstacle != "" {
 		return fmt.Sprintf("node %d leads, but %s", g.leader.node.id, obstacle)
 	}
-	worst := slices.MinFunc(g.members(), func(a, b member) int { return cmp.Compare(a.standing, b.standing) })
+	worst := slices.MinFunc(g.suspects(), func(a, b member) int { return cmp.Compare(a.standing, b.standing) })
 	switch {
 	case worst.standing < detached, worst.standing < caughtUp && slices.Contains(g.voters, worst):
 		return worst.String()
@@ -338,6 +338,19 @@ func (g *Group) detail() string {
 		return fmt.Sprintf("it has %d of %d voters", len(g.voters), g.target)
 	}
 	return cmp.Or(clip(g.leader.GetWaits()), "its replicas move")
+}
+
+// suspects returns the members that may explain why the group is not healthy. Only voters elect a
+// leader. A voter also speaks for its node, because after a recovery or a restore the metadata still
+// wants the replica that the node had in the old cluster.
+func (g *Group) suspects() []member {
+	if len(g.voters) > 0 && !g.works() {
+		return g.voters
+	}
+	others := slices.DeleteFunc(slices.Clone(g.wanted), func(wanted member) bool {
+		return slices.ContainsFunc(g.voters, func(voter member) bool { return voter.node.id == wanted.node.id })
+	})
+	return slices.Concat(g.voters, others)
 }
 
 func (g *Group) example() string { return fmt.Sprintf("%s (%s)", g.title(), g.detail()) }

@@ -146,6 +146,24 @@ func TestJudgement(t *testing.T) {
 	}
 }
 
+// A recovery or a restore gives a node's replicas new ids, and the metadata learns them later.
+func TestRecoveredReplicaHasNotLostItsData(t *testing.T) {
+	for leader, want := range map[uint64]string{0: "node 1 follows no leader", 11: "node 2 is down"} {
+		v := healthyView(1)
+		v.node(1).meta.Self.Replica = 11
+		v.node(2).member.State, v.node(3).member.State = membership.StateDead, membership.StateDead
+		for _, group := range []string{actors.GroupMeta, cart} {
+			v.replicas[group] = nil
+			v.addReplica(v.node(1), &Replica{Group: group, Id: 11, Leader: 11, Voters: []uint64{11}, VoterNodes: []uint64{1}})
+		}
+		v.replicas[cart][0].Leader = leader
+		v.judge()
+		if got := v.Partitions("cart")[0].detail(); got != want {
+			t.Errorf("with leader %d: got %q, want %q", leader, got, want)
+		}
+	}
+}
+
 // cutOff returns the view of node 3, which can't reach node 1. Node 2 reaches both.
 func cutOff() *View {
 	v := healthyView(1)

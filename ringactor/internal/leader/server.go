@@ -313,7 +313,7 @@ func (s *server) advance(ctx actor.Context) {
 func (s *server) obstacle() string {
 	switch {
 	case !s.serving:
-		return "it has not begun its term"
+		return "it has not begun its term, and may still be loading its state or applying its log"
 	case !s.isOpen():
 		return "it waits for the metadata to end its split"
 	}
