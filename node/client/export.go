@@ -85,7 +85,7 @@ func (d Durable) Import(ctx context.Context, r io.Reader, o ImportOptions) (Impo
 		}
 	}
 	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
-		return im.done, &Error{Code: CodeTooLarge, Message: fmt.Sprintf("line %d: it has more than %d bytes", im.next(), maxImportLine)}
+		return im.done, im.refuse(CodeTooLarge, fmt.Sprintf("it has more than %d bytes", maxImportLine))
 	} else if err != nil {
 		return im.done, fmt.Errorf("reading line %d: %w", im.next(), err)
 	}
@@ -108,6 +108,11 @@ type importer struct {
 }
 
 func (im *importer) next() int { return im.done.Lines + im.count + 1 }
+
+// refuse ends the import at the next line. The lines that were collected before it are not sent.
+func (im *importer) refuse(code Code, why string) error {
+	return &Error{Code: code, Message: fmt.Sprintf("line %d: %s; no line from line %d on is imported", im.next(), why, im.done.Lines+1)}
+}
 
 // lineHead is what the client needs to know of a line.
 type lineHead struct {
@@ -141,7 +146,7 @@ func textOf(value []byte) string {
 func (im *importer) add(ctx context.Context, line []byte) error {
 	head := headOf(line)
 	if head.continues && (head.key != im.key || im.keyLine == 0) {
-		return &Error{Code: CodeInvalid, Message: fmt.Sprintf("line %d: it continues key %.100q, which the line before doesn't have", im.next(), head.key)}
+		return im.refuse(CodeInvalid, fmt.Sprintf("it continues key %.100q, which the line before doesn't have", head.key))
 	}
 	if im.count > 0 && (head.continues || im.count == importLines || len(im.text)+len(line) >= importBytes) {
 		if err := im.flush(ctx); err != nil {

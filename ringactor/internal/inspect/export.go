@@ -150,7 +150,7 @@ func (k Kind) split(text []byte, number int) ([]share, error) {
 		case len(seen) == maxImportKeys:
 			return nil, failf(partition.CodeTooLarge, "line %d: a request may have %d keys", number, maxImportKeys)
 		case record.SizeVT() > maxRecordBytes:
-			return nil, failf(partition.CodeTooLarge, "line %d: it has %d bytes of data, allowed are %d: write a large state as base64", number, record.SizeVT(), maxRecordBytes)
+			return nil, failf(partition.CodeTooLarge, "line %d: it has %d bytes of data, allowed are %d: a state may have %d bytes, so write it as base64 if only its JSON is larger", number, record.SizeVT(), maxRecordBytes, durable.MaxState)
 		}
 		seen[record.Key] = number
 		i, _ := slices.BinarySearch(partitions, k.reach.Of(record.Key))
