@@ -72,6 +72,14 @@ func (s *splits) abandonFilling(why string) {
 	s.log.Warn("a split has to begin again", zap.String("reason", why), zap.Duration("in", s.pause))
 }
 
+// forgetCopy ends an attempt whose child may have got changes that never take effect.
+func (s *splits) forgetCopy() {
+	if s.filler != nil {
+		s.log.Info("a split has to begin again", zap.String("reason", "the leader has changed, or is unsure of its entries"))
+	}
+	s.filler = nil
+}
+
 // holdsBack reports whether requests must wait for the child. They never wait for long: a child that
 // doesn't take the last changes in time makes the parent go on serving.
 func (s *splits) holdsBack(ctx actor.Context) bool {

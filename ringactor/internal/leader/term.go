@@ -89,7 +89,7 @@ func (s *server) forgetInFlight() {
 	s.activities.forget()
 	s.release.beginAgain()
 	s.locks.forget()
-	s.splits.filler = nil
+	s.splits.forgetCopy()
 	s.clock.polling = false
 }
 
