@@ -163,3 +163,24 @@ func TestScenarioMoveToAFailedNodeIsTakenBack(t *testing.T) {
 		addTo(w, w.Node(1), kind, "a", 1, 2)
 	})
 }
+
+// A replica is to move between two nodes that have both just failed. An operator drains its target, and
+// doesn't wait for the five minutes after which the replica would be replaced anyway.
+func TestScenarioDrainEndsAMoveToAFailedNode(t *testing.T) {
+	kind := adder(plus)
+	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
+		formed(w)
+		addTo(w, w.Node(1), kind, "a", 1, 1)
+		move(w, kind, 1, 2, 3)
+		w.Node(3).Crash(testkit.KeepPageCache)
+		w.Node(4).Crash(testkit.KeepPageCache)
+		want(w, kind, 1, 2, 4)
+		until(w, "the node is to drain", 20*time.Second, func() error {
+			command := &metadata.UpdateNode{NodeId: 4, Generation: w.View().Table().Node(4).GetGeneration(), Drain: new(true)}
+			_, err := consensus.Reply[*consensus.Proposed](w.Node(1).Ask(metaActor, consensus.NewPropose(command), time.Second))
+			return err
+		})
+		w.Await("the partition settles", time.Minute, placed(kind, w.Node(1), w.Node(2), w.Node(5)))
+		addTo(w, w.Node(1), kind, "a", 1, 2)
+	})
+}

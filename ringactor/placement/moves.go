@@ -149,6 +149,8 @@ func (s *replicaSolver) reason(i, from, to int32) Reason {
 		return NodeLeft
 	case slices.Contains(s.sets[i].Wiped, n.ID):
 		return NewDirectory
+	case n.Drain && n.Status == Dead && s.sets[i].InFlight: // that move may be waiting for this node
+		return NodeDown
 	case n.Drain:
 		return NodeDrained
 	case s.mustLeave(c, from):

@@ -327,6 +327,24 @@ func TestWipedReplicasAreReplacedDuringAMove(t *testing.T) {
 	})
 }
 
+// A move to a dead node never ends, so a drain of that node must not wait for it.
+func TestDrainOfADeadNodeDoesNotWaitForAMove(t *testing.T) {
+	sets := []ReplicaSet{{Name: "k", Factor: 3, Replicas: []uint64{1, 2, 3}, InFlight: true}}
+	for _, c := range []struct {
+		status Status
+		drain  bool
+		third  uint64
+	}{{Dead, true, 4}, {Dead, false, 3}, {Unreachable, true, 3}, {Alive, true, 3}} {
+		nodes := []Node{{ID: 3, Weight: 1, Status: c.status, Drain: c.drain}}
+		for _, id := range []uint64{1, 2, 4} {
+			nodes = append(nodes, Node{ID: id, Weight: 1, Status: Alive})
+		}
+		if got := carryOut(t, sets, plan(t, sets, nodes, 1))[0].Replicas; !slices.Equal(got, []uint64{1, 2, c.third}) {
+			t.Errorf("%+v: the replicas are %v", c, got)
+		}
+	}
+}
+
 func TestReplicaPlanDoesNotDependOnTheOrderOfTheInput(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		sets, nodes, _ := drawReplicas(rt, 3, 3)

@@ -101,7 +101,7 @@ const (
 	// LeaderBalance moves leadership to spread the load evenly.
 	LeaderBalance
 
-	// NodeDown replaces the replica of a node that has been dead for too long.
+	// NodeDown replaces the replica of a node that has been dead for too long, or that is dead and drained while the partition moves.
 	NodeDown
 	// NodeLeft replaces the replica of a node that has left or is unknown.
 	NodeLeft
