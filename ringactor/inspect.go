@@ -13,6 +13,9 @@ func Inspect(ctx context.Context, n Node, kind string) (inspect.Kind, error) {
 	return inspect.Open(ctx, n.System(), kind)
 }
 
+// InspectedKind is the result of [Inspect], and may change with it.
+type InspectedKind = inspect.Kind
+
 // InspectLimits is [Inspect] for the cluster's limits.
 func InspectLimits(n Node) inspect.Limits { return inspect.Limits{System: n.System()} }
 

@@ -19,13 +19,15 @@ const (
 	freeBodyBytes = 32 << 10
 )
 
-// bodyWeights says how often the bytes of a route's body count, unless that is once.
-var bodyWeights = map[string]int{
-	"POST /v1/kinds/{name}/import":               4, // its lines become many small records
-	"POST /v1/kinds/{name}/keys/{key}/{message}": 0, // ringactor.Handler counts them
-	"POST /v1/repair":                            0, // a backup passes through piece by piece
-	"POST /v1/repair/plan":                       0,
-}
+// bodyWeight says whether a route takes a body, and how often its bytes count.
+type bodyWeight int
+
+const (
+	noBody       bodyWeight = 0
+	jsonBody     bodyWeight = 1
+	linesBody    bodyWeight = 4  // the lines of an import become many small records
+	streamedBody bodyWeight = -1 // it passes through piece by piece, or ringactor.Handler counts it
+)
 
 var errNoRoom = &client.Error{
 	Code:    client.CodeBusy,
@@ -82,17 +84,12 @@ func (b *countedBody) release() {
 
 // checked returns a route's handler behind the checks that all routes of the API have.
 func (s *Server) checked(of route) handler {
-	name := of.method + " " + of.path
-	serve := s.trackRequest(inputs[name].only(of.serve))
-	weight, special := bodyWeights[name]
-	if !special {
-		weight = 1
-	}
-	if !inputs[name].body || weight == 0 {
+	serve := s.trackRequest(of.only(of.serve))
+	if of.body == noBody || of.body == streamedBody {
 		return serve
 	}
 	return func(w http.ResponseWriter, r *http.Request) error {
-		body := &countedBody{ReadCloser: r.Body, all: &s.bodies, weight: weight}
+		body := &countedBody{ReadCloser: r.Body, all: &s.bodies, weight: int(of.body)}
 		defer body.release()
 		r.Body = body // r is this route's own copy
 		err := serve(w, r)

@@ -30,19 +30,19 @@ type coordHandlers struct {
 func (s *Server) coordinationTable() []route {
 	h := coordHandlers{s, s.cfg.Coordination}
 	table := []route{
-		{http.MethodPost, txnPath, h.postTxn},
-		{http.MethodGet, changesPath, h.getChanges},
-		{http.MethodGet, leasesPath, h.listLeases},
-		{http.MethodPost, leasesPath, h.grantLease},
-		{http.MethodGet, leasesPath + "/{id}", h.withOwnLease(h.getLease)},
-		{http.MethodDelete, leasesPath + "/{id}", h.withOwnLease(h.revokeLease)},
-		{http.MethodPost, leasesPath + "/{id}/keepalive", h.withOwnLease(h.keepAlive)},
-		{http.MethodPost, keepAlivePath, h.keepAllAlive},
-		{http.MethodGet, locksPath, h.listLocks},
-		{http.MethodGet, lockPath + "{name...}", h.getLock},
-		{http.MethodPost, lockPath + "{name...}", h.acquire},
-		{http.MethodDelete, lockPath + "{name...}", h.release},
-		{http.MethodPost, "/v1/fencing/raise", h.raiseTokens},
+		{pattern: "POST /v1/txn", serve: h.postTxn, body: jsonBody},
+		{pattern: "GET /v1/changes", serve: h.getChanges, query: []string{"prefix", "after", "until", "wait_ms"}, polls: true},
+		{pattern: "GET /v1/leases", serve: h.listLeases, query: []string{"after", "limit"}},
+		{pattern: "POST /v1/leases", serve: h.grantLease, body: jsonBody},
+		{pattern: "GET /v1/leases/{id}", serve: h.withOwnLease(h.getLease)},
+		{pattern: "DELETE /v1/leases/{id}", serve: h.withOwnLease(h.revokeLease)},
+		{pattern: "POST /v1/leases/{id}/keepalive", serve: h.withOwnLease(h.keepAlive)},
+		{pattern: "POST /v1/keepalive", serve: h.keepAllAlive, body: jsonBody},
+		{pattern: "GET /v1/locks", serve: h.listLocks, query: []string{"prefix", "after", "limit"}},
+		{pattern: "GET /v1/locks/{name...}", serve: h.getLock, query: []string{"token", "wait_ms"}, polls: true},
+		{pattern: "POST /v1/locks/{name...}", serve: h.acquire, query: []string{"wait_ms"}, body: jsonBody, polls: true},
+		{pattern: "DELETE /v1/locks/{name...}", serve: h.release, query: []string{"lease", "number"}},
+		{pattern: "POST /v1/fencing/raise", serve: h.raiseTokens, body: jsonBody},
 	}
 	for i, r := range table {
 		table[i].serve = func(w http.ResponseWriter, req *http.Request) error {

@@ -9,13 +9,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/devhost"
 )
 
-const (
-	devNodesPath   = devhost.Path + "nodes"
-	devStopPath    = devNodesPath + "/{node}/stop"
-	devKillPath    = devNodesPath + "/{node}/kill"
-	devRestartPath = devNodesPath + "/{node}/restart"
-)
-
 // devHandlers let users stop, kill and restart the nodes of the command dev.
 type devHandlers struct{ *Server }
 
@@ -23,13 +16,13 @@ type devHandlers struct{ *Server }
 func (s *Server) devTable() []route {
 	dev := devHandlers{s}
 	table := []route{
-		{http.MethodGet, devNodesPath, dev.listNodes},
-		{http.MethodPost, devStopPath, dev.change(devhost.Cluster.Stop)},
-		{http.MethodPost, devKillPath, dev.change(devhost.Cluster.Kill)},
-		{http.MethodPost, devRestartPath, dev.change(devhost.Cluster.Restart)},
+		{pattern: "GET /v1/dev/nodes", serve: dev.listNodes},
+		{pattern: "POST /v1/dev/nodes/{node}/stop", serve: dev.change(devhost.Cluster.Stop), slow: true},
+		{pattern: "POST /v1/dev/nodes/{node}/kill", serve: dev.change(devhost.Cluster.Kill), slow: true},
+		{pattern: "POST /v1/dev/nodes/{node}/restart", serve: dev.change(devhost.Cluster.Restart), slow: true},
 	}
 	for i, r := range table {
-		table[i].serve = input{}.only(dev.onlyUnderDev(r.serve))
+		table[i].serve = r.only(dev.onlyUnderDev(r.serve))
 	}
 	return table
 }

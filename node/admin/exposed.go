@@ -28,13 +28,23 @@ type systemNode struct{ system *actor.ActorSystem }
 
 func (n systemNode) System() *actor.ActorSystem { return n.system }
 
-func (s *Server) newExposedHandlers() exposedHandlers {
-	return exposedHandlers{
+const documentPath = kindsPath + "openapi.json"
+
+func (s *Server) exposedTable() []route {
+	h := exposedHandlers{
 		Server:       s,
 		kinds:        ringactor.HandlerWithTransactions(systemNode{s.cfg.System}, s.allowStep, s.cfg.Kinds...),
 		forOperators: ringactor.HandlerForOperators(systemNode{s.cfg.System}, s.cfg.Kinds...),
 		callSlots:    make(chan struct{}, max(s.cfg.MaxRequests/2, 1)),
 		streamSlots:  make(chan struct{}, max(s.cfg.MaxRequests/4, 1)),
+	}
+	return []route{
+		{pattern: "GET " + documentPath, serve: h.getDocument, needs: access.Describe},
+		{pattern: "GET /v1/kinds/{name}/openapi.json", serve: h.getKindDocument, needs: access.Describe},
+		{pattern: "GET /v1/kinds/{name}/events", serve: h.getEvents, needs: access.Watch, query: []string{"after"}, slow: true},
+		{pattern: "GET /v1/kinds/{name}/keys/{key}/events", serve: h.getEvents, needs: access.Watch, query: []string{"after"}, slow: true},
+		{pattern: "POST /v1/kinds/{name}/keys/{key}/{message}", serve: h.postMessage, needs: access.Call, body: streamedBody},
+		{pattern: "POST /v1/transactions", serve: h.postMessage, needs: access.Call, body: jsonBody},
 	}
 }
 
@@ -72,12 +82,12 @@ func (s exposedHandlers) getKindDocument(w http.ResponseWriter, r *http.Request)
 }
 
 // waitsForReply reports whether a request on a route is a call that may set its own time limit.
-func waitsForReply(r *http.Request, path string) bool {
-	return (path == callPath || path == transactionsPath) && len(r.Header["Prefer"]) > 0
+func waitsForReply(r *http.Request) bool {
+	return len(r.Header["Prefer"]) > 0
 }
 
 func (s exposedHandlers) postMessage(w http.ResponseWriter, r *http.Request) error {
-	if waitsForReply(r, callPath) { // it must not hold up a drain, and can go on waiting at another node
+	if waitsForReply(r) { // it must not hold up a drain, and can go on waiting at another node
 		ctx, cancel := s.streams.UntilEnd(r.Context())
 		defer cancel()
 		r = r.WithContext(ctx)

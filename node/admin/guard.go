@@ -140,11 +140,21 @@ type need struct {
 }
 
 func (s *Server) needOf(r *http.Request) need {
-	if found := s.findKindRoute(r); found.route != nil {
-		return need{permission: found.route.needs, kind: found.values["name"], revocable: slowPaths[found.route.path]}
+	found := s.router.find(r)
+	if found.needs != 0 {
+		return need{permission: found.needs, kind: found.values["name"], revocable: found.slow}
 	}
 	role := neededRole(r)
-	return need{role: role, revocable: role == access.ReadOnly && slowPaths[r.URL.Path], scoped: isScoped(r.URL.Path)}
+	return need{role: role, revocable: role == access.ReadOnly && found.slow, scoped: isScoped(r.URL.Path)}
+}
+
+// adminOnly is a permission that only the role admin has.
+const adminOnly access.Permission = -1
+
+// mayUse reports whether the sender of a request has a permission for a kind.
+func (s *Server) mayUse(r *http.Request, p access.Permission, kind string) bool {
+	_, refusal := s.identify(r, need{permission: p, kind: kind})
+	return refusal == nil
 }
 
 // audited reports whether the request changes something or shows users' data.

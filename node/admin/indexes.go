@@ -1,86 +1,39 @@
 package admin
 
-import (
-	"cmp"
-	"context"
-	"net/http"
-
-	"github.com/hupe1980/rivven-cluster/ringactor"
-)
-
-func (inspectHandlers) listIndexes(ctx context.Context, n ringactor.Node, name string, _ *http.Request, _ *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return kind.Indexes(ctx)
+func (in inspection) listIndexes() (any, error) {
+	return in.kind.Indexes(in.Context())
 }
 
-func (inspectHandlers) listEntries(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	limit := q.count("limit")
-	descending := q.flag("descending")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Query(r.PathValue("index"), q.Values, descending).Entries(ctx, limit)
+func (in inspection) listEntries() (any, error) {
+	return in.kind.Query(in.PathValue("index"), in.Values, in.descending).Entries(in.Context(), in.limit)
 }
 
-func (inspectHandlers) countEntries(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return kind.Query(r.PathValue("index"), q.Values, false).Count(ctx)
+func (in inspection) countEntries() (any, error) {
+	return in.kind.Query(in.PathValue("index"), in.Values, false).Count(in.Context())
 }
 
-func (inspectHandlers) verifyIndex(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return kind.VerifyIndex(ctx, r.PathValue("index"), q.Get("after"))
+func (in inspection) verifyIndex() (any, error) {
+	return in.kind.VerifyIndex(in.Context(), in.PathValue("index"), in.Get("after"))
 }
 
-func (inspectHandlers) rebuildIndex(ctx context.Context, n ringactor.Node, name string, r *http.Request, _ *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return nil, kind.RebuildIndex(ctx, r.PathValue("index"))
+func (in inspection) rebuildIndex() (any, error) {
+	return nil, in.kind.RebuildIndex(in.Context(), in.PathValue("index"))
 }
 
-func (inspectHandlers) getOwner(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return kind.Owner(ctx, r.PathValue("index"), q.Get("value"))
+func (in inspection) getOwner() (any, error) {
+	return in.kind.Owner(in.Context(), in.PathValue("index"), in.Get("value"))
 }
 
-func (inspectHandlers) listDuplicates(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	limit := q.count("limit")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Duplicates(ctx, r.PathValue("index"), q.Get("after"), limit)
+func (in inspection) listDuplicates() (any, error) {
+	return in.kind.Duplicates(in.Context(), in.PathValue("index"), in.Get("after"), in.limit)
 }
 
-func (inspectHandlers) checkUnique(repair bool) inspection {
-	return func(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-		kind, err := ringactor.Inspect(ctx, n, name)
-		if err != nil {
-			return nil, err
-		}
-		return kind.CheckUnique(ctx, r.PathValue("index"), repair, q.Get("after"))
+func checkUnique(repair bool) inspector {
+	return func(in inspection) (any, error) {
+		return in.kind.CheckUnique(in.Context(), in.PathValue("index"), repair, in.Get("after"))
 	}
 }
 
-func (inspectHandlers) dropUnique(ctx context.Context, n ringactor.Node, name string, r *http.Request, _ *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return nil, kind.RetireUnique(ctx, r.PathValue("index"))
+func (in inspection) dropUnique() (any, error) {
+	return nil, in.kind.RetireUnique(in.Context(), in.PathValue("index"))
 }

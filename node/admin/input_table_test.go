@@ -5,12 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/hupe1980/rivven-cluster/node/admin"
 )
 
 func TestInputsMatchOpenAPI(t *testing.T) {
-	document := loadSpec(t)
+	document, server := loadSpec(t), newWorld(t).server
 	for name, operation := range document.operations() {
 		var want []string
 		parameters, _ := operation["parameters"].([]any)
@@ -19,7 +17,7 @@ func TestInputsMatchOpenAPI(t *testing.T) {
 				want = append(want, fmt.Sprint(p["name"]))
 			}
 		}
-		query, body := admin.Input(strings.NewReplacer("config/{key}", "config/{key...}", "locks/{name}", "locks/{name...}").Replace(name))
+		query, body := server.Input(strings.NewReplacer("config/{key}", "config/{key...}", "locks/{name}", "locks/{name...}").Replace(name))
 		if !slices.Equal(query, want) || body != (operation["requestBody"] != nil) {
 			t.Errorf("%s accepts %v and a body: %t; documented are %v", name, query, body, want)
 		}

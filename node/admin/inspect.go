@@ -1,12 +1,10 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
+	"net/url"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -16,56 +14,68 @@ import (
 // maxImportBody fits the longest line of an export.
 const maxImportBody = 4 << 20
 
-// inspectHandlers let operators look into durable kinds.
-type inspectHandlers struct{ *Server }
-
-func (s inspectHandlers) routes() []kindRoute {
-	const kind = kindsPath + "{name}"
-	return []kindRoute{
-		{route{http.MethodGet, kind + "/stats", s.serving(s.getStats)}, access.Describe},
-		{route{http.MethodGet, kind + "/hot-keys", s.serving(s.getHotKeys)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/keys", s.serving(s.listKeys)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/keys/{key}", s.serving(s.getKey)}, access.ReadStates},
-		{route{http.MethodDelete, kind + "/keys/{key}", s.serving(s.deleteKey)}, adminOnly},
-		{route{http.MethodGet, kind + "/keys/{key}/items/{collection}", s.serving(s.listItems)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/keys/{key}/history", s.serving(s.getHistory)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/keys/{key}/published", s.serving(s.listPublished)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/indexes", s.serving(s.listIndexes)}, access.Describe},
-		{route{http.MethodGet, kind + "/indexes/{index}/entries", s.serving(s.listEntries)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/indexes/{index}/count", s.serving(s.countEntries)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/indexes/{index}/verify", s.serving(s.verifyIndex)}, access.ReadStates},
-		{route{http.MethodPost, kind + "/indexes/{index}/rebuild", s.serving(s.rebuildIndex)}, adminOnly},
-		{route{http.MethodDelete, kind + "/uniques/{index}", s.serving(s.dropUnique)}, adminOnly},
-		{route{http.MethodGet, kind + "/uniques/{index}/owner", s.serving(s.getOwner)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/uniques/{index}/duplicates", s.serving(s.listDuplicates)}, access.ReadStates},
-		{route{http.MethodGet, kind + "/uniques/{index}/verify", s.serving(s.checkUnique(false))}, access.ReadStates},
-		{route{http.MethodPost, kind + "/uniques/{index}/rebuild", s.serving(s.checkUnique(true))}, adminOnly},
-		{route{http.MethodGet, kind + "/locks", s.serving(s.listLockedKeys)}, access.ReadStates},
-		{route{http.MethodPost, kind + "/locks/commit", s.serving(s.decide(true))}, adminOnly},
-		{route{http.MethodPost, kind + "/locks/abort", s.serving(s.decide(false))}, adminOnly},
-		{route{http.MethodGet, kind + "/pauses", s.serving(s.listPauses)}, access.ReadStates},
-		{route{http.MethodPost, kind + "/pause", s.serving(s.setPause(true))}, adminOnly},
-		{route{http.MethodPost, kind + "/resume", s.serving(s.setPause(false))}, adminOnly},
-		{route{http.MethodPost, kind + "/purge", s.serving(s.purge)}, adminOnly},
-		{route{http.MethodGet, kind + "/pending", s.serving(s.listPending)}, access.ReadStates},
-		{route{http.MethodPost, kind + "/pending/retry", s.serving(s.resolvePending(false))}, adminOnly},
-		{route{http.MethodPost, kind + "/pending/drop", s.serving(s.resolvePending(true))}, adminOnly},
-		{route{http.MethodGet, kind + "/export", s.serving(s.export)}, access.ReadStates},
-		{route{http.MethodPost, kind + "/import", s.serving(s.importLines)}, adminOnly},
+// inspectionTable has the routes that let operators look into durable kinds.
+func (s *Server) inspectionTable() []route {
+	importing := s.inspecting("POST /v1/kinds/{name}/import", adminOnly, inspection.importLines, "existing", "check", "first_line")
+	importing.body = linesBody
+	return []route{
+		s.inspecting("GET /v1/kinds/{name}/stats", access.Describe, inspection.getStats),
+		s.inspecting("GET /v1/kinds/{name}/hot-keys", access.ReadStates, inspection.getHotKeys),
+		s.inspecting("GET /v1/kinds/{name}/keys", access.ReadStates, inspection.listKeys, "prefix", "after", "limit"),
+		s.inspecting("GET /v1/kinds/{name}/keys/{key}", access.ReadStates, inspection.getKey),
+		s.inspecting("DELETE /v1/kinds/{name}/keys/{key}", adminOnly, inspection.deleteKey),
+		s.inspecting("GET /v1/kinds/{name}/keys/{key}/items/{collection}", access.ReadStates, inspection.listItems, "after", "limit"),
+		s.inspecting("GET /v1/kinds/{name}/keys/{key}/history", access.ReadStates, inspection.getHistory, "before", "limit"),
+		s.inspecting("GET /v1/kinds/{name}/keys/{key}/published", access.ReadStates, inspection.listPublished, "before", "limit"),
+		s.inspecting("GET /v1/kinds/{name}/indexes", access.Describe, inspection.listIndexes),
+		s.inspecting("GET /v1/kinds/{name}/indexes/{index}/entries", access.ReadStates, inspection.listEntries, slices.Concat(tupleParameters, []string{"starts_with", "descending", "after", "limit"})...),
+		s.inspecting("GET /v1/kinds/{name}/indexes/{index}/count", access.ReadStates, inspection.countEntries, slices.Concat(tupleParameters, []string{"starts_with"})...),
+		s.inspecting("GET /v1/kinds/{name}/indexes/{index}/verify", access.ReadStates, inspection.verifyIndex, "after"),
+		s.inspecting("POST /v1/kinds/{name}/indexes/{index}/rebuild", adminOnly, inspection.rebuildIndex),
+		s.inspecting("DELETE /v1/kinds/{name}/uniques/{index}", adminOnly, inspection.dropUnique),
+		s.inspecting("GET /v1/kinds/{name}/uniques/{index}/owner", access.ReadStates, inspection.getOwner, "value"),
+		s.inspecting("GET /v1/kinds/{name}/uniques/{index}/duplicates", access.ReadStates, inspection.listDuplicates, "after", "limit"),
+		s.inspecting("GET /v1/kinds/{name}/uniques/{index}/verify", access.ReadStates, checkUnique(false), "after"),
+		s.inspecting("POST /v1/kinds/{name}/uniques/{index}/rebuild", adminOnly, checkUnique(true), "after"),
+		s.inspecting("GET /v1/kinds/{name}/locks", access.ReadStates, inspection.listLockedKeys, "in_doubt", "after", "limit"),
+		s.inspecting("POST /v1/kinds/{name}/locks/commit", adminOnly, decide(true), "key", "transaction"),
+		s.inspecting("POST /v1/kinds/{name}/locks/abort", adminOnly, decide(false), "key", "transaction"),
+		s.inspecting("GET /v1/kinds/{name}/pauses", access.ReadStates, inspection.listPauses, "after", "limit"),
+		s.inspecting("POST /v1/kinds/{name}/pause", adminOnly, setPause(true), "key", "all"),
+		s.inspecting("POST /v1/kinds/{name}/resume", adminOnly, setPause(false), "key", "all"),
+		s.inspecting("POST /v1/kinds/{name}/purge", adminOnly, inspection.purge, "key", "all", "keep_reminders", "after"),
+		s.inspecting("GET /v1/kinds/{name}/pending", access.ReadStates, inspection.listPending, "key", "place", "type", "stuck", "after", "limit"),
+		s.inspecting("POST /v1/kinds/{name}/pending/retry", adminOnly, resolvePending(false), "id", "key", "place", "type", "all", "after"),
+		s.inspecting("POST /v1/kinds/{name}/pending/drop", adminOnly, resolvePending(true), "id", "key", "place", "type", "all", "after"),
+		s.inspecting("GET /v1/kinds/{name}/export", access.ReadStates, inspection.export, "prefix", "after"),
+		importing,
 	}
 }
 
-// inspection returns the body of an answer, or nil if that has none.
-type inspection func(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error)
+// inspection is a request about a kind that exists. A parameter has the same type in all these routes,
+// so those that aren't text are parsed before the route's own function runs.
+type inspection struct {
+	*http.Request
+	url.Values
+	server *Server
+	kind   ringactor.InspectedKind
+	lines  []byte // of an import
 
-// serving writes the answer without the escapes for HTML, which would change states in an export.
-func (s inspectHandlers) serving(inspect inspection) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		name := r.PathValue("name")
-		if err := metadata.ValidKindName(name); err != nil {
+	limit, firstLine                                      uint32
+	before                                                uint64
+	all, stuck, inDoubt, descending, keepReminders, check bool
+}
+
+// inspector returns the body of an answer, or nil if that has none.
+type inspector func(inspection) (any, error)
+
+func (s *Server) inspecting(pattern string, needs access.Permission, inspect inspector, query ...string) route {
+	return route{pattern: pattern, needs: needs, query: query, serve: func(w http.ResponseWriter, r *http.Request) error {
+		in, err := s.inspectionOf(r)
+		if err != nil {
 			return err
 		}
-		body, err := inspect(r.Context(), systemNode{s.cfg.System}, name, r, parametersOf(r))
+		body, err := inspect(in)
 		if err != nil {
 			return err
 		}
@@ -73,115 +83,82 @@ func (s inspectHandlers) serving(inspect inspection) handler {
 			w.WriteHeader(http.StatusNoContent)
 			return nil
 		}
-		var b bytes.Buffer
-		e := json.NewEncoder(&b)
-		e.SetEscapeHTML(false)
-		if err := e.Encode(body); err != nil {
-			return fmt.Errorf("encoding the answer: %w", err)
-		}
-		w.Header().Set("Content-Type", "application/json")
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Cache-Control", "no-store")
-		w.WriteHeader(http.StatusOK)
-		_, _ = w.Write(b.Bytes()) // the client may have closed the connection
-		return nil
-	}
+		return writeJSON(w, http.StatusOK, body, false) // escapes would change the states in an export
+	}}
 }
 
-func (inspectHandlers) getStats(ctx context.Context, n ringactor.Node, name string, _ *http.Request, _ *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
+func (s *Server) inspectionOf(r *http.Request) (_ inspection, err error) {
+	name, q := r.PathValue("name"), parametersOf(r)
+	in := inspection{
+		Request: r, Values: q.Values, server: s,
+		limit: q.count("limit"), firstLine: q.count("first_line"), before: q.number("before", 64),
+		all: q.flag("all"), stuck: q.flag("stuck"), inDoubt: q.flag("in_doubt"),
+		descending: q.flag("descending"), keepReminders: q.flag("keep_reminders"), check: q.flag("check"),
+	}
+	if r.ContentLength != 0 { // before any refusal, which a client wouldn't get if it were cut off while it sends
+		in.lines, err = readBody(nil, r, maxImportBody, ": send fewer lines at once")
+	}
+	if err := cmp.Or(metadata.ValidKindName(name), err, q.err); err != nil {
+		return in, err
+	}
+	in.kind, err = ringactor.Inspect(r.Context(), systemNode{s.cfg.System}, name)
+	return in, err
+}
+
+func (in inspection) getStats() (any, error) {
+	return in.kind.Stats(in.Context())
+}
+
+func (in inspection) getHotKeys() (any, error) {
+	return in.kind.HotKeys(in.Context())
+}
+
+func (in inspection) listKeys() (any, error) {
+	return in.kind.Keys(in.Context(), in.Get("prefix"), in.Get("after"), in.limit)
+}
+
+func (in inspection) getKey() (any, error) {
+	key, err := in.kind.Key(in.Context(), in.PathValue("key"))
 	if err != nil {
 		return nil, err
 	}
-	return kind.Stats(ctx)
-}
-
-func (inspectHandlers) getHotKeys(ctx context.Context, n ringactor.Node, name string, _ *http.Request, _ *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return kind.HotKeys(ctx)
-}
-
-func (inspectHandlers) listKeys(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
-	limit := q.count("limit")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Keys(ctx, q.Get("prefix"), q.Get("after"), limit)
-}
-
-func (s inspectHandlers) getKey(ctx context.Context, n ringactor.Node, name string, r *http.Request, _ *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	key, err := kind.Key(ctx, r.PathValue("key"))
-	if err != nil {
-		return nil, err
-	}
-	key.Lock.Conceal(s.readableKinds(r))
+	key.Lock.Conceal(in.readableKinds())
 	return key, nil
 }
 
-func (inspectHandlers) deleteKey(ctx context.Context, n ringactor.Node, name string, r *http.Request, _ *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return nil, kind.Delete(ctx, r.PathValue("key"))
+func (in inspection) deleteKey() (any, error) {
+	return nil, in.kind.Delete(in.Context(), in.PathValue("key"))
 }
 
-func (inspectHandlers) listItems(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	limit := q.count("limit")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Items(ctx, r.PathValue("key"), r.PathValue("collection"), q.Get("after"), limit)
+func (in inspection) listItems() (any, error) {
+	return in.kind.Items(in.Context(), in.PathValue("key"), in.PathValue("collection"), in.Get("after"), in.limit)
 }
 
-func (inspectHandlers) listPending(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
-	limit := q.count("limit")
-	stuck := q.flag("stuck")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Select(q.Get("key"), q.Get("place"), q.Get("type")).Pending(ctx, stuck, q.Get("after"), limit)
+func (in inspection) listPending() (any, error) {
+	return in.kind.Select(in.Get("key"), in.Get("place"), in.Get("type")).Pending(in.Context(), in.stuck, in.Get("after"), in.limit)
 }
 
-func (inspectHandlers) resolvePending(drop bool) inspection {
-	return func(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
-		if err := checkSelection(q); err != nil {
+func resolvePending(drop bool) inspector {
+	return func(in inspection) (any, error) {
+		if err := in.checkSelection(); err != nil {
 			return nil, err
 		}
-		kind, err := ringactor.Inspect(ctx, n, name)
-		if err != nil {
-			return nil, err
+		if in.Has("id") {
+			return in.kind.ResolveOne(in.Context(), drop, in.Get("id"))
 		}
-		if q.Has("id") {
-			return kind.ResolveOne(ctx, drop, q.Get("id"))
-		}
-		return kind.Select(q.Get("key"), q.Get("place"), q.Get("type")).Resolve(ctx, drop, q.Get("after"))
+		return in.kind.Select(in.Get("key"), in.Get("place"), in.Get("type")).Resolve(in.Context(), drop, in.Get("after"))
 	}
 }
 
 // checkSelection refuses a request that might select more than its sender means.
-func checkSelection(q *parameters) error {
+func (in inspection) checkSelection() error {
 	for _, name := range [...]string{"id", "key", "place", "type"} {
-		if q.Has(name) && q.Get(name) == "" {
+		if in.Has(name) && in.Get(name) == "" {
 			return invalid("parameter %s is empty: give a value, or leave it out", name)
 		}
 	}
-	all := q.flag("all")
-	if q.err != nil {
-		return q.err
-	}
 	ways := 0
-	for _, used := range [...]bool{q.Has("id"), q.Has("key") || q.Has("place") || q.Has("type"), all} {
+	for _, used := range [...]bool{in.Has("id"), in.Has("key") || in.Has("place") || in.Has("type"), in.all} {
 		if used {
 			ways++
 		}
@@ -192,24 +169,10 @@ func checkSelection(q *parameters) error {
 	return nil
 }
 
-func (inspectHandlers) export(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err != nil {
-		return nil, err
-	}
-	return kind.Export(ctx, q.Get("prefix"), q.Get("after"))
+func (in inspection) export() (any, error) {
+	return in.kind.Export(in.Context(), in.Get("prefix"), in.Get("after"))
 }
 
-func (inspectHandlers) importLines(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	lines, err := readBody(nil, r, maxImportBody, ": send fewer lines at once")
-	if err != nil {
-		return nil, err
-	}
-	first := q.count("first_line")
-	check := q.flag("check")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Import(ctx, lines, int(max(first, 1)), q.Get("existing"), check)
+func (in inspection) importLines() (any, error) {
+	return in.kind.Import(in.Context(), in.lines, int(max(in.firstLine, 1)), in.Get("existing"), in.check)
 }

@@ -1,58 +1,47 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"net/http"
 
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // keyOrAll returns the key that a request is for, or "" for the whole kind. A missing key must not
 // silently mean all of them.
-func (q *parameters) keyOrAll() string {
-	all, key := q.flag("all"), q.Get("key")
-	if all == q.Has("key") || !all && key == "" {
-		q.refuse("give either a key that is not empty, or all for the whole kind")
+func (in inspection) keyOrAll() (string, error) {
+	key := in.Get("key")
+	if in.all == in.Has("key") || !in.all && key == "" {
+		return "", invalid("give either a key that is not empty, or all for the whole kind")
 	}
-	return key
+	return key, nil
 }
 
-func (inspectHandlers) setPause(paused bool) inspection {
-	return func(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
-		key := q.keyOrAll()
-		kind, err := ringactor.Inspect(ctx, n, name)
-		if err = cmp.Or(q.err, err); err != nil {
+func setPause(paused bool) inspector {
+	return func(in inspection) (any, error) {
+		key, err := in.keyOrAll()
+		if err != nil {
 			return nil, err
 		}
-		return kind.SetPause(ctx, key, paused)
+		return in.kind.SetPause(in.Context(), key, paused)
 	}
 }
 
-func (inspectHandlers) listPauses(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
-	limit := q.count("limit")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Pauses(ctx, q.Get("after"), limit)
+func (in inspection) listPauses() (any, error) {
+	return in.kind.Pauses(in.Context(), in.Get("after"), in.limit)
 }
 
-func (s inspectHandlers) purge(ctx context.Context, n ringactor.Node, name string, _ *http.Request, q *parameters) (any, error) {
-	key := q.keyOrAll()
-	keepReminders := q.flag("keep_reminders")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
+func (in inspection) purge() (any, error) {
+	key, err := in.keyOrAll()
+	if err != nil {
 		return nil, err
 	}
-	senders := func() ([]string, error) { return s.durableKinds(ctx) }
-	return kind.Purge(key, keepReminders, senders).Continue(ctx, q.Get("after"))
+	senders := func() ([]string, error) { return in.server.durableKinds(in.Context()) }
+	return in.kind.Purge(key, in.keepReminders, senders).Continue(in.Context(), in.Get("after"))
 }
 
 // durableKinds reads this node's copy of the metadata, so a purge works while those have no leader.
-func (s inspectHandlers) durableKinds(ctx context.Context) (names []string, _ error) {
+func (s *Server) durableKinds(ctx context.Context) (names []string, _ error) {
 	for after, more := "", true; more; {
 		list, err := backend.Query[*metadata.KindList](ctx, s.backend, &metadata.ListKinds{After: after}, true)
 		if err != nil {
@@ -69,22 +58,10 @@ func (s inspectHandlers) durableKinds(ctx context.Context) (names []string, _ er
 	return names, nil
 }
 
-func (inspectHandlers) getHistory(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	before := q.number("before", 64)
-	limit := q.count("limit")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.History(ctx, r.PathValue("key"), before, limit)
+func (in inspection) getHistory() (any, error) {
+	return in.kind.History(in.Context(), in.PathValue("key"), in.before, in.limit)
 }
 
-func (inspectHandlers) listPublished(ctx context.Context, n ringactor.Node, name string, r *http.Request, q *parameters) (any, error) {
-	before := q.number("before", 64)
-	limit := q.count("limit")
-	kind, err := ringactor.Inspect(ctx, n, name)
-	if err = cmp.Or(q.err, err); err != nil {
-		return nil, err
-	}
-	return kind.Published(ctx, r.PathValue("key"), before, limit)
+func (in inspection) listPublished() (any, error) {
+	return in.kind.Published(in.Context(), in.PathValue("key"), in.before, in.limit)
 }

@@ -2,15 +2,13 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/http/pprof"
-	"net/url"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -18,21 +16,22 @@ import (
 // handler answers a request. If it returns an error, it has not written an answer yet.
 type handler func(w http.ResponseWriter, r *http.Request) error
 
+// route declares an operation of the API. A test compares the routes with openapi.yaml.
 type route struct {
-	method, path string
-	serve        handler
-}
+	// pattern is a method and a path. {x} stands for a segment that is not empty, and {x...} for the rest.
+	pattern string
+	serve   handler
+	// needs is the permission for the kind {name}, if the route reaches the data of kinds. Without {name} the
+	// route is open to every token that has it for any kind, and must reach only the kinds that mayUse allows.
+	needs access.Permission
 
-// slowPaths set their own time limits.
-var slowPaths = map[string]bool{
-	"/v1/repair": true, "/v1/repair/plan": true, "/v1/repair/set-aside": true,
-	"/v1/backup": true, "/debug/bundle": true, "/v1/events": true, "/v1/watch": true,
-	kindEventsPath: true, keyEventsPath: true,
-	devStopPath: true, devKillPath: true, devRestartPath: true,
-}
+	query       []string // other parameters are refused
+	body        bodyWeight
+	conditional bool // it honours If-Match and If-None-Match
 
-// pollRoutes may wait for a change. They call poll, which sets their time limits.
-var pollRoutes = map[string]bool{"GET " + changesPath: true, "GET " + lockPath + "{name...}": true, "POST " + lockPath + "{name...}": true}
+	slow  bool // it sets its own time limits
+	polls bool // it may wait for a change, and poll sets its time limit
+}
 
 // The handlers of the API, by resource.
 type (
@@ -51,64 +50,65 @@ type (
 	supportHandlers     struct{ *Server }
 )
 
+// routeTable returns all routes, of which the first that matches counts.
 func (s *Server) routeTable() []route {
 	status, members, blocks, topics := statusHandlers{s}, memberHandlers{s}, blockHandlers{s}, topicHandlers{s}
 	kinds, configs, events, backup, raft := kindHandlers{s}, configHandlers{s}, eventHandlers{s}, backupHandlers{s}, raftHandlers{s}
 	certificates, support := certificateHandlers{s}, supportHandlers{s}
 	table := []route{
-		{http.MethodGet, "/v1/status", status.getStatus},
-		{http.MethodGet, "/v1/whoami", status.getSender},
-		{http.MethodGet, "/v1/members", status.getMembers},
-		{http.MethodDelete, "/v1/members/{node}", withNode(members.removeMember)},
-		{http.MethodGet, "/v1/members/{node}/drain", withNode(members.getDrain)},
-		{http.MethodPut, "/v1/members/{node}/drain", withNode(members.drainMember)},
-		{http.MethodDelete, "/v1/members/{node}/drain", withNode(members.undrainMember)},
-		{http.MethodGet, "/v1/members/{node}/can-stop", withNode(members.canStop)},
-		{http.MethodGet, "/v1/peers", status.getPeers},
-		{http.MethodGet, "/v1/blocked", blocks.listBlocked},
-		{http.MethodPut, "/v1/blocked/{node}", withNode(blocks.blockNode)},
-		{http.MethodDelete, "/v1/blocked/{node}", withNode(blocks.unblockNode)},
-		{http.MethodPost, "/v1/certificate", certificates.requestCertificate},
-		{http.MethodPut, "/v1/certificate", certificates.installCertificate},
-		{http.MethodPut, joinPath + "{id}", certificates.putBundle},
-		{http.MethodPost, joinPath + "{id}", certificates.takeBundle},
-		{http.MethodGet, "/v1/ring/owner", status.getKeyOwner},
-		{http.MethodGet, "/v1/topics", topics.listTopics},
-		{http.MethodPost, "/v1/topics", topics.createTopic},
-		{http.MethodGet, "/v1/topics/{name}", topics.getTopic},
-		{http.MethodDelete, "/v1/topics/{name}", topics.deleteTopic},
-		{http.MethodGet, "/v1/plan", kinds.getPlan},
-		{http.MethodGet, "/v1/explain/{name}", kinds.getExplanation},
-		{http.MethodGet, "/v1/kinds", kinds.listKinds},
-		{http.MethodGet, "/v1/kinds/{name}", kinds.getKind},
-		{http.MethodDelete, "/v1/kinds/{name}", kinds.deleteKind},
-		{http.MethodPatch, "/v1/kinds/{name}", kinds.updateKind},
-		{http.MethodPost, "/v1/splits/{name}", kinds.splitKind},
-		{http.MethodGet, "/v1/limits", limitHandlers{s}.listLimits},
-		{http.MethodPatch, "/v1/limits/{name}/override", limitHandlers{s}.overrideLimit},
-		{http.MethodDelete, "/v1/limits/{name}/override", limitHandlers{s}.resetLimit},
-		{http.MethodPost, "/v1/repair/plan", repairHandlers{s}.planRepair},
-		{http.MethodPost, "/v1/repair", repairHandlers{s}.applyRepair},
-		{http.MethodDelete, "/v1/repair/set-aside", repairHandlers{s}.deleteSetAside},
-		{http.MethodGet, "/v1/config", configs.listConfig},
-		{http.MethodGet, configPath + "{key...}", configs.getConfig},
-		{http.MethodPut, configPath + "{key...}", configs.putConfig},
-		{http.MethodDelete, configPath + "{key...}", configs.deleteConfig},
-		{http.MethodGet, "/v1/read", configs.readKeys},
-		{http.MethodGet, "/v1/events", events.getEvents},
-		{http.MethodGet, "/v1/watch", events.watchConfig},
-		{http.MethodGet, "/v1/backup", backup.getBackup},
-		{http.MethodGet, "/v1/raft", raft.getRaft},
-		{http.MethodGet, "/v1/raft/{group}", raft.withGroup(raft.getRaftGroup)},
-		{http.MethodPost, "/v1/raft/{group}/transfer", raft.withGroup(raft.transferLeadership)},
-		{http.MethodPost, "/v1/raft/{group}/snapshot", raft.withGroup(raft.takeSnapshot)},
-		{http.MethodPost, "/v1/raft/{group}/members", raft.withGroup(raft.changeMembers)},
-		{http.MethodGet, "/v1/log/level", support.getLogLevel},
-		{http.MethodPut, "/v1/log/level", support.putLogLevel},
-		{http.MethodPost, "/v1/performance", support.checkPerformance},
-		{http.MethodGet, "/debug/bundle", support.getBundle},
+		{pattern: "GET /v1/status", serve: status.getStatus},
+		{pattern: "GET /v1/whoami", serve: status.getSender},
+		{pattern: "GET /v1/members", serve: status.getMembers},
+		{pattern: "DELETE /v1/members/{node}", serve: withNode(members.removeMember)},
+		{pattern: "GET /v1/members/{node}/drain", serve: withNode(members.getDrain)},
+		{pattern: "PUT /v1/members/{node}/drain", serve: withNode(members.drainMember)},
+		{pattern: "DELETE /v1/members/{node}/drain", serve: withNode(members.undrainMember)},
+		{pattern: "GET /v1/members/{node}/can-stop", serve: withNode(members.canStop)},
+		{pattern: "GET /v1/peers", serve: status.getPeers},
+		{pattern: "GET /v1/blocked", serve: blocks.listBlocked},
+		{pattern: "PUT /v1/blocked/{node}", serve: withNode(blocks.blockNode), query: []string{"reason"}},
+		{pattern: "DELETE /v1/blocked/{node}", serve: withNode(blocks.unblockNode)},
+		{pattern: "POST /v1/certificate", serve: certificates.requestCertificate},
+		{pattern: "PUT /v1/certificate", serve: certificates.installCertificate, body: jsonBody},
+		{pattern: "PUT /v1/join/{id}", serve: certificates.putBundle, body: jsonBody},
+		{pattern: "POST /v1/join/{id}", serve: certificates.takeBundle},
+		{pattern: "GET /v1/ring/owner", serve: status.getKeyOwner, query: []string{"key"}},
+		{pattern: "GET /v1/topics", serve: topics.listTopics, query: pageParameters},
+		{pattern: "POST /v1/topics", serve: topics.createTopic, body: jsonBody},
+		{pattern: "GET /v1/topics/{name}", serve: topics.getTopic, query: []string{"stale"}},
+		{pattern: "DELETE /v1/topics/{name}", serve: topics.deleteTopic},
+		{pattern: "GET /v1/plan", serve: kinds.getPlan, query: []string{"drain"}},
+		{pattern: "GET /v1/explain/{name}", serve: kinds.getExplanation, query: []string{"topic"}},
+		{pattern: "GET /v1/kinds", serve: kinds.listKinds, query: pageParameters},
+		{pattern: "GET /v1/kinds/{name}", serve: kinds.getKind, query: []string{"stale"}},
+		{pattern: "DELETE /v1/kinds/{name}", serve: kinds.deleteKind},
+		{pattern: "PATCH /v1/kinds/{name}", serve: kinds.updateKind, body: jsonBody},
+		{pattern: "POST /v1/splits/{name}", serve: kinds.splitKind, body: jsonBody},
+		{pattern: "GET /v1/limits", serve: limitHandlers{s}.listLimits},
+		{pattern: "PATCH /v1/limits/{name}/override", serve: limitHandlers{s}.overrideLimit, body: jsonBody},
+		{pattern: "DELETE /v1/limits/{name}/override", serve: limitHandlers{s}.resetLimit},
+		{pattern: "POST /v1/repair/plan", serve: repairHandlers{s}.planRepair, query: repairParameters, body: streamedBody, slow: true},
+		{pattern: "POST /v1/repair", serve: repairHandlers{s}.applyRepair, query: append(repairParameters, "confirm_stopped"), body: streamedBody, slow: true},
+		{pattern: "DELETE /v1/repair/set-aside", serve: repairHandlers{s}.deleteSetAside, query: []string{"lost"}, slow: true},
+		{pattern: "GET /v1/config", serve: configs.listConfig, query: pageParameters},
+		{pattern: "GET /v1/config/{key...}", serve: configs.getConfig, query: []string{"stale"}},
+		{pattern: "PUT /v1/config/{key...}", serve: configs.putConfig, query: []string{"revision"}, body: jsonBody, conditional: true},
+		{pattern: "DELETE /v1/config/{key...}", serve: configs.deleteConfig, query: []string{"revision"}, conditional: true},
+		{pattern: "GET /v1/read", serve: configs.readKeys, query: []string{"keys"}},
+		{pattern: "GET /v1/events", serve: events.getEvents, query: []string{"after", "tail", "follow"}, slow: true},
+		{pattern: "GET /v1/watch", serve: events.watchConfig, query: []string{"key", "prefix", "after", "follow"}, slow: true},
+		{pattern: "GET /v1/backup", serve: backup.getBackup, query: []string{"partial", "progress"}, slow: true},
+		{pattern: "GET /v1/raft", serve: raft.getRaft},
+		{pattern: "GET /v1/raft/{group}", serve: raft.withGroup(raft.getRaftGroup)},
+		{pattern: "POST /v1/raft/{group}/transfer", serve: raft.withGroup(raft.transferLeadership), query: []string{"to"}},
+		{pattern: "POST /v1/raft/{group}/snapshot", serve: raft.withGroup(raft.takeSnapshot)},
+		{pattern: "POST /v1/raft/{group}/members", serve: raft.withGroup(raft.changeMembers), query: []string{"change", "node", "replica"}},
+		{pattern: "GET /v1/log/level", serve: support.getLogLevel},
+		{pattern: "PUT /v1/log/level", serve: support.putLogLevel, body: jsonBody},
+		{pattern: "POST /v1/performance", serve: support.checkPerformance},
+		{pattern: "GET /debug/bundle", serve: support.getBundle, slow: true},
 	}
-	table = append(table, s.coordinationTable()...)
+	table = slices.Concat(s.exposedTable(), table, s.coordinationTable(), s.inspectionTable())
 	for i, r := range table {
 		table[i].serve = s.checked(r)
 	}
@@ -118,47 +118,37 @@ func (s *Server) routeTable() []route {
 func (s *Server) healthTable() []route {
 	health := healthHandlers{s}
 	return []route{
-		{http.MethodGet, "/livez", health.getLive},
-		{http.MethodGet, "/readyz", health.getReady},
-		{http.MethodGet, "/metrics", health.getMetrics},
+		{pattern: "GET /livez", serve: health.getLive},
+		{pattern: "GET /readyz", serve: health.getReady},
+		{pattern: "GET /metrics", serve: health.getMetrics},
 	}
 }
 
 func (s *Server) routes() http.Handler {
-	mux := s.mux(s.routeTable())
+	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", s.loopbackOnly(pprof.Index))
 	mux.HandleFunc("/debug/pprof/cmdline", s.loopbackOnly(pprof.Cmdline))
 	mux.HandleFunc("/debug/pprof/profile", s.loopbackOnly(pprof.Profile))
 	mux.HandleFunc("/debug/pprof/symbol", s.loopbackOnly(pprof.Symbol))
 	mux.HandleFunc("/debug/pprof/trace", s.loopbackOnly(pprof.Trace))
-	return s.refuseWhileDown(s.routeKinds(s.exactPaths(mux)))
-}
-
-func (s *Server) healthRoutes() http.Handler { return s.exactPaths(s.mux(s.healthTable())) }
-
-const configPath = "/v1/config/"
-
-// exactPaths prevents http.ServeMux from redirecting paths with empty, "." and ".." segments. These are valid in a configuration key
-// and the name of a lock, so that is escaped into a single segment. Other paths with such segments don't exist.
-func (s *Server) exactPaths(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		folder := configPath
-		if strings.HasPrefix(r.URL.Path, lockPath) {
-			folder = lockPath
-		}
-		if key, ok := strings.CutPrefix(r.URL.Path, folder); ok {
-			u := *r.URL
-			u.RawPath = folder + strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
-			exact := *r
-			exact.URL = &u
-			r = &exact
-		} else if sent := r.URL.EscapedPath(); path.Clean(sent) != strings.TrimSuffix(sent, "/") && sent != "/" {
+	mux.HandleFunc("/", s.noSuchPath)
+	return s.refuseWhileDown(s.dispatch(s.router, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/debug/pprof") {
+			mux.ServeHTTP(w, r)
+		} else {
 			s.noSuchPath(w, r)
-			return
 		}
-		next.ServeHTTP(w, r)
-	})
+	}))
 }
+
+func (s *Server) healthRoutes() http.Handler {
+	return s.dispatch(newRouter(s.healthTable()), s.noSuchPath)
+}
+
+const (
+	configPath = "/v1/config/"
+	kindsPath  = "/v1/kinds/"
+)
 
 func (s *Server) noSuchPath(w http.ResponseWriter, r *http.Request) {
 	message := "no such path: see openapi.yaml for the list"
@@ -168,35 +158,10 @@ func (s *Server) noSuchPath(w http.ResponseWriter, r *http.Request) {
 	s.fail(w, r, &client.Error{Code: client.CodeNotFound, Message: message})
 }
 
-// mux returns a handler for the routes. It answers unknown paths and methods in JSON as well.
-func (s *Server) mux(table []route) *http.ServeMux {
-	mux := http.NewServeMux()
-	methods := map[string][]string{}
-	for _, r := range table {
-		mux.HandleFunc(r.method+" "+r.path, func(w http.ResponseWriter, req *http.Request) {
-			s.serve(w, req, r)
-		})
-		methods[r.path] = append(methods[r.path], r.method)
-	}
-	for path, allowed := range methods {
-		if slices.Contains(allowed, http.MethodGet) {
-			allowed = append(allowed, http.MethodHead)
-		}
-		slices.Sort(allowed)
-		allow := strings.Join(allowed, ", ")
-		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Allow", allow)
-			s.fail(w, r, &client.Error{Code: client.CodeMethodNotAllowed, Message: fmt.Sprintf("%s supports only %s", path, allow)})
-		})
-	}
-	mux.HandleFunc("/", s.noSuchPath)
-	return mux
-}
-
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, route route) {
 	r, observed := s.observe(r, route)
 	ctx := r.Context()
-	if !slowPaths[route.path] && !pollRoutes[observed.route] && !waitsForReply(r, route.path) {
+	if !route.slow && !route.polls && (route.needs != access.Call || !waitsForReply(r)) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.cfg.RequestTimeout)
 		defer cancel()

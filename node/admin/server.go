@@ -35,7 +35,7 @@ type Server struct {
 	cluster *cluster
 	dev     *devhost.Host // nil unless the command dev runs the node
 
-	kindRoutes []kindRoute
+	router router
 
 	requests    requests     // requests to the API, without health, metrics and profiles
 	connections atomic.Int64 // to the API
@@ -69,7 +69,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.PIDs.Health == nil {
 		s.cluster.startSurvey()
 	}
-	s.kindRoutes = s.kindRouteTable()
+	s.router = newRouter(s.routeTable())
 	failures := errorLog(s.log)
 	s.api = s.httpServer(s.limitByClass(console.Handler(s.authorize(s.routes()))), failures)
 	s.api.ConnState = s.countConnections

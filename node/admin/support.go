@@ -73,7 +73,7 @@ func (s supportHandlers) bundleFiles(ctx context.Context) []bundleFile {
 		}
 		files = append(files, bundleFile{p.file, b.Bytes()})
 	}
-	api := s.mux(s.routeTable())
+	api := s.dispatch(s.router, s.noSuchPath)
 	for _, f := range bundleAPI {
 		answer := &capture{header: http.Header{}}
 		request, err := http.NewRequestWithContext(forThePublic(ctx), http.MethodGet, f.path, http.NoBody)

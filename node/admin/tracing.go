@@ -26,8 +26,8 @@ type observer struct {
 
 // observe begins the span of a request, which continues the client's trace.
 func (s *Server) observe(r *http.Request, route route) (*http.Request, observer) {
-	o := observer{s: s, route: route.method + " " + route.path, start: time.Now()}
-	if !strings.HasPrefix(route.path, "/v1/") || slowPaths[route.path] || mayWait(r) {
+	o := observer{s: s, route: route.pattern, start: time.Now()}
+	if !strings.HasPrefix(r.URL.Path, "/v1/") || route.slow || mayWait(r) {
 		return r, o
 	}
 	ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
