@@ -33,6 +33,52 @@ type KeySize struct {
 	Items uint64 `json:"items"`
 }
 
+// Key is what a key has.
+type Key struct {
+	Key         string       `json:"key"`
+	Partition   uint32       `json:"partition"`
+	State       *Payload     `json:"state,omitempty"` // nil if it has none
+	Collections []Collection `json:"collections"`     // of its items, by name
+	Pending     []Pending    `json:"pending"`         // the first page of what is pending
+	Next        string       `json:"next,omitempty"`
+
+	Paused   *Pause       `json:"paused,omitempty"`   // its own pause, or else that of its kind
+	Calls    *PendingPage `json:"calls,omitempty"`    // the first page of its open calls, nil if it has none
+	Deferred *PendingPage `json:"deferred,omitempty"` // the same for the requests that it has deferred
+	History  []Turn       `json:"history,omitempty"`  // its last five turns
+	Expires  *time.Time   `json:"expires,omitempty"`  // when it is deleted unless it changes
+	Lock     *KeyLock     `json:"lock,omitempty"`     // nil unless a transaction has locked it
+}
+
+// KeyLock says that a key has run its turn of a transaction, and waits for the decision.
+type KeyLock struct {
+	Key         string    `json:"key"`
+	Transaction string    `json:"transaction"`
+	Since       time.Time `json:"since"`
+	// InDoubt says that the decision is lost, and that an operator must make it at this key.
+	InDoubt bool `json:"in_doubt"`
+	// Members are the keys of the transaction that this one knows, in the order of their locks, and WaitsFor is the one
+	// after it. Their Key is empty if the token may not read the states of their kind.
+	Members  []LockMember `json:"members"`
+	WaitsFor LockMember   `json:"waits_for"`
+	// State is what a commit stores, and Deletes says that it removes the state. Without either the state stays as it is.
+	State   *Payload `json:"state,omitempty"`
+	Deletes bool     `json:"deletes,omitempty"`
+}
+
+// LockMember is a key of a transaction. Unlike a KeyAddress, its JSON leaves out a key that is concealed.
+type LockMember struct {
+	Kind string `json:"kind"`
+	Key  string `json:"key,omitempty"`
+}
+
+// KeyLocks is a page of locked keys, in the order of their bytes.
+type KeyLocks struct {
+	Locks      []KeyLock `json:"locks"`
+	More       bool      `json:"more"`
+	Unanswered []uint32  `json:"unanswered"` // partitions whose keys are missing
+}
+
 // Collection describes the items that a key has under one name.
 type Collection struct {
 	Name     string `json:"name"`

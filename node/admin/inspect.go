@@ -119,11 +119,10 @@ func (in inspection) listKeys() (any, error) {
 
 func (in inspection) getKey() (any, error) {
 	key, err := in.kind.Key(in.Context(), in.PathValue("key"))
-	if err != nil {
-		return nil, err
+	if err == nil && key.Lock != nil {
+		conceal(key.Lock, in.readableKinds())
 	}
-	key.Lock.Conceal(in.readableKinds())
-	return key, nil
+	return key, err
 }
 
 func (in inspection) deleteKey() (any, error) {

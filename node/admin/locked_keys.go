@@ -2,6 +2,7 @@ package admin
 
 import (
 	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
 func (in inspection) listLockedKeys() (any, error) {
@@ -11,9 +12,21 @@ func (in inspection) listLockedKeys() (any, error) {
 	}
 	mayRead := in.readableKinds()
 	for i := range page.Locks {
-		page.Locks[i].Conceal(mayRead)
+		conceal(&page.Locks[i], mayRead)
 	}
 	return page, nil
+}
+
+// conceal removes the keys of the kinds whose states a reader may not see.
+func conceal(l *client.KeyLock, mayRead func(kind string) bool) {
+	for i, m := range l.Members {
+		if !mayRead(m.Kind) {
+			l.Members[i].Key = ""
+		}
+	}
+	if !mayRead(l.WaitsFor.Kind) {
+		l.WaitsFor.Key = ""
+	}
 }
 
 // readableKinds tells for which kinds the sender of a request may see keys. A lock names those of other kinds, and

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 )
@@ -36,21 +35,7 @@ func (d Durable) Keys(ctx context.Context, o ListOptions) (*Keys, error) {
 }
 
 // Key is what a key has.
-type Key struct {
-	Key         string       `json:"key"`
-	Partition   uint32       `json:"partition"`
-	State       *Payload     `json:"state,omitempty"` // nil if it has none
-	Collections []Collection `json:"collections"`     // of its items, by name
-	Pending     []Pending    `json:"pending"`         // the first page of [Durable.Pending] for the key
-	Next        string       `json:"next,omitempty"`
-
-	Paused   *Pause       `json:"paused,omitempty"`   // its own pause, or else that of its kind
-	Calls    *PendingPage `json:"calls,omitempty"`    // the first page of PlaceCalls, nil if it has none
-	Deferred *PendingPage `json:"deferred,omitempty"` // the same for PlaceDeferred
-	History  []Turn       `json:"history,omitempty"`  // the first five of [Durable.History]
-	Expires  *time.Time   `json:"expires,omitempty"`  // when it is deleted unless it changes
-	Lock     *KeyLock     `json:"lock,omitempty"`     // nil unless a transaction has locked it
-}
+type Key = inspectwire.Key
 
 // Key returns what a key has. It fails with CodeNotFound if that is nothing.
 func (d Durable) Key(ctx context.Context, key string) (*Key, error) {

@@ -5,31 +5,18 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
 )
 
 // KeyLock says that a key has run its turn of a transaction, and waits for the decision.
-type KeyLock struct {
-	Key         string    `json:"key"`
-	Transaction string    `json:"transaction"`
-	Since       time.Time `json:"since"`
-	// InDoubt says that the decision is lost, and that an operator must make it at this key.
-	InDoubt bool `json:"in_doubt"`
-	// Members are the keys of the transaction that this one knows, in the order of their locks, and WaitsFor is the one
-	// after it. Their Key is empty if the token may not read the states of their kind.
-	Members  []KeyAddress `json:"members"`
-	WaitsFor KeyAddress   `json:"waits_for"`
-	// State is what a commit stores, and Deletes says that it removes the state. Without either the state stays as it is.
-	State   *Payload `json:"state,omitempty"`
-	Deletes bool     `json:"deletes,omitempty"`
-}
+type KeyLock = inspectwire.KeyLock
+
+// LockMember is a key of a transaction, with its kind.
+type LockMember = inspectwire.LockMember
 
 // KeyLocks is a page of locked keys, in the order of their bytes.
-type KeyLocks struct {
-	Locks      []KeyLock `json:"locks"`
-	More       bool      `json:"more"`
-	Unanswered []uint32  `json:"unanswered"` // partitions whose keys are missing
-}
+type KeyLocks = inspectwire.KeyLocks
 
 // KeyLockOptions are the options of [Durable.Locks].
 type KeyLockOptions struct {

@@ -101,18 +101,8 @@ func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists 
 	return all, more
 }
 
-// Key is all that belongs to a key, with the first page of what is pending.
-type Key struct {
-	Key         string                   `json:"key"`
-	Partition   uint32                   `json:"partition"`
-	State       *inspectwire.Payload     `json:"state,omitempty"`
-	Collections []inspectwire.Collection `json:"collections"`
-	inspectwire.PendingPage
-	Work
-}
-
 // Key describes a key. It fails with partition.ErrNotFound if that has nothing.
-func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
+func (k Kind) Key(ctx context.Context, key string) (*inspectwire.Key, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err
 	}
@@ -128,11 +118,14 @@ func (k Kind) Key(ctx context.Context, key string) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Key{Key: key, Partition: k.reach.Of(key), State: payloadOf(state), Collections: listOf(list.GetCollections(), collectionOf), PendingPage: *pending}
-	if out.Work, err = k.workOf(ctx, key); err != nil {
+	out := &inspectwire.Key{
+		Key: key, Partition: k.reach.Of(key), State: payloadOf(state),
+		Collections: listOf(list.GetCollections(), collectionOf), Pending: pending.Pending, Next: pending.Next,
+	}
+	if err := k.addWork(ctx, out); err != nil {
 		return nil, err
 	}
-	if out.State == nil && len(out.Collections)+len(out.Pending) == 0 && out.Next == "" && out.isEmpty() {
+	if out.State == nil && len(out.Collections)+len(out.Pending) == 0 && out.Next == "" && hasNoWork(out) {
 		return nil, failf(partition.CodeNotFound, "key %.100q of kind %s has no state, items, reminders, messages or activities", key, k.reach.Name)
 	}
 	return out, nil

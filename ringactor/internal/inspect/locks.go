@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
@@ -15,54 +14,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
 )
 
-// Locks is a page of locked keys.
-type Locks struct {
-	Locks      []Lock   `json:"locks"`
-	More       bool     `json:"more"`
-	Unanswered []uint32 `json:"unanswered"` // the partitions whose keys are missing
-}
-
-// Lock is a key that waits for the decision of a transaction.
-type Lock struct {
-	Key         string    `json:"key"`
-	Transaction string    `json:"transaction"`
-	Since       time.Time `json:"since"`
-	// InDoubt says that a repair has lost the decision, and that an operator must make it.
-	InDoubt bool `json:"in_doubt"`
-	// Members are the keys of the transaction that this one knows, in the order of their locks.
-	Members  []Member `json:"members"`
-	WaitsFor Member   `json:"waits_for"`
-	// State is what a commit makes of the state. Deletes says that it removes it. Without either it stays as it is.
-	State   *inspectwire.Payload `json:"state,omitempty"`
-	Deletes bool                 `json:"deletes,omitempty"`
-}
-
-// Member is a key of a transaction. Unlike an inspectwire.KeyAddress, its JSON leaves out a key that is concealed.
-type Member struct {
-	Kind string `json:"kind"`
-	Key  string `json:"key,omitempty"`
-}
-
-// Conceal removes the keys of the kinds whose states a reader may not see. l may be nil.
-func (l *Lock) Conceal(mayRead func(kind string) bool) {
-	if l == nil {
-		return
-	}
-	for i, m := range l.Members {
-		if !mayRead(m.Kind) {
-			l.Members[i].Key = ""
-		}
-	}
-	if !mayRead(l.WaitsFor.Kind) {
-		l.WaitsFor.Key = ""
-	}
-}
-
-func lockOf(v *protocol.LockView) Lock {
-	lock := Lock{Key: v.GetKey(), Transaction: v.GetTransaction(), Since: timeOf(v.GetSinceMs()), InDoubt: v.GetInDoubt(), State: payloadOf(v.GetState())}
+func lockOf(v *protocol.LockView) inspectwire.KeyLock {
+	lock := inspectwire.KeyLock{Key: v.GetKey(), Transaction: v.GetTransaction(), Since: timeOf(v.GetSinceMs()), InDoubt: v.GetInDoubt(), State: payloadOf(v.GetState())}
 	lock.Deletes = v.GetState() != nil && lock.State == nil
 	for i, m := range v.GetMembers() {
-		lock.Members = append(lock.Members, Member{m.GetKind(), m.GetKey()})
+		lock.Members = append(lock.Members, inspectwire.LockMember{Kind: m.GetKind(), Key: m.GetKey()})
 		if i == int(v.GetAt())+1 {
 			lock.WaitsFor = lock.Members[i]
 		}
@@ -72,23 +28,23 @@ func lockOf(v *protocol.LockView) Lock {
 
 // Locks returns in order the next locked keys, or only those whose transaction is in doubt. It goes on without the
 // partitions that don't answer, because those are the usual reason why keys of the others stay locked.
-func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint32) (*Locks, error) {
+func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint32) (*inspectwire.KeyLocks, error) {
 	if err := checkText("after", after); err != nil {
 		return nil, err
 	}
 	limit = pageLimit(limit)
 	lists, unanswered, err := gather[*protocol.LockList](ctx, &k, &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt})
 	if reach.IsUnknownRequest(err) { // while such a leader exists, no transaction begins
-		return &Locks{Locks: []Lock{}, Unanswered: []uint32{}}, nil
+		return &inspectwire.KeyLocks{Locks: []inspectwire.KeyLock{}, Unanswered: []uint32{}}, nil
 	} else if err != nil {
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.LockList).GetLocks, limit)
-	return &Locks{Locks: listOf(views, lockOf), More: more, Unanswered: unanswered}, nil
+	return &inspectwire.KeyLocks{Locks: listOf(views, lockOf), More: more, Unanswered: unanswered}, nil
 }
 
 // LockOf returns the lock of a key, nil if it has none.
-func (k Kind) LockOf(ctx context.Context, key string) (*Lock, error) {
+func (k Kind) LockOf(ctx context.Context, key string) (*inspectwire.KeyLock, error) {
 	list, err := readAt[*protocol.LockList](ctx, &k, key, &protocol.ListLocks{Key: key})
 	if err != nil || len(list.GetLocks()) == 0 {
 		return nil, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
@@ -15,54 +14,45 @@ import (
 // shownTurns is how many turns are shown with a key.
 const shownTurns = 5
 
-// Work is what a key waits for, who waits for it, and what it has done lately.
-type Work struct {
-	Paused   *inspectwire.Pause       `json:"paused,omitempty"`
-	Calls    *inspectwire.PendingPage `json:"calls,omitempty"`
-	Deferred *inspectwire.PendingPage `json:"deferred,omitempty"`
-	History  []inspectwire.Turn       `json:"history,omitempty"`
-	Expires  *time.Time               `json:"expires,omitempty"`
-	Lock     *Lock                    `json:"lock,omitempty"`
-}
-
-// isEmpty ignores the pause of the kind, which every key has.
-func (w Work) isEmpty() bool {
+// hasNoWork ignores the pause of the kind, which every key has.
+func hasNoWork(w *inspectwire.Key) bool {
 	return (w.Paused == nil || w.Paused.Key == "") && w.Calls == nil && w.Deferred == nil && len(w.History) == 0 && w.Lock == nil
 }
 
-func (k Kind) workOf(ctx context.Context, key string) (out Work, _ error) {
-	pause, err := readAt[*protocol.PauseList](ctx, &k, key, &protocol.ListPauses{Key: key})
+// addWork adds what a key waits for, who waits for it, and what it has done lately.
+func (k Kind) addWork(ctx context.Context, out *inspectwire.Key) error {
+	pause, err := readAt[*protocol.PauseList](ctx, &k, out.Key, &protocol.ListPauses{Key: out.Key})
 	if errors.Is(err, partition.ErrInvalid) { // an older leader doesn't know the request, and has none of this
-		return out, nil
+		return nil
 	} else if err != nil {
-		return out, err
+		return err
 	}
 	for _, view := range pause.GetPauses() {
 		out.Paused = new(pauseOf(view))
 	}
 	open := func(place string) (*inspectwire.PendingPage, error) {
-		page, err := k.Select(key, place, "").Pending(ctx, false, "", 0)
+		page, err := k.Select(out.Key, place, "").Pending(ctx, false, "", 0)
 		if err != nil || len(page.Pending) == 0 && page.Next == "" {
 			return nil, err
 		}
 		return page, nil
 	}
 	if out.Calls, err = open(messages.PlaceCalls); err != nil {
-		return out, err
+		return err
 	}
 	if out.Deferred, err = open(messages.PlaceDeferred); err != nil {
-		return out, err
+		return err
 	}
-	history, err := k.History(ctx, key, 0, shownTurns)
+	history, err := k.History(ctx, out.Key, 0, shownTurns)
 	if err != nil {
-		return out, err
+		return err
 	}
 	out.History = history.Turns
-	if out.Lock, err = k.LockOf(ctx, key); err != nil {
-		return out, err
+	if out.Lock, err = k.LockOf(ctx, out.Key); err != nil {
+		return err
 	}
-	out.Expires, err = k.expiryOf(ctx, key)
-	return out, err
+	out.Expires, err = k.expiryOf(ctx, out.Key)
+	return err
 }
 
 // History returns the turns of a key with numbers below before, or the last ones for 0. The newest is first.

@@ -74,8 +74,8 @@ func (a kindCommands) writeLocks(b *bytes.Buffer, kind string, locks ...client.K
 func lockRows(kind string, lock client.KeyLock) (r rows) {
 	label := "before"
 	for _, m := range lock.Members {
-		if m == (client.KeyAddress{Kind: kind, Key: lock.Key}) {
-			r.addKey("locks", &m)
+		if m == (client.LockMember{Kind: kind, Key: lock.Key}) {
+			r.addKey("locks", new(client.KeyAddress(m)))
 			label = "waits for"
 			continue
 		}
