@@ -48,7 +48,7 @@ func ring(names ...string) (paths []string) {
 }
 
 // everywhere is what any package may import, like the standard library.
-var everywhere = []string{"internal/backoff", "internal/fanout", "internal/priority"}
+var everywhere = []string{"internal/backoff", "internal/fanout", "internal/loopback", "internal/priority"}
 
 // law is one row of the table: what the packages at and below dir may import directly beside the
 // standard library and packages at and below dir itself. The row with the longest dir counts.
@@ -72,6 +72,7 @@ var laws = []law{
 	{"internal/fanout", nil, nil, "it calls functions, and knows no work"},
 	{"internal/priority", nil, nil, "it is a pure data structure"},
 	{"internal/clientsession", allow([]string{"actors", "actors/consensus"}, protobuf), nil, "its callers send and wait for it"},
+	{"internal/loopback", nil, nil, "it looks at addresses, and resolves no names"},
 	{"internal/origin", nil, nil, "it looks at headers"},
 	{"internal/inspectwire", nil, nil, "the server and the client share the JSON about durable kinds"},
 	{"internal/jsonsplit", nil, nil, "it knows the grammar of JSON, and no format"},

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/loopback"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/config"
@@ -135,11 +136,8 @@ func (d *httpServers) close() {
 // adminTLS returns the TLS configuration of the admin API, which uses the node's certificate. It returns nil for a loopback address, where the
 // API is served without TLS.
 func (r *root) adminTLS(bind string) *tls.Config {
-	host, _, err := net.SplitHostPort(bind)
-	if err == nil {
-		if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
-			return nil
-		}
+	if loopback.Address(bind) {
+		return nil
 	}
 	source := r.certificates
 	if source == nil { // with a transport of its own

@@ -3,16 +3,16 @@ package remote
 import (
 	"encoding/binary"
 	"fmt"
-	"net/netip"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/loopback"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
 // devTLS issues this node's certificate from the development CA. It refuses addresses other than loopback, because the certificate proves
 // nothing.
 func devTLS(env actors.Env, domain string, cfg *Config) (certs.Source, error) {
-	if !isLoopback(cfg.Host) || cfg.gossip != nil && !isLoopback(cfg.gossip.Host) {
+	if !loopback.Host(cfg.Host) || cfg.gossip != nil && !loopback.Host(cfg.gossip.Host) {
 		return certs.Source{}, fmt.Errorf("development certificates work on loopback only, and %s is not: use WithTLS", cfg.Address())
 	}
 	ca, err := certs.NewDevCA(domain, env.Now())
@@ -29,12 +29,4 @@ func devTLS(env actors.Env, domain string, cfg *Config) (certs.Source, error) {
 		return certs.Source{}, err
 	}
 	return certs.Static(ca.Pool(), certificate), nil
-}
-
-func isLoopback(host string) bool {
-	if host == "localhost" {
-		return true
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsLoopback()
 }

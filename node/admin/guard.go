@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/loopback"
 	"github.com/hupe1980/rivven-cluster/internal/origin"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -273,15 +274,10 @@ func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 func (s *Server) loopbackOnly(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-		if local == nil || !loopback(local.String()) || !loopback(r.RemoteAddr) {
+		if local == nil || !loopback.Address(local.String()) || !loopback.Address(r.RemoteAddr) {
 			s.fail(w, r, &client.Error{Code: client.CodeNotFound, Message: "profiles are served on loopback only"})
 			return
 		}
 		next(w, r)
 	}
-}
-
-func loopback(address string) bool {
-	a, err := netip.ParseAddrPort(address)
-	return err == nil && a.Addr().Unmap().IsLoopback()
 }

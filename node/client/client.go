@@ -14,13 +14,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"net/netip"
 	"net/url"
 	"path"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/loopback"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 
@@ -97,7 +97,7 @@ func New(cfg Config) (*Client, error) {
 		switch {
 		case err != nil:
 			faults = append(faults, err)
-		case cfg.Token != "" && base.Scheme == "http" && !loopback(base.Hostname()):
+		case cfg.Token != "" && base.Scheme == "http" && !loopback.Host(base.Hostname()):
 			faults = append(faults, fmt.Errorf("address %s: the token would travel in the clear: use https", address))
 		default:
 			c.bases = append(c.bases, base)
@@ -131,11 +131,6 @@ func parseBase(address string, secure bool) (*url.URL, error) {
 		return nil, fmt.Errorf("address %q is not host:port or a URL of scheme, host and port", address)
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
-}
-
-func loopback(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
 // Addresses returns the URLs of the nodes that the client sends requests to.

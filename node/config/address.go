@@ -2,8 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net"
-	"net/netip"
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -55,15 +53,6 @@ func checkPeers(k *checker, key string, peers []string) {
 		}
 		ids[p.NodeID] = i
 	}
-}
-
-func isLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-	a, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && a.Unmap().IsLoopback()
 }
 
 // portOf returns the port of an address, or 0 if the address is malformed.

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hupe1980/rivven-cluster/internal/loopback"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
 )
@@ -142,7 +143,7 @@ func (c Config) checkAddresses(k *checker) {
 		err := checkListenAddress(c.Admin.Bind)
 		if err != nil {
 			err = fmt.Errorf("%w, or %q", err, AdminOff)
-		} else if !isLoopback(c.Admin.Bind) && c.Admin.TokenFile == "" {
+		} else if !loopback.Address(c.Admin.Bind) && c.Admin.TokenFile == "" {
 			k.fault("admin.token_file admin.bind_address", "is required because admin.bind_address %q is not loopback: name the file that holds the token", c.Admin.Bind)
 		}
 		k.err("admin.bind_address", err)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/loopback"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
@@ -62,7 +62,7 @@ token, so the new machine must reach the admin API of that node.`,
 			if err != nil {
 				return err
 			}
-			if loopbackURL(token.Server) {
+			if u, err := url.Parse(token.Server); err == nil && loopback.Host(u.Hostname()) {
 				_, _ = fmt.Fprintf(a.Err, "warning: the token works only on this machine, because the node's admin API\nis at %s\n", token.Server) // it is advice
 			}
 			result := joinTokenResult{token.String(), o.id, token.Server, time.Now().Add(o.lifetime).UTC().Truncate(time.Second)}
@@ -124,15 +124,6 @@ func leaveBundle(ctx context.Context, conn *command.Connection, server string, c
 		return enroll.JoinToken{}, err
 	}
 	return token, c.Certificates().PutBundle(ctx, token.ID(), client.SealedBundle{Bundle: sealed, LifetimeSeconds: uint32(o.lifetime / time.Second)})
-}
-
-func loopbackURL(text string) bool {
-	u, err := url.Parse(text)
-	if err != nil {
-		return false
-	}
-	ip, err := netip.ParseAddr(u.Hostname())
-	return u.Hostname() == "localhost" || err == nil && ip.IsLoopback()
 }
 
 func (a program) join() *cobra.Command {
