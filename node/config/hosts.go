@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
 const (
@@ -30,7 +32,7 @@ func LoadHosts(path string) (Hosts, error) {
 	if path == "" {
 		return Hosts{}, nil
 	}
-	b, err := readBounded(path)
+	b, err := wholefile.Read(path)
 	if err != nil {
 		return Hosts{}, fmt.Errorf("read hosts file: %w", err)
 	}

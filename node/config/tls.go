@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
 
@@ -20,7 +21,7 @@ import (
 func (c Config) CheckTLSFiles(now time.Time) error {
 	var missing []error
 	for _, f := range []struct{ key, path string }{{"tls.ca", c.TLS.CA}, {"tls.cert", c.TLS.Cert}, {"tls.key", c.TLS.Key}} {
-		if _, err := readBounded(f.path); errors.Is(err, fs.ErrNotExist) {
+		if _, err := wholefile.Read(f.path); errors.Is(err, fs.ErrNotExist) {
 			missing = append(missing, missingFile{fmt.Sprintf("%s: %s does not exist", f.key, f.path)})
 		} else if err != nil {
 			missing = append(missing, fmt.Errorf("%s: %w", f.key, err))
@@ -45,7 +46,7 @@ func (c Config) checkCertificate(now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("tls.cert %s with tls.key %s: %w\n%s", c.TLS.Cert, c.TLS.Key, err, renew)
 	}
-	b, err := readBounded(c.TLS.CA)
+	b, err := wholefile.Read(c.TLS.CA)
 	if err != nil {
 		return fmt.Errorf("tls.ca: %w", err)
 	}
@@ -107,7 +108,7 @@ func (c Config) TLSWarnings(now time.Time) []string {
 
 // endsWithCA reports whether a new certificate by the same CA would expire at the same time.
 func (c Config) endsWithCA(leaf *x509.Certificate) bool {
-	rest, err := readBounded(c.TLS.CA)
+	rest, err := wholefile.Read(c.TLS.CA)
 	if err != nil {
 		return false
 	}

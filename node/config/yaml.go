@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"slices"
@@ -13,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
 // Load reads the YAML file at path, applies the RIVVEN_… environment variables, sets the defaults and validates the result. With an
@@ -21,7 +22,7 @@ func Load(path string) (Config, error) {
 	if path == "" {
 		return parse("", nil, os.Environ(), systemHost{})
 	}
-	b, err := readBounded(path)
+	b, err := wholefile.Read(path)
 	if err != nil {
 		return Config{}, fmt.Errorf("read config: %w", err)
 	}
@@ -57,23 +58,6 @@ func parse(name string, b []byte, environ []string, h host) (Config, error) {
 		return Config{}, err
 	}
 	return p.cfg, nil
-}
-
-// readBounded reads a file of at most 1 MiB.
-func readBounded(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() //nolint:errcheck // nothing was written
-	b, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(b) > maxFileBytes {
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, maxFileBytes)
-	}
-	return b, nil
 }
 
 type position struct{ line, column int } // from 1, columns in characters

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/filesystem"
 )
 
 // File is the wanted content of a path.
@@ -119,4 +119,4 @@ func checkAbsent(path string) error {
 	return nil
 }
 
-func syncParent(path string) error { return logstore.SyncDirectory(filepath.Dir(path)) }
+func syncParent(path string) error { return filesystem.SyncDir(filepath.Dir(path)) }
