@@ -70,33 +70,17 @@ func trailerError(res *http.Response) error {
 func (n *nodes) download(ctx context.Context, path string, w io.Writer) error {
 	var last *Error
 	for _, base := range n.bases {
-		req, err := n.newRequest(ctx, base, call{method: http.MethodGet, path: path}, nil)
-		if err != nil {
-			return &Error{Code: CodeInvalid, Message: err.Error(), Cause: err}
-		}
-		res, err := n.calls.Do(req)
-		if err != nil {
-			if last == nil || last.Status == 0 { // the answer of another node says more
-				last = lost(call{}, false, 0, err)
-			}
-			continue
-		}
-		if res.StatusCode == http.StatusOK {
+		res, failure := n.open(ctx, n.calls, base, call{method: http.MethodGet, path: path})
+		if failure == nil {
 			_, err := io.Copy(w, res.Body)
 			_ = res.Body.Close() // read to its end or given up
 			if err != nil {
-				return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: the answer was cut off: %v", req.URL, err), Cause: err}
+				return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: the answer was cut off: %v", res.Request.URL, err), Cause: err}
 			}
 			return trailerError(res)
 		}
-		answer, err := readAnswer(res.Body)
-		_ = res.Body.Close()
-		if err != nil {
-			last = lost(call{}, false, res.StatusCode, err)
-			continue
-		}
-		if last = (call{}).classifyError(res, answer, nil); last == nil {
-			last = &Error{Code: CodeInvalid, Message: fmt.Sprintf("%s answered %s, which is none of this API", req.URL, res.Status), Status: res.StatusCode}
+		if last == nil || last.Status == 0 || failure.Status != 0 { // an answer says more than a node that is down
+			last = failure
 		}
 	}
 	return last

@@ -144,6 +144,27 @@ func (n *nodes) readStream(ctx context.Context, s *subscription, receive func(ev
 	return true, &Error{Code: CodeUnreachable, Message: fmt.Sprintf("%s: %v", res.Request.URL, errStreamEnded), Cause: errStreamEnded}
 }
 
+// open sends a read whose answer is too long for memory. After a success the caller closes its body.
+func (n *nodes) open(ctx context.Context, through *http.Client, base *url.URL, r call) (*http.Response, *Error) {
+	req, err := n.newRequest(ctx, base, r, nil)
+	if err != nil {
+		return nil, &Error{Code: CodeInvalid, Message: err.Error(), Cause: err}
+	}
+	res, err := through.Do(req)
+	if err != nil {
+		return nil, lost(r, false, 0, err)
+	}
+	if res.StatusCode == http.StatusOK {
+		return res, nil
+	}
+	answer, err := readAnswer(res.Body)
+	if err = errors.Join(err, res.Body.Close()); err != nil {
+		return nil, lost(r, true, res.StatusCode, err)
+	}
+	foreign := &Error{Code: CodeInvalid, Message: fmt.Sprintf("%s answered %s, which is none of this API", req.URL, res.Status), Status: res.StatusCode}
+	return nil, cmp.Or(r.classifyError(res, answer, nil), foreign)
+}
+
 // openStream sends the request to one node after the other, beginning with the one that answered last. It also
 // returns the index of the node.
 func (n *nodes) openStream(ctx context.Context, s *subscription) (*http.Response, int64, error) {
@@ -158,27 +179,10 @@ func (n *nodes) openStream(ctx context.Context, s *subscription) (*http.Response
 	first := n.preferred.Load()
 	for i := range int64(len(n.bases)) {
 		index := (first + i) % int64(len(n.bases))
-		req, err := n.newRequest(ctx, n.bases[index], r, nil)
-		if err != nil {
-			return nil, 0, err
-		}
-		res, err := n.http.Do(req)
-		if err != nil {
-			last = lost(r, false, 0, err)
-			continue
-		}
-		if res.StatusCode == http.StatusOK {
+		switch res, failure := n.open(ctx, n.http, n.bases[index], r); {
+		case failure == nil:
 			n.preferred.Store(index)
 			return res, index, nil
-		}
-		answer, err := readAnswer(res.Body)
-		err = errors.Join(err, res.Body.Close())
-		if err != nil {
-			last = lost(r, true, res.StatusCode, err)
-			continue
-		}
-		failure := r.classifyError(res, answer, nil)
-		switch {
 		case s.ofKind && failure.Code == CodeNotFound: // another node may run the kind
 			if last == nil {
 				last = failure

@@ -63,3 +63,15 @@ func TestStreamThatCannotBegin(t *testing.T) {
 		}
 	}
 }
+
+// A proxy's maintenance page may answer like this.
+func TestStreamRefusesASuccessThatIsNoStream(t *testing.T) {
+	n := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	var last error
+	for _, last = range connect(t, n.URL).Events(t.Context(), client.EventOptions{}) {
+		break
+	}
+	if !errors.Is(last, client.CodeInvalid) {
+		t.Errorf("the stream ends with %v, want an error with the code invalid", last)
+	}
+}
