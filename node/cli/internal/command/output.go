@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 	"unicode/utf8"
 
 	"golang.org/x/term"
@@ -62,6 +64,21 @@ func (a *Program) print(value any, indent string, text func(*bytes.Buffer)) erro
 		text(&b)
 	}
 	return a.write(b.String())
+}
+
+// Progress returns a function that prints a line to the standard error, at most once a second. With
+// -o json it prints nothing, because programs read an error from there.
+func (a *Program) Progress() func(format string, args ...any) {
+	var mu sync.Mutex
+	last := time.Now()
+	return func(format string, args ...any) {
+		mu.Lock()
+		defer mu.Unlock()
+		if a.Output == FormatTable && time.Since(last) >= time.Second {
+			last = time.Now()
+			_, _ = fmt.Fprintf(a.Err, format+"\n", args...) // the work goes on without it
+		}
+	}
 }
 
 // Terminal reports whether w is a terminal that understands escape sequences.

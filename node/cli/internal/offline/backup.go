@@ -48,11 +48,9 @@ If a group can't be read, the command fails and names it. With --partial it save
 			defer cancel()
 			options, progress := client.BackupOptions{Partial: partial}, io.Discard
 			if !quiet {
-				p := &backupProgress{out: a.Err, now: time.Now, last: time.Now()}
-				if a.Output != command.FormatTable { // programs read an error from there
-					p.out = io.Discard
-				}
-				options.Preparing, progress = p.preparing, p
+				report := a.Progress()
+				options.Preparing = func(ready, groups int) { report("%d of %d groups have taken a snapshot", ready, groups) }
+				progress = &copyProgress{report: report}
 			}
 			summary, err := saveBackup(ctx, c, args[0], options, progress, pack)
 			if err != nil {
@@ -175,10 +173,7 @@ func (a program) backupRestore() *cobra.Command {
 func (a program) restore(ctx context.Context, source *saved.Source, from string, target recovery.Target) (created *recovery.NewCluster, err error) {
 	if !saved.IsDestination(from) {
 		err = source.ReadFile(from, func(in io.Reader) (err error) {
-			if a.Output != command.FormatJSON {
-				in = io.TeeReader(in, &backupProgress{out: a.Err, now: time.Now, last: time.Now()})
-			}
-			created, err = recovery.Restore(in, target)
+			created, err = recovery.Restore(io.TeeReader(in, &copyProgress{report: a.Progress()}), target)
 			return err
 		})
 		return created, err

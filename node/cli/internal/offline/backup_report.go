@@ -3,43 +3,23 @@ package offline
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 )
 
-// backupProgress prints how far a backup is, at most once a second. It counts what is written to it.
-type backupProgress struct {
-	out io.Writer
-	now func() time.Time
-
-	mu     sync.Mutex
-	last   time.Time
+// copyProgress reports how much was written to it.
+type copyProgress struct {
+	report func(format string, args ...any)
 	copied int64
 }
 
-func (p *backupProgress) preparing(ready, groups int) {
-	p.print(fmt.Sprintf("%d of %d groups have taken a snapshot", ready, groups))
-}
-
-func (p *backupProgress) Write(b []byte) (int, error) {
+func (p *copyProgress) Write(b []byte) (int, error) {
 	p.copied += int64(len(b))
-	p.print(fmt.Sprintf("%.1f MiB copied", float64(p.copied)/(1<<20)))
+	p.report("%.1f MiB copied", float64(p.copied)/(1<<20))
 	return len(b), nil
-}
-
-func (p *backupProgress) print(line string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if now := p.now(); now.Sub(p.last) >= time.Second {
-		p.last = now
-		_, _ = fmt.Fprintln(p.out, line) // the backup goes on without its progress
-	}
 }
 
 // writeGaps says what the subject, a backup or a new cluster, lacks.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -38,19 +37,14 @@ type Point struct {
 
 // ShowProgress prints how much of some chains has been read, at most once a second.
 func (p *Point) ShowProgress(chains []*points.Chain) {
-	if p.program.Output != command.FormatTable { // programs read an error from there
-		return
-	}
 	var read, total int64
 	for _, c := range chains {
 		total += c.Bytes()
 	}
-	last := time.Now()
+	report := p.program.Progress()
 	p.Progress = func(bytes int64) {
-		if read += bytes; time.Since(last) >= time.Second {
-			last = time.Now()
-			_, _ = fmt.Fprintf(p.program.Err, "%.1f of %.1f MiB read\n", float64(read)/(1<<20), float64(total)/(1<<20)) // the work goes on without it
-		}
+		read += bytes
+		report("%.1f of %.1f MiB read", float64(read)/(1<<20), float64(total)/(1<<20))
 	}
 }
 
