@@ -377,6 +377,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/loopback$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -465,6 +466,8 @@ linters:
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/internal/bucket$
             - github.com/hupe1980/rivven-cluster/internal/packing$
+            - github.com/hupe1980/rivven-cluster/internal/loopback$
+            - github.com/hupe1980/rivven-cluster/node/internal/wholefile$
             - github.com/hupe1980/rivven-cluster/remote/certs$
             - github.com/hupe1980/rivven-cluster/ringactor/metadata$
             - github.com/hupe1980/rivven-cluster/ringactor/ring$
@@ -476,6 +479,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/loopback$
             - github.com/hupe1980/rivven-cluster/internal/inspectwire$
             - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/node/coord$
