@@ -179,7 +179,7 @@ var laws = []law{
 	{"node", anything, []string{"testkit/..."}, "the product never carries its test kit"},
 	{"node/config", []string{"actors", "internal/bucket", "internal/packing", "node/internal/wholefile", "remote/certs", "ringactor/metadata", "ringactor/ring", "swimactor/swim", "go.yaml.in/yaml/v4"}, nil, "the configuration knows the limits of the subsystems, but not their actors"},
 	{"node/admin/internal/backend", allow(actors, []string{"internal/clientsession", "actors/live", "node/client", "ringactor/metadata"}, protoactor, protobuf), nil, "the API reaches groups and the partition manager through messages"},
-	{"node/admin/internal/streams", []string{"actors", "internal/sse"}, nil, "streams know neither the API nor its events"},
+	{"node/admin/internal/streams", []string{"actors", "actors/live", "internal/sse"}, nil, "streams know neither the API nor its events"},
 	{"node/access", allow([]string{"actors"}, zap), nil, "tokens and the audit stream know neither the API nor the node"},
 	{"node/enroll", []string{"node/client", "remote/certs"}, nil, "certificates are issued without a node"},
 	{"node/coord", []string{"node/internal/coordapi"}, nil, "leases and locks are the same in a node and over HTTP"},

@@ -145,12 +145,8 @@ func (h health) waitUntilCaughtUp(ctx context.Context, status *consensus.Status)
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
-	tick := time.NewTicker(catchUpTime / 20)
-	defer tick.Stop()
 	for status.GetApplied() < commit {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if live.Sleep(ctx, nil, catchUpTime/20) != nil {
 			return fmt.Sprintf("applied %d of %d entries that are committed", status.GetApplied(), commit)
 		}
 		if next, err := h.ownStatus(ctx); err == nil {

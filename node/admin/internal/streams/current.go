@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
 )
 
 // checksPerPatience is how often a stream checks its node before it ends.
@@ -39,7 +41,7 @@ func (c *Currency) check() error {
 func (c *Currency) Await(ctx context.Context) error {
 	for began := time.Now(); ; {
 		fault := c.check()
-		if fault == nil || time.Since(began) >= c.Patience/2 || !c.pause(ctx) {
+		if fault == nil || time.Since(began) >= c.Patience/2 || live.Sleep(ctx, nil, c.interval()) != nil {
 			return fault
 		}
 	}
@@ -49,7 +51,7 @@ func (c *Currency) Await(ctx context.Context) error {
 // Each stream counts for itself, so a client that can only come back to this node doesn't spin.
 func (c *Currency) awaitLoss(ctx context.Context) error {
 	var since time.Time // of the first failed check in a row
-	for c.pause(ctx) {
+	for live.Sleep(ctx, nil, c.interval()) == nil {
 		switch fault := c.check(); {
 		case fault == nil:
 			since = time.Time{}
@@ -60,13 +62,4 @@ func (c *Currency) awaitLoss(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func (c *Currency) pause(ctx context.Context) bool {
-	select {
-	case <-time.After(c.interval()):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

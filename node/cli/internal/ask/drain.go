@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -52,8 +53,6 @@ and keeps its replicas.`,
 // followDrain reports the progress until the node has no replicas and leaderships, or they can't move.
 func (a program) followDrain(ctx context.Context, c *client.Client, status *client.DrainStatus) (*client.DrainStatus, error) {
 	progress := drainProgress{began: time.Now(), replicas: status.Replicas}
-	poll := time.NewTicker(drainPoll)
-	defer poll.Stop()
 	for said := ""; !status.Done; {
 		if !status.Draining {
 			return nil, &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("the drain of node %d was ended by somebody else", status.Node)}
@@ -65,9 +64,7 @@ func (a program) followDrain(ctx context.Context, c *client.Client, status *clie
 			_, _ = fmt.Fprintln(a.Err, line) // progress: the result doesn't depend on it
 			said = line
 		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
+		if live.Sleep(ctx, nil, drainPoll) != nil {
 			return nil, &client.Error{Code: client.CodeTimeout, Message: fmt.Sprintf("node %d still has %s; the drain continues", status.Node, holdings(status)), Cause: ctx.Err()}
 		}
 		next, err := c.Drained(ctx, status.Node)

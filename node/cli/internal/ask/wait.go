@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -92,8 +93,6 @@ type waiter struct {
 // wait checks until nothing is missing, and reports each check that fails. It fails when ctx ends, and at once where
 // waiting can't help.
 func (w *waiter) wait(ctx context.Context, report func(missing error)) (*waitResult, error) {
-	poll := time.NewTicker(waitPoll)
-	defer poll.Stop()
 	for {
 		result, err := w.check(ctx)
 		if err == nil {
@@ -106,9 +105,7 @@ func (w *waiter) wait(ctx context.Context, report func(missing error)) (*waitRes
 			report(err)
 			w.missing = err
 		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
+		if live.Sleep(ctx, nil, waitPoll) != nil {
 			return nil, ctx.Err()
 		}
 	}
