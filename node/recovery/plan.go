@@ -122,6 +122,8 @@ func (s *dataDirectory) planWith(now time.Time, exports []string) (*Plan, *layou
 type dataDirectory struct {
 	store logstore.Store
 	files *states.Files
+	// bases has the snapshot that the plan chose for each group. Choosing it reads the whole state.
+	bases map[string]*logstore.SnapshotRef
 }
 
 func (s *dataDirectory) close() error {
@@ -143,7 +145,7 @@ func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	return &dataDirectory{store, files}, nil
+	return &dataDirectory{store, files, map[string]*logstore.SnapshotRef{}}, nil
 }
 
 func (s *dataDirectory) plan(now time.Time) (*Plan, error) {
@@ -191,6 +193,7 @@ func (s *dataDirectory) planGroup(group string) GroupPlan {
 		g.Problem = err.Error()
 		return g
 	}
+	s.bases[group] = base
 	g.Snapshot, g.Entries, g.Voters, g.Learners = base.Index, gs.LastIndex-base.Index, membersOf(voters), membersOf(learners)
 	if after := votersAfter(voters, learners, changes); !slices.Equal(after, voters) {
 		g.ChangedVoters = membersOf(after)

@@ -85,10 +85,7 @@ func (s *dataDirectory) logAfter(g GroupPlan, index uint64) iter.Seq2[[]*raftpb.
 }
 
 func (s *dataDirectory) readReplica(g GroupPlan, use func(replica) error) error {
-	base, problem := s.baseSnapshot(g.Group, s.store.State(g.Group))
-	if problem != "" {
-		return fmt.Errorf("%w: group %q: %s", ErrUnusable, g.Group, problem)
-	}
+	base := s.bases[g.Group]
 	r := replica{snapshot: base, data: strings.NewReader(""), log: s.logAfter(g, base.Index)}
 	if base.Size == 0 {
 		return use(r)
