@@ -18,7 +18,7 @@ import (
 const snapshotRounds = 4
 
 var (
-	errLogGone = errors.New("its log was removed before it was uploaded: the destination is too slow, or budget.log_mib too low")
+	errLogGone = errors.New("its log was removed before it was uploaded: unless its replicas have just moved, the destination is too slow or budget.log_mib too low")
 	dataTable  = crc64.MakeTable(crc64.ECMA)
 )
 
