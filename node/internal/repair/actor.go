@@ -67,6 +67,7 @@ type repairer struct {
 	planning  int
 	examining int
 	seeding   map[string]bool // the groups that are being written
+	checker   *actor.PID      // nil until a replica has halted
 }
 
 func (r *repairer) Receive(ctx actor.Context) {

@@ -21,7 +21,7 @@ type Plan struct {
 	// Lost are the partitions that can't elect a leader, in the order of kind and number.
 	Lost []Lost
 	// Undecided are the partitions whose best replica doesn't run, or that changed between the two
-	// surveys. Whether they are lost is unknown.
+	// surveys. Whether they are lost is unknown. Those with a copy that is still unchecked are here, too.
 	Undecided []*metadata.KindPartition
 	// SetAside are the copies of groups that earlier repairs have replaced.
 	SetAside []Holder
@@ -47,6 +47,8 @@ type Holder struct {
 	Replica uint64
 	Copy    *Copy
 }
+
+func (h Holder) isUnchecked() bool { return h.Copy.GetUnchecked() }
 
 // PartitionOf returns the partition that has or had a group, or nil.
 func (p *Plan) PartitionOf(group string) *metadata.KindPartition {
@@ -113,7 +115,7 @@ func (p *Plan) judge(of *metadata.KindPartition, holders []Holder) {
 	}
 	switch best := slices.IndexFunc(holders, func(h Holder) bool { return !h.Copy.GetUnreadable() }); {
 	case len(working) == len(holders) && p.canBeCreated(of):
-	case len(working) > 0 && len(working[0].Copy.GetVoters()) == 0, p.mayRegainQuorum(holders, working):
+	case len(working) > 0 && len(working[0].Copy.GetVoters()) == 0, p.mayRegainQuorum(holders, working), slices.ContainsFunc(holders, Holder.isUnchecked):
 		p.Undecided = append(p.Undecided, of)
 	case best >= 0:
 		p.Lost = append(p.Lost, Lost{Partition: of, Best: holders[best]})

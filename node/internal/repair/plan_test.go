@@ -71,6 +71,7 @@ func TestPlan(t *testing.T) {
 		"a leader hasn't noticed":    {copies: []*Copy{{Voters: []uint64{1, 4, 5}, Leads: true}}, want: "from 1"},
 		"a leader can give it data":  {copies: []*Copy{{Voters: here, Leads: true}}, want: "undecided"},
 		"the longest log is damaged": {copies: []*Copy{{LastIndex: 9, Halted: "damage", Unreadable: true}, {Voters: here}}, want: "from 2"},
+		"a replica is being read":    {copies: []*Copy{{LastIndex: 9, Halted: "damage", Unchecked: true}, {Voters: here}}, want: "undecided"},
 		"the best doesn't run yet":   {copies: []*Copy{{LastIndex: 9}, {Voters: away}}, want: "undecided"},
 		"nothing is left":            {want: "no copy"},
 		"it is being created":        {isNew: true, want: "works"},

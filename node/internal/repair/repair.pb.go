@@ -7,12 +7,14 @@
 package repair
 
 import (
-	keyspace "github.com/hupe1980/rivven-cluster/node/internal/keyspace"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	keyspace "github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 )
 
 const (
@@ -246,8 +248,10 @@ type Copy struct {
 	// Replica ids. Both are empty if the replica doesn't run.
 	Voters         []uint64 `protobuf:"varint,9,rep,packed,name=voters,proto3" json:"voters,omitempty"`
 	OutgoingVoters []uint64 `protobuf:"varint,10,rep,packed,name=outgoing_voters,json=outgoingVoters,proto3" json:"outgoing_voters,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The node is still finding out whether the copy is unreadable.
+	Unchecked     bool `protobuf:"varint,11,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Copy) Reset() {
@@ -348,6 +352,13 @@ func (x *Copy) GetOutgoingVoters() []uint64 {
 		return x.OutgoingVoters
 	}
 	return nil
+}
+
+func (x *Copy) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
+	}
+	return false
 }
 
 // Seed writes a group whose only voter is the node that is asked. The answer is a Done.
@@ -520,7 +531,7 @@ const file_node_internal_repair_repair_proto_rawDesc = "" +
 	"\aExamine\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\":\n" +
 	"\bExamined\x12.\n" +
-	"\x05spans\x18\x01 \x03(\v2\x18.rivven.keyspace.v1.SpanR\x05spans\"\x95\x02\n" +
+	"\x05spans\x18\x01 \x03(\v2\x18.rivven.keyspace.v1.SpanR\x05spans\"\xb3\x02\n" +
 	"\x04Copy\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1b\n" +
 	"\tlast_term\x18\x02 \x01(\x04R\blastTerm\x12\x1d\n" +
@@ -535,7 +546,8 @@ const file_node_internal_repair_repair_proto_rawDesc = "" +
 	"unreadable\x12\x16\n" +
 	"\x06voters\x18\t \x03(\x04R\x06voters\x12'\n" +
 	"\x0foutgoing_voters\x18\n" +
-	" \x03(\x04R\x0eoutgoingVoters\"z\n" +
+	" \x03(\x04R\x0eoutgoingVoters\x12\x1c\n" +
+	"\tunchecked\x18\v \x01(\bR\tunchecked\"z\n" +
 	"\x04Seed\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\x04R\areplica\x12*\n" +

@@ -216,10 +216,13 @@ func (r *Run) Report() client.Repair {
 		out.Partitions = append(out.Partitions, s.out)
 	}
 	for _, p := range r.plan.Undecided {
+		problem := "unknown whether it has a quorum, because its replicas change or don't run: try again"
+		if i := slices.IndexFunc(r.plan.copies[p], Holder.isUnchecked); i >= 0 {
+			problem = fmt.Sprintf("node %d is still reading its halted replica to see whether that is intact: try again", r.plan.copies[p][i].Node)
+		}
 		if r.options.Group == "" {
 			out.Partitions = append(out.Partitions, client.PartitionRepair{
-				Kind: p.GetKind(), Partition: p.GetPartition(), Source: client.RepairNone,
-				Problem: "unknown whether it has a quorum, because its replicas change or don't run: try again",
+				Kind: p.GetKind(), Partition: p.GetPartition(), Source: client.RepairNone, Problem: problem,
 			})
 		}
 	}

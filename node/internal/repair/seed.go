@@ -193,17 +193,3 @@ func (r *repairer) openBase(group string, open opener) (*logstore.SnapshotRef, i
 	}
 	return open(store.Files, ref)
 }
-
-// isReadable reads all that copyGroup would.
-func (r *repairer) isReadable(group string) bool {
-	base, data, err := r.openBase(group, checkpoint.OpenSnapshot)
-	if err != nil || data != nil && data.Close() != nil {
-		return false
-	}
-	for _, err := range r.entries(group, base.Index+1) {
-		if err != nil {
-			return false
-		}
-	}
-	return true
-}

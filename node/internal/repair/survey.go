@@ -155,8 +155,11 @@ func (r *repairer) listCopies(ctx actor.Context, last string, done func(*CopyLis
 		actors.Ask(ctx, ctx.ActorSystem().NewLocalPID(name), &consensus.GetStatus{}, statusTimeout, func(res any, _ error) {
 			status, _ := res.(*consensus.Status)
 			c.addStatus(status)
-			c.Unreadable = c.Halted != "" && !r.isReadable(c.Group)
-			finished()
+			if c.Halted == "" {
+				finished()
+				return
+			}
+			r.check(ctx, c, finished)
 		})
 	}, func() { done(list) })
 }
