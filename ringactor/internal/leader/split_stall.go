@@ -77,6 +77,8 @@ func (st *stall) whyStuck() (why, remedy string) {
 		return why + ": " + cmp.Or(st.failure, "changes of leader interrupt it"), inspect
 	case st.env.Boot()-st.progressAt < splitPatience:
 		return "", ""
+	case !st.serving:
+		why, remedy = "its leader doesn't serve yet", inspect
 	case st.course().Phase.Ends():
 		why, remedy = "the metadata don't record its end", inspect
 	case holds.Any(st.head.Tx()):
