@@ -73,6 +73,7 @@ type groupState struct {
 	applier *actor.PID // the state machine's actor
 	// applying is the highest index that was given to the applier, applied the highest whose result came back.
 	applying, applied uint64
+	loading           bool // the applier has not restored the state that this instance began with
 	backlog           backlog
 	neededUntil       uint64 // in ticks; see canCampaign
 

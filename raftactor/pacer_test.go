@@ -150,3 +150,19 @@ func TestBudgetForLogsBoundsTheBacklogOfAMinority(t *testing.T) {
 	slow.applyTime = 0
 	w.agree(w.nodes...)
 }
+
+// Such a replica has no backlog in an idle group, so nothing else shows that it can't serve yet.
+func TestStatusShowsAReplicaThatLoadsItsState(t *testing.T) {
+	w := cluster(t, 75, 3, patient)
+	w.write(1)
+	n := w.followers()[0]
+	n.crash()
+	n.applyTime = 2 * time.Second
+	n.start(nil, patient)
+	w.run(time.Second)
+	if s := n.status(); !s.GetLoading() {
+		t.Errorf("while it loads, its status is %v", s)
+	}
+	n.applyTime = 0
+	w.until("the state is loaded", 10*time.Second, func() bool { return !n.status().GetLoading() })
+}

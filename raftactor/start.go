@@ -150,6 +150,7 @@ func (g *group) run(ctx actor.Context, state logstore.GroupState) {
 	g.log.Log(g.routine, "replica running", zap.Uint64("replica", g.cfg.Replica), zap.Uint64("term", g.view.Term), zap.Uint64("commit", g.view.Commit),
 		zap.Uint64("last", g.view.Last), zap.Uint64("snapshot", ref.Index), zap.Uint64s("voters", g.config.State.GetVoters()))
 
+	g.loading = true
 	ctx.Send(g.applier, &applier.Begin{Instance: g.instance, Ref: ref, Checkpoints: g.checkpoints})
 	if ref.IsCheckpoint() { // a crash may have left the files before it
 		ctx.Send(g.cfg.Store.Snapshots, &snapshots.Prune{Ref: *ref})

@@ -80,6 +80,7 @@ func (g *group) status(m *consensus.GetStatus) *consensus.Status {
 	s.Quiesced = g.quiescence.quiesced
 	s.EntryTerm = g.committedTerm(m.GetEntryIndex())
 	s.MembershipPending = g.membershipPending()
+	s.Loading = g.loading && g.phase == running
 	s.ApplyLagMs = g.applyLag().Milliseconds()
 	s.Role, s.Term, s.Commit, s.Applied = roles[st.RaftState], st.GetTerm(), st.GetCommit(), g.applied
 	if g.config.Learner(g.cfg.Replica) {

@@ -6,11 +6,12 @@ package consensus
 
 import (
 	fmt "fmt"
+	io "io"
+
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	anypb "github.com/planetscale/vtprotobuf/types/known/anypb"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	anypb1 "google.golang.org/protobuf/types/known/anypb"
-	io "io"
 )
 
 const (
@@ -719,6 +720,18 @@ func (m *Status) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Loading {
+		i--
+		if m.Loading {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xc0
 	}
 	if m.StateDiskFreeBytes != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.StateDiskFreeBytes))
@@ -1856,6 +1869,9 @@ func (m *Status) SizeVT() (n int) {
 	}
 	if m.StateDiskFreeBytes != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.StateDiskFreeBytes))
+	}
+	if m.Loading {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4359,6 +4375,26 @@ func (m *Status) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.StateDiskFreeBytes = &v
+		case 56:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Loading", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Loading = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -180,7 +180,7 @@ func (g *Group) member(n *node, replica uint64) member {
 
 func hasCaughtUp(r, leader *Replica) bool {
 	return slices.Contains(r.Voters, r.Id) && slices.Contains(leader.Voters, r.Id) && !slices.Contains(leader.Behind, r.Id) &&
-		r.Applied+maxLagEntries >= r.Commit && r.ApplyLagMs <= maxApplyLag.Milliseconds() &&
+		!r.Loading && r.Applied+maxLagEntries >= r.Commit && r.ApplyLagMs <= maxApplyLag.Milliseconds() &&
 		(!leader.Quiesced || r.LastIndex >= leader.Commit)
 }
 

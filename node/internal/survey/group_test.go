@@ -64,7 +64,7 @@ func TestJudgement(t *testing.T) {
 	passing := []string{
 		"one voter of three", "too few are wanted", "too many are wanted", "moves to the node", "joint", "change not durable",
 		"metadata lacks a voter", "only new replicas", "only new replicas have answered",
-		"no leader", "deposed leader", "lag", "backlog", "short log", "redundancy comes before versions",
+		"no leader", "deposed leader", "lag", "backlog", "loading", "short log", "redundancy comes before versions",
 	}
 	for name, c := range map[string]struct {
 		change  func(fixture)
@@ -87,6 +87,7 @@ func TestJudgement(t *testing.T) {
 		"joint":               {func(f fixture) { f.r[0].Incoming, f.r[0].Outgoing = f.r[0].Voters, []uint64{10} }, moving, unsafe, "move", ""},
 		"change not durable":  {func(f fixture) { f.r[0].ChangePending = true }, moving, unsafe, "move", ""},
 		"lag":                 {func(f fixture) { f.r[0].Behind = []uint64{30} }, weak, unsafe, "node 3 catches up", reduced},
+		"loading":             {func(f fixture) { f.r[2].Loading = true }, weak, unsafe, "node 3 catches up", reduced},
 		"backlog":             {func(f fixture) { f.r[2].ApplyLagMs = 5001 }, weak, unsafe, "node 3 catches up", reduced},
 		"short log":           {func(f fixture) { f.r[2].LastIndex = 8 }, weak, unsafe, "node 3 catches up", reduced},
 		"another node stops":  {func(f fixture) { f.node(3).stopping = true }, weak, unsafe, "about to stop", reduced},

@@ -160,6 +160,7 @@ func replicaOf(group string, st *consensus.Status) *Replica {
 		Commit:        st.GetCommit(),
 		Applied:       st.GetApplied(),
 		ApplyLagMs:    st.GetApplyLagMs(),
+		Loading:       st.GetLoading(),
 		LastIndex:     st.GetLastIndex(),
 		Quiesced:      st.GetQuiesced(),
 		ChangePending: st.GetMembershipPending(),

@@ -7,11 +7,12 @@
 package survey
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -182,6 +183,7 @@ type Replica struct {
 	// Set by a leader of a kind's partition: why its node handles no requests for the partition.
 	Obstacle      string `protobuf:"bytes,21,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
 	ApplyLagMs    int64  `protobuf:"varint,22,opt,name=apply_lag_ms,json=applyLagMs,proto3" json:"apply_lag_ms,omitempty"`
+	Loading       bool   `protobuf:"varint,23,opt,name=loading,proto3" json:"loading,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -370,6 +372,13 @@ func (x *Replica) GetApplyLagMs() int64 {
 	return 0
 }
 
+func (x *Replica) GetLoading() bool {
+	if x != nil {
+		return x.Loading
+	}
+	return false
+}
+
 // Problem is an actors.Problem.
 type Problem struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -460,7 +469,7 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
 	"\bstopping\x18\x03 \x01(\bR\bstopping\x125\n" +
 	"\bproblems\x18\x04 \x03(\v2\x19.rivven.survey.v1.ProblemR\bproblems\x12\x16\n" +
-	"\x06failed\x18\x05 \x01(\bR\x06failed\"\xdc\x04\n" +
+	"\x06failed\x18\x05 \x01(\bR\x06failed\"\xf6\x04\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x12\n" +
@@ -487,7 +496,8 @@ const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\x0echange_pending\x18\x14 \x01(\bR\rchangePending\x12\x1a\n" +
 	"\bobstacle\x18\x15 \x01(\tR\bobstacle\x12 \n" +
 	"\fapply_lag_ms\x18\x16 \x01(\x03R\n" +
-	"applyLagMs\"\x86\x01\n" +
+	"applyLagMs\x12\x18\n" +
+	"\aloading\x18\x17 \x01(\bR\aloading\"\x86\x01\n" +
 	"\aProblem\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x18\n" +

@@ -7,9 +7,10 @@ package survey
 import (
 	binary "encoding/binary"
 	fmt "fmt"
+	io "io"
+
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	io "io"
 )
 
 const (
@@ -175,6 +176,18 @@ func (m *Replica) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Loading {
+		i--
+		if m.Loading {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb8
 	}
 	if m.ApplyLagMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ApplyLagMs))
@@ -557,6 +570,9 @@ func (m *Replica) SizeVT() (n int) {
 	}
 	if m.ApplyLagMs != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.ApplyLagMs))
+	}
+	if m.Loading {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1553,6 +1569,26 @@ func (m *Replica) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 23:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Loading", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Loading = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
