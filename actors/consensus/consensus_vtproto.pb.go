@@ -6,12 +6,11 @@ package consensus
 
 import (
 	fmt "fmt"
-	io "io"
-
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	anypb "github.com/planetscale/vtprotobuf/types/known/anypb"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	anypb1 "google.golang.org/protobuf/types/known/anypb"
+	io "io"
 )
 
 const (

@@ -7,14 +7,12 @@
 package repair
 
 import (
+	keyspace "github.com/hupe1980/rivven-cluster/node/internal/keyspace"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-
-	keyspace "github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 )
 
 const (

@@ -6,12 +6,10 @@ package repair
 
 import (
 	fmt "fmt"
-	io "io"
-
+	keyspace "github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-
-	keyspace "github.com/hupe1980/rivven-cluster/node/internal/keyspace"
+	io "io"
 )
 
 const (
