@@ -81,7 +81,7 @@ func (s exposedHandlers) getKindDocument(w http.ResponseWriter, r *http.Request)
 	return nil
 }
 
-// waitsForReply reports whether a request on a route is a call that may set its own time limit.
+// waitsForReply reports whether a call may set its own time limit.
 func waitsForReply(r *http.Request) bool {
 	return len(r.Header["Prefer"]) > 0
 }

@@ -95,7 +95,7 @@ func (s *Server) inspectionOf(r *http.Request) (_ inspection, err error) {
 		all: q.flag("all"), stuck: q.flag("stuck"), inDoubt: q.flag("in_doubt"),
 		descending: q.flag("descending"), keepReminders: q.flag("keep_reminders"), check: q.flag("check"),
 	}
-	if r.ContentLength != 0 { // before any refusal, which a client wouldn't get if it were cut off while it sends
+	if r.Body != nil { // before any refusal, which a client wouldn't get if it were cut off while it sends
 		in.lines, err = readBody(nil, r, maxImportBody, ": send fewer lines at once")
 	}
 	if err := cmp.Or(metadata.ValidKindName(name), err, q.err); err != nil {
