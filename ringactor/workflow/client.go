@@ -1,14 +1,12 @@
 package workflow
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 )
 
 // Phase says how far a run has got. The values are stored.
@@ -149,19 +147,4 @@ func (w *Workflow[In, Out]) Runs(ctx context.Context, n ringactor.Node, options 
 			}
 		}
 	}
-}
-
-// Schedule starts a run at each time of a cron expression, which is as in ringactor's Turn.Cron. It replaces
-// the schedule of that name, and an empty expression removes it. The id of each run is the name, a slash,
-// and the minute in UTC, such as nightly/2026-03-01T02:00Z.
-func (w *Workflow[In, Out]) Schedule(ctx context.Context, n ringactor.Node, name, cron string, in In) error {
-	if len(name) > maxName {
-		return fmt.Errorf("%w: the name of a schedule has at most %d bytes", ringactor.ErrInvalid, maxName)
-	}
-	input, err := plain.For[In]().Encode(&in)
-	if err != nil || len(input) > maxValue {
-		return fmt.Errorf("%w: the input can't be stored, or has more than %d bytes: %w", ringactor.ErrInvalid, maxValue, cmp.Or(err, ringactor.ErrTooLarge))
-	}
-	_, err = w.schedule.Request(ctx, n, name, state{Cron: cron, Input: input})
-	return asError(err)
 }

@@ -140,22 +140,3 @@ func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []St
 	}
 	return all, nil
 }
-
-// onSchedule sets the schedule of its key, or without a Cron removes it.
-func (d *definition) onSchedule(t *ringactor.Turn, key *state, wanted state) (nothing, error) {
-	switch {
-	case key.Phase != "":
-		return nothing{}, ringactor.Refuse(ErrConflict.Reason, "%.100q is the id of a run", t.Key())
-	case wanted.Cron == "":
-		t.Delete()
-	default:
-		key.Cron, key.Input = wanted.Cron, wanted.Input
-		t.Cron("schedule", wanted.Cron, d.tick.Message(nothing{}))
-	}
-	return nothing{}, nil
-}
-
-func (d *definition) onTick(t *ringactor.Turn, key *state) error {
-	t.Send(d.kind.Name, t.Key()+"/"+t.Time().UTC().Format("2006-01-02T15:04Z"), d.start.Of(key.Input, nil))
-	return nil
-}

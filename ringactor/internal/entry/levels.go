@@ -18,4 +18,7 @@ const (
 	// LevelWork has deferred replies, names and deadlines of calls and activities, the reports of
 	// attempts, messages that wait for room, the keys of dropped events, pauses, histories, transactions and unique values.
 	LevelWork = 4
+	// LevelRuns has inquiries after calls, work that lingers after its failure, and the fields that
+	// workflows have added to their states since their first release.
+	LevelRuns = 5
 )
