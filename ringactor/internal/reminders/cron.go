@@ -32,6 +32,38 @@ func NextCron(expression string, after time.Time) (time.Time, error) {
 	return time.Unix(next, 0).In(after.Location()), nil
 }
 
+// LastCron returns the last time of a cron expression that is after first and not after until, in UTC. It
+// returns first if there is none, or the expression is invalid.
+func LastCron(expression string, first, until time.Time) time.Time {
+	c, err := parseCron(expression)
+	if err != nil {
+		return first.UTC()
+	}
+	last := first.Unix()
+	for end := until.Unix(); last < end; { // no time lies in (end, until]
+		middle := last + (end-last)/2
+		if next, ok := c.next(middle); ok && next <= end {
+			last = next
+		} else {
+			end = middle
+		}
+	}
+	return time.Unix(last, 0).UTC()
+}
+
+// CountCron counts first and the later times of a cron expression up to and including last. It stops at limit.
+func CountCron(expression string, first, last time.Time, limit int) int {
+	c, err := parseCron(expression)
+	if err != nil {
+		return 1
+	}
+	count := 0
+	for at, ok := first.Unix(), true; ok && at <= last.Unix() && count < limit; at, ok = c.next(at) {
+		count++
+	}
+	return count
+}
+
 // calendar is a cron expression. Its methods take Unix seconds. A reading is what the zone's clocks
 // show at such a time: the time plus the zone's offset.
 type calendar struct {

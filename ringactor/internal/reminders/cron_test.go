@@ -187,3 +187,18 @@ func FuzzCron(f *testing.F) {
 		}
 	})
 }
+
+func TestLastAndCountAgreeWithNext(t *testing.T) {
+	for _, expression := range []string{"* * * * *", "CRON_TZ=Europe/Berlin 30 2 * * *", "CRON_TZ=Europe/Berlin */20 2 * * SUN", "@monthly"} {
+		first, _ := NextCron(expression, time.Date(2026, time.March, 1, 0, 0, 0, 0, time.UTC))
+		for at, count := first, 1; count <= 250; count++ {
+			next, _ := NextCron(expression, at)
+			for _, until := range []time.Time{at, next.Add(-time.Millisecond)} {
+				if last, n := LastCron(expression, first, until), CountCron(expression, first, until, 1000); !last.Equal(at) || n != count {
+					t.Fatalf("%s until %v: %d times up to %v, want %d up to %v", expression, until, n, last, count, at)
+				}
+			}
+			at = next
+		}
+	}
+}

@@ -226,6 +226,7 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	}
 	b.cancelRuns(turn, &e)
 	e.added, err = b.encodeReminders(turn, r.Delivered)
+	b.keepOverdue(turn, &e)
 	return e, err
 }
 

@@ -41,6 +41,7 @@ type Local struct {
 	kinds  map[string]*localKind
 	nowMs  int64
 	number uint64 // of the last request
+	level  uint32 // the feature level
 	// running is the activity that is being run. One that calls back must not start further ones.
 	running localAttempt
 	windows map[string]*limits.Window // by the name of the limit
@@ -58,7 +59,7 @@ type localKind struct {
 // NewLocal returns kinds without keys, whose clock is at a time. It reads Group.Kind, Handler,
 // IDRetention and Settings of each partition.
 func NewLocal(now time.Time, kinds []Partition) *Local {
-	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli(), windows: map[string]*limits.Window{}}
+	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
 	runner := localRunner{rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
 	for _, p := range kinds {
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
@@ -134,9 +135,15 @@ func IsLocal(t *Turn) bool {
 // Now returns the time of the clock.
 func (l *Local) Now() time.Time { return time.UnixMilli(l.nowMs) }
 
+// Stall moves the clock by d and does nothing that is due, as if the cluster were down.
+func Stall(l *Local, d time.Duration) { l.nowMs += d.Milliseconds() }
+
+// SetLevel sets the feature level of the following turns, as if the cluster had older nodes.
+func SetLevel(l *Local, level uint32) { l.level = level }
+
 // commit evaluates one batch of a kind, and applies its entry.
 func (l *Local) commit(k *localKind, fill func(*Batch)) {
-	b := NewBatch(&k.Partition, Start{State: k.state, TimeMs: l.nowMs, Clock: &entry.Clock{ElapsedMs: l.nowMs, WallMs: l.nowMs}, Level: math.MaxUint32})
+	b := NewBatch(&k.Partition, Start{State: k.state, TimeMs: l.nowMs, Clock: &entry.Clock{ElapsedMs: l.nowMs, WallMs: l.nowMs}, Level: l.level})
 	b.Entry.Id = k.state.Last + 1
 	b.DropOldEvents()
 	if NeedsClaims(b.tx, &k.Settings) { // there are no keys yet, so one step is enough

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
@@ -120,6 +121,36 @@ func (b *Batch) encodeReminders(turn *Turn, delivered *reminders.Reminder) ([]*r
 		out = append(out, next)
 	}
 	return out, err
+}
+
+// keepOverdue keeps the time of each overdue cron reminder that a turn sets again with the same expression.
+func (b *Batch) keepOverdue(turn *Turn, e *changes) {
+	if turn.cancelled || len(turn.renewed) == 0 {
+		return
+	}
+	untouched := map[string]bool{}
+	for _, r := range e.added {
+		if !turn.renewed[r.GetName()] {
+			continue
+		}
+		old := reminders.Named(b.tx, turn.key, r.GetName())
+		isHeld := old.GetId().GetDueMs() == reminders.HeldMs
+		isOverdue := isHeld || old.GetFailures() > 0 || old.GetId().GetDueMs() <= b.Entry.TimeMs
+		switch {
+		case old.GetCron() != r.GetCron() || !isOverdue:
+		case !isHeld && proto.Equal(old.GetMessage(), r.GetMessage()):
+			untouched[r.GetName()] = true // a new id would void a delivery that is on its way
+		default:
+			r.Id.DueMs, r.Id.Relative = old.GetId().GetDueMs(), old.GetId().GetRelative()
+			if isHeld { // the key has a turn, so nothing holds it any more
+				r.Id.DueMs = old.GetHeldDueMs()
+			}
+			r.ExpectedMs, r.Failures = old.GetExpectedMs(), old.GetFailures()
+			b.inherit(r, old)
+		}
+	}
+	e.added = slices.DeleteFunc(e.added, func(r *reminders.Reminder) bool { return untouched[r.GetName()] })
+	e.names = slices.DeleteFunc(e.names, func(name string) bool { return untouched[name] })
 }
 
 // ceilMilli rounds a time up to Unix milliseconds, so that no reminder is early. A time that is

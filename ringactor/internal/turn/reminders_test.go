@@ -1,6 +1,8 @@
 package turn
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 )
@@ -92,6 +95,71 @@ func TestMissedTimesOfARepeatingReminderComeOnce(t *testing.T) {
 		if err := s.Advance(t.Context(), 100*time.Second); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%s: at %v, want %v: %v", name, got, c.want, err)
 		}
+	}
+}
+
+func TestSettingAReminderAgainWhileItIsOverdue(t *testing.T) {
+	hourly := func(t *Turn) { t.Cron("x", "0 * * * *", wrapperspb.Int64(1)) }
+	every := func(t *Turn) { t.Every("x", time.Hour, wrapperspb.Int64(1)) }
+	for name, c := range map[string]struct {
+		first, again func(*Turn)
+		want         string // the messages, and the minutes at which they come
+	}{
+		"unchanged":          {hourly, hourly, "1@61 1@120 "},
+		"twice":              {hourly, func(t *Turn) { hourly(t); hourly(t) }, "1@61 1@120 "},
+		"another message":    {hourly, func(t *Turn) { t.Cron("x", "0 * * * *", wrapperspb.Int64(2)) }, "2@61 2@120 "},
+		"another expression": {hourly, func(t *Turn) { t.Cron("x", "30 * * * *", wrapperspb.Int64(1)) }, "1@90 "},
+		"cancelled first":    {hourly, func(t *Turn) { t.Cancel("x"); hourly(t) }, "1@120 "},
+		"all cancelled":      {hourly, func(t *Turn) { t.CancelReminders(); hourly(t) }, "1@120 "},
+		"cancelled after":    {hourly, func(t *Turn) { hourly(t); t.Cancel("x") }, ""},
+		"an interval":        {every, every, "1@121 "},
+	} {
+		for _, why := range []string{"down", "paused", "failing"} {
+			got, set, fails := "", c.first, true
+			s := newSums(t, Partition{Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+				switch value, reminded := m.(*wrapperspb.Int64Value); {
+				case !reminded:
+					set(turn)
+				case fails:
+					return nil, nil, errors.New("not now")
+				default:
+					got += fmt.Sprintf("%d@%d ", value.GetValue(), turn.Time().Unix()/60)
+				}
+				return nil, nil, nil
+			}})
+			request := func(key string, m proto.Message) { s.Request(testGroup.Kind, key, consensus.Pack(m), nil) }
+			request("k", wrapperspb.Bool(true))
+			request("", &protocol.SetPause{Key: "k", Paused: why == "paused"})
+			if why == "down" {
+				Stall(s.Local, 61*time.Minute)
+			} else {
+				fixture.Must(t, s.Advance(t.Context(), 61*time.Minute))
+			}
+			request("", &protocol.SetPause{Key: "k"})
+			set, fails = c.again, false
+			request("k", wrapperspb.Bool(true))
+			fixture.Must(t, s.Advance(t.Context(), 70*time.Minute))
+			if got != c.want {
+				t.Errorf("%s, %s: got %q, want %q", name, why, got, c.want)
+			}
+		}
+	}
+}
+
+// The leader's timer knows a reminder by its id, and a busy key may set it again before each delivery.
+func TestAnUnchangedOverdueCronKeepsItsID(t *testing.T) {
+	s := newSums(t, Partition{Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+		turn.Cron("x", "@hourly", m)
+		return nil, nil, nil
+	}})
+	var ids [2]*reminders.ReminderID
+	for i := range ids {
+		s.Request(testGroup.Kind, "k", consensus.Pack(wrapperspb.Bool(true)), nil)
+		ids[i] = reminders.Named(s.state.Tx(), "k", "x").GetId()
+		Stall(s.Local, time.Hour)
+	}
+	if !proto.Equal(ids[0], ids[1]) {
+		t.Errorf("the ids are %v", ids)
 	}
 }
 

@@ -26,6 +26,7 @@ type Turn struct {
 
 	names     []string        // of the reminders that it cancels or replaces
 	replaced  map[string]bool // the same names
+	renewed   map[string]bool // those of them that only Cron has set, which keeps an overdue time
 	sent      []Message
 	started   []proto.Message
 	published []proto.Message

@@ -61,7 +61,7 @@ func (t *Turn) RemindAt(name string, at time.Time, message proto.Message) {
 
 // Every is like [Turn.Remind], but the reminder repeats until it is cancelled or replaced. The
 // interval is at least a millisecond. If several times have passed, as while the cluster was down,
-// the message comes once for all of them.
+// the message comes once for all of them. Setting it again starts the interval again, even if it is overdue.
 func (t *Turn) Every(name string, interval time.Duration, message proto.Message) {
 	if interval < time.Millisecond {
 		t.fail("the reminder %q has the interval %v: want at least 1ms", name, interval)
@@ -74,13 +74,21 @@ func (t *Turn) Every(name string, interval time.Duration, message proto.Message)
 // "30 9 * * MON-FRI" or "@daily". They are in UTC, unless the expression begins with a zone, as in
 // "CRON_TZ=Europe/Berlin 30 9 * * *". Unless the minute or the hour has a wildcard, a time that the
 // clocks skip comes right after the gap, and a time that they repeat comes only the first time.
+//
+// Setting it again with the same expression keeps a time that is overdue, which then gets the new
+// message. To discard that time, call [Turn.Cancel] first.
 func (t *Turn) Cron(name, expression string, message proto.Message) {
 	at, err := reminders.NextCron(expression, t.now)
 	if err != nil {
 		t.fail("the reminder %q: %v", name, err)
 		return
 	}
+	renews := !t.replaced[name] || t.renewed[name]
 	t.remindNamed(Reminder{Name: name, At: at, Message: message, Cron: expression}, false)
+	if t.renewed == nil {
+		t.renewed = map[string]bool{}
+	}
+	t.renewed[name] = renews
 }
 
 // Cancel cancels the key's reminder with a name, if it has one.
@@ -89,6 +97,7 @@ func (t *Turn) Cancel(name string) {
 		t.fail("a reminder has the name %.300q: want 1 to %d bytes of UTF-8", name, reminders.MaxName)
 		return
 	}
+	delete(t.renewed, name)
 	if !t.replaced[name] {
 		if t.replaced == nil {
 			t.replaced = map[string]bool{}
@@ -104,4 +113,23 @@ func (t *Turn) remindNamed(r Reminder, relative bool) {
 	t.Cancel(r.Name)
 	r.Message = t.given.add(r.Message)
 	t.reminders, t.relative = append(t.reminders, r), append(t.relative, relative)
+}
+
+// IsForReminder reports whether a turn delivers a reminder.
+func IsForReminder(t *Turn) bool { return t.request.Delivered != nil }
+
+// DueTimeOf returns the time, in UTC, of the named reminder that a turn delivers or that its key had before the
+// turn. A cron reminder that has failed no longer knows its time, so it gives the last one that has passed.
+func DueTimeOf(t *Turn, name string) (due time.Time, isSet bool) {
+	r := t.request.Delivered
+	if r.GetName() != name {
+		r = reminders.Named(t.batch.tx, t.key, name)
+	}
+	switch {
+	case r == nil:
+		return due, false
+	case r.GetCron() != "" && r.GetFailures() > 0:
+		return reminders.LastCron(r.GetCron(), time.Unix(0, 0), t.now), true
+	}
+	return time.UnixMilli(reminders.WallMs(r)).UTC(), true
 }
