@@ -121,7 +121,7 @@ var laws = []law{
 	{"ringactor/internal/manager", allow(actors, []string{"internal/crashes", "ringactor/durable", "ringactor/internal/attempts", "ringactor/internal/balance", "ringactor/internal/keymap", "ringactor/internal/leader", "ringactor/internal/limiter", "ringactor/internal/limits", "ringactor/internal/settings", "ringactor/internal/split", "ringactor/internal/ordinary", "ringactor/metadata", "ringactor/observer", "ringactor/placement", "ringactor/router"}, protoactor, zap, protobuf), nil, "the manager meets other subsystems through messages, and lies below the API of apps"},
 	{"ringactor/internal/gateway", allow([]string{"actors", "actors/partition", "internal/jsonsplit", "internal/origin", "internal/sse", "internal/stopping", "internal/urlpath", "ringactor/internal/footprint"}, protobuf), nil, "HTTP reaches kinds through the functions that package ringactor gives it"},
 	{"ringactor/internal/plain", protobuf, nil, "it knows Go types and JSON, and no kind"},
-	{"ringactor/workflow", allow([]string{"ringactor", "ringactor/durable", "actors/partition"}, ring("transactions", "plain", "settings", "turn"), protobuf, xxhash), nil, "a workflow is a durable kind like those of apps, and no second engine"},
+	{"ringactor/workflow", allow([]string{"ringactor", "ringactor/durable", "actors/partition"}, ring("transactions", "plain", "reminders", "settings", "turn"), protobuf, xxhash), nil, "a workflow is a durable kind like those of apps, and no second engine"},
 	{"ringactor/internal/footprint", protobuf, nil, "an estimate knows types and bytes, and no requests"},
 	{"ringactor/ring", xxhash, nil, "the hash ring is a pure data structure"},
 	{"ringactor/internal/balance", nil, nil, "it is pure integer arithmetic"},
@@ -208,11 +208,12 @@ var laws = []law{
 var testsOf = map[string][]string{
 	// They cut the power of a whole replica.
 	"raftactor/logstore":   {"internal/checkpoint", "internal/checkpoint/statefile", "internal/stored", "raftactor", "raftactor/snapshots", "raftactor/ticker", "ringactor/durable"},
-	"raftactor":            {"internal/snapshotpb"}, // they lose messages of transfers
-	"node/internal/survey": {"node"},                // they survey whole clusters
-	"node/coord":           {"node"},                // its example runs an app
-	"testkit/world":        {"actors/live"},         // their tasks wait in it
-	"ringactor/observer":   {"node"},                // they observe whole clusters that the test kit simulates
+	"raftactor":            {"internal/snapshotpb"},         // they lose messages of transfers
+	"node/internal/survey": {"node"},                        // they survey whole clusters
+	"node/coord":           {"node"},                        // its example runs an app
+	"testkit/world":        {"actors/live"},                 // their tasks wait in it
+	"ringactor/workflow":   {"ringactor/internal/protocol"}, // they pause and purge keys
+	"ringactor/observer":   {"node"},                        // they observe whole clusters that the test kit simulates
 
 	"node/internal/configkeys":      {"node/events"},                       // its example fills a real log
 	"ringactor/internal/footprint":  {"ringactor/internal/gateway/testpb"}, // it has a field of every sort

@@ -107,3 +107,26 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 		t.Errorf("the import of an open run: %v", err)
 	}
 }
+
+func TestCommandListsTheSkipsOfASchedule(t *testing.T) {
+	flow := workflow.Define("report", func(*workflow.Run, int) (int, error) { return 0, nil })
+	shop := shoptest.StartWithKind(t, flow.With(ringactor.Replicas(1)))
+	expect := commandsFor(t, shop)
+	shop.Until("the schedule is set", func() bool { return flow.Schedule(t.Context(), shop.Node, "yearly", "@yearly", 0) == nil })
+	expect("runs skips report yearly", 0, "no skips")
+	expect("runs skips report yearly -o json", 0, `"skips":[]`)
+	expect("runs skips report year", 3)
+	expect("runs start report a 1", 0)
+	expect("runs skips report a", 3, `no schedule "a"`)
+
+	// A real skip takes minutes, so this is the state of a removed schedule.
+	const line = `{"key":"old","state":{"type":"go.report.State","value":{"Timetable":{"Skips":[` +
+		`{"First":"2026-03-01T02:00:00Z","Last":"2026-03-03T02:00:00Z","Count":3,"Reason":"missed"}]}}}}`
+	if _, err := shop.Admin.Durable("report").Import(t.Context(), strings.NewReader(line), client.ImportOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if skips, err := flow.Skips(t.Context(), shop.Node, "old"); err != nil || len(skips) != 1 || skips[0].Count != 3 {
+		t.Errorf("the skips are %v: %v", skips, err)
+	}
+	expect("runs skips report old", 0, "2026-03-01T02:00:00Z", "2026-03-03T02:00:00Z", " 3 ", "missed")
+}

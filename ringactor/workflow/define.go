@@ -141,6 +141,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 			w.result.Reply(t, to.Token, out)
 		}
 	}
+	ringactor.OnResult(d.kind, w.begin, d.onStarted)
 	w.begin.Expose()
 	w.execute.Expose()
 	w.result.Expose()

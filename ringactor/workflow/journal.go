@@ -73,6 +73,8 @@ type state struct {
 
 	Cron  string
 	Input json.RawMessage // of a schedule's runs
+	// Timetable outlasts the Cron of a removed schedule.
+	Timetable *timetable
 }
 
 // CheckImport refuses an open run, because an export lacks the activities, calls and timers that it waits for.

@@ -20,7 +20,7 @@ type runCommands struct{ program }
 
 func (a runCommands) command() *cobra.Command {
 	var o command.Connection
-	c := o.Group("runs", "Start, see and steer the runs of a workflow", a.list(&o), a.show(&o), a.start(&o), a.signal(&o),
+	c := o.Group("runs", "Start, see and steer the runs of a workflow", a.list(&o), a.show(&o), a.start(&o), a.signal(&o), a.skips(&o),
 		a.steer(&o, "Cancel", "Ask a run to end, after its compensations", "is asked to end"),
 		a.steer(&o, "Kill", "End a run and its children at once, without compensations", "has ended"),
 		a.steer(&o, "Retry", "Take the failed steps of a failed run again, or replay a parked one", "is tried again"))
