@@ -189,6 +189,11 @@ func wrapHandler[S proto.Message](handler func(*Turn, S, proto.Message) (proto.M
 
 // Refuse returns an error for a handler to refuse a request. The caller receives [ErrRefused] with
 // the message. [RefusalReason] returns the reason, a stable word such as "overdraft".
+//
+// The result also works as a sentinel: errors.Is matches it with the error of any request that was refused or
+// rejected for the same reason, unless that reason is empty.
+//
+//	var ErrFull = ringactor.Refuse("full", "the cart is full")
 func Refuse(reason, format string, args ...any) error {
 	return &consensus.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }

@@ -62,8 +62,11 @@ func (e *Error) Error() string {
 	return e.Message
 }
 
-// Is reports whether target is the error of the code.
+// Is reports whether target is the error of the code, or a [Refusal] with the state machine's reason.
 func (e *Error) Is(target error) bool {
+	if refusal, ok := target.(*Refusal); ok {
+		return e.Code == CodeRefused && refusal.HasReason(e.Reason)
+	}
 	if target == ErrOverBudget {
 		return e.Code == CodeBusy && e.Reason == ReasonOverBudget
 	}

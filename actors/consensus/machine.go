@@ -66,6 +66,12 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.Message }
 
+// HasReason reports whether reason is the refusal's, and is not empty. The errors of requests ask that of
+// the target of errors.Is, so a Refusal works as a sentinel on other nodes, too.
+func (r *Refusal) HasReason(reason string) bool {
+	return r != nil && reason != "" && r.Reason == reason
+}
+
 // Applied is the event of one applied entry. Subscribers ([Subscribe]) receive it for each entry in order. Local message.
 type Applied struct {
 	Entry  Entry

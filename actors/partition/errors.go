@@ -70,8 +70,11 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message }
 
-// Is reports whether target is the error of the code.
+// Is reports whether target is the error of the code, or one of ringactor.Refuse with the application's reason.
 func (e *Error) Is(target error) bool {
+	if refusal, ok := target.(interface{ HasReason(string) bool }); ok {
+		return (e.Code == CodeRefused || e.Code == CodeRejected || e.Code == CodeUnspecified) && refusal.HasReason(e.Reason)
+	}
 	if target == ErrOverBudget {
 		return e.Code == CodeBusy && e.Reason == reasonOverBudget
 	}

@@ -52,6 +52,9 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 	expect("runs signal letter a Note 5", 2, "no JSON of Note")
 	expect(`runs signal letter a Note "hello"`, 0, "has the signal")
 	ends("a", &workflow.Error{Reason: "closed"})
+	if _, err := shop.Admin.Call(t.Context(), client.Call{Kind: "letter", Key: "a", Message: "Result"}); !errors.Is(err, ringactor.Refuse("closed", "")) || errors.Is(err, ringactor.Refuse("open", "")) {
+		t.Errorf("a client gets %#v, which must match only a refusal with its reason", err)
+	}
 	expect("runs show letter a", 0, `run "a" is failed`, "go.Post", `closed: not \u001b[1mtoday`)
 	expect("kinds history letter a", 0, `"value":"hello"`)
 	open.Store(true)

@@ -126,8 +126,11 @@ func (e *Error) isUnknownRoute() bool {
 	return e.Code == CodeMethodNotAllowed || e.Code == CodeNotFound && strings.HasPrefix(e.Message, "no such path:")
 }
 
-// Is reports whether target is the error's code.
+// Is reports whether target is the error's code, or an error of ringactor.Refuse with the handler's reason.
 func (e *Error) Is(target error) bool {
+	if refusal, ok := target.(interface{ HasReason(string) bool }); ok {
+		return (e.Code == CodeRefused || e.Code == CodeRejected) && refusal.HasReason(e.Reason)
+	}
 	code, ok := target.(Code)
 	return ok && code == e.Code
 }
