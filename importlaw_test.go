@@ -130,7 +130,7 @@ var laws = []law{
 	{"ringactor/internal/store", allow([]string{"internal/fetch", "internal/stored"}, ring("keymap", "records", "table", "tree"), protobuf), nil, "the store knows no sort of record"},
 	{"ringactor/internal/keymap", allow(protobuf, xxhash), nil, "the mapping from keys to partitions is pure"},
 	{"ringactor/internal/protocol", allow([]string{"actors/consensus", "actors/partition"}, ring("keymap"), protobuf), nil, "routers and servers share these messages, and no state"},
-	{"ringactor/internal/settings", allow(ring("claims", "events", "indexes", "limits", "protocol"), protobuf), nil, "settings are plain data"},
+	{"ringactor/internal/settings", allow(ring("claims", "events", "indexes", "limits", "plain", "protocol"), protobuf), nil, "settings are plain data"},
 	{"ringactor/internal/limits", protobuf, nil, "permits are counted without actors and clocks"},
 	{"ringactor/internal/limiter", allow([]string{"actors", "actors/consensus", "ringactor/metadata", "ringactor/router"}, ring("limits", "ordinary"), protoactor, protobuf, zap), nil, "the actors of a limit know permits, and no activity"},
 	{"ringactor/internal/keystates", allow(belowSorts, protobuf), nil, aSort},

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -40,6 +41,8 @@ type Kind struct {
 	settings    settings.Settings
 	handler     durable.Handler // nil unless Durable has made the kind
 	decoder     any             // a func([]byte) (*S, error) for the states of a durable kind, whose indexes know S
+
+	hasMethod func(*plain.Type) bool // nil unless Define has made the kind
 }
 
 // With returns a copy of the kind with further options. Use it for those that belong to a node, such

@@ -161,8 +161,9 @@ func DefineActivity[In, Out any](name string) *TypedActivity[In, Out] {
 }
 
 // Implement returns the option that gives a kind the activity's function. [Activity] describes how it runs.
+// It replaces an earlier function for the same name. A node refuses to start if that has other types.
 func (a *TypedActivity[In, Out]) Implement(run func(ctx context.Context, id string, in In) (Out, error), options ...ActivityOption) KindOption {
-	activity := settings.Activity{Message: a.in}
+	activity := settings.Activity{Message: a.in, In: a.in.Form, Out: a.out.Form}
 	if run != nil {
 		activity.Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error) {
 			in, err := decodePlain[In](a.in, message)
@@ -173,12 +174,18 @@ func (a *TypedActivity[In, Out]) Implement(run func(ctx context.Context, id stri
 			return a.result(out), err
 		}
 	}
-	check := func() error { return errors.Join(checkIdentifier(a.name), a.in.Form.Check(), a.out.Form.Check()) }
 	add := withActivity(activity, options)
 	return func(k *Kind) {
 		add(k)
-		k.settings.Checks = append(slices.Clip(k.settings.Checks), check)
+		k.settings.Checks = append(slices.Clip(k.settings.Checks), func() error { return a.check(k) })
 	}
+}
+
+func (a *TypedActivity[In, Out]) check(k *Kind) error {
+	if k.hasMethod != nil && k.hasMethod(a.out) { // as every workflow has one named Result
+		return fmt.Errorf("the activity %s is named like its kind, so its results would be taken for the kind's message Result: rename the activity", a.name)
+	}
+	return errors.Join(checkIdentifier(a.name), a.in.Form.Check(), a.out.Form.Check())
 }
 
 // Run is Turn.RunWith for the activity. The kind takes the result with [OnResult].

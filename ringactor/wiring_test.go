@@ -37,7 +37,7 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		for field := range from.Fields() {
 			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
 			// The manager doesn't need the first three, and has the others in a TopicKind.
-			if !passed && !slices.Contains([]string{"handler", "exposed", "decoder", "Props", "Sort"}, field.Name) {
+			if !passed && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "Props", "Sort"}, field.Name) {
 				t.Errorf("the manager lacks %v.%s", from, field.Name)
 			}
 		}

@@ -42,6 +42,11 @@ func nameOf(t reflect.Type) string { return cmp.Or(t.Name(), t.String()) }
 // Check returns why the type can't be stored. The error names the field.
 func (c *Codec[T]) Check() error { return c.err }
 
+// GoType returns T.
+func (*Codec[T]) GoType() reflect.Type { return reflect.TypeFor[T]() }
+
+func (c *Codec[T]) layout() *shape { return c.shape }
+
 // IsMessage reports whether the type is a protobuf message. Its unknown fields aren't kept.
 func (c *Codec[T]) IsMessage() bool { return c.err == nil && c.shape == nil }
 

@@ -160,3 +160,27 @@ func (s *shape) field(name string) *field {
 	}
 	return nil
 }
+
+// Conflict reports whether two types are structs, or collections of structs, of which each has a field that
+// the other lacks. Reading one as the other would succeed, with a wrong value. Types that have only gained or only
+// lost fields may be versions of each other, and don't conflict. A form may be nil.
+func Conflict(a, b Form) bool {
+	if a == nil || b == nil || a == b || a.Check() != nil || b.Check() != nil {
+		return false
+	}
+	x, y := a.layout().innermost(), b.layout().innermost()
+	return x != nil && y != nil && x.exceeds(y) && y.exceeds(x)
+}
+
+// innermost returns what a pointer, a list or a map ultimately contains, which may be itself.
+func (s *shape) innermost() *shape {
+	for seen := map[*shape]bool{}; s != nil && s.elem != nil && !seen[s]; s = s.elem {
+		seen[s] = true
+	}
+	return s
+}
+
+// exceeds reports whether s has a field that other lacks.
+func (s *shape) exceeds(other *shape) bool {
+	return slices.ContainsFunc(s.fields, func(f field) bool { return other.field(f.name) == nil })
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync"
 
@@ -23,6 +24,8 @@ type Form interface {
 	Complete(stored []byte) ([]byte, error)
 	Schema(complete bool) Schema
 	Fields() []Field
+	GoType() reflect.Type
+	layout() *shape
 }
 
 // Type is a named sort of [Value]. It is its own protobuf descriptor and message type: those of a
@@ -136,6 +139,12 @@ func (v *Value) JSON() []byte {
 		return nil
 	}
 	return v.json.GetValue()
+}
+
+// FormOf returns the form with which this program has made a message, or nil if it is unknown.
+func FormOf(m proto.Message) Form {
+	v, _ := m.(*Value)
+	return v.typ().Form
 }
 
 func (v *Value) typ() *Type {

@@ -19,6 +19,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // Defaults and bounds of [Settings].
@@ -80,6 +82,16 @@ type Activity struct {
 	Attempts    int // 0: no limit
 	Backoff     backoff.Policy
 	Limit       *limits.Limit // nil if it is under none
+	In, Out     plain.Form    // nil unless it takes plain Go values
+}
+
+func (a Activity) hasNameOf(other Activity) bool {
+	return a.Message != nil && other.Message != nil && a.Message.Descriptor().FullName() == other.Message.Descriptor().FullName()
+}
+
+// clashesWith reports whether two activities share a name, although neither can stand in for the other.
+func (a Activity) clashesWith(other Activity) bool {
+	return a.In != nil && other.In != nil && a.hasNameOf(other) && (a.In.GoType() != other.In.GoType() || a.Out.GoType() != other.Out.GoType())
 }
 
 // WithDefaults returns the settings with the defaults in place of zero values.
@@ -107,11 +119,19 @@ func (s *Settings) Activity(message *anypb.Any) Activity {
 	return found
 }
 
+// CheckStart refuses the input of an activity whose function would misread it. packed is the encoded input.
+func (s *Settings) CheckStart(input proto.Message, packed *anypb.Any) error {
+	if given, taken := plain.FormOf(input), s.Activity(packed).In; plain.Conflict(given, taken) {
+		return protocol.Invalid("the activity %s is started with a %v, but its function takes a %v: give each activity its own name",
+			packed.MessageName(), given.GoType(), taken.GoType())
+	}
+	return nil
+}
+
 // Limits returns the limits of the activities, without those that a later one has replaced.
 func (s *Settings) Limits() (all []limits.Limit) {
 	for i, a := range s.Activities {
-		replaces := func(later Activity) bool { return later.Message == a.Message }
-		if a.Limit != nil && !slices.ContainsFunc(s.Activities[i+1:], replaces) {
+		if a.Limit != nil && !slices.ContainsFunc(s.Activities[i+1:], a.hasNameOf) {
 			all = append(all, *a.Limit)
 		}
 	}
@@ -135,7 +155,11 @@ func (s *Settings) Validate() error {
 	if s.EventTime < 0 || s.EventBytes < 0 {
 		faults = append(faults, fmt.Errorf("events are kept for %v and up to %d bytes: want no negative value", s.EventTime, s.EventBytes))
 	}
-	for _, a := range s.Activities {
+	for i, a := range s.Activities {
+		if j := slices.IndexFunc(s.Activities[:i], a.clashesWith); j >= 0 {
+			faults = append(faults, fmt.Errorf("two activities are named %s, one from %v to %v and one from %v to %v: rename one, or give a fake the same types",
+				a.Message.Descriptor().FullName(), s.Activities[j].In.GoType(), s.Activities[j].Out.GoType(), a.In.GoType(), a.Out.GoType()))
+		}
 		switch {
 		case a.Run == nil || a.Message == nil:
 			faults = append(faults, errors.New("an activity needs a function that takes one generated type of message"))

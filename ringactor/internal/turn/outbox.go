@@ -28,6 +28,9 @@ func (b *Batch) encodePending(r *Request, turn *Turn) (all []newWork, _ error) {
 	}
 	for i, m := range turn.started {
 		it, err := b.newPending(r, messages.Activities, "the message of an activity", m)
+		if err == nil {
+			err = b.p.Settings.CheckStart(m, it.GetMessage())
+		}
 		if err != nil {
 			return nil, err
 		}
