@@ -18,18 +18,65 @@ type killPoint struct {
 	file     string // of the release
 	function string // how its declaration begins; the process is killed when it is called
 	when     string // a condition in that function
+	work     interruptedWork
 }
 
-// sendingPoint is the only kill point that a message leads to. A split leads to all others.
-const sendingPoint = "message-in-outbox"
+// interruptedWork leads to a kill point. Its item has the name of the point, and the value 1.
+type interruptedWork struct {
+	// begin starts the work, and isDone returns an error until it has finished by itself.
+	begin, isDone func(context.Context, *appCluster, item) error
+}
+
+var (
+	sending     = interruptedWork{begin: asking("transfer", "", 1), isDone: checkTransfers}
+	transacting = interruptedWork{begin: addTo("transact"), isDone: func(ctx context.Context, c *appCluster, i item) error {
+		if err := readFrom("transact")(ctx, c, i); err != nil { // repeating the request would hide that it was lost
+			return err
+		}
+		return checkTransaction(ctx, c, i)
+	}}
+	claiming = interruptedWork{
+		begin: func(ctx context.Context, c *appCluster, i item) error {
+			_, err := c.call(ctx, "counter", i.key, 1, uniqueValue(i)+1)
+			return err
+		},
+		isDone: func(ctx context.Context, c *appCluster, i item) error {
+			if err := readFrom("counter")(ctx, c, item{i.key, uniqueValue(i) + 1}); err != nil {
+				return err
+			}
+			return checkUnique(ctx, c, i)
+		},
+	}
+	splitting = interruptedWork{
+		begin: func(_ context.Context, c *appCluster, _ item) error {
+			_, err := c.try(c.members[0], "kinds", "split", "counter")
+			return err
+		},
+		isDone: func(ctx context.Context, c *appCluster, _ item) error {
+			kind, err := c.api.Kind(ctx, "counter")
+			if err == nil && len(kind.PartitionList) != 2 {
+				return fmt.Errorf("the counters are %+v, want 2 partitions", kind)
+			}
+			return err
+		},
+	}
+)
 
 var killPointsOf8d6ac20 = []killPoint{
-	{sendingPoint, "ringactor/durable/courier.go", "func (s *server) sendDelivery(", "len(r.queue) > 0"},
-	{"split-begun", "ringactor/durable/handover.go", "func (s *server) beginHandover(", "true"},
-	{"child-half-filled", "ringactor/durable/handover.go", "func (s *server) onFilled(", "h.position == 1 && h.walk.stage < walkEnded"},
-	{"parent-sealed", "ringactor/durable/split.go", "func (s *server) reportSealed(", "true"},
-	{"split-in-metadata", "ringactor/durable/split.go", "func (s *server) proposeShare(", "next.GetModulus() == 2"},
-	{"parent-half-swept", "ringactor/durable/split.go", "func (s *server) queueSweep(", "s.cfg.Group.Partition == 0 && s.split.swept.walk.size > 0"},
+	{"message-in-outbox", "ringactor/durable/courier.go", "func (s *server) sendDelivery(", "len(r.queue) > 0", sending},
+	{"split-begun", "ringactor/durable/handover.go", "func (s *server) beginHandover(", "true", splitting},
+	{"child-half-filled", "ringactor/durable/handover.go", "func (s *server) onFilled(", "h.position == 1 && h.walk.stage < walkEnded", splitting},
+	{"parent-sealed", "ringactor/durable/split.go", "func (s *server) reportSealed(", "true", splitting},
+	{"split-in-metadata", "ringactor/durable/split.go", "func (s *server) proposeShare(", "next.GetModulus() == 2", splitting},
+	{"parent-half-swept", "ringactor/durable/split.go", "func (s *server) queueSweep(", "s.cfg.Group.Partition == 0 && s.split.swept.walk.size > 0", splitting},
+}
+
+// At the first three points, counters are locked. The last key of their transaction has either not had its turn, or committed.
+var killPointsOfF12a168 = []killPoint{
+	{"locked-undecided", "ringactor/internal/turn/transactions.go", "func (b *Batch) receivePrepare(", "true", transacting},
+	{"locked-committed", "ringactor/internal/turn/decisions.go", "func (b *Batch) settle(", "true", transacting},
+	{"locked-value-claimed", "ringactor/internal/turn/decisions.go", "func (b *Batch) settle(", "true", claiming},
+	{"parent-sealed", "ringactor/internal/leader/splits.go", "func (s *splits) reportEnding(", "c.Phase == split.Finishing", splitting},
 }
 
 // killEnvironment names the kill point at which a process ends.
@@ -62,8 +109,8 @@ func (r release) killsArchive() string {
 }
 
 // TestReleasedWorkGoesOn runs this version on what a release left when it was killed in the middle
-// of its work: with a message in an outbox, and in each phase of a split. The work must finish, and
-// all that was stored must be there.
+// of its work: with a message in an outbox, with locked keys, and in each phase of a split. The work
+// must finish, and all that was stored must be there.
 func TestReleasedWorkGoesOn(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -73,7 +120,7 @@ func TestReleasedWorkGoesOn(t *testing.T) {
 		if _, err := os.Stat(r.killsArchive()); err != nil && *recordReleases {
 			r.recordKills(t)
 		}
-		for _, k := range append([]killPoint{{name: "backup"}}, r.kills...) {
+		for _, k := range append([]killPoint{{name: "backup", work: splitting}}, r.kills...) {
 			t.Run(r.commit+"/"+k.name, func(t *testing.T) {
 				t.Parallel()
 				c, m := newRecordedCluster(t)
@@ -81,30 +128,23 @@ func TestReleasedWorkGoesOn(t *testing.T) {
 				c.unpack(r.killsArchive(), k.name)
 				c.startAfter(2 * time.Minute)
 				c.wait(m, 1)
-				partitions := 2
-				if k.name == sendingPoint {
-					partitions = 1
-					c.until("the message arrives", patience, func(ctx context.Context) error { return checkTransfers(ctx, c, item{sendingPoint, 1}) })
-				}
-				if kind, err := c.api.Kind(t.Context(), "counter"); err != nil || len(kind.PartitionList) != partitions {
-					t.Fatalf("the counters are %+v, want %d partitions: %v", kind, partitions, err)
-				}
+				c.until("the work finishes", patience, func(ctx context.Context) error { return k.work.isDone(ctx, c, item{k.name, 1}) })
 				c.has(r.batches()...)
-				c.eachLongKey(readFrom("counter"))
+				c.eachLongKey(r, readFrom("counter"))
 				c.noPanics()
 			})
 		}
 	}
 }
 
-// eachLongKey handles keys that together are large enough for a split to take several steps.
-func (c *appCluster) eachLongKey(do func(context.Context, *appCluster, item) error) {
+// eachLongKey handles the long keys of a release.
+func (c *appCluster) eachLongKey(r release, do func(context.Context, *appCluster, item) error) {
 	c.t.Helper()
-	const keys, callers = 1200, 32
+	const callers = 32
 	var running sync.WaitGroup
 	for first := range int64(callers) {
 		running.Go(func() {
-			for value := first + 1; value <= keys && !c.t.Failed(); value += callers {
+			for value := first + 1; value <= r.longKeys && !c.t.Failed(); value += callers {
 				if err := do(c.t.Context(), c, item{fmt.Sprintf("%01000d", value), value}); err != nil {
 					c.t.Errorf("long key %d: %v", value, err)
 				}
@@ -120,7 +160,7 @@ func (r release) recordKills(t *testing.T) {
 	c, m := newRecordedCluster(t)
 	c.programs, c.flags = r.build(t, r.kills...), []string{"-partitions", "1"}
 	c.storeAroundSnapshots(r)
-	c.eachLongKey(addTo("counter"))
+	c.eachLongKey(r, addTo("counter"))
 	c.stop(m)
 	replace(t, stored, m.dataDir())
 	environment := m.environment
@@ -131,12 +171,8 @@ func (r release) recordKills(t *testing.T) {
 	}
 	for _, k := range r.kills {
 		startWith(k.name)
-		// The process may be killed before it answers.
-		if k.name == sendingPoint {
-			_, _ = c.call(t.Context(), "transfer", sendingPoint, 1, 0)
-		} else {
-			_, _ = c.try(m, "kinds", "split", "counter")
-		}
+		c.wait(m, 1)
+		_ = k.work.begin(t.Context(), c, item{k.name, 1}) // the process may be killed before it answers
 		if code := m.wait(patience); code != -1 {
 			t.Fatalf("%s: the process exits with %d, and is not killed", k.name, code)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
 var recordReleases = flag.Bool("e2e.record", false, "let the releases that have no data in testdata/released write it")
@@ -24,51 +25,94 @@ type release struct {
 	level  uint64 // its feature level
 	// kills are the moments at which its process was killed for the archive "COMMIT-kills.zip".
 	kills []killPoint
+	// longKeys is how many keys of 1,000 bytes that archive has, so that a split takes several steps.
+	longKeys int64
 }
 
 // releases are all released versions, the oldest first.
 var releases = []release{
 	{commit: "ed7cc7e", level: 1},
 	{commit: "8264f03", level: 2},
-	{commit: "8d6ac20", level: 3, kills: killPointsOf8d6ac20},
+	{commit: "8d6ac20", level: 3, kills: killPointsOf8d6ac20, longKeys: 1200},
+	{commit: "f12a168", level: 4, kills: killPointsOfF12a168},
+}
+
+func (r release) hasSagas() bool  { return r.level >= 4 }
+func (r release) hasPoints() bool { return r.level >= 4 }
+
+// enableSagas lets the app run the workflow of internal/app/sagas.go, if the release can.
+func (c *appCluster) enableSagas(r release) {
+	if r.hasSagas() {
+		c.permits = c.t.TempDir()
+	}
 }
 
 // recordedAt is what the app's clock shows when a release writes its data.
 var recordedAt = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// archive has the data directories "killed" and "stopped", and the file "backup".
+// archive has the data directories "killed" and "stopped", and the file "backup". If the release writes
+// restore points, the directory "points" is their destination.
 func (r release) archive() string { return filepath.Join("testdata", "released", r.commit+".zip") }
 
 // batches returns what the release wrote before its snapshots, and after them.
 func (r release) batches() []batch { return []batch{{"snapshot", r.level}, {"log", r.level}} }
 
+// sagas returns the runs and schedules that were recorded with these batches. Their timers and due times pass
+// between the two starts of TestReleasedDataOpens.
+func (c *appCluster) sagas(batches ...batch) (all []saga) {
+	if c.permits == "" {
+		return nil
+	}
+	for _, b := range batches {
+		all = append(all, newSagas(b.name, 4*time.Minute, append([]sagaPattern{parkedWithSignal, yearlySchedule}, sagaPatterns...))...)
+	}
+	return all
+}
+
 // TestReleasedDataOpens runs this version on what the programs of each release wrote. It reads all
-// of it, writes more, and reads both after a crash.
+// of it, writes more, and reads both after a crash. Then it lets the release's runs end.
 func TestReleasedDataOpens(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
 		if _, err := os.Stat(r.archive()); err != nil && *recordReleases {
 			r.record(t)
 		}
-		for _, source := range []string{"stopped", "killed", "backup"} {
+		sources := []string{"stopped", "killed", "backup"}
+		if r.hasPoints() {
+			sources = append(sources, "points")
+		}
+		for _, source := range sources {
 			t.Run(r.commit+"/"+source, func(t *testing.T) {
 				t.Parallel()
 				c, m := newRecordedCluster(t)
 				c.unpack(r.archive(), source)
+				c.enableSagas(r)
 				c.startAfter(2 * time.Minute)
+				runs := c.sagas(r.batches()...)
+				c.eachSaga(runs, (*saga).goOn)
+				if r.hasSagas() {
+					c.listsSagas(workflow.Parked, 2)
+					c.listsSagas(workflow.Failed, 4)
+				}
 				c.has(r.batches()...)
 				more := batch{"more", metadata.FeatureLevel}
 				c.store(more)
 				m.kill()
+				c.eachSaga(runs, func(s *saga) {
+					if s.pattern.name == parkedWithSignal.name {
+						s.permit() // the next start deploys the corrected function
+					}
+				})
 				c.startAfter(5 * time.Minute)
 				c.has(append(r.batches(), more)...)
+				c.eachSaga(runs, (*saga).finish)
 				c.noPanics()
 			})
 		}
 	}
 }
 
-// unpack gives the only node a data directory of an archive, or restores its file "backup".
+// unpack gives the only node a data directory of an archive, or restores its backup or its newest restore point.
 func (c *appCluster) unpack(archive, source string) {
 	files, err := zip.OpenReader(archive)
 	if err != nil {
@@ -87,12 +131,20 @@ func (c *appCluster) unpack(archive, source string) {
 		c.command(m, "backup", "restore", source, "--config", m.config)
 		return
 	}
+	to := m.dataDir()
+	if source == "points" {
+		to = filepath.Join(c.dir, source)
+	}
 	directory, err := fs.Sub(files, source)
 	if err == nil {
-		err = os.CopyFS(m.dataDir(), directory)
+		err = os.CopyFS(to, directory)
 	}
 	if err != nil {
 		c.t.Fatal(err)
+	}
+	if source == "points" {
+		writeFile(c.t, m.config, []byte(m.yaml()))
+		c.command(m, "backup", "restore", to, "--config", m.config)
 	}
 }
 
@@ -135,8 +187,19 @@ func (r release) record(t *testing.T) {
 	c, m := newRecordedCluster(t)
 	c.programs = r.build(t)
 	out := t.TempDir()
+	c.enableSagas(r)
+	environment, points := m.environment, t.TempDir()
+	if r.hasPoints() {
+		m.environment = append([]string{"RIVVEN_BACKUP_TO=" + points, "RIVVEN_BACKUP_EVERY=3s"}, environment...)
+	}
 	c.storeAroundSnapshots(r)
+	if r.hasPoints() {
+		c.awaitNextPoint() // it may have begun before the last write
+		c.awaitNextPoint()
+	}
 	m.kill()
+	m.environment = environment
+	replace(t, filepath.Join(out, "points"), points)
 	c.keepDataDir(filepath.Join(out, "killed"))
 	c.startAfter(30 * time.Second)
 	c.wait(m, 1)
@@ -149,10 +212,23 @@ func (r release) record(t *testing.T) {
 	pack(t, out, r.archive())
 }
 
+// awaitNextPoint waits until the only node has finished another restore point.
+func (c *appCluster) awaitNextPoint() {
+	last := c.status(c.members[0]).Backup
+	c.until("there is a new point", patience, func(ctx context.Context) error {
+		s, err := c.api.Status(ctx)
+		if err == nil && (s.Backup == nil || last != nil && !s.Backup.Time.After(last.Time)) {
+			return fmt.Errorf("the status of the backups is %+v", s.Backup)
+		}
+		return err
+	})
+}
+
 // storeAroundSnapshots starts the only node and stores the batches of a release.
 func (c *appCluster) storeAroundSnapshots(r release) {
 	c.startAfter(0)
 	c.store(r.batches()[0])
+	c.eachSaga(c.sagas(r.batches()[0]), (*saga).begin)
 	raft, err := c.api.Raft(c.t.Context())
 	if err != nil {
 		c.t.Fatal(err)
@@ -161,6 +237,7 @@ func (c *appCluster) storeAroundSnapshots(r release) {
 		c.command(c.members[0], "raft", "snapshot", group)
 	}
 	c.store(r.batches()[1])
+	c.eachSaga(c.sagas(r.batches()[1]), (*saga).begin)
 }
 
 // keepDataDir copies the data directory of the only node, without its certificate.

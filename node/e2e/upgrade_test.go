@@ -22,7 +22,8 @@ import (
 // docs/upgrades.md tells operators. Before the last one it takes a node back, which is possible
 // until then. If the release can split partitions, one splits at each step. Callers write all the
 // time: no request may fail, be lost or take effect twice. The new program also has more
-// kinds than the release allows, which must wait for the last node.
+// kinds than early releases allow, which must wait for the last node. If the release has workflows,
+// both programs start runs and advance those of the other, and no run may be parked or change its path.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -40,6 +41,7 @@ func upgradeFrom(t *testing.T, last release) {
 	if last.level >= metadata.LevelSplits {
 		c.flags = []string{"-partitions", "3"}
 	}
+	c.enableSagas(last)
 	c.start(c.members...)
 	c.wait(c.members[0], 3)
 	if got := c.featureLevel(c.members[0]); got != last.level {
@@ -49,6 +51,10 @@ func upgradeFrom(t *testing.T, last release) {
 	c.store(batches[0])
 	load := c.startLoad(last.level)
 	load.served()
+	runs := upgradedRuns{c: c}
+	if last.hasSagas() {
+		runs.advanceOn(c.members[0], last.level)
+	}
 
 	restart := func(m *member, with programs, level uint64) {
 		t.Helper()
@@ -56,8 +62,11 @@ func upgradeFrom(t *testing.T, last release) {
 			c.command(m, "kinds", "split", "counter", "--to", strconv.Itoa(3+len(batches)))
 		}
 		c.stop(m)
-		load.served()                                                  // so that the node has to catch up
-		c.programs, m.environment = with, []string{"APP_NEW_KINDS=30"} // releases ignore it
+		load.served() // so that the node has to catch up
+		c.programs = with
+		if last.level < metadata.LevelManyKinds {
+			m.environment = []string{"APP_NEW_KINDS=30"} // the release ignores it
+		}
 		c.start(m)
 		c.wait(m, 3)
 		load.served()
@@ -65,6 +74,15 @@ func upgradeFrom(t *testing.T, last release) {
 		c.store(b)
 		batches = append(batches, b)
 		c.has(batches...)
+		switch {
+		case !last.hasSagas():
+		case level > last.level:
+			runs.finish()
+		case with == previous:
+			runs.advanceOn(m, last.level)
+		default:
+			runs.advanceOn(m, metadata.FeatureLevel)
+		}
 	}
 	restart(c.members[0], next, last.level)
 	restart(c.members[1], next, last.level)
@@ -74,7 +92,9 @@ func upgradeFrom(t *testing.T, last release) {
 	if got := c.featureLevel(c.members[0]); got != metadata.FeatureLevel {
 		t.Errorf("feature level %d after the upgrade, want %d", got, metadata.FeatureLevel)
 	}
-	c.command(c.members[0], "kinds", "describe", fmt.Sprintf("%064d", 29))
+	if last.level < metadata.LevelManyKinds {
+		c.command(c.members[0], "kinds", "describe", fmt.Sprintf("%064d", 29))
+	}
 	c.healthy(c.members[0])
 	load.end()
 	t.Logf("%d increments", load.answers())
@@ -120,12 +140,18 @@ func (r release) build(t *testing.T, kills ...killPoint) programs {
 		report("release %s is needed from the history (git fetch --unshallow): %v", r.commit, err)
 	}
 	tree, bin := t.TempDir(), t.TempDir()
-	app, err := os.ReadFile(filepath.Join("internal", "app", "main.go"))
-	if err != nil {
-		t.Fatal(err)
+	shared := []string{"main.go"}
+	if r.hasSagas() {
+		shared = append(shared, "sagas.go")
 	}
-	writeFile(t, filepath.Join(tree, "node", "e2e", "internal", "app", "main.go"), app)
-	extract(t, source, tree) // a release that has the app replaces that file
+	for _, name := range shared {
+		app, err := os.ReadFile(filepath.Join("internal", "app", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		writeFile(t, filepath.Join(tree, "node", "e2e", "internal", "app", name), app)
+	}
+	extract(t, source, tree) // a release that has these files replaces them
 	for _, k := range kills {
 		k.insert(t, tree)
 	}
