@@ -54,7 +54,8 @@ type TestingT interface {
 }
 
 // NewHarness returns a harness whose kinds have no keys yet. Its clock is at the start of the year
-// 2000, in UTC. It fails the test if a kind is invalid, or if keys never come to rest.
+// 2000, in UTC. It fails the test if a kind is invalid, if keys never come to rest, or if a workflow
+// is not deterministic.
 func NewHarness(t TestingT, kinds ...Kind) *Harness {
 	t.Helper()
 	cfg := Config{NodeID: 1, Kinds: kinds}
@@ -73,7 +74,15 @@ func NewHarness(t TestingT, kinds ...Kind) *Harness {
 	}
 	start := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 	system := sync.OnceValue(func() *actor.ActorSystem { return actor.NewActorSystem() })
-	return &Harness{t: t, local: durable.NewLocal(start, configs), system: system}
+	h := &Harness{t: t, local: durable.NewLocal(start, configs), system: system}
+	turn.ReportTo(h.local, turn.Test{Fail: func(text string) { t.Errorf("%s", text) }, Remark: h.log})
+	return h
+}
+
+func (h *Harness) log(text string) {
+	if t, ok := h.t.(interface{ Logf(string, ...any) }); ok {
+		t.Logf("%s", text)
+	}
 }
 
 // Now returns the time of the clock.
@@ -114,7 +123,8 @@ func (h *Harness) advance(d time.Duration) {
 }
 
 // Stuck describes what an operator would have to look at, one line each: dead letters, and the
-// messages, activities and reminders whose last attempt has failed.
+// messages, activities and reminders whose last attempt has failed. It also names the likely mistakes of
+// workflows, such as a step that has got the result of an earlier step's child.
 func (h *Harness) Stuck() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/hupe1980/rivven-cluster/internal/program"
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
@@ -95,6 +96,7 @@ func (n *Node) start() {
 	w := n.world
 	system := n.host.Boot(actors.WithLogger(w.log.logger(n)))
 	system.Extensions.Register(w.load.Limits)
+	system.Extensions.Register(&program.Test{Fail: func(text string) { w.Fail("workflows are deterministic", "%s", text) }})
 	life := n.host.Life()
 	cfg := node.Config{
 		ID: n.NodeID(), NodeName: "n" + strconv.Itoa(n.ID()), Bind: n.Address(), Advertise: n.Address(), DataDir: "disk",

@@ -1,7 +1,9 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -15,7 +17,7 @@ type Phase string
 // The phases. The last four are final.
 const (
 	Running Phase = "running"
-	// Parked waits for a corrected function. It still keeps all that arrives.
+	// Parked waits for a corrected function, or for an operator. It still keeps all that arrives.
 	Parked    Phase = "parked"
 	Completed Phase = "completed"
 	Failed    Phase = "failed"
@@ -43,6 +45,14 @@ type Status struct {
 	Started, Ended time.Time
 	// Lifetime changes when the run is retried, or its id is used again.
 	Lifetime int64
+	// Cancelled says that the run was asked to end, whether or not its function has obeyed.
+	Cancelled bool
+	// Unread counts the signals that the run has accepted and its function has not read, by name.
+	Unread map[string]int
+	// CompensationError is that of the first step that has failed in a compensation.
+	CompensationError *Error
+	// Notes tell people what they may not expect of this run, such as a failure that the function never asked for.
+	Notes []string
 }
 
 // Step describes one step of a run. Long texts are cut.
@@ -55,6 +65,13 @@ type Step struct {
 	Ended  time.Time
 	Result string
 	Error  *Error
+	// LateResult is set if the step has succeeded after all, when the function had already got its Error.
+	LateResult string
+	// Attempts counts the failed attempts of an open activity, and LastError is why the last one failed.
+	Attempts  int
+	LastError string
+	// Reused says that a child's run existed before this step, which therefore did no new work.
+	Reused bool
 }
 
 // Handle reaches one run through a node. It holds nothing else, so any node can make one for any run.
@@ -62,17 +79,17 @@ type Step struct {
 // The errors of its methods are those of ringactor.Request. ringactor.ErrNotFound means that the run
 // doesn't exist, or has expired. After ringactor.ErrUnknownOutcome each of them can simply be repeated.
 type Handle[Out any] struct {
-	d      *definition
-	result *ringactor.Method[state, nothing, Out]
-	n      ringactor.Node
-	id     string
+	d                *definition
+	result, unshared *ringactor.Method[state, nothing, Out]
+	n                ringactor.Node
+	id               string
 }
 
 func (h Handle[Out]) target() (*definition, ringactor.Node, string) { return h.d, h.n, h.id }
 
 // Run returns the handle of a run, whether or not that exists.
 func (w *Workflow[In, Out]) Run(n ringactor.Node, id string) Handle[Out] {
-	return Handle[Out]{w.definition, w.shared, n, id}
+	return Handle[Out]{w.definition, w.shared, w.result, n, id}
 }
 
 // Start starts a run, and returns once that is stored. The id has 1 to 1,024 bytes of UTF-8. A run starts
@@ -86,7 +103,7 @@ func (w *Workflow[In, Out]) Start(ctx context.Context, n ringactor.Node, id stri
 // Execute is [Workflow.Start] and then [Handle.Result], in one request.
 func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id string, in In) (Out, error) {
 	out, err := w.execute.Request(ctx, n, id, in)
-	if ringactor.RefusalReason(err) == askAgain {
+	if mayGoOn(err) {
 		return w.Run(n, id).Result(ctx)
 	}
 	return out, asError(err)
@@ -107,7 +124,22 @@ func (h Handle[Out]) Result(ctx context.Context) (out Out, _ error) {
 	}
 	// With one id for all callers, those that give up and come back leave nothing behind.
 	out, err = h.result.Request(ctx, h.n, h.id, nothing{}, ringactor.WithRequestID(fmt.Sprint("result/", status.Lifetime)))
+	for mayGoOn(err) { // the shared id keeps that answer
+		if status, err = h.Status(ctx); err != nil || status.Error != nil {
+			return out, cmp.Or(err, status.Error.orNil())
+		}
+		out, err = h.unshared.Request(ctx, h.n, h.id, nothing{})
+		if ringactor.RefusalReason(err) == askAgain {
+			return out, fmt.Errorf("%w: %s", ringactor.ErrUnknownOutcome, err.Error())
+		}
+	}
 	return out, asError(err)
+}
+
+// mayGoOn reports whether a request for the result may have been ended by something other than the end of its run.
+func mayGoOn(err error) bool {
+	reason := ringactor.RefusalReason(err)
+	return errors.Is(err, ringactor.ErrRejected) && (reason == askAgain || reason == purged || reason == dropped)
 }
 
 // Status describes the run. It parks a run that the deployed function no longer matches.
@@ -122,14 +154,23 @@ func (h Handle[Out]) Steps(ctx context.Context) ([]Step, error) {
 
 // Cancel asks the run to end. Its open activities, children and timers are cancelled, and the function gets
 // [ErrCancelled] once, where it waits. If it returns that, its compensations run. Cancel doesn't wait.
+//
+// A function that ignores the error goes on, and a second Cancel does nothing. [Status] shows that, and
+// [Handle.Kill] ends such a run.
 func (h Handle[Out]) Cancel(ctx context.Context) error { return h.command(ctx, h.d.cancel) }
 
-// Kill ends the run and its children at once, without compensations. It also ends a parked run.
+// Kill ends the run and its children at once, without compensations. It also ends a parked run. For a run
+// whose compensation has failed, it gives that compensation up.
 func (h Handle[Out]) Kill(ctx context.Context) error { return h.command(ctx, h.d.kill) }
 
 // Retry takes the steps again that have failed at the end of a failed run, and lets the run go on from there.
 // A step after whose failure the run has taken others, such as compensations, is never taken again. A failed
-// child is retried in the same way. For a parked run, Retry replays the function at once.
+// child is retried in the same way. If compensations have failed, Retry repeats those instead.
+//
+// A step that may have taken effect keeps its identity: an activity has the same id, and the run waits for the
+// same call or child. Where that is no longer possible, Retry is refused with the reason "not_retryable".
+//
+// For a parked run, Retry replays the function at once, and takes up any work that was purged.
 func (h Handle[Out]) Retry(ctx context.Context) error { return h.command(ctx, h.d.retry) }
 
 func (h Handle[Out]) command(ctx context.Context, m *ringactor.Method[state, nothing, nothing]) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 // DefaultRetention is for how long a run is kept after it has ended.
@@ -27,6 +28,9 @@ type definition struct {
 	signals   map[string]*plain.Type
 	exposed   bool
 
+	uniqueChildren bool
+	checkResult    func(result []byte) error
+
 	cancel, kill, retry, resume, expire, tick *ringactor.Method[state, nothing, nothing]
 
 	status   *ringactor.Method[state, nothing, Status]
@@ -45,7 +49,6 @@ type Workflow[In, Out any] struct {
 	*definition
 	begin   *ringactor.Method[state, In, nothing]
 	execute *ringactor.Method[state, In, Out]
-	again   *ringactor.Method[state, In, Out] // execute, from a parent that is retried
 	result  *ringactor.Method[state, nothing, Out]
 	shared  *ringactor.Method[state, nothing, Out] // result, for callers that share a request id
 }
@@ -71,6 +74,10 @@ func Retention(d time.Duration) Option {
 // Expose lets HTTP clients send Start, Execute, Result, Status, Steps, Cancel, Kill, Retry and the signals
 // to a run, through ringactor.Handler and the admin API. Without it, only the role admin can send them.
 func Expose() Option { return Option{func(d *definition) { d.exposed = true }} }
+
+// UniqueChildren makes a step of [Start] fail with [ErrChildExists] if a run with the child's id and input exists
+// already. Without it, the step gets the result of that run.
+func UniqueChildren() Option { return Option{func(d *definition) { d.uniqueChildren = true }} }
 
 // Earlier keeps the function of an earlier version for the runs that have begun with it. A workflow has
 // version 1 at first, and then the one after the highest that is given here. [Workflow.Runs] tells when a
@@ -107,27 +114,34 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	d := newDefinition(name)
 	w := &Workflow[In, Out]{definition: d}
 	answer := func(t *ringactor.Turn, run *state, method string) (out Out, _ error) {
-		result, err := d.await(t, run, method)
+		result, err := d.open(t, run).await(method)
 		if err != nil {
 			return out, err
 		}
 		return plain.For[Out]().Decode(result)
 	}
-	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) { return nothing{}, d.begin(t, run) })
+	begin := func(t *ringactor.Turn, run *state) error {
+		return d.open(t, run).begin(turn.EncodedMessageOf(t), 0).orNil() // a newer program may have sent fields that a later leader will need
+	}
+	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) { return nothing{}, begin(t, run) })
 	w.execute = ringactor.Handle(d.kind, executeName, func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
-		if err := d.begin(t, run); err != nil {
+		if err := begin(t, run); err != nil {
 			return out, err
 		}
 		return answer(t, run, executeName)
 	})
-	w.again = ringactor.Handle(d.kind, "ExecuteAgain", func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
-		if err := d.beginAgain(t, run); err != nil {
+	ringactor.Handle(d.kind, againName, func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
+		if err := d.open(t, run).beginAgain(turn.EncodedMessageOf(t)); err != nil {
 			return out, err
 		}
 		return answer(t, run, executeName)
 	})
 	w.result = ringactor.Handle(d.kind, "Result", func(t *ringactor.Turn, run *state, _ nothing) (Out, error) { return answer(t, run, "") })
 	w.shared = ringactor.Handle(d.kind, awaitName, func(t *ringactor.Turn, run *state, _ nothing) (Out, error) { return answer(t, run, awaitName) })
+	d.checkResult = func(result []byte) error {
+		_, err := plain.For[Out]().Decode(result)
+		return err
+	}
 	d.reply = func(t *ringactor.Turn, to waiter, result []byte) {
 		out, err := plain.For[Out]().Decode(result)
 		switch {
@@ -158,6 +172,9 @@ const (
 	startName   = "Start"
 	executeName = "Execute"
 	awaitName   = "Await"
+	againName   = "ExecuteAgain"
+	joinName    = "Join" // only in waiters, because it is no method
+	cancelName  = "Cancel"
 	killName    = "Kill"
 	resumeName  = "Resume"
 )
@@ -169,13 +186,15 @@ func newDefinition(name string) *definition {
 		functions: map[int]function{}, version: 1, retention: DefaultRetention, signals: map[string]*plain.Type{},
 		start: plain.NewType(plain.Name(name, startName), nil), indexes: indexRuns(k),
 	}
-	command := func(name string, obey func(*ringactor.Turn, *state) error) *ringactor.Method[state, nothing, nothing] {
-		return ringactor.Handle(k, name, func(t *ringactor.Turn, run *state, _ nothing) (nothing, error) { return nothing{}, obey(t, run) })
+	command := func(name string, obey func(*journal) error) *ringactor.Method[state, nothing, nothing] {
+		return ringactor.Handle(k, name, func(t *ringactor.Turn, run *state, _ nothing) (nothing, error) {
+			return nothing{}, obey(d.open(t, run))
+		})
 	}
-	d.cancel, d.kill, d.retry = command("Cancel", d.onCancel).Expose(), command(killName, d.onKill).Expose(), command("Retry", d.onRetry).Expose()
-	d.resume, d.expire, d.tick = command(resumeName, d.onResume), command("Expire", d.onExpire), command("Tick", d.onTick)
+	d.cancel, d.kill, d.retry = command(cancelName, (*journal).onCancel).Expose(), command(killName, (*journal).onKill).Expose(), command("Retry", (*journal).onRetry).Expose()
+	d.resume, d.expire, d.tick = command(resumeName, (*journal).onResume), command("Expire", (*journal).onExpire), command("Tick", func(j *journal) error { return d.onTick(j.t, j.state) })
 	d.status, d.describe = ringactor.Handle(k, "Status", d.onStatus).Expose(), ringactor.Handle(k, "Steps", d.onSteps).Expose()
 	d.schedule = ringactor.Handle(k, "Schedule", d.onSchedule)
-	k.Otherwise(d.onOutcome)
+	k.Otherwise(d.onOther)
 	return d
 }

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -25,6 +26,8 @@ var (
 	ErrKilled = &Error{Reason: "killed", Text: "the run was killed"}
 	// ErrConflict means that a run with the id exists, and was started with another input.
 	ErrConflict = &Error{Reason: "conflict", Text: "a run with this id was started with another input"}
+	// ErrChildExists means that the id of a child belongs to a run which the step has not started. See [UniqueChildren].
+	ErrChildExists = &Error{Reason: "child_exists", Text: "a run with the id of the child exists already"}
 )
 
 func (e *Error) Error() string { return e.Text }
@@ -41,6 +44,40 @@ func (e *Error) Unwrap() error { return ringactor.Refuse(e.Reason, "%s", e.Text)
 // badResult is the reason of a step that has succeeded, but whose result can't be kept.
 const badResult = "bad_result"
 
+// Further reasons of the runtime.
+const (
+	lost         = "lost"
+	purged       = "purged"
+	dropped      = "dropped"
+	notRetryable = "not_retryable"
+)
+
+// isFailure reports whether the error of a step, which may be nil, means that it has not succeeded.
+func isFailure(e *Error) bool { return e != nil && e.Reason != badResult }
+
+// isUncertain reports whether a step may have taken effect in spite of its error. An app that refuses with one of
+// these reasons usually passes on what it was told, so that counts too.
+func isUncertain(e *Error) bool {
+	return slices.Contains([]string{
+		ErrTimeout.Reason, ErrCancelled.Reason, ErrKilled.Reason, badResult, lost, purged, dropped, "attempts", "crashed", "deleted", "no_such_kind", "results_lost",
+	}, e.Reason)
+}
+
+// orNil keeps a nil *Error from becoming an error that isn't nil.
+func (e *Error) orNil() error {
+	if e == nil {
+		return nil
+	}
+	return e
+}
+
+func (e *Error) shortened(limit int) *Error {
+	if e == nil {
+		return nil
+	}
+	return &Error{Reason: shortened(e.Reason, limit), Text: shortened(e.Text, limit)}
+}
+
 // askAgain is the reason of a request for the result that has made room for a later one.
 const askAgain = "ask_again"
 
@@ -53,10 +90,12 @@ func newError(reason, text string) *Error {
 
 func shortened(text string, limit int) string {
 	if len(text) > limit {
-		text = text[:limit] + "…"
+		return cut(text, limit) + "…"
 	}
-	return strings.ToValidUTF8(text, "")
+	return cut(text, limit)
 }
+
+func cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(len(text), limit)], "") }
 
 // asError turns the failure of a run, as a request reports it, back into an *Error.
 func asError(err error) error {

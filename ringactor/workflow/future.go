@@ -3,28 +3,27 @@ package workflow
 import (
 	"cmp"
 	"reflect"
-	"slices"
 	"strconv"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 )
 
 // future is the outcome of a step, or a signal, that may not have come yet.
 type future struct {
-	run    *Run
-	sort   StepSort // empty for a signal
-	step   int
-	signal string
-	// revoke asks for the step to end early. It is nil if that can't be done, or was done.
-	revoke func(t *ringactor.Turn, name string)
+	run     *Run
+	asked   step // zero for a signal
+	step    int  // -1 if it was not taken
+	revoked bool // the function has cancelled it
+	retaken bool // by a later round of its compensation
 	// distribute gives the steps of a transaction their results, in place of a value.
 	distribute func(value []byte) error
 
+	signal      string
+	cancelledAt int // as order
+
 	done  bool
-	order int // among all that are done
+	seen  bool // by the function
+	order int  // among all that are done
 	value []byte
 	err   *Error
 }
@@ -36,21 +35,56 @@ func (f *future) resolve(value []byte, err *Error) {
 	}
 }
 
-func (f *future) cancel() {
-	w, revoke := f.run, f.revoke
-	w.enter()
+func (f *future) hasFailed() bool { return isFailure(f.err) }
+
+// readyAt returns the order that a future has or would get now, and 0 if it has to wait.
+func (f *future) readyAt() int {
 	if f.done {
-		return
+		return f.order
 	}
-	if revoke != nil {
-		f.revoke = nil
-		name := w.journal.workName(f.step)
-		w.take(step{Sort: Cancellation, Name: strconv.Itoa(f.step)}, nil, func(t *ringactor.Turn, _ string, _ proto.Message) { revoke(t, name) }).resolve(nil, nil)
+	if f.signal == "" {
+		return 0
+	}
+	if i := f.oldest(); i >= 0 {
+		return f.run.unread[i].order
+	}
+	return f.cancelledAt
+}
+
+// earliest returns the index of the future that was ready first, or -1.
+func earliest(futures []*future) int {
+	first, order := -1, 0
+	for i, f := range futures {
+		if at := f.readyAt(); at != 0 && (first < 0 || at < order) {
+			first, order = i, at
+		}
+	}
+	return first
+}
+
+// reveal is called when the function learns that a future is ready. A signal counts as read from then on.
+func (f *future) reveal() {
+	f.seen = true
+	if !f.done {
+		f.takeSignal()
+	}
+}
+
+func (f *future) cancel() {
+	w := f.run
+	w.enter()
+	switch {
+	case f.done || f.revoked || f.cancelledAt != 0 || f.asked.Sort == Called:
+	case f.signal != "":
+		w.resolved++
+		f.cancelledAt = w.resolved
+	default:
+		f.revoked = true
+		w.record(step{Sort: Cancellation, Name: strconv.Itoa(f.step)}, work{target: f.step}).resolve(nil, nil)
 		w.revoked++
-	}
-	if f.sort == Timer || f.sort == "" { // the others still get an outcome
-		f.resolve(nil, ErrCancelled)
-		w.receivers = slices.DeleteFunc(w.receivers, func(other *future) bool { return other == f })
+		if f.asked.Sort == Timer { // the others still get an outcome
+			f.resolve(nil, ErrCancelled)
+		}
 	}
 }
 
@@ -61,9 +95,10 @@ type Future[T any] struct{ f *future }
 // [ErrCancelled] at once; a second Get waits for what has become of the step.
 func (f Future[T]) Get() (value T, _ error) {
 	w := f.f.run
-	if err := w.wait(func() bool { return f.f.done }); err != nil {
+	if _, err := w.wait(f.f); err != nil {
 		return value, err
 	}
+	f.f.reveal()
 	if f.f.err != nil {
 		return value, f.f.err
 	}
@@ -78,21 +113,9 @@ func (f Future[T]) Get() (value T, _ error) {
 }
 
 // Cancel ends a timer or the wait for a signal, and asks an activity or a child to end. Get then returns
-// [ErrCancelled], unless the result was quicker. A call to a key can't be cancelled.
+// [ErrCancelled], unless the result was quicker. A call to a key can't be cancelled. A signal that the
+// function has not read stays for a later wait.
 func (f Future[T]) Cancel() { f.f.cancel() }
-
-// Compensate adds a compensation, as [Run.Compensate] does, that runs only if this step has succeeded. That
-// includes a success that comes after the run was cancelled, and one with the reason "bad_result", whose
-// result is the zero value. It returns f.
-func (f Future[T]) Compensate(undo func(result T)) Future[T] {
-	f.f.run.Compensate(func() {
-		if f.f.done && (f.f.err == nil || f.f.err.Reason == badResult) {
-			result, _ := f.Get()
-			undo(result)
-		}
-	})
-	return f
-}
 
 // Awaitable is a [Future] of any type.
 type Awaitable interface{ future() *future }
@@ -100,34 +123,37 @@ type Awaitable interface{ future() *future }
 func (f Future[T]) future() *future { return f.f }
 
 // First waits until one of the futures is done, and returns the index of the one that was done first. The
-// others go on unless you cancel them. The only error is [ErrCancelled].
+// others go on unless you cancel them, and take no signal away. The only error is [ErrCancelled].
 func First(w *Run, futures ...Awaitable) (int, error) {
 	if len(futures) == 0 {
 		w.park("First needs at least one future")
 	}
-	first := -1
-	err := w.wait(func() bool {
-		for i, a := range futures {
-			if f := a.future(); f.done && (first < 0 || f.order < futures[first].future().order) {
-				first = i
-			}
-		}
-		return first >= 0
-	})
+	all := make([]*future, len(futures))
+	for i, a := range futures {
+		all[i] = a.future()
+	}
+	first, err := w.wait(all...)
+	if err == nil {
+		all[first].reveal()
+	}
 	return first, err
 }
 
 // All waits for all futures, and returns their results in the same order. If some have failed, it returns
 // the error of the first of those, and still has the other results.
 func All[T any](w *Run, futures ...Future[T]) (results []T, err error) {
-	done := 0
-	if err := w.wait(func() bool {
-		for done < len(futures) && futures[done].f.done {
-			done++
+	var signals []*future // that this wait has taken
+	for _, f := range futures {
+		if _, err := w.wait(f.f); err != nil {
+			for _, taken := range signals {
+				taken.returnSignal()
+			}
+			return nil, err
 		}
-		return done == len(futures)
-	}); err != nil {
-		return nil, err
+		if !f.f.done && f.f.oldest() >= 0 {
+			f.f.takeSignal()
+			signals = append(signals, f.f)
+		}
 	}
 	for _, f := range futures {
 		result, failure := f.Get()

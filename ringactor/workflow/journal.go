@@ -9,32 +9,18 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 // All in this file is stored, under the names of the fields.
 
-// Limits of a run.
+// The versions of the rules by which this package replays a journal. A run takes the newest that all nodes know
+// when it starts or continues.
 const (
-	maxSteps   = 2000
-	maxSignals = 2000
-	// At maxBytes of journal a run takes no further step or signal. The results of its open steps may add
-	// up to maxKeptBytes, which leaves room within what one turn may read.
-	maxBytes     = 8 << 20
-	maxKeptBytes = 12 << 20
-	// maxUnreadBytes bounds the signals that wait for the function, so that Continue can keep them in one turn.
-	maxUnreadBytes = 1 << 20
-	// maxCallers bounds the requests for the result that a later one may replace. maxAnswerBytes bounds the
-	// answers that one turn gives.
-	maxCallers     = 256
-	maxAnswerBytes = 1 << 20
-	// maxValue bounds the JSON of an input or a result.
-	maxValue = 512 << 10
-	// maxFreshBytes bounds the inputs of the steps that a run takes without waiting in between.
-	maxFreshBytes = 2 << 20
+	firstRules  = 1
+	lazySignals = 2 // see mailbox
+	rules       = lazySignals
 )
-
-// rules is the version of the rules by which this package replays a journal. A run keeps that of its start.
-const rules = 1
 
 // state is that of a run's key. A key with a Cron is a schedule instead.
 type state struct {
@@ -71,11 +57,48 @@ type state struct {
 	Result  json.RawMessage
 	Failure *Error
 
+	// The fields from here to Notes need feature level 5.
+
+	// Seed makes the ids of its activities and children unique. Origin identifies the step of the parent that started it.
+	Seed, Origin int64
+	// Settlers has the tokens of the parents that wait until none of its work lingers.
+	Settlers []string
+
+	// Build has taken the steps from BuildSince on. InputBytes is the size of the inputs of all steps.
+	Build                  uint32
+	BuildSince, InputBytes int
+	// Changed has the names of the steps that a replay has given another input, and Unordered that of those
+	// which have changed their order.
+	Changed   []string
+	Unordered string
+
+	Cuts            []int // numbers of steps; see maxCuts
+	CancelledBefore bool  // its last Continue
+	Stage           stage
+	// NotUndone is the error of a compensation. It is reported unless an operator has given that up.
+	NotUndone *Error
+	GivenUp   bool
+
+	UnreadSignals map[string]int
+	Notes         []string
+
 	Cron  string
 	Input json.RawMessage // of a schedule's runs
 	// Timetable outlasts the Cron of a removed schedule.
 	Timetable *timetable
 }
+
+func (s *state) wasCancelled() bool { return s.Cancelled || s.CancelledBefore }
+func (s *state) needsUndoing() bool { return s.NotUndone != nil && !s.GivenUp }
+
+// stage says what an open run does after its function has returned. It is empty before that.
+type stage string
+
+const (
+	settling     stage = "settling" // it waits for its open steps
+	holding      stage = "holding"  // its next compensation waits for work that lingers
+	compensating stage = "compensating"
+)
 
 // CheckImport refuses an open run, because an export lacks the activities, calls and timers that it waits for.
 func (s *state) CheckImport() error {
@@ -90,6 +113,7 @@ type waiter struct {
 	Token  string
 	Method string
 	Parent string // the kind and the key that have asked, if any
+	Reused bool   // see report
 }
 
 // isReplaceable reports whether the waiter's caller may have left long ago, and others may pile up behind it.
@@ -103,7 +127,33 @@ type step struct {
 	Key  string // of a call or a child
 	// Again makes the next replay ask for it once more.
 	Again bool
+
+	// The other fields need feature level 5.
+
+	// Lost is set with Again if the step hasn't failed, but has lost its work.
+	Lost bool
+	// Input is a hash. The id of an activity is derived from it and from the number of Refusals so far. ID is the
+	// random one of an activity that began without a hash.
+	Input    uint32
+	Refusals int
+	ID       string
+	// Since is the number of arrivals when it was last taken again. Round is that of a compensation: see undoing.
+	Since, Round int
+	// Joins says that an earlier call may have started the child. Reused says that something else has.
+	Joins, Reused bool
 }
+
+// matches reports whether a step in the journal is the one that the function asks for. A child that is asked
+// for without an id keeps the id that it has.
+func (s step) matches(asked step) bool {
+	return s.Sort == asked.Sort && s.Name == asked.Name && (s.Key == asked.Key || s.Sort == Child && asked.Key == "")
+}
+
+// The names of the patches that this package records itself.
+const (
+	continueMarker = "$continue" // ShouldContinue was true
+	retryMarker    = "$retry"    // the compensations that have failed are called again
+)
 
 // arrival is something that has reached the run. Their order decides which of two futures was first.
 type arrival struct {
@@ -115,6 +165,8 @@ type arrival struct {
 	AtMs   int64
 	// Steps is how many the run had taken by then.
 	Steps int
+	// From feature level 5. Refused says that a step has had no effect, and AfterEnd that the run had ended.
+	Refused, AfterEnd bool
 }
 
 type arrivalSort string
@@ -125,6 +177,7 @@ const (
 	signalled arrivalSort = "signal"
 	cancelled arrivalSort = "cancel"
 	retried   arrivalSort = "retried" // a failure that no longer counts
+	late      arrivalSort = "late"    // the outcome of a step that was given up
 )
 
 // arrivalBytes is about what an arrival and its step take beside their texts.
@@ -164,7 +217,7 @@ func put[T any](t *ringactor.Turn, first *[]T, rest ringactor.TypedItems[uint64,
 
 // entries returns the count entries of one sort.
 func entries[T any](t *ringactor.Turn, first []T, rest ringactor.TypedItems[uint64, T], count int) []T {
-	all := append(make([]T, 0, count), first...)
+	all := append(make([]T, 0, count+1), first...)
 	if count > len(first) {
 		for _, entry := range rest.All(t) {
 			all = append(all, entry)
@@ -173,20 +226,59 @@ func entries[T any](t *ringactor.Turn, first []T, rest ringactor.TypedItems[uint
 	return all
 }
 
-func (d *definition) putStep(t *ringactor.Turn, run *state, number int, s step) {
-	put(t, &run.FirstSteps, d.steps, number, s, len(s.Name)+len(s.Key))
-}
-
-func (d *definition) putArrival(t *ringactor.Turn, run *state, number int, a arrival) {
-	put(t, &run.FirstArrivals, d.arrivals, number, a, a.size()-arrivalBytes)
-}
-
-// journal is all that a replay may depend on.
+// journal is a run in one turn of its key, or in an export.
 type journal struct {
+	d  *definition
+	t  *ringactor.Turn // nil in an export
 	id string
 	*state
+	// Both lists are nil until load.
 	steps    []step
 	arrivals []arrival
+	// isUpgraded says that all nodes have feature level 5.
+	isUpgraded bool
+}
+
+func (d *definition) open(t *ringactor.Turn, run *state) *journal {
+	return &journal{d: d, t: t, id: t.Key(), state: run, isUpgraded: turn.HasLevelRuns(t) || run.Seed != 0}
+}
+
+func (j *journal) load() {
+	if j.arrivals == nil {
+		j.steps, j.arrivals = entries(j.t, j.FirstSteps, j.d.steps, j.Steps), entries(j.t, j.FirstArrivals, j.d.arrivals, j.Arrivals)
+	}
+}
+
+func (j *journal) putStep(number int, s step) {
+	j.steps[number] = s
+	put(j.t, &j.FirstSteps, j.d.steps, number, s, len(s.Name)+len(s.Key))
+}
+
+func (j *journal) putArrival(number int, a arrival) {
+	j.arrivals[number] = a
+	put(j.t, &j.FirstArrivals, j.d.arrivals, number, a, a.size()-arrivalBytes)
+}
+
+func (j *journal) add(a arrival) {
+	j.load()
+	a.AtMs, a.Steps = j.t.Time().UnixMilli(), j.Steps
+	j.arrivals = append(j.arrivals, a)
+	j.putArrival(j.Arrivals, a)
+	j.Arrivals, j.Bytes, j.Cancelled = j.Arrivals+1, j.Bytes+a.size(), j.Cancelled || a.Sort == cancelled
+	if a.Sort == signalled {
+		j.Signals, j.Unread = j.Signals+1, j.Unread+a.size()
+		j.countUnread(a)
+	}
+}
+
+func (j *journal) countUnread(a arrival) {
+	if a.Sort != signalled || !j.isUpgraded {
+		return
+	}
+	if j.UnreadSignals == nil {
+		j.UnreadSignals = map[string]int{}
+	}
+	j.UnreadSignals[a.Signal]++
 }
 
 // workName returns what a run names the call, the activity or the reminder of a step.
@@ -199,11 +291,11 @@ func (s *state) stepOf(name string) (int, bool) {
 	return step, ok && err == nil
 }
 
-// outcomes returns the last outcome of each step, nil where there is none.
+// outcomes returns the outcome of each step since it was last taken, nil where there is none.
 func (j *journal) outcomes() []*arrival {
 	all := make([]*arrival, len(j.steps))
 	for i, a := range j.arrivals {
-		if a.Sort == outcome && a.Step < len(all) {
+		if a.Sort == outcome && a.Step < len(all) && i >= j.steps[a.Step].Since {
 			all[a.Step] = &j.arrivals[i]
 		}
 	}

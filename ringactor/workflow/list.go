@@ -27,10 +27,11 @@ const (
 // and a value up to 256. Beyond these limits the run is parked.
 func (w *Run) SetAttribute(name, value string) {
 	switch {
-	case w.stopped:
+	case w.stopped.Load():
 		return
 	case name == "" || len(name) > maxAttributeName || len(value) > maxAttributeValue || !utf8.ValidString(name) || !utf8.ValidString(value) || strings.Contains(name, "="):
-		w.park(`the attribute %.100q has a value of %d bytes: want UTF-8, a name of 1 to %d bytes without "=", and a value of up to %d`, name, len(value), maxAttributeName, maxAttributeValue)
+		_ = w.parkUnlessCancelled(`the attribute %.100q has a value of %d bytes: want UTF-8, a name of 1 to %d bytes without "=", and a value of up to %d`, name, len(value), maxAttributeName, maxAttributeValue)
+		return
 	case w.attributes == nil:
 		w.attributes = map[string]string{}
 	}
@@ -38,16 +39,19 @@ func (w *Run) SetAttribute(name, value string) {
 }
 
 // attributesAfter returns the attributes of a run after this replay. Too many are a problem.
-func (v *verdict) attributesAfter(before map[string]string) map[string]string {
-	if len(v.attributes) == 0 {
+func (w *Run) attributesAfter(before map[string]string) map[string]string {
+	if len(w.attributes) == 0 {
 		return before
 	}
 	after := map[string]string{}
 	maps.Copy(after, before)
-	maps.Copy(after, v.attributes)
+	maps.Copy(after, w.attributes)
 	maps.DeleteFunc(after, func(_, value string) bool { return value == "" })
-	if len(after) > maxAttributes && v.problem == "" {
-		v.problem = fmt.Sprintf("the run would have %d attributes, allowed are %d", len(after), maxAttributes)
+	if len(after) > maxAttributes && w.journal.Cancelled {
+		return before
+	}
+	if len(after) > maxAttributes && w.problem == "" {
+		w.problem = fmt.Sprintf("the run would have %d attributes, allowed are %d", len(after), maxAttributes)
 	}
 	return after
 }

@@ -7,136 +7,192 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
-// These are the turns for the commands and the questions of callers and operators.
+// These are the turns for the commands of callers and operators.
 
 // obeys reports whether a run is open to a command. A workflow can command only a run that it waits for,
 // because the id of its child may have expired, or belong to a run with another input.
-func (d *definition) obeys(t *ringactor.Turn, run *state) (bool, error) {
-	if sender := senderOf(t); sender != "" {
-		return run.Phase.isOpen() && slices.ContainsFunc(run.Waiters, func(w waiter) bool { return w.Parent == sender }), nil
+func (j *journal) obeys() (bool, error) {
+	if sender := senderOf(j.t); sender != "" {
+		return j.Phase.isOpen() && slices.ContainsFunc(j.Waiters, func(w waiter) bool { return w.Parent == sender }), nil
 	}
-	if run.Phase == "" {
-		return false, d.notFound(t)
+	if j.Phase == "" {
+		return false, j.notFound()
 	}
-	return run.Phase.isOpen(), nil
+	return j.Phase.isOpen(), nil
 }
 
-func (d *definition) onCancel(t *ringactor.Turn, run *state) error {
-	if obeys, err := d.obeys(t, run); !obeys || run.Cancelled {
+func (j *journal) onCancel() error {
+	if obeys, err := j.obeys(); !obeys {
 		return err
 	}
-	d.add(t, run, arrival{Sort: cancelled})
-	d.advance(t, run)
+	wasStranded := j.takeUpStranded()
+	if j.Cancelled && !wasStranded {
+		return nil
+	}
+	if !j.Cancelled {
+		j.add(arrival{Sort: cancelled})
+	}
+	turn.Urge(j.t)
+	j.advance()
 	return nil
 }
 
-func (d *definition) onKill(t *ringactor.Turn, run *state) error {
-	if obeys, err := d.obeys(t, run); !obeys {
+func (j *journal) onKill() error {
+	if j.needsUndoing() && senderOf(j.t) == "" {
+		turn.Urge(j.t)
+		j.GivenUp = true
+		j.expireIn(j.d.retention)
+	}
+	if obeys, err := j.obeys(); !obeys {
 		return err
 	}
-	j := d.journalOf(t, run)
+	j.load()
 	for number, a := range j.outcomes() {
 		switch s := j.steps[number]; {
 		case a != nil:
 		case s.Sort == Activity:
-			t.CancelRun(run.workName(number))
+			j.revoke(number)
 		case s.Sort == Child:
-			t.Send(s.Name, s.Key, plain.NewType(plain.Name(s.Name, killName), nil).Of([]byte("{}"), nil))
+			j.commandChild(s, killName)
+		case s.Sort == Called && j.isUpgraded: // a parent then waits for the call's turn, and not for its answer
+			turn.AwaitAgain(j.t, j.workName(number), ringactor.Timeout(0))
 		}
 	}
-	d.end(t, run, nil, ErrKilled)
+	turn.Urge(j.t)
+	j.end(nil, ErrKilled, nil)
 	return nil
 }
 
-// beginAgain is begin for a parent that takes its step again. It retries a run that has failed.
-func (d *definition) beginAgain(t *ringactor.Turn, run *state) error {
-	hasEnded := run.Phase.hasEnded()
-	if err := d.begin(t, run); err != nil || !hasEnded || run.Failure == nil {
-		return err
+func (j *journal) onRetry() error {
+	if j.Phase == "" {
+		return j.notFound()
 	}
-	if err := d.onRetry(t, run); err != nil { // the parent's function gets the same reason as before
-		return newError(run.Failure.Reason, fmt.Sprintf("the child %.100q can't be retried, because %v; its error was: %s", t.Key(), err, run.Failure.Text))
-	}
-	return nil
-}
-
-// onRetry voids the failures that have arrived since a failed run took its last step. No step depends on
-// those, so none is forgotten.
-func (d *definition) onRetry(t *ringactor.Turn, run *state) error {
-	switch run.Phase {
-	case "":
-		return d.notFound(t)
-	case Parked:
-		d.advance(t, run)
+	wasStranded := j.takeUpStranded()
+	if j.Phase == Parked || wasStranded {
+		j.Problem = ""
+		j.advance()
 		return nil
 	}
-	j, again := d.journalOf(t, run), map[int]bool{}
-	for i, a := range j.arrivals {
-		if run.Phase == Failed && a.Sort == outcome && a.Error != nil && !a.Error.Is(ErrCancelled) && a.Steps == run.Steps {
-			a.Sort, again[a.Step], run.Consumed = retried, true, min(run.Consumed, i)
-			d.putArrival(t, run, i, a)
-		}
+	var err error
+	if failed := j.failedToUndo(); len(failed) > 0 {
+		err = j.retryCompensations(failed)
+	} else {
+		err = j.retrySteps()
 	}
-	if len(again) == 0 {
-		return ringactor.Refuse("not_retryable", "the run is %s: only one that has failed, and has taken no step after a failed one, can be retried", run.Phase)
+	if err != nil {
+		return err
 	}
-	for number, a := range j.outcomes() {
-		if s := j.steps[number]; again[number] || a == nil && s.Sort == Timer && !j.hasCancelled(number) {
-			s.Again = true
-			d.putStep(t, run, number, s)
-		}
-	}
-	t.CancelReminders()
-	run.Phase, run.Failure, run.Ended, run.Lifetime = Running, nil, time.Time{}, max(t.Time().UnixMilli(), run.Lifetime+1)
-	d.advance(t, run)
+	j.t.CancelReminders()
+	j.Phase, j.Failure, j.NotUndone, j.GivenUp = Running, nil, nil, false
+	j.Ended, j.Lifetime = time.Time{}, max(j.t.Time().UnixMilli(), j.Lifetime+1)
+	j.advance()
 	return nil
 }
 
-func (j *journal) hasCancelled(number int) bool {
-	return slices.Contains(j.steps[number:], step{Sort: Cancellation, Name: strconv.Itoa(number)})
+// failedToUndo returns the steps that have failed in the compensations of an ended run.
+func (j *journal) failedToUndo() []*future {
+	if !j.isUpgraded || j.Phase != Failed && j.Phase != Cancelled {
+		return nil
+	}
+	ended := *j
+	ended.t = nil // so that nothing holds the replay back
+	return j.d.replay(&ended).notUndone
 }
 
-func (d *definition) onStatus(t *ringactor.Turn, run *state, _ nothing) (Status, error) {
-	if run.Phase == "" {
-		return Status{}, d.notFound(t)
+func (j *journal) retryCompensations(failed []*future) error {
+	open := turn.WorkOf(j.t)
+	if !slices.ContainsFunc(failed, func(f *future) bool { return f.step < 0 || j.canRepeat(f.step, open) }) {
+		return j.cannotRepeat(failed[0].step)
 	}
-	if run.Phase == Running && d.replay(d.journalOf(t, run)).problem != "" { // nothing has arrived since the deployment
-		d.advance(t, run)
-	}
-	return run.status(t.Key()), nil
+	j.steps, j.Steps = append(j.steps, step{}), j.Steps+1
+	j.putStep(j.Steps-1, step{Sort: Patch, Name: retryMarker})
+	return nil
 }
 
-func (s *state) status(id string) Status {
-	return Status{
-		ID: id, Phase: s.Phase, Text: s.Status, Problem: s.Problem, Error: s.Failure,
-		Version: s.Version, Steps: s.Steps, Started: s.Started, Ended: s.Ended, Lifetime: s.Lifetime, Attributes: s.Attributes,
+// retrySteps voids the failures that have arrived since a failed run took its last step. No step depends on
+// those, so none is forgotten. It changes nothing if it fails.
+func (j *journal) retrySteps() error {
+	var failures []int
+	open := turn.WorkOf(j.t)
+	for i, a := range j.arrivals {
+		if j.Phase == Failed && a.Sort == outcome && a.Error != nil && !a.Error.Is(ErrCancelled) && a.Steps == j.Steps {
+			if !j.canRepeat(a.Step, open) {
+				return j.cannotRepeat(a.Step)
+			}
+			failures = append(failures, i)
+		}
 	}
-}
-
-// shownBytes bounds each text in a Step, so that all steps of a run fit into one answer.
-const shownBytes = 120
-
-func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []Step, _ error) {
-	if run.Phase == "" {
-		return nil, d.notFound(t)
+	if len(failures) == 0 {
+		return ringactor.Refuse(notRetryable, "the run is %s: only one that has failed, and has taken no step after a failed one, can be retried", j.Phase)
 	}
-	j := d.journalOf(t, run)
-	for number, a := range j.outcomes() {
+	for _, i := range failures {
+		a := j.arrivals[i]
+		a.Sort, j.Consumed = retried, min(j.Consumed, i)
+		j.putArrival(i, a)
+	}
+	for _, number := range j.openSteps() { // these, and the timers that the end of the run has stopped
 		s := j.steps[number]
-		shown := Step{Sort: s.Sort, Name: s.Name, Key: shortened(s.Key, shownBytes)}
-		if a != nil {
-			shown.Ended, shown.Result = time.UnixMilli(a.AtMs).UTC(), shortened(string(a.Value), shownBytes)
-		}
-		if a == nil && s.Sort == Timer && j.hasCancelled(number) {
-			shown.Error = ErrCancelled
-		}
-		if a != nil && a.Error != nil {
-			shown.Error = &Error{Reason: shortened(a.Error.Reason, shownBytes), Text: shortened(a.Error.Text, shownBytes)}
-		}
-		all = append(all, shown)
+		s.Again = true
+		j.putStep(number, s)
 	}
-	return all, nil
+	return nil
+}
+
+func (j *journal) cannotRepeat(number int) error {
+	return ringactor.Refuse(notRetryable, "step %d, %s, may have taken effect, and taking it again could repeat that: find out what it has done, and start a new run for the rest",
+		number, j.steps[number])
+}
+
+// openSteps returns the steps that wait for an outcome.
+func (j *journal) openSteps() (open []int) {
+	for number, a := range j.outcomes() {
+		if sort := j.steps[number].Sort; a == nil && sort != Patch && sort != Cancellation && (sort != Timer || !j.hasCancelled(number)) {
+			open = append(open, number)
+		}
+	}
+	return open
+}
+
+// hasCancelled reports whether the function has cancelled a step, in the round in which it last took it.
+func (j *journal) hasCancelled(number int) bool {
+	return slices.Contains(j.steps[max(number, j.steps[number].Round):], step{Sort: Cancellation, Name: strconv.Itoa(number)})
+}
+
+// stranded returns the open steps whose work an operator has removed.
+func (j *journal) stranded() []int {
+	if !j.isUpgraded || !j.Phase.isOpen() || len(j.steps) == 0 {
+		return nil
+	}
+	isOpen := map[string]bool{}
+	for _, w := range turn.WorkOf(j.t) {
+		isOpen[w.Name] = isOpen[w.Name] || w.Stage == turn.Open
+	}
+	return slices.DeleteFunc(j.openSteps(), func(number int) bool {
+		s, name := j.steps[number], j.workName(number)
+		return s.Again || isOpen[name] || s.Sort == Timer && turn.HasReminder(j.t, name)
+	})
+}
+
+// parkIfStranded doesn't start the work again by itself, because the operator has removed it on purpose.
+func (j *journal) parkIfStranded() (parked bool) {
+	stranded := j.stranded()
+	if len(stranded) > 0 {
+		j.park(fmt.Sprintf("an operator has purged or dropped the work of step %d, %s: Retry takes it up again, and Cancel or Kill ends the run", stranded[0], j.steps[stranded[0]]))
+	}
+	return len(stranded) > 0
+}
+
+// takeUpStranded lets the next replay start the stranded steps again, and reports whether there are any.
+func (j *journal) takeUpStranded() bool {
+	j.load()
+	stranded := j.stranded()
+	for _, number := range stranded {
+		s := j.steps[number]
+		s.Again, s.Lost = true, true
+		j.putStep(number, s)
+	}
+	return len(stranded) > 0
 }

@@ -24,14 +24,14 @@ type exportLine struct {
 }
 
 // Replay checks that a deployment would park no run. It reads the output of "kinds export" for the
-// workflow, replays each open run with this program's function, and returns what doesn't match. Nothing is
-// executed, so it belongs into a test.
+// workflow, replays each open run with this program's function, and returns what doesn't match. That includes
+// inputs which have changed places among the steps. Nothing is executed, so it belongs into a test.
 func (w *Workflow[In, Out]) Replay(export io.Reader) error {
 	var faults []error
 	var j *journal
 	check := func() {
 		if j != nil && j.Phase.isOpen() {
-			if problem := w.replay(j).problem; problem != "" {
+			if problem := j.objection(); problem != "" {
 				faults = append(faults, fmt.Errorf("run %q: %s", j.id, problem))
 			}
 		}
@@ -45,7 +45,7 @@ func (w *Workflow[In, Out]) Replay(export io.Reader) error {
 			}
 			check()
 			run := &line.State.Value
-			j = &journal{id: line.Key, state: run, steps: run.FirstSteps, arrivals: run.FirstArrivals}
+			j = &journal{d: w.definition, isUpgraded: true, id: line.Key, state: run, steps: run.FirstSteps, arrivals: run.FirstArrivals}
 		}
 		if err == nil {
 			err = j.read(line)
@@ -59,6 +59,14 @@ func (w *Workflow[In, Out]) Replay(export io.Reader) error {
 	}
 	check()
 	return errors.Join(faults...)
+}
+
+func (j *journal) objection() string {
+	w := j.d.replayPastLimits(j)
+	if moved := w.movedInputs(w.changedInputs()); w.problem == "" && len(moved) > 0 {
+		return movedText(j.steps[moved[0]])
+	}
+	return w.problem
 }
 
 func (j *journal) read(line exportLine) (err error) {

@@ -29,7 +29,7 @@ type AnySignal interface{ addTo(*definition) }
 
 func (s Signal[T]) addTo(d *definition) {
 	ringactor.Handle(d.kind, s.name, func(t *ringactor.Turn, run *state, _ T) (nothing, error) {
-		return nothing{}, d.signal(t, run, s.name)
+		return nothing{}, d.open(t, run).signal(s.name)
 	}).Expose()
 	d.signals[s.name] = plain.NewType(plain.Name(d.kind.Name, s.name), nil)
 }
@@ -51,20 +51,14 @@ func (s Signal[T]) Send(ctx context.Context, run Target, value T, options ...rin
 	return err
 }
 
-// Next returns the oldest signal that the run has not taken, once there is one. Cancel the future if
-// something else was [First], or it takes that signal away from later waits.
-func (s Signal[T]) Next(w *Run) Future[T] {
-	w.enter()
-	f := &future{run: w, signal: s.name}
-	w.receivers = append(w.receivers, f)
-	w.deliverSignals()
-	return Future[T]{f}
-}
+// Next returns a future for the next signal. It takes the oldest unread one when the function gets its value, or when
+// [First] names it. Until then the signal stays for any other wait.
+func (s Signal[T]) Next(w *Run) Future[T] { return Future[T]{w.expectSignal(s.name)} }
 
 // Receive waits for the next signal, or fails with [ErrTimeout]. A timeout of 0 waits for ever.
 func (s Signal[T]) Receive(w *Run, timeout time.Duration) (none T, _ error) {
 	next := s.Next(w)
-	if next.f.done || timeout == 0 {
+	if next.f.readyAt() != 0 || timeout == 0 {
 		return next.Get()
 	}
 	timer := w.After(timeout)
@@ -78,15 +72,4 @@ func (s Signal[T]) Receive(w *Run, timeout time.Duration) (none T, _ error) {
 		return none, newError(ErrTimeout.Reason, fmt.Sprintf("the signal %s has not come within %v", s.name, timeout))
 	}
 	return next.Get()
-}
-
-func (w *Run) deliverSignals() {
-	w.receivers = slices.DeleteFunc(w.receivers, func(f *future) bool {
-		i := slices.IndexFunc(w.unread, func(a arrival) bool { return a.Signal == f.signal })
-		if i >= 0 {
-			f.resolve(w.unread[i].Value, nil)
-			w.unread = slices.Delete(w.unread, i, i+1)
-		}
-		return i >= 0
-	})
 }

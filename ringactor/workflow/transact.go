@@ -21,8 +21,10 @@ func Transact(w *Run, steps ...ringactor.Step) Future[struct{}] {
 	t, err := transactions.Build(steps)
 	if err != nil { // the keys may come from the run's input, so no deployment would help
 		w.enter()
-		f := &future{run: w, sort: Called}
-		f.resolve(nil, newError("invalid", err.Error()))
+		f := w.refused(step{Sort: Called}, newError("invalid", err.Error()))
+		if c := w.current; c != nil {
+			c.steps = append(c.steps, undoStep{future: f})
+		}
 		return Future[struct{}]{f}
 	}
 	names := make([]string, len(steps))
@@ -30,10 +32,7 @@ func Transact(w *Run, steps ...ringactor.Step) Future[struct{}] {
 		names[s.GetPlace()] = string(s.GetMessage().MessageName())
 	}
 	first := t.GetSteps()[0]
-	f := w.take(step{Sort: Called, Name: strings.Join(names, "+"), Key: first.GetKey()}, func() proto.Message { return t },
-		func(turn *ringactor.Turn, name string, input proto.Message) {
-			turn.CallWith(first.GetKind(), first.GetKey(), input, ringactor.Named(name))
-		})
+	f := w.take(step{Sort: Called, Name: strings.Join(names, "+"), Key: first.GetKey()}, work{kind: first.GetKind(), input: func() proto.Message { return t }})
 	f.distribute = func(value []byte) error {
 		var kept keptResults
 		if err := json.Unmarshal(value, &kept); err != nil {

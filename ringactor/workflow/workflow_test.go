@@ -174,20 +174,24 @@ func TestCompensationsRunBackwardsAfterAFailureOrACancellation(t *testing.T) {
 		}
 		return workflow.Do(w, work, []string{"no way", "hang", "fine"}[in]).Get()
 	})
-	r.expect(r.start("failed", 0), "failed  not no way\na compensation has failed, too: not no undo")
+	failed := r.start("failed", 0)
+	r.expect(failed, "failed  not no way\na compensation has failed, too: not no undo")
 	r.expectDone("undo-3 undo-1")
-	if err := r.flow.Run(r.Harness, "failed").Retry(t.Context()); ringactor.RefusalReason(err) != "not_retryable" {
+	r.down = false
+	r.must(failed.Retry(t.Context()))
+	r.expectDone("undo-3 undo-1 no undo")
+	if err := failed.Retry(t.Context()); ringactor.RefusalReason(err) != "not_retryable" {
 		t.Errorf("a retry after compensations: %v", err)
 	}
+	r.done = nil
 	cancelled, killed := r.start("cancelled", 1), r.start("killed", 1)
 	r.must(errors.Join(cancelled.Cancel(t.Context()), cancelled.Cancel(t.Context()), killed.Kill(t.Context())))
 	r.expect(cancelled, "cancelled  it was cancelled")
 	r.expect(killed, "killed  the run was killed")
 	r.expect(r.start("fine", 2), "completed fine")
-	r.expectDone("undo-3 undo-1 undo-3 undo-1 fine")
-	if stuck := r.Stuck(); stuck != nil {
-		t.Errorf("%q go on", stuck)
-	}
+	r.expectDone("undo-3 no undo undo-1 fine")
+	r.Advance(time.Second)
+	r.expectStuck("")
 }
 
 func TestChildrenEndWithTheirParent(t *testing.T) {
@@ -302,16 +306,6 @@ func TestAPatchAppliesToRunsThatHaveNotPassedIt(t *testing.T) {
 	r.expect(old, "completed a")
 	r.expect(fresh, "completed b")
 	r.expectDone("first first extra-new")
-}
-
-func TestTheHarnessFindsAFunctionThatIsNotDeterministic(t *testing.T) {
-	calls := 0
-	r := newRig(t, func(w *workflow.Run, _ int) (string, error) {
-		calls++
-		return workflow.Do(w, work, fmt.Sprint(calls)).Get()
-	})
-	r.expect(r.start("a", 0), "parked the function is not deterministic")
-	r.expectDone("")
 }
 
 func TestAFailedRunGoesOnFromItsFailedSteps(t *testing.T) {

@@ -64,6 +64,9 @@ var Overrun = turn.Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "
 // overdueAfter is for how long a function may ignore the end of its context.
 const overdueAfter = 5 * time.Second
 
+// Longest returns the time after which an attempt with a timeout is overdue.
+func Longest(timeout time.Duration) time.Duration { return min(timeout, 1<<60) + overdueAfter }
+
 // traceCarrier is an actors.Tracer that can put a trace into a context.
 type traceCarrier interface {
 	WithTrace(ctx context.Context, trace actors.TraceContext) context.Context
@@ -74,7 +77,7 @@ type traceCarrier interface {
 func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Permit, run *crashes.Run) *Running {
 	system, it := ctx.ActorSystem(), attempt.Activity
 	timeout := attempt.Settings.Activity(it.GetMessage()).Timeout
-	a := &Running{Attempt: attempt, Overdue: actors.EnvOf(ctx).Boot() + min(timeout, 1<<60) + overdueAfter, node: n, run: run}
+	a := &Running{Attempt: attempt, Overdue: actors.EnvOf(ctx).Boot() + Longest(timeout), node: n, run: run}
 	a.Send = func(ctx context.Context, report *protocol.Report) error { return a.send(ctx, system, report) }
 	a.owner.Store(ctx.Self())
 	n.open.Add(1)
@@ -122,6 +125,14 @@ func (a *Running) Finish() {
 		if a.Outcome() != nil { // otherwise it may still end the process, and is closed when it returns
 			a.run.Acquit()
 		}
+	}
+}
+
+// ReportLate tells the key if an attempt that is finished has returned. Should the report get lost, the key
+// waits until the attempt is overdue.
+func (a *Running) ReportLate(ctx actor.Context) {
+	if o := a.Outcome(); o != nil && a.Lingers && a.finished.Load() {
+		ctx.Send(a.key(), a.LateReport(*o))
 	}
 }
 

@@ -107,6 +107,7 @@ func (k *keeper) Receive(ctx actor.Context) {
 		if g := k.byAttempt[m.Running]; g != nil {
 			k.report(ctx, g)
 		}
+		m.ReportLate(ctx)
 	case *check:
 		k.alarm.Stop()
 		k.check(ctx)
@@ -181,7 +182,10 @@ func (k *keeper) report(ctx actor.Context, g *guest) {
 		failed, _ := res.(*partition.Failed)
 		switch succeeded := err == nil && failed == nil; {
 		case k.byAttempt[g.Running] == nil:
-		case failed.GetReason() == protocol.ReasonSuperseded, succeeded && outcome != nil:
+		case failed.GetReason() == protocol.ReasonSuperseded:
+			k.forget(g)
+			g.ReportLate(ctx)
+		case succeeded && outcome != nil:
 			k.forget(g)
 		case succeeded:
 			g.leaseEnd, g.reportAt = sentAt+keeperLease, sentAt+renewEvery

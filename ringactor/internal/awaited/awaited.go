@@ -3,6 +3,9 @@
 //
 // Whatever removes a record gives its key the outcome. An answer that finds no record comes too late,
 // and is dropped. That is why a key gets exactly one of an answer and a timeout.
+//
+// A workflow needs to know more, so its records linger after their Failure for as long as the work may
+// still take effect.
 package awaited
 
 import (
@@ -44,6 +47,9 @@ func positionOf(key, name string, id uint64) string {
 // IsCall tells a call from an activity.
 func (x *Awaited) IsCall() bool { return x.GetOtherKind() != "" }
 
+// Lingers reports whether the work was given up, but may still take effect.
+func (x *Awaited) Lingers() bool { return x.GetLingering() != nil }
+
 // IsOverdue reports whether the deadline has come. nowMs is the partition's elapsed time.
 func (x *Awaited) IsOverdue(nowMs int64) bool {
 	return x.GetDeadlineMs() != 0 && x.GetDeadlineMs() <= nowMs
@@ -71,6 +77,11 @@ func For(tx *store.Tx, it *messages.Pending) *Awaited {
 		return nil
 	}
 	return Table.Get(tx, PositionFor(it))
+}
+
+// Of iterates over the records of a key.
+func Of(tx *store.Tx, key string) iter.Seq[*Awaited] {
+	return Table.Range(tx, table.Prefix(key).String(), "")
 }
 
 // Named iterates over the records of a key that have a name.

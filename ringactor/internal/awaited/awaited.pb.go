@@ -46,7 +46,12 @@ type Awaited struct {
 	// Of a call that is bound: the id of the receiving kind.
 	KindId uint64 `protobuf:"varint,15,opt,name=kind_id,json=kindId,proto3" json:"kind_id,omitempty"`
 	// The number of the call in the outbox, if binding has given it another one than id.
-	BoundNumber   uint64 `protobuf:"varint,16,opt,name=bound_number,json=boundNumber,proto3" json:"bound_number,omitempty"`
+	BoundNumber uint64 `protobuf:"varint,16,opt,name=bound_number,json=boundNumber,proto3" json:"bound_number,omitempty"`
+	// From feature level 5, of a call that is bound: a hash of the groups of both keys, as they were when the
+	// call or the last inquiry after it was sent.
+	Route uint64 `protobuf:"fixed64,17,opt,name=route,proto3" json:"route,omitempty"`
+	// From feature level 5, in a workflow: the work was given up, but may still take effect.
+	Lingering     *Lingering `protobuf:"bytes,18,opt,name=lingering,proto3" json:"lingering,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -165,11 +170,99 @@ func (x *Awaited) GetBoundNumber() uint64 {
 	return 0
 }
 
+func (x *Awaited) GetRoute() uint64 {
+	if x != nil {
+		return x.Route
+	}
+	return 0
+}
+
+func (x *Awaited) GetLingering() *Lingering {
+	if x != nil {
+		return x.Lingering
+	}
+	return nil
+}
+
+// Lingering is what is known of work that was given up. The deadline of an activity is then the time by
+// which its attempts have ended.
+type Lingering struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The attempt that is known to be running, or 0.
+	Attempt uint64 `protobuf:"fixed64,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// Until when other attempts may be running, on the partition's clock of elapsed time.
+	StraysMs int64 `protobuf:"varint,2,opt,name=strays_ms,json=straysMs,proto3" json:"strays_ms,omitempty"`
+	// The result with which an attempt has returned since.
+	Result *anypb.Any `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
+	// The call has had its turn, and its receiver has deferred the answer.
+	Handled       bool `protobuf:"varint,4,opt,name=handled,proto3" json:"handled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Lingering) Reset() {
+	*x = Lingering{}
+	mi := &file_ringactor_internal_awaited_awaited_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lingering) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lingering) ProtoMessage() {}
+
+func (x *Lingering) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_awaited_awaited_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lingering.ProtoReflect.Descriptor instead.
+func (*Lingering) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_awaited_awaited_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Lingering) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *Lingering) GetStraysMs() int64 {
+	if x != nil {
+		return x.StraysMs
+	}
+	return 0
+}
+
+func (x *Lingering) GetResult() *anypb.Any {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+func (x *Lingering) GetHandled() bool {
+	if x != nil {
+		return x.Handled
+	}
+	return false
+}
+
 var File_ringactor_internal_awaited_awaited_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_awaited_awaited_proto_rawDesc = "" +
 	"\n" +
-	"(ringactor/internal/awaited/awaited.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\"\xf3\x02\n" +
+	"(ringactor/internal/awaited/awaited.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\"\xc5\x03\n" +
 	"\aAwaited\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -185,7 +278,14 @@ const file_ringactor_internal_awaited_awaited_proto_rawDesc = "" +
 	"\bprogress\x18\n" +
 	" \x01(\v2\x14.google.protobuf.AnyR\bprogress\x12\x17\n" +
 	"\akind_id\x18\x0f \x01(\x04R\x06kindId\x12!\n" +
-	"\fbound_number\x18\x10 \x01(\x04R\vboundNumberB?Z=github.com/hupe1980/rivven-cluster/ringactor/internal/awaitedb\x06proto3"
+	"\fbound_number\x18\x10 \x01(\x04R\vboundNumber\x12\x14\n" +
+	"\x05route\x18\x11 \x01(\x06R\x05route\x12:\n" +
+	"\tlingering\x18\x12 \x01(\v2\x1c.rivven.effects.v1.LingeringR\tlingering\"\x8a\x01\n" +
+	"\tLingering\x12\x18\n" +
+	"\aattempt\x18\x01 \x01(\x06R\aattempt\x12\x1b\n" +
+	"\tstrays_ms\x18\x02 \x01(\x03R\bstraysMs\x12,\n" +
+	"\x06result\x18\x03 \x01(\v2\x14.google.protobuf.AnyR\x06result\x12\x18\n" +
+	"\ahandled\x18\x04 \x01(\bR\ahandledB?Z=github.com/hupe1980/rivven-cluster/ringactor/internal/awaitedb\x06proto3"
 
 var (
 	file_ringactor_internal_awaited_awaited_proto_rawDescOnce sync.Once
@@ -199,19 +299,22 @@ func file_ringactor_internal_awaited_awaited_proto_rawDescGZIP() []byte {
 	return file_ringactor_internal_awaited_awaited_proto_rawDescData
 }
 
-var file_ringactor_internal_awaited_awaited_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_ringactor_internal_awaited_awaited_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_ringactor_internal_awaited_awaited_proto_goTypes = []any{
 	(*Awaited)(nil),   // 0: rivven.effects.v1.Awaited
-	(*anypb.Any)(nil), // 1: google.protobuf.Any
+	(*Lingering)(nil), // 1: rivven.effects.v1.Lingering
+	(*anypb.Any)(nil), // 2: google.protobuf.Any
 }
 var file_ringactor_internal_awaited_awaited_proto_depIdxs = []int32{
-	1, // 0: rivven.effects.v1.Awaited.message:type_name -> google.protobuf.Any
-	1, // 1: rivven.effects.v1.Awaited.progress:type_name -> google.protobuf.Any
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2, // 0: rivven.effects.v1.Awaited.message:type_name -> google.protobuf.Any
+	2, // 1: rivven.effects.v1.Awaited.progress:type_name -> google.protobuf.Any
+	1, // 2: rivven.effects.v1.Awaited.lingering:type_name -> rivven.effects.v1.Lingering
+	2, // 3: rivven.effects.v1.Lingering.result:type_name -> google.protobuf.Any
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_awaited_awaited_proto_init() }
@@ -225,7 +328,7 @@ func file_ringactor_internal_awaited_awaited_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_awaited_awaited_proto_rawDesc), len(file_ringactor_internal_awaited_awaited_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

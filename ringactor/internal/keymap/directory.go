@@ -12,6 +12,8 @@ type Directory interface {
 	AbsentSince(name string) time.Duration
 	// Deletions changes whenever a durable kind is deleted.
 	Deletions() uint64
+	// Regrouped changes whenever a repair or a split gives a partition a new group.
+	Regrouped() uint64
 	// Partition returns a partition of a kind, the zero value if there is none.
 	Partition(kind string, index uint32) Partition
 	// Index returns the log index that the metadata have reached.
@@ -43,5 +45,6 @@ func (noDirectory) Kind(string) Kind                   { return Kind{} }
 func (noDirectory) Absent(string, uint64) bool         { return false }
 func (noDirectory) AbsentSince(string) time.Duration   { return 0 }
 func (noDirectory) Deletions() uint64                  { return 0 }
+func (noDirectory) Regrouped() uint64                  { return 0 }
 func (noDirectory) Partition(string, uint32) Partition { return Partition{} }
 func (noDirectory) Index() uint64                      { return 0 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
@@ -38,6 +39,7 @@ type activities struct {
 	// own has the attempts that this server has started, until their function returns or the keeper gets them.
 	own      map[*attempts.Running]*attempt
 	takeover takeover
+	strays   *strays // nil until it serves in a term
 	// lingering has the attempts under a lease whose activity has ended, until their node has learned that.
 	lingering delayed[*attempt]
 	// held has the numbers of the activities that wait because of a trial: for their own, or for the end of another.
@@ -146,7 +148,9 @@ func (x *activities) forget() {
 
 // startAttempt calls the function, unless the activity is about to end for its deadline. waited may be nil.
 func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending, waited *awaited.Awaited, nowMs int64) {
-	if waited.IsOverdue(nowMs) {
+	// An entry in flight that ends the activity has counted on there being no further attempt.
+	lingers := x.p.Settings.Workflow.Is() && x.replica.Level.Load() >= entry.LevelRuns
+	if waited.IsOverdue(nowMs) || lingers && len(x.inFlight) > 0 && messages.Get(x.head.Tx(), it.GetNumber()) == nil {
 		return
 	}
 	run, admitted := x.admit(ctx, l, it)
@@ -155,7 +159,7 @@ func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pendi
 	}
 	a := &attempt{id: x.random.Uint64(), activity: it, lane: l, began: x.env.Now()}
 	a.running = x.cluster.Attempts.Start(ctx, turn.Attempt{
-		Kind: x.p.Group.Kind, Node: x.node, Settings: &x.p.Settings, Activity: it, ID: a.id, Progress: waited.GetProgress(),
+		Kind: x.p.Group.Kind, Node: x.node, Settings: &x.p.Settings, Activity: it, ID: a.id, Progress: waited.GetProgress(), Lingers: lingers,
 	}, l.takePermit(it), run)
 	x.open[it.GetNumber()], x.own[a.running] = a, a
 	l.count(it, 1)
@@ -170,6 +174,7 @@ func (x *activities) onReturned(ctx actor.Context, m *attempts.Returned) {
 	if number := a.activity.GetNumber(); m.IsCutOff() && !a.ended && x.open[number] == a {
 		x.release(number)
 	}
+	m.ReportLate(ctx)
 	x.endAttempt(ctx, a, *m.Outcome())
 	x.advance(ctx)
 }
@@ -196,7 +201,11 @@ func (x *activities) endAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
 
 func (x *activities) queueOutcome(a *attempt, o turn.Outcome) {
 	number := a.activity.GetNumber()
-	x.waiting.queueJob(a.activity.GetKey(), func(b *turn.Batch, r *turn.Request) { b.Conclude(r, a.activity, o) }, func() {
+	x.waiting.queueJob(a.activity.GetKey(), func(b *turn.Batch, r *turn.Request) {
+		if !b.Conclude(r, a.activity, o) && a.running != nil {
+			b.NoteLateReturn(r.Key, a.running.LateReport(o))
+		}
+	}, func() {
 		if x.open[number] == a {
 			x.release(number)
 		}
@@ -207,6 +216,9 @@ func (x *activities) queueOutcome(a *attempt, o turn.Outcome) {
 // one if it is still there.
 func (x *activities) release(number uint64) {
 	if a := x.open[number]; a != nil {
+		if a.running == nil && !a.returned && messages.Get(x.replica.State().Tx(), number) != nil {
+			x.loseTrack(number)
+		}
 		x.close(a)
 	}
 	x.reschedule(number)
@@ -246,7 +258,7 @@ func (x *activities) endTerm() {
 	for _, a := range inOrder(x.open) {
 		x.close(a)
 	}
-	x.takeover, x.findings.queued = takeover{}, queuedWork{}
+	x.takeover, x.strays, x.findings.queued = takeover{}, nil, queuedWork{}
 }
 
 func (x *activities) noteAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {

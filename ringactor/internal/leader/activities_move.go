@@ -51,8 +51,9 @@ func (x *activities) awaitsHandover(ctx actor.Context, applied *store.Tx) bool {
 }
 
 // HandedOver implements turn.Attempts.
-func (x *activities) HandedOver(term uint64) {
-	if term == x.takeover.term {
+func (x *activities) HandedOver(m *protocol.Handover) {
+	if m.GetTerm() == x.takeover.term && x.takeover.until != 0 {
+		x.takeStrays(m.GetStrays())
 		x.takeover = takeover{}
 	}
 }
@@ -75,7 +76,7 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 // handOver gives up the attempts of the keys that a partition has now. term is that of protocol.Handover.
 func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves func(key string) bool) {
 	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()
-	adopt, list := &attempts.Adopt{Kind: x.p.Group.Kind}, &protocol.Handover{Term: term}
+	adopt, list := &attempts.Adopt{Kind: x.p.Group.Kind}, &protocol.Handover{Term: term, Strays: x.straysToHandOver()}
 	for _, a := range inOrder(x.open) {
 		if !moves(a.activity.GetKey()) {
 			continue
@@ -102,6 +103,7 @@ func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves f
 // followSplit is called when the partition has other keys than it had with an earlier share.
 func (x *activities) followSplit(ctx actor.Context, old, next *keymap.Share) {
 	if old.GetFilledBy() != 0 {
+		x.suspectAll()
 		x.expectHandover(0)
 		return
 	}

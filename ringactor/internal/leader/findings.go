@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -15,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
@@ -79,7 +81,7 @@ func (f *findings) review(ctx actor.Context) {
 	locked := findLocks(tx, f.head.Share)
 	for i, problem := range [len(f.reported)]actors.Problem{
 		f.reminderProblem(tx),
-		f.messageProblem(found.messages),
+		f.withUncompensated(f.messageProblem(found.messages), found.uncompensated),
 		f.outboxProblem(tx),
 		found.activities.problem(causeActivitiesFailing, kind, messages.Activities, "activities keep failing", "repair what they call"),
 		f.queued.problem(kind),
@@ -115,7 +117,17 @@ func (f *findings) messageProblem(l lasting) actors.Problem {
 	p := l.problem(causeMessagesFailing, kind, messages.Inbox, "the handler keeps failing on messages", "deploy a handler that accepts them")
 	if l.count > 0 && l.first.GetMessage().MessageName() == f.p.Settings.Workflow.Resume {
 		p.Message = fmt.Sprintf("runs of the workflow are parked (%d)", l.count)
-		p.NextStep = fmt.Sprintf(`see why with "rivven-node runs list %s --phase parked"; deploy a function that matches them, or end one with "rivven-node runs kill %[1]s ID"`, kind)
+		p.NextStep = fmt.Sprintf(`see why with "rivven-node runs list %s --phase parked"; deploy a function that matches them, retry those whose work was purged, or end one with "rivven-node runs kill %[1]s ID"`, kind)
+	}
+	return p
+}
+
+// withUncompensated adds the runs of a workflow whose compensations have failed to a problem, which may be empty.
+func (f *findings) withUncompensated(p actors.Problem, runs int) actors.Problem {
+	if runs > 0 {
+		p.Message = strings.TrimSuffix(fmt.Sprintf("runs of the workflow have a compensation that failed (%d); %s", runs, p.Message), "; ")
+		p.NextStep = strings.TrimSuffix(fmt.Sprintf(`find them with "rivven-node kinds pending %s --stuck"; repeat a compensation with "rivven-node runs retry %[1]s ID", `+
+			`or give it up with "rivven-node runs kill %[1]s ID"; %s`, f.p.Group.Kind, p.NextStep), "; ")
 	}
 	return p
 }
@@ -130,6 +142,8 @@ type lastingWork struct {
 	messages   lasting
 	activities lasting
 	gaps       int // dead letters that report one
+	// uncompensated counts the messages with which runs of a workflow report a failed compensation.
+	uncompensated int
 }
 
 // findLasting looks at the oldest records, which have had the most attempts.
@@ -140,6 +154,8 @@ func findLasting(tx *store.Tx) (found lastingWork) {
 	examined := 0
 	for it := range messages.Kept(tx, 0) {
 		switch lasts := it.GetFailures() >= lastingFailures; {
+		case it.GetPlace() == messages.Inbox && strings.HasPrefix(it.GetError(), settings.Uncompensated):
+			found.uncompensated++
 		case lasts && it.GetPlace() == messages.Inbox:
 			found.messages.add(it)
 		case lasts && it.GetPlace() == messages.Activities:

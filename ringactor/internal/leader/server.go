@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/fetch"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/program"
 	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/internal/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/attempts"
@@ -221,6 +222,9 @@ func (s *server) start(ctx actor.Context) {
 	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
 	s.p.Runner, s.p.Low = runner{&s.pipeline, &s.activities, &s.room}, lowered.Of(ctx.ActorSystem())
 	s.routers.maxOpen = s.p.Low.Int(lowered.OpenRequests, s.routers.maxOpen)
+	if test := program.TestOf(ctx.ActorSystem()); test != nil {
+		s.p.Test = &turn.Test{Fail: test.Fail, Remark: func(text string) { s.log.Info("a workflow may have a mistake", zap.String("remark", text)) }}
+	}
 	self := ctx.Self()
 	s.activities.onPermits = func() { sys.Root.Send(self, &permitsReady{}) }
 	s.replica.Attach(s.env)

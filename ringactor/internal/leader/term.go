@@ -53,6 +53,9 @@ func (s *server) begin(ctx actor.Context) {
 		if s.replica.Unsettled.Load() == s.term {
 			s.entryNeeded = true
 		}
+		if s.activities.strays == nil {
+			s.activities.suspectAll()
+		}
 		if s.watchedTerm != s.term {
 			s.watchedTerm = s.term
 			s.crashes.Watch()

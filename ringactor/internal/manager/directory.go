@@ -21,6 +21,7 @@ type directory struct {
 	vanished  map[string]time.Duration
 	began     time.Duration
 	deletions uint64
+	regrouped uint64 // the highest id of a group so far
 }
 
 // vanishedMemory is for how long a directory remembers when a kind vanished. It is longer than
@@ -38,6 +39,9 @@ func (d *directory) next(state metadata.State, index uint64, kindsChanged bool, 
 		return &next
 	}
 	next.kinds, next.expected, next.vanished = durableKinds(state), expectedKinds(state), map[string]time.Duration{}
+	for p := range state.KindPartitions() {
+		next.regrouped = max(next.regrouped, p.GetGroupId())
+	}
 	maps.Copy(next.vanished, d.vanished)
 	maps.DeleteFunc(next.vanished, func(_ string, at time.Duration) bool { return now-at > vanishedMemory })
 	for _, name := range slices.Sorted(maps.Keys(d.expected)) {
@@ -98,3 +102,5 @@ func (d *directory) Absent(name string, index uint64) bool {
 func (d *directory) AbsentSince(name string) time.Duration { return max(d.vanished[name], d.began) }
 
 func (d *directory) Deletions() uint64 { return d.deletions }
+
+func (d *directory) Regrouped() uint64 { return d.regrouped }

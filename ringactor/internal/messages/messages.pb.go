@@ -453,10 +453,12 @@ func (x *Stream) GetSenderId() uint64 {
 
 // Failure is the stored form of ringactor.Failure.
 type Failure struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Message       *anypb.Any             `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Message *anypb.Any             `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	Reason  string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Text    string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// From feature level 5: the call has had no effect, and never will.
+	Refused       bool `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -512,6 +514,160 @@ func (x *Failure) GetText() string {
 	return ""
 }
 
+func (x *Failure) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+// Inquiry asks the receiver of a call whether an answer is still to come. It needs feature level 5.
+type Inquiry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name and the id of the caller's Awaited.
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Awaited       uint64 `protobuf:"varint,2,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inquiry) Reset() {
+	*x = Inquiry{}
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inquiry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inquiry) ProtoMessage() {}
+
+func (x *Inquiry) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inquiry.ProtoReflect.Descriptor instead.
+func (*Inquiry) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Inquiry) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Inquiry) GetAwaited() uint64 {
+	if x != nil {
+		return x.Awaited
+	}
+	return 0
+}
+
+// InquiryReply is addressed like the answer to the call.
+type InquiryReply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The receiver has deferred its answer.
+	Open          bool `protobuf:"varint,1,opt,name=open,proto3" json:"open,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InquiryReply) Reset() {
+	*x = InquiryReply{}
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InquiryReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InquiryReply) ProtoMessage() {}
+
+func (x *InquiryReply) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InquiryReply.ProtoReflect.Descriptor instead.
+func (*InquiryReply) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *InquiryReply) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
+}
+
+// Late tells a workflow's run that work has stopped lingering, or that a call is still open. It needs
+// feature level 5.
+type Late struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The result or the Failure, if there is one.
+	Outcome       *anypb.Any `protobuf:"bytes,1,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Late) Reset() {
+	*x = Late{}
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Late) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Late) ProtoMessage() {}
+
+func (x *Late) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Late.ProtoReflect.Descriptor instead.
+func (*Late) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Late) GetOutcome() *anypb.Any {
+	if x != nil {
+		return x.Outcome
+	}
+	return nil
+}
+
 // Gap is the message of a dead letter that reports what a repair has lost.
 type Gap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -521,7 +677,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[3]
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +689,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[3]
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +702,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{6}
 }
 
 // Deliver carries the oldest messages of one epoch that a partition has for another one, and that
@@ -571,7 +727,7 @@ type Deliver struct {
 
 func (x *Deliver) Reset() {
 	*x = Deliver{}
-	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[4]
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +739,7 @@ func (x *Deliver) String() string {
 func (*Deliver) ProtoMessage() {}
 
 func (x *Deliver) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[4]
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +752,7 @@ func (x *Deliver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deliver.ProtoReflect.Descriptor instead.
 func (*Deliver) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Deliver) GetKind() string {
@@ -667,7 +823,7 @@ type Delivered struct {
 
 func (x *Delivered) Reset() {
 	*x = Delivered{}
-	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[5]
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +835,7 @@ func (x *Delivered) String() string {
 func (*Delivered) ProtoMessage() {}
 
 func (x *Delivered) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[5]
+	mi := &file_ringactor_internal_messages_messages_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +848,7 @@ func (x *Delivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivered.ProtoReflect.Descriptor instead.
 func (*Delivered) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_internal_messages_messages_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Delivered) GetNumber() uint64 {
@@ -753,11 +909,19 @@ const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x17\n" +
 	"\akind_id\x18\x05 \x01(\x04R\x06kindId\x12\x18\n" +
 	"\amodulus\x18\x06 \x01(\rR\amodulus\x12\x1b\n" +
-	"\tsender_id\x18\a \x01(\x04R\bsenderId\"e\n" +
+	"\tsender_id\x18\a \x01(\x04R\bsenderId\"\x7f\n" +
 	"\aFailure\x12.\n" +
 	"\amessage\x18\x01 \x01(\v2\x14.google.protobuf.AnyR\amessage\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\x05\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x18\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\"7\n" +
+	"\aInquiry\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aawaited\x18\x02 \x01(\x04R\aawaited\"\"\n" +
+	"\fInquiryReply\x12\x12\n" +
+	"\x04open\x18\x01 \x01(\bR\x04open\"6\n" +
+	"\x04Late\x12.\n" +
+	"\aoutcome\x18\x01 \x01(\v2\x14.google.protobuf.AnyR\aoutcome\"\x05\n" +
 	"\x03Gap\"\xc3\x02\n" +
 	"\aDeliver\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
@@ -791,31 +955,35 @@ func file_ringactor_internal_messages_messages_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_internal_messages_messages_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_internal_messages_messages_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_ringactor_internal_messages_messages_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_ringactor_internal_messages_messages_proto_goTypes = []any{
 	(Place)(0),           // 0: rivven.effects.v1.Place
 	(*Pending)(nil),      // 1: rivven.effects.v1.Pending
 	(*Stream)(nil),       // 2: rivven.effects.v1.Stream
 	(*Failure)(nil),      // 3: rivven.effects.v1.Failure
-	(*Gap)(nil),          // 4: rivven.effects.v1.Gap
-	(*Deliver)(nil),      // 5: rivven.effects.v1.Deliver
-	(*Delivered)(nil),    // 6: rivven.effects.v1.Delivered
-	(*anypb.Any)(nil),    // 7: google.protobuf.Any
-	(*epochs.Epoch)(nil), // 8: rivven.effects.v1.Epoch
+	(*Inquiry)(nil),      // 4: rivven.effects.v1.Inquiry
+	(*InquiryReply)(nil), // 5: rivven.effects.v1.InquiryReply
+	(*Late)(nil),         // 6: rivven.effects.v1.Late
+	(*Gap)(nil),          // 7: rivven.effects.v1.Gap
+	(*Deliver)(nil),      // 8: rivven.effects.v1.Deliver
+	(*Delivered)(nil),    // 9: rivven.effects.v1.Delivered
+	(*anypb.Any)(nil),    // 10: google.protobuf.Any
+	(*epochs.Epoch)(nil), // 11: rivven.effects.v1.Epoch
 }
 var file_ringactor_internal_messages_messages_proto_depIdxs = []int32{
-	0, // 0: rivven.effects.v1.Pending.place:type_name -> rivven.effects.v1.Place
-	7, // 1: rivven.effects.v1.Pending.message:type_name -> google.protobuf.Any
-	7, // 2: rivven.effects.v1.Failure.message:type_name -> google.protobuf.Any
-	8, // 3: rivven.effects.v1.Deliver.epoch:type_name -> rivven.effects.v1.Epoch
-	2, // 4: rivven.effects.v1.Deliver.confirmed:type_name -> rivven.effects.v1.Stream
-	1, // 5: rivven.effects.v1.Deliver.messages:type_name -> rivven.effects.v1.Pending
-	8, // 6: rivven.effects.v1.Deliver.history:type_name -> rivven.effects.v1.Epoch
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	0,  // 0: rivven.effects.v1.Pending.place:type_name -> rivven.effects.v1.Place
+	10, // 1: rivven.effects.v1.Pending.message:type_name -> google.protobuf.Any
+	10, // 2: rivven.effects.v1.Failure.message:type_name -> google.protobuf.Any
+	10, // 3: rivven.effects.v1.Late.outcome:type_name -> google.protobuf.Any
+	11, // 4: rivven.effects.v1.Deliver.epoch:type_name -> rivven.effects.v1.Epoch
+	2,  // 5: rivven.effects.v1.Deliver.confirmed:type_name -> rivven.effects.v1.Stream
+	1,  // 6: rivven.effects.v1.Deliver.messages:type_name -> rivven.effects.v1.Pending
+	11, // 7: rivven.effects.v1.Deliver.history:type_name -> rivven.effects.v1.Epoch
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_messages_messages_proto_init() }
@@ -829,7 +997,7 @@ func file_ringactor_internal_messages_messages_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_messages_messages_proto_rawDesc), len(file_ringactor_internal_messages_messages_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -34,6 +34,7 @@ const (
 	ReasonTimeout    = "timeout"
 	ReasonCancelled  = "cancelled"
 	ReasonCrashed    = "crashed"
+	ReasonLost       = "lost"
 	ReasonBlocked    = "blocked"
 )
 

@@ -191,6 +191,7 @@ type Report struct {
 	//	*Report_Progress
 	//	*Report_Ending
 	//	*Report_Abandoned
+	//	*Report_Late
 	Content       isReport_Content `protobuf_oneof:"content"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -283,6 +284,15 @@ func (x *Report) GetAbandoned() bool {
 	return false
 }
 
+func (x *Report) GetLate() *LateReturn {
+	if x != nil {
+		if x, ok := x.Content.(*Report_Late); ok {
+			return x.Late
+		}
+	}
+	return nil
+}
+
 type isReport_Content interface {
 	isReport_Content()
 }
@@ -304,6 +314,10 @@ type Report_Abandoned struct {
 	Abandoned bool `protobuf:"varint,6,opt,name=abandoned,proto3,oneof"`
 }
 
+type Report_Late struct {
+	Late *LateReturn `protobuf:"bytes,7,opt,name=late,proto3,oneof"`
+}
+
 func (*Report_Event) isReport_Content() {}
 
 func (*Report_Progress) isReport_Content() {}
@@ -311,6 +325,63 @@ func (*Report_Progress) isReport_Content() {}
 func (*Report_Ending) isReport_Content() {}
 
 func (*Report_Abandoned) isReport_Content() {}
+
+func (*Report_Late) isReport_Content() {}
+
+// LateReturn says that an attempt has returned which no longer counts. It needs feature level 5.
+type LateReturn struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Pending.name of its activity.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Absent if it has failed.
+	Result        *anypb.Any `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LateReturn) Reset() {
+	*x = LateReturn{}
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LateReturn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LateReturn) ProtoMessage() {}
+
+func (x *LateReturn) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LateReturn.ProtoReflect.Descriptor instead.
+func (*LateReturn) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_work_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LateReturn) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LateReturn) GetResult() *anypb.Any {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
 
 // Ending is the outcome of an attempt.
 type Ending struct {
@@ -324,7 +395,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[4]
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -336,7 +407,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[4]
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -349,7 +420,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_work_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_internal_protocol_work_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Ending) GetResult() *anypb.Any {
@@ -377,15 +448,17 @@ func (x *Ending) GetFinal() bool {
 type Handover struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The term in which the sender has led, or 0 after a split.
-	Term          uint64       `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	Attempts      []*AttemptID `protobuf:"bytes,2,rep,name=attempts,proto3" json:"attempts,omitempty"`
+	Term     uint64       `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Attempts []*AttemptID `protobuf:"bytes,2,rep,name=attempts,proto3" json:"attempts,omitempty"`
+	// Absent if the sender can't tell.
+	Strays        *Strays `protobuf:"bytes,3,opt,name=strays,proto3" json:"strays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Handover) Reset() {
 	*x = Handover{}
-	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[5]
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +470,7 @@ func (x *Handover) String() string {
 func (*Handover) ProtoMessage() {}
 
 func (x *Handover) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[5]
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +483,7 @@ func (x *Handover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Handover.ProtoReflect.Descriptor instead.
 func (*Handover) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_protocol_work_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_internal_protocol_work_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Handover) GetTerm() uint64 {
@@ -427,6 +500,68 @@ func (x *Handover) GetAttempts() []*AttemptID {
 	return nil
 }
 
+func (x *Handover) GetStrays() *Strays {
+	if x != nil {
+		return x.Strays
+	}
+	return nil
+}
+
+// Strays bounds the attempts that may be running although the sender of a Handover doesn't know them.
+type Strays struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// They belong to activities up to this number.
+	Last uint64 `protobuf:"varint,1,opt,name=last,proto3" json:"last,omitempty"`
+	// They began at least so long ago.
+	AgeMs         int64 `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Strays) Reset() {
+	*x = Strays{}
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Strays) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Strays) ProtoMessage() {}
+
+func (x *Strays) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_protocol_work_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Strays.ProtoReflect.Descriptor instead.
+func (*Strays) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_protocol_work_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Strays) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *Strays) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 var File_ringactor_internal_protocol_work_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_protocol_work_proto_rawDesc = "" +
@@ -440,7 +575,7 @@ const file_ringactor_internal_protocol_work_proto_rawDesc = "" +
 	"\tAttemptID\x12\x1a\n" +
 	"\bactivity\x18\x01 \x01(\x04R\bactivity\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\rR\bfailures\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\x06R\aattempt\"\x99\x02\n" +
+	"\aattempt\x18\x03 \x01(\x06R\aattempt\"\xce\x02\n" +
 	"\x06Report\x12,\n" +
 	"\x02of\x18\x01 \x01(\v2\x1c.rivven.effects.v1.AttemptIDR\x02of\x12\x1f\n" +
 	"\vactivity_id\x18\x02 \x01(\tR\n" +
@@ -448,15 +583,24 @@ const file_ringactor_internal_protocol_work_proto_rawDesc = "" +
 	"\x05event\x18\x03 \x01(\v2\x14.google.protobuf.AnyH\x00R\x05event\x122\n" +
 	"\bprogress\x18\x04 \x01(\v2\x14.google.protobuf.AnyH\x00R\bprogress\x123\n" +
 	"\x06ending\x18\x05 \x01(\v2\x19.rivven.effects.v1.EndingH\x00R\x06ending\x12\x1e\n" +
-	"\tabandoned\x18\x06 \x01(\bH\x00R\tabandonedB\t\n" +
-	"\acontent\"\x81\x01\n" +
+	"\tabandoned\x18\x06 \x01(\bH\x00R\tabandoned\x123\n" +
+	"\x04late\x18\a \x01(\v2\x1d.rivven.effects.v1.LateReturnH\x00R\x04lateB\t\n" +
+	"\acontent\"N\n" +
+	"\n" +
+	"LateReturn\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x06result\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\x06result\"\x81\x01\n" +
 	"\x06Ending\x12,\n" +
 	"\x06result\x18\x01 \x01(\v2\x14.google.protobuf.AnyR\x06result\x123\n" +
 	"\x06failed\x18\x02 \x01(\v2\x1b.rivven.partition.v1.FailedR\x06failed\x12\x14\n" +
-	"\x05final\x18\x03 \x01(\bR\x05final\"X\n" +
+	"\x05final\x18\x03 \x01(\bR\x05final\"\x8b\x01\n" +
 	"\bHandover\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x128\n" +
-	"\battempts\x18\x02 \x03(\v2\x1c.rivven.effects.v1.AttemptIDR\battemptsB@Z>github.com/hupe1980/rivven-cluster/ringactor/internal/protocolb\x06proto3"
+	"\battempts\x18\x02 \x03(\v2\x1c.rivven.effects.v1.AttemptIDR\battempts\x121\n" +
+	"\x06strays\x18\x03 \x01(\v2\x19.rivven.effects.v1.StraysR\x06strays\"3\n" +
+	"\x06Strays\x12\x12\n" +
+	"\x04last\x18\x01 \x01(\x04R\x04last\x12\x15\n" +
+	"\x06age_ms\x18\x02 \x01(\x03R\x05ageMsB@Z>github.com/hupe1980/rivven-cluster/ringactor/internal/protocolb\x06proto3"
 
 var (
 	file_ringactor_internal_protocol_work_proto_rawDescOnce sync.Once
@@ -470,30 +614,35 @@ func file_ringactor_internal_protocol_work_proto_rawDescGZIP() []byte {
 	return file_ringactor_internal_protocol_work_proto_rawDescData
 }
 
-var file_ringactor_internal_protocol_work_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_ringactor_internal_protocol_work_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_ringactor_internal_protocol_work_proto_goTypes = []any{
 	(*Deferred)(nil),         // 0: rivven.effects.v1.Deferred
 	(*AwaitReply)(nil),       // 1: rivven.effects.v1.AwaitReply
 	(*AttemptID)(nil),        // 2: rivven.effects.v1.AttemptID
 	(*Report)(nil),           // 3: rivven.effects.v1.Report
-	(*Ending)(nil),           // 4: rivven.effects.v1.Ending
-	(*Handover)(nil),         // 5: rivven.effects.v1.Handover
-	(*anypb.Any)(nil),        // 6: google.protobuf.Any
-	(*partition.Failed)(nil), // 7: rivven.partition.v1.Failed
+	(*LateReturn)(nil),       // 4: rivven.effects.v1.LateReturn
+	(*Ending)(nil),           // 5: rivven.effects.v1.Ending
+	(*Handover)(nil),         // 6: rivven.effects.v1.Handover
+	(*Strays)(nil),           // 7: rivven.effects.v1.Strays
+	(*anypb.Any)(nil),        // 8: google.protobuf.Any
+	(*partition.Failed)(nil), // 9: rivven.partition.v1.Failed
 }
 var file_ringactor_internal_protocol_work_proto_depIdxs = []int32{
-	2, // 0: rivven.effects.v1.Report.of:type_name -> rivven.effects.v1.AttemptID
-	6, // 1: rivven.effects.v1.Report.event:type_name -> google.protobuf.Any
-	6, // 2: rivven.effects.v1.Report.progress:type_name -> google.protobuf.Any
-	4, // 3: rivven.effects.v1.Report.ending:type_name -> rivven.effects.v1.Ending
-	6, // 4: rivven.effects.v1.Ending.result:type_name -> google.protobuf.Any
-	7, // 5: rivven.effects.v1.Ending.failed:type_name -> rivven.partition.v1.Failed
-	2, // 6: rivven.effects.v1.Handover.attempts:type_name -> rivven.effects.v1.AttemptID
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	2,  // 0: rivven.effects.v1.Report.of:type_name -> rivven.effects.v1.AttemptID
+	8,  // 1: rivven.effects.v1.Report.event:type_name -> google.protobuf.Any
+	8,  // 2: rivven.effects.v1.Report.progress:type_name -> google.protobuf.Any
+	5,  // 3: rivven.effects.v1.Report.ending:type_name -> rivven.effects.v1.Ending
+	4,  // 4: rivven.effects.v1.Report.late:type_name -> rivven.effects.v1.LateReturn
+	8,  // 5: rivven.effects.v1.LateReturn.result:type_name -> google.protobuf.Any
+	8,  // 6: rivven.effects.v1.Ending.result:type_name -> google.protobuf.Any
+	9,  // 7: rivven.effects.v1.Ending.failed:type_name -> rivven.partition.v1.Failed
+	2,  // 8: rivven.effects.v1.Handover.attempts:type_name -> rivven.effects.v1.AttemptID
+	7,  // 9: rivven.effects.v1.Handover.strays:type_name -> rivven.effects.v1.Strays
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_protocol_work_proto_init() }
@@ -506,6 +655,7 @@ func file_ringactor_internal_protocol_work_proto_init() {
 		(*Report_Progress)(nil),
 		(*Report_Ending)(nil),
 		(*Report_Abandoned)(nil),
+		(*Report_Late)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -513,7 +663,7 @@ func file_ringactor_internal_protocol_work_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_protocol_work_proto_rawDesc), len(file_ringactor_internal_protocol_work_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -64,11 +64,14 @@ type Settings struct {
 
 // Workflow has what package workflow says of its kinds. It is zero for all others.
 type Workflow struct {
-	// Resume is the message that keeps failing while a run is parked.
+	// Resume is the message that keeps failing while a run is parked, or has a compensation that failed.
 	Resume protoreflect.FullName
 	// Private keeps the exposed messages from all but operators.
 	Private bool
 }
+
+// Uncompensated begins the error of Workflow.Resume for a run whose compensation has failed.
+const Uncompensated = "a compensation of the run has failed"
 
 // Is reports whether the kind is a workflow.
 func (w Workflow) Is() bool { return w.Resume != "" }

@@ -62,11 +62,11 @@ func isRefusal(err error) bool {
 }
 
 // Conclude records the outcome of an attempt. The entry that removes the activity also has the
-// turn for its result, so that takes effect once.
-func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) {
+// turn for its result, so that takes effect once. It returns false if the activity is no longer there.
+func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) bool {
 	it := messages.Get(b.tx, attempted.GetNumber())
 	if it.GetPlace() != messages.Activities || !b.base.Share.Owns(it.GetKey()) {
-		return // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
+		return false // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
 	}
 	message := orEmpty(o.Result)
 	activity := b.p.Settings.Activity(it.GetMessage())
@@ -75,28 +75,35 @@ func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) {
 	case o.Final:
 		message = failureOf(it.GetMessage(), o.Failed.GetReason(), o.Failed.GetMessage())
 	case it.GetFailures() != attempted.GetFailures():
-		return // this failure is counted already
+		return true // this failure is counted already
 	case attempts > 0 && int(it.GetFailures())+1 >= attempts:
 		message = failureOf(it.GetMessage(), messages.ReasonAttempts, fmt.Sprintf("the last of %d attempts failed: %s", attempts, o.Failed.GetMessage()))
 	default:
 		b.Change(entry.Put(b.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, b.p.Runner.RandomNumber())))
-		return
+		return true
 	}
-	b.endActivity(r, it, message)
+	var others Running
+	if o.Failed != nil {
+		others.StraysLeft = b.p.Runner.Running(it).StraysLeft
+	}
+	b.endActivity(r, it, message, others)
+	return true
 }
 
 // endActivity removes an activity, and gives its key a message in its place.
-func (b *Batch) endActivity(r *Request, it *messages.Pending, message *anypb.Any) {
-	b.removeActivity(it)
+func (b *Batch) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
+	b.removeActivity(it, running)
 	b.allowance.growth -= it.Memory()
 	b.receiveOwn(r, resultOf(it, message))
 }
 
-func (b *Batch) removeActivity(it *messages.Pending) {
+// removeActivity removes an activity. running says which of its attempts may go on.
+func (b *Batch) removeActivity(it *messages.Pending, running Running) {
 	b.Change(entry.Remove(it.GetNumber()))
 	if awaited.Table.Len(b.tx) > 0 {
 		b.stopAwaiting(awaited.PositionFor(it))
 	}
+	b.linger(it, running)
 	b.Released = append(b.Released, it.GetNumber())
 }
 

@@ -3,6 +3,7 @@ package turn
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -26,6 +27,8 @@ type Attempt struct {
 	ID uint64
 	// Progress is what the earlier attempts have saved last, or nil.
 	Progress *anypb.Any
+	// Lingers says that its key wants to hear of its return even if it no longer counts by then.
+	Lingers bool
 	// Send has a report evaluated as a request to the activity's key, and blocks for that.
 	Send func(context.Context, *protocol.Report) error
 }
@@ -46,6 +49,16 @@ func (a *Attempt) Name() *protocol.AttemptID {
 // NewReport returns a report that only renews the lease.
 func (a *Attempt) NewReport() *protocol.Report {
 	return &protocol.Report{Of: a.Name(), ActivityId: a.Activity.GetId()}
+}
+
+// LateReport returns the report of an outcome that has come too late to count.
+func (a *Attempt) LateReport(o Outcome) *protocol.Report {
+	report, late := a.NewReport(), &protocol.LateReturn{Name: a.Activity.GetName()}
+	if o.Failed == nil {
+		late.Result = orEmpty(o.Result)
+	}
+	report.Content = &protocol.Report_Late{Late: late}
+	return report
 }
 
 // Emit publishes an event of the activity's key.
@@ -88,7 +101,18 @@ type Attempts interface {
 	// if the activity has none.
 	Claim(activity *messages.Pending, attempt uint64) bool
 	// HandedOver says that the leader of a term has named all attempts that it has left running.
-	HandedOver(term uint64)
+	HandedOver(m *protocol.Handover)
+	// Running returns which attempts of an activity may be running.
+	Running(activity *messages.Pending) Running
+}
+
+// Running says for how long attempts of an activity may go on. The zero value has none.
+type Running struct {
+	// Attempt is the present one, which is past its timeout after Left.
+	Attempt uint64
+	Left    time.Duration
+	// StraysLeft is the same for attempts that the leader has lost track of, or never knew.
+	StraysLeft time.Duration
 }
 
 // activityOf returns the activity that an attempt is of, nil if that has ended or moved.
@@ -110,7 +134,7 @@ func (b *Batch) takeHandover(m *protocol.Handover) {
 			b.claim(it, id)
 		}
 	}
-	b.p.Runner.HandedOver(m.GetTerm())
+	b.p.Runner.HandedOver(m)
 }
 
 // takeReport evaluates a protocol.Report.
@@ -118,6 +142,10 @@ func (b *Batch) takeReport(r *Request) *partition.Failed {
 	var m protocol.Report
 	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {
 		return protocol.Failedf(partition.CodeInvalid, "the report of an attempt is malformed: %v", err)
+	}
+	if m.GetLate() != nil {
+		b.NoteLateReturn(r.Key, &m)
+		return nil
 	}
 	it := b.activityOf(m.GetOf())
 	if it == nil || it.GetKey() != r.Key || it.GetId() != m.GetActivityId() {

@@ -2,6 +2,8 @@ package turn
 
 import (
 	"cmp"
+	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -21,10 +23,10 @@ func (b *Batch) withOptions(it *messages.Pending, w *work) newWork {
 		return newWork{Pending: it}
 	}
 	w = cmp.Or(w, &work{})
-	it.Name, it.Tenant = w.name, w.tenant
+	it.Name, it.Tenant, it.Id = w.name, w.tenant, cmp.Or(w.id, it.GetId())
 	a := &awaited.Awaited{Key: it.GetKey(), Name: w.name, OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey(), SinceMs: it.GetSinceMs()}
 	if w.timed {
-		a.DeadlineMs = max(b.nowMs()+max(w.timeout-1, 0).Milliseconds()+1, 1) // rounded up
+		a.DeadlineMs = b.deadlineIn(w.timeout)
 	}
 	switch {
 	case w.cancelled:
@@ -39,6 +41,11 @@ func (b *Batch) withOptions(it *messages.Pending, w *work) newWork {
 	return newWork{it, a}
 }
 
+// deadlineIn returns the deadline after a time, rounded up.
+func (b *Batch) deadlineIn(d time.Duration) int64 {
+	return max(b.nowMs()+max(d-1, 0).Milliseconds()+1, 1)
+}
+
 // deadlineNow returns a deadline that has come. 0 would mean none.
 func (b *Batch) deadlineNow() int64 { return cmp.Or(b.nowMs(), -1) }
 
@@ -47,6 +54,8 @@ func (b *Batch) await(it newWork) {
 	it.awaited.Id = b.nextNumber()
 	if it.GetCall() {
 		it.Awaited, it.awaited.KindId = it.awaited.GetId(), it.GetKindId()
+		b.putCall(it.awaited)
+		return
 	}
 	awaited.Table.Put(b.tx, it.awaited)
 }
@@ -62,7 +71,7 @@ func (b *Batch) cancelRuns(turn *Turn, e *changes) {
 	for _, name := range turn.cancelledRuns {
 		tx := b.fork(e)
 		for a := range awaited.Named(tx, turn.key, name) {
-			if !a.IsCall() && !a.IsOverdue(b.nowMs()) {
+			if !a.IsCall() && !a.Lingers() && !a.IsOverdue(b.nowMs()) {
 				a.Cancelled, a.DeadlineMs, a.Progress = true, b.deadlineNow(), nil
 				awaited.Table.Put(tx, a)
 			}
@@ -81,7 +90,13 @@ func (b *Batch) Expire(r *Request, position string) {
 		return // the other half of a split has it
 	}
 	if a.IsCall() {
-		b.receiveOwn(r, b.inPlaceOfAnswer(a, messages.ReasonTimeout, "no answer has come in time, but the call may still take effect"))
+		failure := b.inPlaceOfAnswer(a, messages.ReasonTimeout, "no answer has come in time, but the call may still take effect")
+		b.giveUpCall(a)
+		b.receiveOwn(r, failure)
+		return
+	}
+	if a.Lingers() {
+		b.receiveOwn(r, b.messageFor(a, late(a.GetLingering().GetResult())))
 		return
 	}
 	reason, text := messages.ReasonTimeout, "the activity has not finished in time"
@@ -89,15 +104,39 @@ func (b *Batch) Expire(r *Request, position string) {
 		reason, text = messages.ReasonCancelled, "its key has cancelled the activity"
 	}
 	if it := messages.Get(b.tx, a.GetId()); it.GetPlace() == messages.Activities {
-		b.endActivity(r, it, failureOf(it.GetMessage(), reason, text))
+		b.endActivity(r, it, failureOf(it.GetMessage(), reason, withLastError(text, it)), b.p.Runner.Running(it))
 	}
+}
+
+// withLastError adds to a text why the attempts of an activity or a message have failed so far.
+func withLastError(text string, it *messages.Pending) string {
+	switch it.GetFailures() {
+	case 0:
+		return text
+	case 1:
+		return fmt.Sprintf("%s; 1 attempt failed: %s", text, it.GetError())
+	}
+	return fmt.Sprintf("%s; the last of %d attempts failed: %s", text, it.GetFailures(), it.GetError())
 }
 
 // inPlaceOfAnswer returns the message with the Failure of a call.
 func (b *Batch) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *messages.Pending {
+	return b.messageFor(a, outcomeFor(a, failureOf(a.GetMessage(), reason, text)))
+}
+
+// outcomeFor returns an answer or a Failure as the key of a record gets it. a may be nil.
+func outcomeFor(a *awaited.Awaited, outcome *anypb.Any) *anypb.Any {
+	if a.Lingers() {
+		return late(outcome)
+	}
+	return outcome
+}
+
+// messageFor returns a message about the work of a record, to its key.
+func (b *Batch) messageFor(a *awaited.Awaited, message *anypb.Any) *messages.Pending {
 	return &messages.Pending{
 		Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(),
-		Message: failureOf(a.GetMessage(), reason, text), SinceMs: b.Entry.TimeMs,
+		Message: message, SinceMs: b.Entry.TimeMs,
 	}
 }
 
@@ -107,8 +146,16 @@ func (b *Batch) receiveAwaited(r *Request, it *messages.Pending) bool {
 		return b.receive(r, it)
 	}
 	position := awaited.PositionFor(it)
-	if awaited.Table.Get(b.tx, position) == nil {
+	switch a := awaited.Table.Get(b.tx, position); {
+	case a == nil:
 		return true // the key has had a Failure in its place
+	case isInquiryReply(it):
+		b.takeInquiryReply(r, a, it)
+		return true
+	case a.Lingers():
+		b.stopAwaiting(position)
+		b.receiveOwn(r, b.messageFor(a, late(it.GetMessage())))
+		return true
 	}
 	it.Awaited = 0 // from here on it is a message like any other, also as a dead letter
 	if !b.receive(r, it) {

@@ -43,6 +43,7 @@ type Partition struct {
 	Watch  func(call func())
 	Runner Runner
 	Low    *lowered.Limits
+	Test   *Test // nil outside of tests
 }
 
 // Runner is the one who evaluates batches: a leader, or a [Local].

@@ -43,7 +43,7 @@ func (b *Batch) admit(r *Request, e changes) error {
 		reply := &protocol.Reply{Number: r.Number, Message: e.answer}
 		growth += requestids.Table.MemoryOf((&requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: b.Entry.TimeMs, Reply: reply}).SizeVT())
 	}
-	if a := b.allowance; a.budget != nil && !deletes && (growth > 0 || a.onlyDeletes(e)) {
+	if a := b.allowance; a.budget != nil && !deletes && (growth > 0 && !e.urgent || a.onlyDeletes(e)) {
 		if err := a.budget.Admit(uint64(max(a.growth, 0))); err != nil {
 			return &partition.Error{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget, Message: err.Error()}
 		}

@@ -40,6 +40,7 @@ type changes struct {
 	before, after []byte // the state of the key
 	answer        *anypb.Any
 	deleted       bool // the handler has deleted the key
+	urgent        bool // see Urge
 
 	added     []*reminders.Reminder
 	cancelled bool     // the earlier reminders of the key are removed
@@ -203,7 +204,7 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	if err != nil {
 		return e, err
 	}
-	e.tx, e.draft, e.deleted = turn.tx, turn.draft, turn.deleted
+	e.tx, e.draft, e.deleted, e.urgent = turn.tx, turn.draft, turn.deleted, turn.urgent
 	if !turn.deleted {
 		e.after = next
 	}

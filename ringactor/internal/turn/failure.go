@@ -30,6 +30,7 @@ type Failure struct {
 	//	blocked        the receiver's handler never returns from the message
 	//	dropped        an operator has dropped it; an activity may have had effects
 	//	purged         an operator has purged the receiver's work before it answered
+	//	lost           a repair or an operator has removed the call or its answer; it may have had effects
 	Reason string
 	// Text is for people.
 	Text string
@@ -47,6 +48,11 @@ func (f *Failure) ProtoReflect() protoreflect.Message {
 // failureOf returns the encoded Failure of a message.
 func failureOf(message *anypb.Any, reason, text string) *anypb.Any {
 	return consensus.Pack(&messages.Failure{Message: message, Reason: reason, Text: text})
+}
+
+// refusalOf is failureOf for a call that has had no effect.
+func (b *Batch) refusalOf(call *messages.Pending, reason, text string) *anypb.Any {
+	return consensus.Pack(&messages.Failure{Message: call.GetMessage(), Reason: reason, Text: text, Refused: b.hasLevelRuns()})
 }
 
 // orEmpty returns what a key receives for an answer or a result that may be nil.

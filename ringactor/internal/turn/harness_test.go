@@ -33,7 +33,7 @@ var (
 func newBatch(s replica.State, handler Handler, now time.Time) *Batch {
 	p := &Partition{
 		Group: testGroup, Handler: handler, Settings: settings.Settings{}.WithDefaults(), IDRetention: requestids.Retention,
-		Directory: func() keymap.Directory { return keymap.NoDirectory }, Decoding: &atomic.Int64{}, Runner: localRunner{rand.New(rand.NewPCG(1, 1))},
+		Directory: func() keymap.Directory { return keymap.NoDirectory }, Decoding: &atomic.Int64{}, Runner: localRunner{&Local{}, rand.New(rand.NewPCG(1, 1))},
 	}
 	return NewBatch(p, Start{State: s, TimeMs: now.UnixMilli()})
 }

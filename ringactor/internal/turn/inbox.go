@@ -155,6 +155,9 @@ func (b *Batch) attempt(r *Request, it *messages.Pending) *messages.Pending {
 	switch {
 	case isWaitingPrepare(it):
 		return b.resumePrepare(r, it)
+	case isInquiry(it):
+		b.answerInquiry(it)
+		return nil
 	case pauses.Holds(b.tx, it.GetKey()):
 		return held(it)
 	case b.mustWait(it.GetKey()):
@@ -206,7 +209,7 @@ func (b *Batch) answerTo(call *messages.Pending, answer *anypb.Any) *messages.Pe
 // dead letters have no room.
 func (b *Batch) refuse(it *messages.Pending, why *partition.Failed) bool {
 	if it.GetCall() {
-		b.answerCall(it, failureOf(it.GetMessage(), why.GetReason(), why.GetMessage()))
+		b.answerCall(it, b.refusalOf(it, why.GetReason(), why.GetMessage()))
 		return true
 	}
 	if !messages.HasRoom(b.tx, messages.DeadLetters) {

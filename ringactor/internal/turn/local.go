@@ -45,6 +45,8 @@ type Local struct {
 	// running is the activity that is being run. One that calls back must not start further ones.
 	running localAttempt
 	windows map[string]*limits.Window // by the name of the limit
+	test    Test
+	remarks []string
 }
 
 type localKind struct {
@@ -60,8 +62,10 @@ type localKind struct {
 // IDRetention and Settings of each partition.
 func NewLocal(now time.Time, kinds []Partition) *Local {
 	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
-	runner := localRunner{rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
+	runner := localRunner{l, rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
+	ReportTo(l, Test{Fail: func(string) {}, Remark: func(string) {}})
 	for _, p := range kinds {
+		p.Test = &l.test
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
 		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}}
 		if k := l.kinds[p.Group.Kind]; UpkeepMs(&k.Settings, k.state.Tx(), k.upkeep, l.nowMs) == l.nowMs {
@@ -69,6 +73,14 @@ func NewLocal(now time.Time, kinds []Partition) *Local {
 		}
 	}
 	return l
+}
+
+// ReportTo names the test in which a Local runs. [Local.Stuck] has the remarks, too.
+func ReportTo(l *Local, test Test) {
+	l.test = Test{Fail: test.Fail, Remark: func(text string) {
+		l.remarks = append(l.remarks, text)
+		test.Remark(text)
+	}}
 }
 
 func (k *localKind) tendIndexes(b *Batch) { k.upkeep = b.TendIndexes(&Request{}, k.upkeep) }
@@ -90,9 +102,14 @@ func (localDirectory) AbsentSince(string) time.Duration { return 0 }
 
 func (localDirectory) Deletions() uint64 { return 0 }
 
+func (localDirectory) Regrouped() uint64 { return 0 }
+
 func (localDirectory) Index() uint64 { return 0 }
 
-type localRunner struct{ random *rand.Rand }
+type localRunner struct {
+	l      *Local
+	random *rand.Rand
+}
 
 func (r localRunner) RandomNumber() uint64 { return r.random.Uint64() }
 
@@ -104,7 +121,7 @@ func (localRunner) BeginTurn(*Request)                   {}
 func (localRunner) TimeIsUp() bool                       { return false }
 func (localRunner) DescribeLoad(*protocol.Stats)         {}
 func (localRunner) Claim(*messages.Pending, uint64) bool { return true }
-func (localRunner) HandedOver(uint64)                    {}
+func (localRunner) HandedOver(*protocol.Handover)        {}
 func (localRunner) OtherQueues() int64                   { return 0 }
 func (localRunner) Drains(*store.Tx) bool                { return false }
 func (localRunner) IsCrowded(*messages.Pending) bool     { return false }
@@ -152,7 +169,7 @@ func (l *Local) commit(k *localKind, fill func(*Batch)) {
 	}
 	fill(b)
 	k.state, _ = b.After() // it was made for this state
-	if k == l.running.kind && slices.Contains(b.Released, l.running.number) {
+	if k == l.running.kind && slices.Contains(b.Released, l.running.activity.GetNumber()) {
 		l.running.cancel()
 	}
 }
@@ -259,7 +276,8 @@ func (l *Local) send(from *localKind, it *messages.Pending) {
 	l.commit(from, func(b *Batch) { b.Change(entry.Remove(it.GetNumber())) })
 }
 
-// Stuck describes the dead letters, and the messages, activities and reminders that have failed.
+// Stuck describes the dead letters, and the messages, activities and reminders that have failed. The
+// remarks of workflows follow.
 func (l *Local) Stuck() (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(l.kinds)) {
 		state := l.kinds[name].state
@@ -275,7 +293,7 @@ func (l *Local) Stuck() (lines []string) {
 			}
 		}
 	}
-	return lines
+	return append(lines, l.remarks...)
 }
 
 // Serve answers a request of the runtime.

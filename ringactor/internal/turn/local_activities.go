@@ -44,18 +44,28 @@ func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
 func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pending) {
 	l.countStart(k, it)
 	outcome := l.attempt(ctx, k, it)
-	l.commit(k, func(b *Batch) { b.Conclude(&Request{}, it, outcome) })
+	l.commit(k, func(b *Batch) {
+		b.NoteLateReturn(it.GetKey(), (&Attempt{Activity: it}).LateReport(outcome))
+		b.Conclude(&Request{}, it, outcome)
+	})
+}
+
+func (r localRunner) Running(it *messages.Pending) Running {
+	if a := r.l.running; a.activity.GetId() == it.GetId() && a.activity.GetNumber() == it.GetNumber() {
+		return Running{Left: a.kind.Settings.Activity(it.GetMessage()).Timeout}
+	}
+	return Running{}
 }
 
 type localAttempt struct {
-	kind   *localKind
-	number uint64
-	cancel func()
+	kind     *localKind
+	activity *messages.Pending
+	cancel   func()
 }
 
 func (l *Local) attempt(ctx context.Context, k *localKind, it *messages.Pending) Outcome {
 	ctx, cancel := context.WithCancel(ctx)
-	l.running = localAttempt{k, it.GetNumber(), cancel}
+	l.running = localAttempt{k, it, cancel}
 	defer func() {
 		cancel()
 		l.running = localAttempt{}

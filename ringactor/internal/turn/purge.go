@@ -21,7 +21,8 @@ const purgedText = "an operator has purged the work of the key"
 // purge is one step of a purge in one partition. The keys are paused, so they add nothing meanwhile.
 //
 // A purged key is not told of what it has lost, because a handler that tries again after a Failure would
-// start the work again. Its callers do get a Failure or a rejection.
+// start the work again. Its callers do get a Failure or a rejection. A workflow's run gets a turn in which it
+// finds its work missing, and parks itself.
 type purge struct {
 	*step
 	key     string // "" for all
@@ -105,12 +106,20 @@ func (p *purge) coversOther(it *messages.Pending) bool {
 
 func (p *purge) count(place string) { p.removed[messages.IndexOfPlace(place)]++ }
 
+// spares reports whether a message starts no work, but only says what has become of some.
+func (p *purge) spares(it *messages.Pending) bool {
+	if it.GetPlace() == messages.DeadLetters {
+		return false
+	}
+	return isInquiry(it) || isInquiryReply(it) || p.b.isResume(it) || p.b.hasRuns() && isOutcome(it)
+}
+
 // removeOutgoing spares the answers and the decisions that other keys are waiting for.
 func (p *purge) removeOutgoing(it *messages.Pending) bool {
 	if it.GetNumber() > p.at.GetLast() {
 		return false
 	}
-	if p.covers(it.GetKey()) && !it.GetIsHop() && (!it.IsAnswer() || p.coversOther(it)) {
+	if p.covers(it.GetKey()) && !it.GetIsHop() && !p.spares(it) && (!it.IsAnswer() || p.coversOther(it)) {
 		p.b.Change(entry.Remove(it.GetNumber()))
 		if p.takes(it.GetKey()) {
 			p.count(messages.Outbox.Name())
@@ -124,13 +133,14 @@ func (p *purge) removeKept(it *messages.Pending) bool {
 	if it.GetNumber() > p.at.GetLast() {
 		return false
 	}
-	if p.takes(it.GetKey()) {
+	if p.takes(it.GetKey()) && !p.spares(it) {
 		p.b.remove(it)
+		p.b.wakeRun(it.GetKey())
 		if isWaitingPrepare(it) {
 			p.b.abortWaiting(it, messages.ReasonPurged, purgedText)
 		}
 		if it.GetCall() && !p.coversOther(it) {
-			p.b.answerCall(it, failureOf(it.GetMessage(), messages.ReasonPurged, purgedText))
+			p.b.answerCall(it, p.b.refusalOf(it, messages.ReasonPurged, purgedText))
 		}
 		p.count(it.GetPlace().Name())
 	}
@@ -140,6 +150,7 @@ func (p *purge) removeKept(it *messages.Pending) bool {
 func (p *purge) removeReminder(r *reminders.Reminder) bool {
 	if p.takes(r.GetKey()) {
 		p.b.removeReminders(r.GetId())
+		p.b.wakeRun(r.GetKey())
 		p.count(messages.PlaceReminders)
 	}
 	return true
@@ -147,8 +158,9 @@ func (p *purge) removeReminder(r *reminders.Reminder) bool {
 
 // removeAwaited makes sure that the answer to a call is dropped if it still comes.
 func (p *purge) removeAwaited(a *awaited.Awaited) bool {
-	if p.takes(a.GetKey()) && a.IsCall() {
-		p.b.stopAwaiting(a.Position())
+	if p.takes(a.GetKey()) && a.IsCall() && !a.Lingers() {
+		p.b.giveUpCall(a)
+		p.b.wakeRun(a.GetKey())
 		p.count(messages.PlaceCalls)
 	}
 	return true
@@ -187,8 +199,8 @@ func (b *Batch) dropOpen(ref *protocol.Ref) error {
 		return nil
 	}
 	if a := awaited.Table.Get(b.tx, position); ref.GetList() == protocol.Ref_LIST_CALLS && a.IsCall() && b.base.Share.Owns(a.GetKey()) {
-		b.stopAwaiting(position)
 		b.enqueue(b.inPlaceOfAnswer(a, messages.ReasonDropped, droppedText+", but the call may still take effect"))
+		b.giveUpCall(a)
 		return nil
 	}
 	return &partition.Error{Code: partition.CodeNotFound, Message: "it has been answered in the meantime"}

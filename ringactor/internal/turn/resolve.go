@@ -23,6 +23,8 @@ func (b *Batch) resolve(m *protocol.Resolve) error {
 		return protocol.Invalid("message %d is on its way, and may have arrived: it is sent again until kind %q confirms it or is deleted", it.GetNumber(), it.GetOtherKind())
 	case m.GetDrop() && b.hasBegunTransaction(it):
 		return b.undecided()
+	case m.GetDrop() && isInquiry(it):
+		return protocol.Invalid("message %d only asks what has become of a call, and ends with the messages before it: retry or drop those", it.GetNumber())
 	case m.GetDrop():
 		b.drop(it)
 		return nil
@@ -34,15 +36,17 @@ const droppedText = "an operator has dropped it"
 
 // drop removes a pending record. A key that waits for it gets a Failure.
 func (b *Batch) drop(it *messages.Pending) {
-	failure := failureOf(it.GetMessage(), messages.ReasonDropped, droppedText)
+	text := withLastError(droppedText, it)
 	b.remove(it)
 	switch {
 	case isWaitingPrepare(it):
 		b.abortWaiting(it, messages.ReasonDropped, droppedText)
 	case it.GetPlace() == messages.Activities:
-		b.enqueue(resultOf(it, failure))
+		b.enqueue(resultOf(it, failureOf(it.GetMessage(), messages.ReasonDropped, text)))
 	case it.GetCall():
-		b.answerCall(it, failure)
+		b.answerCall(it, b.refusalOf(it, messages.ReasonDropped, text))
+	case it.GetPlace() == messages.Inbox || !b.isResume(it): // as a dead letter, that very message has ended processes
+		b.wakeRun(it.GetKey())
 	}
 }
 
@@ -52,7 +56,7 @@ func (b *Batch) remove(it *messages.Pending) {
 	case messages.Inbox:
 		b.dequeue(it)
 	case messages.Activities:
-		b.removeActivity(it)
+		b.removeActivity(it, b.p.Runner.Running(it))
 	default:
 		b.Change(entry.Remove(it.GetNumber()))
 	}
@@ -123,7 +127,7 @@ func (b *Batch) canResolve(p views.Waiting, drop bool) bool {
 		return b.earlierReminder(p.Reminder.GetId()) != nil
 	}
 	it := messages.Get(b.tx, p.Pending.GetNumber())
-	return it != nil && it.GetPlace() != messages.Outbox && (drop && !b.hasBegunTransaction(it) || !drop && !it.GetWaits() && it.GetKey() != "")
+	return it != nil && it.GetPlace() != messages.Outbox && (drop && !b.hasBegunTransaction(it) && !isInquiry(it) || !drop && !it.GetWaits() && it.GetKey() != "")
 }
 
 // resolveReminder removes a reminder, or makes one that has failed due at once.
@@ -136,7 +140,9 @@ func (b *Batch) resolveReminder(ref *protocol.Ref, drop bool) error {
 		return protocol.Invalid("the reminder has not failed, and waits for its time")
 	}
 	b.removeReminders(r.GetId())
-	if !drop {
+	if drop {
+		b.wakeRun(r.GetKey())
+	} else {
 		again := b.newReminder(r.GetKey(), r.GetMessage(), b.Entry.TimeMs, true)
 		again.Failures = r.GetFailures()
 		b.inherit(again, r)

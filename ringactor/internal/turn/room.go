@@ -93,7 +93,7 @@ func (r Room) inboxTakes() bool {
 
 // checkRoom fails a turn whose messages or activities would be too many.
 func (b *Batch) checkRoom(r *Request, e changes) error {
-	if len(e.pending) == 0 {
+	if len(e.pending) == 0 || e.urgent {
 		return nil
 	}
 	var sent, started, bytes int

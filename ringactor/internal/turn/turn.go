@@ -21,6 +21,7 @@ type Turn struct {
 	now       time.Time
 	deleted   bool
 	cancelled bool
+	urgent    bool // see Urge
 	reminders []Reminder
 	relative  []bool // for each reminder, whether After has set it
 

@@ -16,6 +16,7 @@ type Option struct{ apply func(*work) }
 // work is what the options of a call or an activity set.
 type work struct {
 	name, tenant string
+	id           string // of an activity, if it isn't to be random
 	timeout      time.Duration
 	timed        bool
 	cancelled    bool // by the turn that starts it
@@ -46,13 +47,18 @@ func (t *Turn) RunWith(message proto.Message, options ...Option) {
 	t.started = append(t.started, t.given.now(message))
 }
 
-func (t *Turn) configure(all *map[int]*work, index int, options []Option) *work {
+func workWith(options []Option) *work {
 	w := &work{}
 	for _, option := range options {
 		if option.apply != nil {
 			option.apply(w)
 		}
 	}
+	return w
+}
+
+func (t *Turn) configure(all *map[int]*work, index int, options []Option) *work {
+	w := workWith(options)
 	t.checkName("name", w.name)
 	t.checkName("tenant", w.tenant)
 	if *all == nil {

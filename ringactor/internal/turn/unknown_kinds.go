@@ -37,7 +37,7 @@ func (b *Batch) Bind(kind string, id uint64) bool {
 func (b *Batch) noteBound(it *messages.Pending) {
 	if a := awaited.For(b.tx, it); a != nil && it.GetCall() {
 		a.KindId, a.BoundNumber = it.GetKindId(), it.GetNumber()
-		awaited.Table.Put(b.tx, a)
+		b.putCall(a)
 	}
 }
 
@@ -90,7 +90,11 @@ func (b *Batch) failOutgoing(it *messages.Pending, text string) bool {
 	ended.Outgoing, ended.Error = true, messages.ReasonNoSuchKind+": "+text
 	if it.GetCall() {
 		ended = it.Moved(messages.Inbox)
-		ended.Message, ended.Call = failureOf(it.GetMessage(), messages.ReasonNoSuchKind, text), false
+		failure := failureOf(it.GetMessage(), messages.ReasonNoSuchKind, text)
+		if it.GetKindId() == 0 { // it was never sent
+			failure = b.refusalOf(it, messages.ReasonNoSuchKind, text)
+		}
+		ended.Message, ended.Call = outcomeFor(awaited.For(b.tx, it), failure), false
 	}
 	own := b.base.Share.Owns(it.GetKey())
 	hasRoom := it.GetCall() || messages.HasRoom(b.tx, messages.DeadLetters) // a Failure takes the place of its call
@@ -100,6 +104,7 @@ func (b *Batch) failOutgoing(it *messages.Pending, text string) bool {
 	b.Change(entry.Remove(it.GetNumber()))
 	switch {
 	case !own: // the other half of a split reports it
+	case isInquiry(it) || isInquiryReply(it): // the call itself is reported
 	case it.GetCall() && it.GetAwaited() != 0 && awaited.For(b.tx, it) == nil: // its deadline has passed
 	case it.GetCall():
 		b.stopAwaiting(awaited.PositionFor(it))

@@ -1,0 +1,174 @@
+package workflow
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+)
+
+// A parent calls its child with a join, and the child answers with a report when it has ended. So a Failure in
+// place of the report is always the runtime's, and says nothing about the child. Both messages are stored.
+
+var (
+	joinType   = plain.NewType(plain.Name("workflow", "runtime", "Join"), plain.For[join]())
+	reportType = plain.NewType(plain.Name("workflow", "runtime", "Report"), plain.For[report]())
+)
+
+type join struct {
+	Purpose purpose
+	Input   json.RawMessage
+	// Origin identifies the parent's step.
+	Origin int64
+	// Unique refuses a run that another step has started.
+	Unique bool
+}
+
+type purpose string
+
+const (
+	toStart  purpose = "start"  // the only one that starts a run
+	toRejoin purpose = "rejoin" // after the call or its answer was lost
+	toRetry  purpose = "retry"
+	toSettle purpose = "settle" // asks for an empty report once the run's work no longer lingers
+)
+
+type report struct {
+	Result json.RawMessage
+	Error  *Error
+	// Refused says that the join has had no effect, and Reused that its step has not started the run.
+	Refused, Reused bool
+	// Lingers says that work of the child may still take effect.
+	Lingers bool
+}
+
+func (m join) message() proto.Message   { return joinType.Of(plain.For[join]().Encode(&m)) }
+func (m report) message() proto.Message { return reportType.Of(plain.For[report]().Encode(&m)) }
+
+// settlePrefix begins the name of a call with toSettle.
+const settlePrefix = "settle/"
+
+// The parent's side.
+
+func (j *journal) startChild(s freshStep, isNewWork bool) {
+	name, token := j.workName(s.number), j.token(s.number, s.step)
+	input, _ := encodeInput(s.message) // the replay has checked it
+	m := join{Purpose: toStart, Input: input, Origin: seedFrom(binary.BigEndian.Uint64(token[:])), Unique: j.d.uniqueChildren}
+	if !isNewWork {
+		turn.Forget(j.t, name)
+		m.Purpose = toRetry
+	}
+	if s.Lost {
+		m.Purpose = toRejoin
+	}
+	message := s.message
+	if j.isUpgraded {
+		message = m.message()
+	} else if !isNewWork {
+		message = plain.NewType(plain.Name(s.Name, againName), nil).Of(input, nil)
+	}
+	j.t.CallWith(s.Name, s.Key, message, ringactor.Named(name))
+}
+
+func (j *journal) commandChild(s step, command string) {
+	j.t.Send(s.Name, s.Key, plain.NewType(plain.Name(s.Name, command), nil).Of([]byte("{}"), nil))
+}
+
+// askToSettle calls the child that has sent the turn's message.
+func askToSettle(t *ringactor.Turn) {
+	kind, key := t.Sender()
+	t.CallWith(kind, key, join{Purpose: toSettle}.message(), ringactor.Named(settlePrefix+strings.TrimPrefix(t.Cause(), settlePrefix)))
+}
+
+// The child's side.
+
+func (j *journal) onJoin(m join) proto.Message {
+	if m.Purpose == toSettle {
+		if j.lingers() {
+			j.Settlers = append(j.Settlers, j.t.Defer())
+		}
+		return report{}.message()
+	}
+	exists := j.Phase != ""
+	isOwn := exists && j.Origin == m.Origin
+	reused := exists && !isOwn && (m.Purpose == toStart || j.Origin != 0)
+	var err *Error
+	switch {
+	case !exists && m.Purpose != toStart:
+		err = j.gone()
+	case !exists:
+		err = j.begin(m.Input, m.Origin)
+	case !isOwn && j.First != xxhash.Sum64(m.Input):
+		err = ErrConflict
+	case reused && m.Unique:
+		err = newError(ErrChildExists.Reason, fmt.Sprintf("the run %.100q exists already: give each child an id of its own, or an empty one", j.id))
+	case m.Purpose == toRetry:
+		err = j.retryForParent()
+	}
+	switch {
+	case err != nil:
+		return report{Error: err, Refused: true}.message()
+	case j.Phase.hasEnded():
+		return j.report(reused)
+	}
+	j.Waiters = append(j.Waiters, waiter{Token: j.t.Defer(), Method: joinName, Parent: senderOf(j.t), Reused: reused})
+	return nil
+}
+
+func (j *journal) gone() *Error {
+	return newError(lost, fmt.Sprintf("the child %.100q no longer exists, and starting it again could repeat its work: it has expired, or a repair or an operator has removed it", j.id))
+}
+
+// retryForParent retries a run that has failed. If that is refused, the parent's function gets the same reason as before.
+func (j *journal) retryForParent() *Error {
+	if j.Failure == nil {
+		return nil
+	}
+	if err := j.onRetry(); err != nil {
+		return newError(j.Failure.Reason, fmt.Sprintf("the child %.100q can't be retried, because %v; its error was: %s", j.id, err, j.Failure.Text))
+	}
+	return nil
+}
+
+// beginAgain is a join with toRetry, as parents send it below feature level 5.
+func (j *journal) beginAgain(input []byte) *Error {
+	if j.Phase == "" {
+		return j.gone()
+	}
+	if err := j.begin(input, 0); err != nil {
+		return err
+	}
+	return j.retryForParent()
+}
+
+func (j *journal) report(reused bool) proto.Message {
+	r := report{Result: j.Result, Error: j.Failure, Reused: reused, Lingers: j.lingers()}
+	if err := j.d.checkResult(j.Result); err != nil { // of an earlier version
+		r.Result, r.Error = nil, newError(badResult, err.Error())
+	}
+	return r.message()
+}
+
+// lingers reports whether work that the run or its children have given up may still take effect.
+func (j *journal) lingers() bool {
+	return j.t != nil && slices.ContainsFunc(turn.WorkOf(j.t), func(w turn.Work) bool {
+		return w.Stage == turn.Lingering || w.Stage == turn.Open && j.Phase == Killed || strings.HasPrefix(w.Name, settlePrefix)
+	})
+}
+
+func (j *journal) answerSettlers() {
+	if len(j.Settlers) > 0 && !j.lingers() {
+		for _, token := range j.Settlers {
+			j.t.Reply(token, report{}.message())
+		}
+		j.Settlers = nil
+	}
+}

@@ -1,0 +1,194 @@
+package workflow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Compensate adds a function that runs if the workflow's function returns an error, also after a
+// cancellation. Compensations run the last one first, and each after the steps of the one before. They wait
+// until no earlier step can still take effect, even if that step was cancelled or has timed out.
+//
+// A step that fails in a compensation doesn't stop the other compensations. The run then ends as failed, and is
+// reported until [Handle.Retry] has called that compensation again with success, or [Handle.Kill] has given it up.
+//
+// A step whose outcome is unknown may have had its effect. To undo that, too, add the compensation before the
+// step. For other steps, use [Future.Compensate].
+func (w *Run) Compensate(undo func()) {
+	w.enter()
+	if c := w.current; c != nil {
+		c.added++
+		if c.added <= c.addedEarlier {
+			return
+		}
+	}
+	w.compensations = append(w.compensations, &compensation{undo: undo})
+}
+
+// Compensate adds a compensation, as [Run.Compensate] does, that runs only if this step has succeeded. That
+// includes a success after the step was cancelled or timed out, if the run learns of it before it compensates, and one
+// with the reason "bad_result", whose result is the zero value. It returns f.
+func (f Future[T]) Compensate(undo func(result T)) Future[T] {
+	w := f.f.run
+	w.Compensate(func() {
+		final := *f.f
+		if a := w.journal.lateSuccess(f.f, len(w.taken)); a != nil {
+			final.value, final.err = a.Value, a.Error
+		}
+		if final.done && !final.hasFailed() {
+			result, _ := Future[T]{&final}.Get()
+			undo(result)
+		}
+	})
+	return f
+}
+
+// lateSuccess returns the result of a failed step, if that arrived before the run had more than so many steps.
+// Later ones don't count, because a replay must decide as the first one did.
+func (j *journal) lateSuccess(f *future, steps int) *arrival {
+	if !f.hasFailed() || f.signal != "" {
+		return nil
+	}
+	for i, a := range j.arrivals {
+		if a.Sort == late && a.Step == f.step && a.Steps <= steps && !a.AfterEnd && !isFailure(a.Error) {
+			return &j.arrivals[i]
+		}
+	}
+	return nil
+}
+
+// undoing is how far a replay has got with the compensations.
+//
+// Other compensations have taken steps after one that failed, so a retry can't go back in the journal. It adds a
+// marker instead, at which a replay calls the failed compensations again. In that round, the steps that have
+// succeeded return their results, and those that have failed are started again under their old numbers.
+type undoing struct {
+	compensations []*compensation // that are still to be called
+	compensating  bool
+	current       *compensation
+	round         int       // the number of steps at its start, 0 for the first
+	notUndone     []*future // the steps that have failed in the last round
+}
+
+type compensation struct {
+	undo func()
+	// steps are those of this round, and earlier those that it has not asked for again.
+	steps, earlier []undoStep
+	// It may add further compensations, which a later round must not add again.
+	added, addedEarlier int
+}
+
+type undoStep struct {
+	*future
+	work
+}
+
+// compensate runs all compensations, and returns the errors of their steps.
+func (w *Run) compensate() (failures error) {
+	w.compensating, w.interrupted = true, false
+	for failed := w.undoAll(); len(failed) > 0 && w.mark(step{Sort: Patch, Name: retryMarker}, false); failed = w.undoAll() {
+		slices.Reverse(failed)
+		w.compensations, w.round, w.notUndone = failed, len(w.taken), nil
+	}
+	for _, f := range w.notUndone {
+		failures = errors.Join(failures, fmt.Errorf("a compensation has failed, too: %w", f.err))
+	}
+	return failures
+}
+
+// undoAll is one round.
+func (w *Run) undoAll() (failed []*compensation) {
+	for len(w.compensations) > 0 {
+		w.holdBack()
+		last := len(w.compensations) - 1
+		c := w.compensations[last]
+		w.compensations, w.current = w.compensations[:last], c
+		*c = compensation{undo: c.undo, earlier: append(c.steps, c.earlier...), addedEarlier: max(c.added, c.addedEarlier)}
+		c.undo()
+		w.enter()
+		for _, s := range c.steps {
+			w.settle([]*future{s.future})
+		}
+		if failures := c.failures(); len(failures) > 0 {
+			failed, w.notUndone = append(failed, c), append(w.notUndone, failures...)
+		}
+	}
+	return failed
+}
+
+// holdBack suspends the function while work that was given up may still take effect. That only delays new
+// steps, and so needs no entry in the journal.
+func (w *Run) holdBack() {
+	w.stage = compensating
+	if len(w.taken) >= len(w.journal.steps) && w.journal.lingers() {
+		w.stage = holding
+		w.suspend()
+	}
+}
+
+// failures leaves out a step that the compensation has itself repeated with success.
+func (c *compensation) failures() (failed []*future) {
+	for i, s := range c.steps {
+		if s.hasFailed() && !slices.ContainsFunc(c.steps[i+1:], s.isMendedBy) {
+			failed = append(failed, s.future)
+		}
+	}
+	return failed
+}
+
+func (s undoStep) isMendedBy(later undoStep) bool {
+	return !later.hasFailed() && later.asked == s.asked && later.hasInputOf(s.work)
+}
+
+func (s undoStep) hasInputOf(other work) bool {
+	if s.input == nil || other.input == nil {
+		return false
+	}
+	own, _ := encodeInput(s.input())
+	others, _ := encodeInput(other.input())
+	return string(own) == string(others)
+}
+
+// takeToUndo is take within a compensation.
+func (w *Run) takeToUndo(s step, what work) *future {
+	c := w.current
+	next := undoStep{work: what}
+	if i := c.find(s, what); i < 0 {
+		next.future = w.record(s, what)
+	} else {
+		next = c.earlier[i]
+		c.earlier = slices.Delete(c.earlier, i, i+1)
+		if next.hasFailed() && !slices.ContainsFunc(c.earlier[i:], next.isMendedBy) {
+			next = w.retake(next, what)
+		}
+	}
+	c.steps = append(c.steps, next)
+	return next.future
+}
+
+// find returns which step of an earlier round the compensation asks for, or -1. An input may differ between
+// rounds, for example by the time in it. But once a step that had failed succeeds, the compensation can take
+// another path, and a step with another input is then a new one.
+func (c *compensation) find(s step, what work) int {
+	i := slices.IndexFunc(c.earlier, func(e undoStep) bool { return e.asked == s && e.hasInputOf(what) })
+	mayDiverge := slices.ContainsFunc(c.steps, func(e undoStep) bool { return e.retaken && e.seen && !e.hasFailed() })
+	if i < 0 && len(c.earlier) > 0 && c.earlier[0].asked == s && c.earlier[0].step >= 0 && (!mayDiverge || c.earlier[0].hasFailed()) {
+		return 0
+	}
+	return i
+}
+
+// retake starts a failed step of an earlier round again. Unless it was refused, it keeps its input.
+func (w *Run) retake(earlier undoStep, what work) undoStep {
+	number := earlier.step
+	if isUncertain(earlier.err) {
+		what = earlier.work
+	}
+	if s := w.journal.steps[number]; s.Round < w.round {
+		s.Round = w.round
+		w.start(number, s, what)
+	}
+	w.taken[number] = &future{run: w, asked: earlier.asked, step: number, retaken: true}
+	return undoStep{w.taken[number], what}
+}

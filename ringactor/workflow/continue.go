@@ -1,0 +1,79 @@
+package workflow
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+)
+
+// ShouldContinue is true from so many steps or read signals, or from so many bytes of them.
+const (
+	longJournal      = 200
+	longJournalBytes = 2 << 20
+)
+
+// ShouldContinue reports whether the journal has grown so long that the function should return [Continue]: from
+// 200 steps, 200 signals that it has read, or 2 MiB. Ask at a place where the input of Continue says it all:
+//
+//	for ; ; month++ {
+//		if w.ShouldContinue() {
+//			return 0, workflow.Continue(w, month)
+//		}
+//
+// You can add this to a function that has open runs, because the answer is false wherever a run has already
+// taken further steps. A run that is parked at its limit gets the room to reach the call again.
+func (w *Run) ShouldContinue() bool {
+	w.enter()
+	w.asksToContinue = true
+	if !w.isToldToContinue {
+		isLong := max(len(w.taken), w.read) >= longJournal || w.usedBytes >= longJournalBytes
+		// The key tells the calls between two steps apart.
+		marker := step{Sort: Patch, Name: continueMarker, Key: fmt.Sprint(w.consumed, "/", w.read)}
+		w.isToldToContinue = w.mark(marker, isLong && w.consumed >= w.journal.Consumed)
+	}
+	return w.isToldToContinue
+}
+
+// continuation is the error of Continue.
+type continuation struct{ input []byte }
+
+func (*continuation) Error() string { return "the function has not returned the error of Continue" }
+
+// Continue returns an error for the function to return. The run waits for its open steps, and then begins
+// again, under the same id and with an empty journal, with the newest version of the function and this input.
+// Signals that it has not read are kept, and callers go on waiting for its result. Compensations are dropped.
+func Continue[In any](w *Run, input In) error {
+	w.enter()
+	encoded, err := plain.For[In]().Encode(&input)
+	if err != nil || len(encoded) > maxValue {
+		return w.parkUnlessCancelled("the input of Continue can't be stored, or has more than %d bytes: %v", maxValue, err)
+	}
+	return &continuation{encoded}
+}
+
+// leftOver returns the signals and the cancellation that are still waiting for the function.
+func (w *Run) leftOver() (left []arrival) {
+	for _, s := range w.unread {
+		left = append(left, s.arrival)
+	}
+	left = append(left, w.journal.arrivals[w.consumed:]...)
+	left = slices.DeleteFunc(left, func(a arrival) bool { return a.Sort != signalled && a.Sort != cancelled })
+	if w.interrupted {
+		left = append(left, arrival{Sort: cancelled})
+	}
+	return left
+}
+
+// carriedOver returns the arrivals that a run takes along when it continues. No limit has bounded the signals that
+// the first rules have swallowed, so it also returns how many of those don't fit into the turn.
+func (w *Run) carriedOver() (carried []arrival, tooMany int) {
+	swallowed, size := w.swallowed(), 0
+	for _, a := range swallowed {
+		size += a.size()
+		if size <= maxUnreadBytes {
+			carried = append(carried, a)
+		}
+	}
+	return append(carried, w.leftOver()...), len(swallowed) - len(carried)
+}

@@ -1,0 +1,133 @@
+package workflow
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/internal/program"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+)
+
+// A replay that asks for another step is parked at once. One that only gives a step another input may be right,
+// because a deployment can add a field. It is wrong if the inputs have changed places, as when the function ranges over
+// a map: the function then takes the result of one step for that of another, and repeats the first.
+
+const notDeterministic = "the function is not deterministic: two replays of the same journal differ"
+
+const (
+	// comparedBytes is about how many bytes of old inputs a replay encodes again. It takes the latest.
+	comparedBytes = 1 << 20
+	// Two keys of a map keep their order in 7 of 8 loops, so it takes many replays to see them change places.
+	// Together they have about probeSteps steps and probeBytes bytes at most.
+	maxProbes  = 64
+	probeSteps = 4096
+	probeBytes = 4 << 20
+)
+
+func (j *journal) comparesInputOf(number int) bool {
+	return j.steps[number].Input != 0 && (len(j.steps)-1-number)*(j.InputBytes/len(j.steps)) <= comparedBytes
+}
+
+// probe reports whether one of several further replays meets a condition.
+func (j *journal) probe(w *Run, found func(other *Run) bool) bool {
+	size := j.Bytes + j.InputBytes + w.freshBytes + len(w.result)
+	for range min(maxProbes, 1+probeSteps/(len(w.taken)+1), 1+probeBytes/(size+1)) {
+		if found(j.d.replay(j)) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkInTest fails a test whose function is not deterministic. It looks closely at the end of a journal,
+// where a replay has all its steps.
+func (j *journal) checkInTest(w *Run) {
+	test := turn.TestOf(j.t)
+	if test == nil || w.foreignWaits.Load() > 0 || w.needsCut {
+		return
+	}
+	differs := func(other *Run) bool { return !w.equals(&other.verdict) }
+	isSuspect := w.ended || j.Phase != Parked && (w.problem != "" || len(w.changedInputs()) > 0)
+	if differs(j.d.replay(j)) || isSuspect && j.probe(w, differs) {
+		w.problem = notDeterministic
+		test.Fail(j.about(notDeterministic + ": look for a range over a map, time.Now, random numbers and variables outside of the function"))
+	}
+}
+
+func (v *verdict) equals(o *verdict) bool {
+	if v.problem != "" || o.problem != "" {
+		return v.problem != "" && o.problem != "" // the text of a panic may have an address
+	}
+	return v.ended == o.ended && v.status == o.status && bytes.Equal(v.result, o.result) && reflect.DeepEqual(v.failure, o.failure) && reflect.DeepEqual(v.next, o.next) &&
+		maps.Equal(v.attributes, o.attributes) && slices.Equal(v.inputs, o.inputs) && slices.EqualFunc(v.fresh, o.fresh, func(a, b freshStep) bool { return a.step == b.step })
+}
+
+// changedInputs returns the steps to which a replay gives another input than they were started with.
+func (w *Run) changedInputs() (changed []int) {
+	for number, hash := range w.inputs[:min(len(w.inputs), len(w.journal.steps))] {
+		if recorded := w.journal.steps[number].Input; hash != 0 && recorded != 0 && hash != recorded {
+			changed = append(changed, number)
+		}
+	}
+	return changed
+}
+
+// movedInputs returns those of the changed steps whose input a replay gives to another step instead.
+func (w *Run) movedInputs(changed []int) []int {
+	given := map[step]bool{}
+	for number, hash := range w.inputs {
+		if _, isChanged := slices.BinarySearch(changed, number); isChanged || number >= len(w.journal.steps) {
+			given[step{Name: w.taken[number].asked.Name, Input: hash}] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(changed), func(number int) bool {
+		return !given[step{Name: w.journal.steps[number].Name, Input: w.journal.steps[number].Input}]
+	})
+}
+
+// checkInputs parks a run whose inputs change places within one program, and notes what only looks suspicious.
+// From then on a replay must give steps of that name their recorded inputs, also after a deployment.
+func (j *journal) checkInputs(w *Run) {
+	changed := w.changedInputs()
+	if len(changed) == 0 || w.problem != "" {
+		return
+	}
+	moved := w.movedInputs(changed)
+	for _, number := range changed {
+		s := j.steps[number]
+		_, hasMoved := slices.BinarySearch(moved, number)
+		isSameBuild := j.Build != 0 && j.Build == j.build() && number >= j.BuildSince
+		isNewChange := !slices.Contains(j.Changed, s.Name)
+		comesBack := func(other *Run) bool { return number < len(other.inputs) && other.inputs[number] == s.Input }
+		switch {
+		case s.Name == j.Unordered || hasMoved && isSameBuild || isNewChange && j.probe(w, comesBack):
+			j.Unordered = s.Name
+			w.problem = fmt.Sprintf("the function is not deterministic: its steps of %s change their order, as in a range over a map; "+
+				"the run goes on only with a replay that has the order of its journal", s.Name)
+			j.noteMistake(w.problem)
+			return
+		case hasMoved:
+			j.note(movedText(s))
+		case isSameBuild:
+			j.note(fmt.Sprintf("the same program gave a step of %s another input in a replay: make sure that the function is deterministic", s.Name))
+		}
+		if isNewChange {
+			j.Changed = append(j.Changed, s.Name)
+		}
+	}
+}
+
+func movedText(s step) string {
+	return fmt.Sprintf("the new function gives the input of a step of %s to another step, so the run may repeat or skip work: use Patched or Earlier to change the order", s.Name)
+}
+
+// build is 0 in a simulation, where one executable plays all versions of an app.
+func (j *journal) build() uint32 {
+	if turn.TestOf(j.t) != nil && !turn.IsLocal(j.t) {
+		return 0
+	}
+	return program.Build
+}

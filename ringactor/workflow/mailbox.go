@@ -1,0 +1,119 @@
+package workflow
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// mailbox has the signals that a replay has come across. A signal stays unread until a wait hands it to the
+// function, so a future that loses a race, or that nobody waits for, takes nothing away.
+type mailbox struct {
+	unread    []unreadSignal // the oldest first
+	receivers []*future      // that a cancellation of the run ends
+	read      int
+	// matched has the futures that got a signal under the first rules.
+	matched []*future
+}
+
+type unreadSignal struct {
+	arrival
+	order int // as that of a future
+}
+
+func (w *Run) receiveSignal(a arrival) {
+	w.resolved++
+	w.unread = append(w.unread, unreadSignal{a, w.resolved})
+	w.matchEagerly()
+}
+
+func (w *Run) expectSignal(name string) *future {
+	w.taking.Lock()
+	defer w.taking.Unlock()
+	w.enter()
+	f := &future{run: w, signal: name}
+	w.receivers = append(w.receivers, f)
+	w.matchEagerly()
+	return f
+}
+
+func (w *Run) cancelReceivers() {
+	for _, f := range w.receivers {
+		f.cancel()
+	}
+	w.receivers = nil
+}
+
+// oldest returns where the signal is that a future would get, or -1. A cancelled future can still get one
+// that was quicker.
+func (f *future) oldest() int {
+	return slices.IndexFunc(f.run.unread, func(s unreadSignal) bool {
+		return s.Signal == f.signal && (f.cancelledAt == 0 || s.order < f.cancelledAt)
+	})
+}
+
+// takeSignal resolves a future that is ready.
+func (f *future) takeSignal() {
+	w, i := f.run, f.oldest()
+	if i < 0 {
+		f.done, f.order, f.err = true, f.cancelledAt, ErrCancelled
+		return
+	}
+	s := w.unread[i]
+	f.done, f.order, f.value = true, s.order, s.Value
+	w.unread, w.read, w.usedBytes = slices.Delete(w.unread, i, i+1), w.read+1, w.usedBytes+s.size()
+}
+
+// returnSignal undoes takeSignal for a wait that the run's cancellation has ended.
+func (f *future) returnSignal() {
+	w := f.run
+	at, _ := slices.BinarySearchFunc(w.unread, f.order, func(s unreadSignal, order int) int { return cmp.Compare(s.order, order) })
+	w.unread = slices.Insert(w.unread, at, unreadSignal{f.asSignal(), f.order})
+	f.done, f.value = false, nil
+	f.cancel()
+}
+
+func (f *future) asSignal() arrival {
+	return arrival{Sort: signalled, Signal: f.signal, Value: f.value}
+}
+
+// checkSignals is called for a wait that suspends the function. It reports signals that can never come, and
+// parks the run if nothing else can end the wait. An upgrade parks no run, though.
+func (w *Run) checkSignals(futures []*future) {
+	var hopeless []string
+	for _, f := range futures {
+		if f.signal != "" && w.journal.d.signals[f.signal] == nil {
+			hopeless = append(hopeless, fmt.Sprintf("the function waits for the signal %s, which can never come: list it in workflow.Signals", f.signal))
+		}
+	}
+	if len(hopeless) == len(futures) && w.journal.Rules > firstRules {
+		w.park("%s", hopeless[0])
+	}
+	w.mistakes = append(w.mistakes, hopeless...)
+}
+
+// matchEagerly applies the first rules, under which the oldest open future takes a signal at once. The steps in
+// the journals of such runs depend on that.
+func (w *Run) matchEagerly() {
+	if w.journal.Rules >= lazySignals {
+		return
+	}
+	w.receivers = slices.DeleteFunc(w.receivers, func(f *future) bool {
+		if !f.done && f.oldest() >= 0 {
+			f.takeSignal()
+			w.resolved++
+			f.order, w.matched = w.resolved, append(w.matched, f)
+		}
+		return f.done || f.cancelledAt != 0
+	})
+}
+
+// swallowed returns the signals that the first rules have given to a future which the function never looked at.
+func (w *Run) swallowed() (all []arrival) {
+	for _, f := range w.matched {
+		if !f.seen {
+			all = append(all, f.asSignal())
+		}
+	}
+	return all
+}

@@ -1,0 +1,148 @@
+package workflow
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+)
+
+// news is what a message says of the work with a name.
+type news struct {
+	turn.Arrived
+	name   string
+	report report
+	// cutOff says that a call was lost or purged, whatever has become of its receiver.
+	cutOff bool
+}
+
+// onOther gets the messages that are no methods: the outcomes of steps, the timers, and the joins of parents.
+func (d *definition) onOther(t *ringactor.Turn, run *state, message proto.Message) (proto.Message, error) {
+	j := d.open(t, run)
+	if text, isJoin := joinType.TextOf(message); isJoin {
+		m, err := plain.For[join]().Decode(text)
+		if err != nil {
+			return nil, err
+		}
+		j.isUpgraded = true // the parent has seen the level
+		return j.onJoin(m), nil
+	}
+	n, err := newsIn(t, message)
+	if err != nil || j.Phase == "" {
+		return nil, err
+	}
+	if n.report.Lingers || n.cutOff && strings.HasPrefix(n.name, settlePrefix) {
+		askToSettle(t)
+	}
+	advances := j.Stage == holding
+	if number, isCurrent := j.stepOf(n.name); isCurrent && number < j.Steps {
+		advances = j.takeNews(number, n) || advances
+	} else {
+		j.forgetDeferred(false)
+	}
+	if advances && j.Phase.isOpen() {
+		j.advance()
+	}
+	j.answerSettlers()
+	return nil, nil
+}
+
+func newsIn(t *ringactor.Turn, message proto.Message) (n news, err error) {
+	n.name = t.Cause()
+	if n.Arrived, err = turn.ArrivedIn(t, message); err != nil {
+		return n, err
+	}
+	switch m := n.Message.(type) {
+	case *ringactor.Failure:
+		n.report, n.cutOff = report{Error: newError(m.Reason, m.Text), Refused: n.Refused}, m.Reason == lost || m.Reason == purged
+	case *transactions.Results:
+		n.report.Result = keepResults(m)
+	case *plain.Value:
+		switch proto.MessageName(m) {
+		case timerType.FullName():
+			n.name, _ = strconv.Unquote(string(m.JSON()))
+		case reportType.FullName():
+			n.report, err = plain.For[report]().Decode(m.JSON())
+		default:
+			n.report.Result = m.JSON()
+		}
+	}
+	if n.name == "" {
+		return n, ringactor.Unhandled(message)
+	}
+	return n, err
+}
+
+// takeNews adds what has become of a step to the journal, and reports whether the function has to see that.
+func (j *journal) takeNews(number int, n news) bool {
+	j.load()
+	s := j.steps[number]
+	a := j.fitted(arrival{Sort: outcome, Step: number, Value: n.report.Result, Error: n.report.Error, Refused: n.report.Refused && !s.Joins})
+	switch {
+	case n.Message == nil:
+		j.remindChild(number)
+		return false
+	case n.Late:
+		a.Sort, a.AfterEnd = late, !j.Phase.isOpen()
+		j.add(a)
+		if !isFailure(a.Error) {
+			j.note(fmt.Sprintf("%s succeeded after the run had given it up", s))
+		}
+		return false
+	case !j.Phase.isOpen():
+		return false
+	case s.Sort == Child && n.cutOff && !a.Refused && j.isUpgraded:
+		s.Again, s.Lost = true, true
+		j.putStep(number, s)
+		return true
+	case n.report.Reused:
+		s.Reused = true
+		j.putStep(number, s)
+		j.noteMistake(fmt.Sprintf("%s did no new work, because that run existed already: give each child an id of its own, or an empty one", s))
+	case s.Sort == Activity && a.Error != nil && !s.hasID() && j.isUpgraded:
+		s.ID = n.ActivityID
+		j.putStep(number, s)
+	}
+	j.add(a)
+	return true
+}
+
+// fitted cuts what the journal has no room for.
+func (j *journal) fitted(a arrival) arrival {
+	switch {
+	case len(a.Value) <= maxValue && j.Bytes+a.size() <= maxKeptBytes:
+	case a.Error != nil:
+		a.Error = a.Error.shortened(shownBytes)
+	case len(a.Value) > shownBytes:
+		a.Value, a.Error = nil, newError(badResult, fmt.Sprintf("the step has a result of %d bytes, which doesn't fit into the journal: return less, or use Continue", len(a.Value)))
+	}
+	return a
+}
+
+// remindChild is called when a call turns out to be still open. A repair may have undone a command to the child.
+func (j *journal) remindChild(number int) {
+	switch s := j.steps[number]; {
+	case s.Sort != Child:
+	case j.Phase == Killed:
+		j.commandChild(s, killName)
+	case j.hasCancelled(number):
+		j.commandChild(s, cancelName)
+	}
+}
+
+// forgetDeferred stops listening for late answers that the journal has no place for: those of earlier
+// generations, or all.
+func (j *journal) forgetDeferred(all bool) {
+	for _, w := range turn.WorkOf(j.t) {
+		_, isCurrent := j.stepOf(w.Name)
+		if all || w.Stage == turn.Deferred && !isCurrent && !strings.HasPrefix(w.Name, settlePrefix) {
+			turn.Forget(j.t, w.Name)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package workflow
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+)
+
+// These are the turns for the questions of callers and operators.
+
+func (d *definition) onStatus(t *ringactor.Turn, run *state, _ nothing) (Status, error) {
+	j := d.open(t, run)
+	if j.Phase == "" {
+		return Status{}, j.notFound()
+	}
+	if j.Phase.isOpen() {
+		j.load()
+		j.parkIfStranded()
+	}
+	if j.Phase == Running && d.replay(j).problem != "" { // nothing has arrived since the deployment
+		j.advance()
+	}
+	return j.status(j.id), nil
+}
+
+func (s *state) status(id string) Status {
+	return Status{
+		ID: id, Phase: s.Phase, Text: s.Status, Problem: s.Problem, Error: s.Failure,
+		Version: s.Version, Steps: s.Steps, Started: s.Started, Ended: s.Ended, Lifetime: s.Lifetime, Attributes: s.Attributes,
+		Cancelled: s.wasCancelled(), Unread: s.UnreadSignals, CompensationError: s.NotUndone, Notes: slices.Concat(s.advice(), s.Notes),
+	}
+}
+
+// advice says why a run doesn't end as somebody may expect.
+func (s *state) advice() []string {
+	switch {
+	case s.needsUndoing():
+		return []string{"a compensation has failed: Retry repeats it, and Kill gives it up"}
+	case s.Phase == Running && s.Stage == holding:
+		return []string{"the compensations wait, because a step that was given up may still take effect: Kill ends the run without them"}
+	case !s.wasCancelled():
+	case s.Phase == Parked:
+		return []string{"the run was cancelled, but can't go on while it is parked: Kill ends it without compensations"}
+	case s.Phase == Running && s.Stage == "":
+		return []string{"the run was cancelled, but its function goes on: Kill ends it without compensations"}
+	case s.Phase == Running:
+		return []string{"the run was cancelled, and waits for its open steps: Kill ends it at once"}
+	case s.Phase == Completed:
+		return []string{"the run was cancelled, but its function went on and completed"}
+	}
+	return nil
+}
+
+// A run keeps its first maxNotes notes.
+const (
+	maxNotes     = 8
+	maxNoteBytes = 400
+)
+
+// note adds a text to Status.Notes, and reports whether it is new there.
+func (j *journal) note(text string) bool {
+	text = shortened(text, maxNoteBytes)
+	if !j.isUpgraded || len(j.Notes) == maxNotes || slices.Contains(j.Notes, text) {
+		return false
+	}
+	j.Notes = append(j.Notes, text)
+	return true
+}
+
+// noteMistake also tells the test, if there is one.
+func (j *journal) noteMistake(text string) {
+	isNew := j.note(text)
+	if test := turn.TestOf(j.t); test != nil && isNew {
+		test.Remark(j.about(text))
+	}
+}
+
+func (j *journal) about(text string) string {
+	return fmt.Sprintf("%s %q: %s", j.d.kind.Name, j.id, text)
+}
+
+// All steps of a run must fit into one answer. So their errors share shownErrorBytes, and each other text has
+// shownBytes at most.
+const (
+	shownBytes      = 120
+	shownErrorBytes = maxSteps * shownBytes
+)
+
+func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []Step, _ error) {
+	j := d.open(t, run)
+	if j.Phase == "" {
+		return nil, j.notFound()
+	}
+	j.load()
+	failing, errorBytes := turn.FailingOf(t), shownErrorBytes/max(j.Steps, 1)
+	textBytes := min(shownBytes, errorBytes)
+	for number, a := range j.outcomes() {
+		s, attempts := j.steps[number], failing[j.workName(number)]
+		shown := Step{Sort: s.Sort, Name: s.Name, Key: shortened(s.Key, textBytes), Reused: s.Reused, Attempts: attempts.Attempts, LastError: shortened(attempts.Error, errorBytes)}
+		if a != nil {
+			shown.Ended, shown.Result, shown.Error = time.UnixMilli(a.AtMs).UTC(), shortened(string(a.Value), textBytes), a.Error.shortened(errorBytes)
+		} else if s.Sort == Timer && j.hasCancelled(number) {
+			shown.Error = ErrCancelled
+		}
+		all = append(all, shown)
+	}
+	for _, a := range j.arrivals {
+		if a.Sort == late && all[a.Step].Error != nil {
+			all[a.Step].LateResult = shortened(string(a.Value), textBytes)
+		}
+	}
+	return all, nil
+}

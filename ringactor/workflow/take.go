@@ -1,0 +1,96 @@
+package workflow
+
+import (
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+)
+
+// work is what a turn needs in order to start a step. It isn't stored, because every replay supplies it again.
+type work struct {
+	kind    string               // of a call's receiver
+	input   func() proto.Message // nil if the step has none
+	options []ringactor.WorkOption
+
+	delay time.Duration // of a timer
+	due   time.Time
+
+	target int // the step that a cancellation is for
+}
+
+// freshStep is a step that this replay asks the turn to start, for the first time or again.
+type freshStep struct {
+	step
+	work
+	number  int
+	message proto.Message
+	hash    uint32 // of the message
+}
+
+// take takes a step that the function asks for.
+func (w *Run) take(s step, what work) *future {
+	w.enter()
+	if w.skips() {
+		return w.refused(s, ErrCancelled)
+	}
+	if w.compensating && s.Sort != Timer {
+		return w.takeToUndo(s, what)
+	}
+	return w.record(s, what)
+}
+
+// refused returns the future of a step that is not taken.
+func (w *Run) refused(s step, err *Error) *future {
+	f := &future{run: w, asked: s, step: -1}
+	f.resolve(nil, err)
+	return f
+}
+
+// record compares a step with the next one in the journal, or adds it to the verdict.
+func (w *Run) record(s step, what work) *future {
+	w.taking.Lock()
+	defer w.taking.Unlock()
+	w.enter()
+	number, known := len(w.taken), w.journal.steps
+	var hash uint32
+	switch {
+	case number >= len(known):
+		w.checkRoom(s)
+		hash = w.start(number, s, what)
+	case !known[number].matches(s):
+		w.park("the journal has %s as step %d, but the function asks for %s", known[number], number, s)
+	case known[number].Again:
+		hash = w.start(number, known[number], what)
+	case w.journal.comparesInputOf(number):
+		encoded, _ := encodeInput(what.input()) // one that can't be encoded has changed, too
+		hash = hashOf(encoded)
+	}
+	f := &future{run: w, asked: s, step: number}
+	w.taken, w.inputs = append(w.taken, f), append(w.inputs, hash)
+	return f
+}
+
+// start adds a step to the verdict, and returns the hash of its input.
+func (w *Run) start(number int, s step, what work) uint32 {
+	fresh := freshStep{step: s, work: what, number: number}
+	if what.input != nil {
+		fresh.message = what.input()
+		fresh.hash = hashOf(w.checked(fresh))
+	}
+	w.fresh = append(w.fresh, fresh)
+	return fresh.hash
+}
+
+func encodeInput(input proto.Message) ([]byte, error) {
+	if value, ok := input.(*plain.Value); ok && len(value.JSON()) > 0 {
+		return value.JSON(), nil
+	}
+	return proto.MarshalOptions{Deterministic: true}.Marshal(input)
+}
+
+// hashOf is never 0. It is stored.
+func hashOf(input []byte) uint32 { return max(uint32(xxhash.Sum64(input)>>32), 1) }
