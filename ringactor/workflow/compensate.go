@@ -3,7 +3,9 @@ package workflow
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"time"
 )
 
 // Compensate adds a function that runs if the workflow's function returns an error, also after a
@@ -77,6 +79,27 @@ type compensation struct {
 	steps, earlier []undoStep
 	// It may add further compensations, which a later round must not add again.
 	added, addedEarlier int
+	// Every round gets the random numbers and the times of the first, so that it makes the same inputs.
+	source    *rand.PCG
+	times     []time.Time
+	timesRead int
+}
+
+func (c *compensation) beginRound(source *rand.PCG) {
+	c.steps, c.earlier = nil, append(c.steps, c.earlier...)
+	c.added, c.addedEarlier, c.timesRead = 0, max(c.added, c.addedEarlier), 0
+	if c.source == nil {
+		c.source = new(*source)
+	}
+	*source = *c.source
+}
+
+func (c *compensation) time(now time.Time) time.Time {
+	if c.timesRead == len(c.times) {
+		c.times = append(c.times, now)
+	}
+	c.timesRead++
+	return c.times[c.timesRead-1]
 }
 
 type undoStep struct {
@@ -104,7 +127,7 @@ func (w *Run) undoAll() (failed []*compensation) {
 		last := len(w.compensations) - 1
 		c := w.compensations[last]
 		w.compensations, w.current = w.compensations[:last], c
-		*c = compensation{undo: c.undo, earlier: append(c.steps, c.earlier...), addedEarlier: max(c.added, c.addedEarlier)}
+		c.beginRound(&w.source)
 		c.undo()
 		w.enter()
 		for _, s := range c.steps {
@@ -168,7 +191,7 @@ func (w *Run) takeToUndo(s step, what work) *future {
 }
 
 // find returns which step of an earlier round the compensation asks for, or -1. An input may differ between
-// rounds, for example by the time in it. But once a step that had failed succeeds, the compensation can take
+// rounds, for example by a counter in it. But once a step that had failed succeeds, the compensation can take
 // another path, and a step with another input is then a new one.
 func (c *compensation) find(s step, what work) int {
 	i := slices.IndexFunc(c.earlier, func(e undoStep) bool { return e.asked == s && e.hasInputOf(what) })

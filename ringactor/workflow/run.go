@@ -27,6 +27,7 @@ type Run struct {
 	consumed int       // arrivals
 	resolved int       // futures and signals; it numbers them
 	now      time.Time
+	source   rand.PCG
 	random   *rand.Rand
 	patches  map[string]bool
 
@@ -72,6 +73,7 @@ type function func(w *Run, input []byte) (result []byte, err error)
 // replay runs a function as far as a journal lets it. It has no effect.
 func replay(f function, j *journal) *Run {
 	w := &Run{journal: j, patches: map[string]bool{}}
+	w.source.Seed(xxhash.Sum64String(j.id), uint64(j.Generation)) //nolint:gosec // any bits will do
 	w.guard(func() { w.conclude(f(w, w.consume().Value)) })
 	if w.abandoned {
 		w.guard(w.concludeAbandoned)
@@ -187,12 +189,17 @@ func (w *Run) wait(futures ...*future) (first int, _ error) {
 func (w *Run) ID() string { return w.journal.id }
 
 // Now returns the run's current time in UTC, which advances only when a wait ends. Use it instead of time.Now.
-func (w *Run) Now() time.Time { return w.now }
+func (w *Run) Now() time.Time {
+	if w.current != nil {
+		return w.current.time(w.now)
+	}
+	return w.now
+}
 
 // Rand returns random numbers that are the same in every replay. They aren't secret.
 func (w *Run) Rand() *rand.Rand {
 	if w.random == nil {
-		w.random = rand.New(rand.NewPCG(xxhash.Sum64String(w.journal.id), uint64(w.journal.Generation))) //nolint:gosec // a replay must repeat them
+		w.random = rand.New(&w.source) //nolint:gosec // a replay must repeat them
 	}
 	return w.random
 }

@@ -56,6 +56,7 @@ type localKind struct {
 
 	upkeep   Upkeep
 	expiring Expiring
+	release  Release
 }
 
 // NewLocal returns kinds without keys, whose clock is at a time. It reads Group.Kind, Handler,
@@ -67,7 +68,7 @@ func NewLocal(now time.Time, kinds []Partition) *Local {
 	for _, p := range kinds {
 		p.Test = &l.test
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
-		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}}
+		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}, release: Release{Done: true}}
 		if k := l.kinds[p.Group.Kind]; UpkeepMs(&k.Settings, k.state.Tx(), k.upkeep, l.nowMs) == l.nowMs {
 			l.commit(k, k.tendIndexes)
 		}
@@ -169,6 +170,9 @@ func (l *Local) commit(k *localKind, fill func(*Batch)) {
 	}
 	fill(b)
 	k.state, _ = b.After() // it was made for this state
+	if b.PausesChanged {
+		k.release = Release{}
+	}
 	if k == l.running.kind && slices.Contains(b.Released, l.running.activity.GetNumber()) {
 		l.running.cancel()
 	}
@@ -234,6 +238,9 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			if !transactions.IsLocked(tx, key) {
 				offer(k, l.nowMs, func(b *Batch) { b.Wake(&Request{Key: key}) })
 			}
+		}
+		if !k.release.Done {
+			offer(k, l.nowMs, func(b *Batch) { k.release = b.Release(&Request{}, k.release) })
 		}
 		if it := messages.FirstScheduled(tx, messages.InboxLane); it != nil {
 			offer(k, it.GetDueMs(), func(b *Batch) { b.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })
