@@ -6,8 +6,10 @@ import (
 	"os"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
@@ -50,5 +52,33 @@ func TestTheRecordsOfLongWorkKeepTheirFormat(t *testing.T) {
 	}
 	if deadlines, waiting := maps.Collect(awaited.Deadlines(state.Tx())), maps.Collect(messages.Scheduled(state.Tx(), messages.RoomLane)); awaited.KeyAt(deadlines[2000]) != "stock" || waiting[7] != 900 {
 		t.Errorf("the deadlines are %v, and %v wait for room", deadlines, waiting)
+	}
+}
+
+func TestTheRecordsOfLingeringWorkKeepTheirFormat(t *testing.T) {
+	result := &anypb.Any{TypeUrl: "type.googleapis.com/shop.Reserved", Value: []byte{8, 1}}
+	record := &awaited.Awaited{Key: "o-1", Name: "1/2", Id: 6, Route: 7, Lingering: &awaited.Lingering{Attempt: 8, StraysMs: 9, Result: result, Handled: true}}
+	fork := new(store.Tx).Fork()
+	awaited.Table.Put(fork, record)
+	e := &entry.Entry{Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Records: fork.Changes()}
+	for _, m := range []proto.Message{
+		&messages.Inquiry{Name: "1/2", Awaited: 6}, &messages.InquiryReply{Open: true}, &messages.Late{Outcome: consensus.Pack(&messages.Failure{Refused: true})},
+	} {
+		e.Effects = append(e.Effects, entry.Put(&messages.Pending{Number: uint64(len(e.Effects) + 1), Place: messages.Inbox, Key: "o-1", Message: consensus.Pack(m)}))
+	}
+	state, err := replica.State{}.Apply(1, e)
+	fixture.Must(t, err)
+	var written bytes.Buffer
+	_, err = state.WriteTo(&written)
+	fixture.Must(t, err)
+	golden, err := os.ReadFile("testdata/lingering.snapshot")
+	fixture.Must(t, err)
+	if !bytes.Equal(written.Bytes(), golden) {
+		t.Errorf("the snapshot is now %x", written.Bytes())
+	}
+	state, err = replica.ReadState(bytes.NewReader(golden))
+	fixture.Must(t, err)
+	if read := awaited.Table.Get(state.Tx(), record.Position()); !proto.Equal(read, record) {
+		t.Errorf("the record reads as %v", read)
 	}
 }

@@ -14,15 +14,10 @@ import (
 
 var remind = ringactor.DefineActivity[Order, string]("Remind")
 
-var payments struct {
-	Charge func(context.Context, string, Order) (string, error)
-}
-
 func init() { validate(checkout.Kind) }
 
 func _(order Order, yesterday time.Time) {
 	// insert: checkout.Start(
-	// insert: payments.Charge
 	// insert: workflow.Filter{
 	use(parcels, err)
 }
@@ -30,4 +25,9 @@ func _(order Order, yesterday time.Time) {
 func _(w *workflow.Run, o Order, tea, milk string) {
 	// insert: labels, err :=
 	use(labels, err)
+}
+
+func _(w *workflow.Run, month int) (string, error) {
+	// insert: w.ShouldContinue()
+	return "", nil
 }
