@@ -105,7 +105,7 @@ func TestReleasedDataOpens(t *testing.T) {
 				})
 				c.startAfter(5 * time.Minute)
 				c.has(append(r.batches(), more)...)
-				c.eachSaga(runs, (*saga).finish)
+				c.eachSaga(runs, (*saga).finishUpgraded)
 				c.noPanics()
 			})
 		}

@@ -19,6 +19,8 @@ type sagaPattern struct {
 	goOn func(*saga)
 	// finish lets the run end, and checks its result and all its effects.
 	finish func(*saga)
+	// finishUpgraded, which is optional, replaces finish once all nodes run this version.
+	finishUpgraded func(*saga)
 }
 
 var sagaPatterns = []sagaPattern{
@@ -177,10 +179,22 @@ var failedByTimeout = sagaPattern{
 		s.endsAs(workflow.Failed, "timeout")
 		s.hasNoted("begin")
 	},
+	// Below level 5 the answer to such a call is dropped, so a retry could only send it a second time.
+	finishUpgraded: func(s *saga) {
+		resumeSheet(s)
+		s.do(func() error {
+			err := s.ask("saga", s.id, "Retry", struct{}{}, new(any))
+			if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Reason == "not_retryable" {
+				return nil
+			}
+			return errors.Join(errors.New("the retry is not refused as not_retryable"), err)
+		})
+		s.finish()
+	},
 }
 
 // racingSignals gets two signals before it waits for either. Under the rules of level 4 the cancelled wait swallows
-// the second signal. The journal depends on that, so the run must keep those rules.
+// the second signal. The journal depends on that, so the run must keep those rules until it continues.
 var racingSignals = sagaPattern{
 	name: "race",
 	begin: func(s *saga) {
@@ -208,6 +222,21 @@ var racingSignals = sagaPattern{
 		s.send("Proceed", "end")
 		s.returns("ended")
 		s.hasNoted(want...)
+	},
+	// Continue gives the swallowed signals back, and from then on the run reads both signals of a race.
+	finishUpgraded: func(s *saga) {
+		s.goOn()
+		before := s.notes(0)
+		s.send("Proceed", "continue")
+		s.send("Left", "first")
+		s.send("Right", "second")
+		after := append(slices.Repeat([]string{"swallowed"}, len(before)), "first", "second")
+		for range after {
+			s.send("Proceed", "round")
+		}
+		s.send("Proceed", "end")
+		s.hasNoted(slices.Concat(before, after)...)
+		s.returns("ended")
 	},
 }
 

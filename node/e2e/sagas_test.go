@@ -65,6 +65,14 @@ func (s *saga) goOn() { s.pattern.goOn(s) }
 
 func (s *saga) finish() { s.pattern.finish(s) }
 
+func (s *saga) finishUpgraded() {
+	if s.pattern.finishUpgraded == nil {
+		s.finish()
+		return
+	}
+	s.pattern.finishUpgraded(s)
+}
+
 func (s *saga) do(step func() error) {
 	if s.err == nil {
 		s.err = step()

@@ -71,7 +71,7 @@ func (u *upgradedRuns) finish() {
 	u.c.t.Helper()
 	u.c.eachSaga(slices.Concat(u.kept, u.recent), func(s *saga) {
 		s.goOn()
-		s.finish()
+		s.finishUpgraded()
 	})
 	u.c.listsSagas(workflow.Parked, 0)
 	u.c.listsSagas(workflow.Running, 0)
