@@ -209,12 +209,12 @@ var laws = []law{
 var testsOf = map[string][]string{
 	// They cut the power of a whole replica.
 	"raftactor/logstore":   {"internal/checkpoint", "internal/checkpoint/statefile", "internal/stored", "raftactor", "raftactor/snapshots", "raftactor/ticker", "ringactor/durable"},
-	"raftactor":            {"internal/snapshotpb"},         // they lose messages of transfers
-	"node/internal/survey": {"node"},                        // they survey whole clusters
-	"node/coord":           {"node"},                        // its example runs an app
-	"testkit/world":        {"actors/live"},                 // their tasks wait in it
-	"ringactor/workflow":   {"ringactor/internal/protocol"}, // they pause and purge keys
-	"ringactor/observer":   {"node"},                        // they observe whole clusters that the test kit simulates
+	"raftactor":            {"internal/snapshotpb"},                             // they lose messages of transfers
+	"node/internal/survey": {"node"},                                            // they survey whole clusters
+	"node/coord":           {"node"},                                            // its example runs an app
+	"testkit/world":        {"actors/live"},                                     // their tasks wait in it
+	"ringactor/workflow":   {"actors/consensus", "ringactor/internal/protocol"}, // they pause and purge keys
+	"ringactor/observer":   {"node"},                                            // they observe whole clusters that the test kit simulates
 
 	"node/internal/configkeys":      {"node/events"},                       // its example fills a real log
 	"ringactor/internal/footprint":  {"ringactor/internal/gateway/testpb"}, // it has a field of every sort

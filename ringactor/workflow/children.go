@@ -38,7 +38,7 @@ const (
 	toStart  purpose = "start"  // the only one that starts a run
 	toRejoin purpose = "rejoin" // after the call or its answer was lost
 	toRetry  purpose = "retry"
-	toSettle purpose = "settle" // asks for an empty report once the run's work no longer lingers
+	toSettle purpose = "settle" // asks for an empty report once the run has ended, and its work no longer lingers
 )
 
 type report struct {
@@ -92,7 +92,7 @@ func askToSettle(t *ringactor.Turn) {
 
 func (j *journal) onJoin(m join) proto.Message {
 	if m.Purpose == toSettle {
-		if j.lingers() {
+		if !j.isSettled() {
 			j.Settlers = append(j.Settlers, j.t.Defer())
 		}
 		return report{}.message()
@@ -164,8 +164,10 @@ func (j *journal) lingers() bool {
 	})
 }
 
+func (j *journal) isSettled() bool { return !j.Phase.isOpen() && !j.lingers() }
+
 func (j *journal) answerSettlers() {
-	if len(j.Settlers) > 0 && !j.lingers() {
+	if len(j.Settlers) > 0 && j.isSettled() {
 		for _, token := range j.Settlers {
 			j.t.Reply(token, report{}.message())
 		}

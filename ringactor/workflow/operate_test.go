@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
@@ -25,8 +26,9 @@ func (r *rig) runtime() *turn.Local {
 func (r *rig) operate(kind string, requests ...proto.Message) {
 	r.t.Helper()
 	for _, request := range requests {
-		_, err := r.runtime().Serve(kind, request)
-		r.must(err)
+		if failed := r.runtime().Request(kind, "", consensus.Pack(request), nil).GetFailed(); failed != nil {
+			r.t.Fatal(failed)
+		}
 		r.Advance(0)
 	}
 }
@@ -130,6 +132,24 @@ func TestACompensationWaitsForTheCallOfAChildThatWasKilled(t *testing.T) {
 	s.closed = false
 	s.Advance(time.Minute)
 	s.expectDone("debit credit")
+}
+
+func TestACompensationWaitsForAChildWhoseCallWasDropped(t *testing.T) {
+	s := newShop(t, func(s *shop, w *workflow.Run, in int) (string, error) {
+		if in == 1 {
+			_ = w.Sleep(time.Hour)
+			return workflow.Do(w, charge, "charge").Get()
+		}
+		w.Compensate(func() { workflow.Do(w, charge, "refund") })
+		return workflow.Start(w, s.flow, "child", 1).Get()
+	})
+	run := s.start("a", 0)
+	calls, err := s.runtime().Serve("flow", &protocol.ListPending{Selection: &protocol.Selection{Place: "calls"}})
+	s.must(err)
+	s.operate("flow", &protocol.DropOpen{Ref: calls.(*protocol.PendingList).GetPending()[0].GetRef()})
+	s.Advance(time.Hour)
+	s.expect(run, "failed  an operator has dropped it")
+	s.expectDone("charge refund")
 }
 
 func TestAPurgedRunIsParkedUntilAnOperatorDecides(t *testing.T) {

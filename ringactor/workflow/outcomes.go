@@ -20,6 +20,8 @@ type news struct {
 	report report
 	// cutOff says that a call was lost or purged, whatever has become of its receiver.
 	cutOff bool
+	// isDropped says that an operator has ended a call which may have had its turn.
+	isDropped bool
 }
 
 // onOther gets the messages that are no methods: the outcomes of steps, the timers, and the joins of parents.
@@ -61,6 +63,7 @@ func newsIn(t *ringactor.Turn, message proto.Message) (n news, err error) {
 	switch m := n.Message.(type) {
 	case *ringactor.Failure:
 		n.report, n.cutOff = report{Error: newError(m.Reason, m.Text), Refused: n.Refused}, m.Reason == lost || m.Reason == purged
+		n.isDropped = m.Reason == dropped && !n.Refused
 	case *transactions.Results:
 		n.report.Result = keepResults(m)
 	case *plain.Value:
@@ -101,6 +104,10 @@ func (j *journal) takeNews(number int, n news) bool {
 		s.Again, s.Lost = true, true
 		j.putStep(number, s)
 		return true
+	case s.Sort == Child && n.isDropped && j.isUpgraded: // the child goes on
+		askToSettle(j.t)
+	case s.Joins && n.report.Refused && a.Error.Reason == lost:
+		a.Error = j.withEarlierCause(number, a.Error)
 	case n.report.Reused:
 		s.Reused = true
 		j.putStep(number, s)
@@ -111,6 +118,16 @@ func (j *journal) takeNews(number int, n news) bool {
 	}
 	j.add(a)
 	return true
+}
+
+// withEarlierCause adds to an error why the step had failed before it was retried.
+func (j *journal) withEarlierCause(number int, err *Error) *Error {
+	for _, a := range j.arrivals {
+		if a.Step == number && a.Error != nil {
+			return newError(err.Reason, err.Text+"; its error was: "+a.Error.Text)
+		}
+	}
+	return err
 }
 
 // fitted cuts what the journal has no room for.

@@ -187,6 +187,7 @@ func TestARetryDoesNotStartAnExpiredChildAgain(t *testing.T) {
 	for range 2 {
 		s.must(run.Retry(t.Context()))
 		s.expect(run, "no longer exists")
+		s.expect(run, "its error was: the card is declined")
 	}
 	s.expectDone("charge")
 }

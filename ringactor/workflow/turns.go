@@ -163,6 +163,7 @@ func (j *journal) end(result []byte, failure, notUndone *Error) {
 		j.Phase = Failed
 	}
 	j.answerWaiters()
+	j.answerSettlers()
 	j.t.CancelReminders()
 	if notUndone != nil && j.isUpgraded {
 		j.NotUndone = notUndone
