@@ -80,8 +80,10 @@ func (b *Bank) readItem(place fmt.Stringer, stored storedItem) item {
 		it.failure = true
 		message, _ = failure.GetMessage().UnmarshalNew()
 	}
-	if it.transfer = b.transferOf(message); it.transfer == nil {
-		b.world.Fail(bankAsSent, "%v has a %s that no turn has asked for: %s", place, stored.GetMessage().MessageName(), stored.GetError())
+	name := stored.GetMessage().MessageName()
+	isInquiry := name == "rivven.effects.v1.Inquiry" || name == "rivven.effects.v1.InquiryReply" // a split causes those
+	if it.transfer = b.transferOf(message); it.transfer == nil && (!isInquiry || it.place == deadLetters) {
+		b.world.Fail(bankAsSent, "%v has a %s that no turn has asked for: %s", place, name, stored.GetError())
 	}
 	return it
 }
