@@ -127,6 +127,32 @@ func (d *definition) onTick(t *ringactor.Turn, key *state) error {
 	return d.catchUp(t, key)
 }
 
+// resumeSchedule records the times that an operator has dropped or purged, and lets the schedule go on.
+func (d *definition) resumeSchedule(t *ringactor.Turn, key *state) error {
+	if times := key.Timetable; times != nil {
+		work, unconfirmed := turn.WorkOf(t), times.Unconfirmed
+		times.Unconfirmed = nil
+		for _, due := range unconfirmed {
+			if slices.Contains(work, turn.Work{Name: due.Format(dueLayout), Stage: turn.Open}) {
+				times.Unconfirmed = append(times.Unconfirmed, due)
+			} else {
+				times.recordFailedStart(t, due, skipDropped)
+			}
+		}
+	}
+	switch {
+	case turn.HasReminder(t, scheduleReminder):
+	case key.Cron != "":
+		if err := d.catchUp(t, key); err != nil {
+			return err
+		}
+		d.awaitNextTime(t, key)
+	case key.Timetable != nil:
+		d.removeSchedule(t, key)
+	}
+	return nil
+}
+
 // catchUp accounts for all times that have come. The last one gets a run, unless an operator has removed
 // the reminder.
 func (d *definition) catchUp(t *ringactor.Turn, key *state) error {
@@ -191,7 +217,7 @@ func (d *definition) onStarted(t *ringactor.Turn, key *state, _ nothing, failed 
 	}
 	times.Unconfirmed = slices.DeleteFunc(times.Unconfirmed, due.Equal)
 	if failed != nil {
-		times.record(Skip{First: due, Last: due, Count: 1, Reason: failed.Reason})
+		times.recordFailedStart(t, due, failed.Reason)
 	}
 	if key.Cron == "" {
 		d.removeSchedule(t, key)
@@ -226,6 +252,11 @@ func (s *state) skipTimes(first, until time.Time, reason string) {
 		last := reminders.LastCron(s.Cron, first, until)
 		s.Timetable.record(Skip{First: first, Last: last, Count: reminders.CountCron(s.Cron, first, last, maxCounted), Reason: reason})
 	}
+}
+
+func (times *timetable) recordFailedStart(t *ringactor.Turn, due time.Time, reason string) {
+	turn.Forget(t, due.Format(dueLayout)) // a schedule has no use for a late answer
+	times.record(Skip{First: due, Last: due, Count: 1, Reason: reason})
 }
 
 func (times *timetable) record(skip Skip) {

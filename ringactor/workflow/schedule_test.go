@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
@@ -170,4 +171,33 @@ func TestTheSkipsOfAScheduleAreBounded(t *testing.T) {
 	if last := r.skips()[99]; last.Count != 10_000 || r.Now().Sub(last.Last) != time.Minute {
 		t.Errorf("at %v the last skip is %v", r.Now(), last)
 	}
+}
+
+// purge removes the work of the schedule's key, before any of that has had its turn.
+func (r scheduleRig) purge() {
+	r.serve(&protocol.SetPause{Key: "s", Paused: true})
+	r.serve(&protocol.Purge{Key: "s"}) // one step removes all
+	r.serve(&protocol.SetPause{Key: "s"})
+}
+
+func TestAPurgedScheduleRecordsWhatItLostAndGoesOn(t *testing.T) {
+	for down, want := range map[time.Duration]string{time.Hour: "01T02:00Z=7", 30 * time.Hour: "03T02:00Z=7, 2 dropped 01T02-02T02"} {
+		r := newScheduleRig(t)
+		r.set(daily, 7)
+		turn.Stall(r.local, down)
+		r.purge()
+		r.Advance(24 * time.Hour)
+		r.expectTimes(want)
+	}
+}
+
+func TestAScheduleRecordsAStartThatWasPurged(t *testing.T) {
+	r := newScheduleRig(t)
+	r.set(daily, 7)
+	turn.Stall(r.local, 3*time.Hour)
+	r.local.Request("flow", "s", settings.Named("go.flow.Schedule", []byte("{}")), nil) // a removal, whose start stays in the outbox
+	r.purge()
+	r.expectTimes("1 dropped 01T02-01T02")
+	r.Advance(workflow.DefaultRetention)
+	r.expectTimes("")
 }

@@ -257,6 +257,8 @@ func (j *journal) hasRoomForSignal() bool {
 // The runtime sends it, too, when an operator has removed some of the key's work.
 func (j *journal) onResume() error {
 	switch {
+	case j.Phase == "":
+		return j.d.resumeSchedule(j.t, j.state)
 	case j.Phase == Running:
 		j.load()
 		isStranded := j.parkIfStranded()
