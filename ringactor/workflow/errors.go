@@ -14,6 +14,8 @@ type Error struct {
 	// Reason is that of ringactor.Refuse or of a ringactor.Failure. It is "failed" for any other error.
 	Reason string
 	Text   string
+
+	noSentinel bool `json:"-"` // see withoutSentinel
 }
 
 // The errors with a reason of the runtime.
@@ -32,10 +34,21 @@ var (
 
 func (e *Error) Error() string { return e.Text }
 
-// Is reports whether target is an *Error with the same reason.
+// Is reports whether target is an *Error with the same reason, or an error of ringactor.Refuse with that reason.
 func (e *Error) Is(target error) bool {
+	if refusal, ok := target.(interface{ HasReason(string) bool }); ok {
+		return e != ErrCancelled && !e.noSentinel && refusal.HasReason(e.Reason)
+	}
 	other, ok := target.(*Error)
 	return ok && other.Reason == e.Reason
+}
+
+// withoutSentinel returns the error, which may be nil, in a form that matches no error of ringactor.Refuse.
+func (e *Error) withoutSentinel() *Error {
+	if e == nil || e == ErrCancelled {
+		return e
+	}
+	return &Error{Reason: e.Reason, Text: e.Text, noSentinel: true}
 }
 
 // Unwrap returns the same error as a refusal.

@@ -29,6 +29,9 @@ type future struct {
 }
 
 func (f *future) resolve(value []byte, err *Error) {
+	if f.run.journal.Rules == firstRules { // a match could change the path that the run has taken
+		err = err.withoutSentinel()
+	}
 	if !f.done {
 		f.run.resolved++
 		f.done, f.order, f.value, f.err = true, f.run.resolved, value, err

@@ -31,7 +31,15 @@ func (s Signal[T]) addTo(d *definition) {
 	ringactor.Handle(d.kind, s.name, func(t *ringactor.Turn, run *state, _ T) (nothing, error) {
 		return nothing{}, d.open(t, run).signal(s.name)
 	}).Expose()
-	d.signals[s.name] = plain.NewType(plain.Name(d.kind.Name, s.name), nil)
+	d.signals[s.name] = plain.NewType(plain.Name(d.kind.Name, s.name), plain.For[T]())
+}
+
+// checkType refuses a signal that only shares its name with the one that the workflow lists.
+func (s Signal[T]) checkType(d *definition) error {
+	if listed, own := d.signals[s.name], plain.For[T](); listed != nil && plain.Conflict(own, listed.Form) {
+		return fmt.Errorf("the signal %s is used with a %v, but workflow %q lists it with a %v: give each signal its own name", s.name, own.GoType(), d.kind.Name, listed.Form.GoType())
+	}
+	return nil
 }
 
 // Target is a [Handle] of any workflow.
@@ -47,13 +55,22 @@ func (s Signal[T]) Send(ctx context.Context, run Target, value T, options ...rin
 	if t == nil {
 		return fmt.Errorf("%w: workflow %q takes no signal %s; it takes %q", ringactor.ErrInvalid, d.kind.Name, s.name, slices.Sorted(maps.Keys(d.signals)))
 	}
+	if err := s.checkType(d); err != nil {
+		return fmt.Errorf("%w: %w", ringactor.ErrInvalid, err)
+	}
 	_, err := ringactor.Request[proto.Message](ctx, n, d.kind.Kind, id, t.Of(plain.For[T]().Encode(&value)), options...)
 	return err
 }
 
 // Next returns a future for the next signal. It takes the oldest unread one when the function gets its value, or when
 // [First] names it. Until then the signal stays for any other wait.
-func (s Signal[T]) Next(w *Run) Future[T] { return Future[T]{w.expectSignal(s.name)} }
+func (s Signal[T]) Next(w *Run) Future[T] {
+	next := w.expectSignal(s.name)
+	if err := s.checkType(w.journal.d); err != nil && w.journal.Rules > firstRules {
+		w.park("%v", err)
+	}
+	return Future[T]{next}
+}
 
 // Receive waits for the next signal, or fails with [ErrTimeout]. A timeout of 0 waits for ever.
 func (s Signal[T]) Receive(w *Run, timeout time.Duration) (none T, _ error) {
@@ -69,7 +86,7 @@ func (s Signal[T]) Receive(w *Run, timeout time.Duration) (none T, _ error) {
 	case err != nil:
 		return none, err
 	case first == 1:
-		return none, newError(ErrTimeout.Reason, fmt.Sprintf("the signal %s has not come within %v", s.name, timeout))
+		return none, newError(ErrTimeout.Reason, fmt.Sprintf("the signal %s has not come within %v", s.name, timeout)).withoutSentinel()
 	}
 	return next.Get()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 // work is what a turn needs in order to start a step. It isn't stored, because every replay supplies it again.
@@ -80,6 +81,11 @@ func (w *Run) start(number int, s step, what work) uint32 {
 	if what.input != nil {
 		fresh.message = what.input()
 		fresh.hash = hashOf(w.checked(fresh))
+	}
+	if t := w.journal.t; t != nil && s.Sort == Activity {
+		if err := turn.CheckStart(t, fresh.message); err != nil {
+			w.park("%v", err)
+		}
 	}
 	w.fresh = append(w.fresh, fresh)
 	return fresh.hash

@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
 
 var kindName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
@@ -38,6 +39,11 @@ func (b *Batch) encodePending(r *Request, turn *Turn) (all []newWork, _ error) {
 		all = append(all, b.withOptions(it, turn.startedWith[i]))
 	}
 	return all, nil
+}
+
+// CheckStart returns the error with which the type of an activity's input would fail a turn.
+func CheckStart(t *Turn, input proto.Message) error {
+	return t.batch.p.Settings.CheckStart(input, settings.Named(proto.MessageName(input), nil))
 }
 
 func (b *Batch) newPending(r *Request, place messages.Place, what string, m proto.Message) (*messages.Pending, error) {
