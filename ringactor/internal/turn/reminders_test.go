@@ -163,6 +163,23 @@ func TestAnUnchangedOverdueCronKeepsItsID(t *testing.T) {
 	}
 }
 
+func TestAFailingCronReminderIsDueAtItsLastTime(t *testing.T) {
+	var minutes []int64
+	s := newSums(t, Partition{Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+		if due, isSet := DueTimeOf(turn, "x"); isSet {
+			minutes = append(minutes, due.Unix()/60)
+			return nil, nil, errors.New("not now")
+		}
+		turn.Cron("x", "@hourly", m)
+		return nil, nil, nil
+	}})
+	s.Request(testGroup.Kind, "k", consensus.Pack(wrapperspb.Bool(true)), nil)
+	fixture.Must(t, s.Advance(t.Context(), 150*time.Minute))
+	if got := slices.Compact(minutes); !slices.Equal(got, []int64{60, 120}) {
+		t.Errorf("due at the minutes %v, want 60 and 120", got)
+	}
+}
+
 func TestNameIsReplacedWithinABatch(t *testing.T) {
 	s := newSums(t, Partition{Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 		if set, ok := m.(*wrapperspb.Int32Value); ok {
