@@ -168,3 +168,48 @@ func steerRuns(u *user, shop *shoptest.Shop) {
 	u.visit("#/kinds/letter/runs/none", "none")
 	u.shows("main", "There is no such run")
 }
+
+func TestRunsThatNeedAnOperatorInBrowser(t *testing.T) {
+	u := newUser(t)
+	trips := shoptest.StartTrips(t)
+	u.Open("http://" + trips.AdminAddress() + "/#/kinds/trip/keys/nightly")
+	u.enter(shoptest.AdminToken)
+	u.shows(".schedule", "was removed", "2026-03-03T02:00:00Z", "missed")
+	u.look("schedule", 390, "light")
+
+	u.visit("#/kinds/trip/runs/stubborn", "stubborn")
+	u.shows(".about", "unread signals: Wave (1)")
+	u.shows(".timeline [data-step='1']", "existed already")
+	u.shows(".timeline .cancelled", "succeeded after all", "booked")
+	u.shows(".notes", "<b>leg")
+	u.click(".title button", "Cancel run")
+	u.confirm("Cancel the run", "goes on")
+	u.shows(".callout", "goes on", "Kill")
+	u.look("run-stubborn", 1280, "light")
+
+	u.visit("#/kinds/trip/runs/parked", "parked")
+	u.click(".title button", "Retry run")
+	u.confirm("Retry the run", "is parked")
+	u.visit("#/kinds/trip/runs/failing", "failing")
+	u.shows(".timeline", "failed once", shownFault)
+	u.visit("#/kinds/trip", "trip")
+	u.shows(".runs", "a compensation has failed", "asked to end")
+	u.look("runs-troubled", 1280, "light")
+
+	u.visit("#/kinds/trip/runs/hopeless", "hopeless")
+	u.shows(".callout", "A compensation has failed", shownFault)
+	u.look("run-uncompensated", 1280, "dark")
+	u.click(".title button", "Kill run")
+	u.confirm("Kill the run", "given up")
+	u.shows(".callout", "has given it up")
+	u.lacks(".title button", "Kill run")
+
+	trips.Refunds.Store(true)
+	u.visit("#/kinds/trip/runs/unpaid", "unpaid")
+	u.click(".title button", "Retry run")
+	u.confirm("Retry the run", "tried again")
+	u.shows(".timeline .done", "Retried after it failed", "booked", "Retry of the compensations")
+	u.lacks(".callout", "A compensation has failed")
+	u.look("run-compensated", 390, "light")
+	u.checkErrors()
+}

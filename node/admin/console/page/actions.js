@@ -1,9 +1,9 @@
 // What an operator can do to keys, pending work and runs. Only the role admin gets these buttons, and the node checks that again.
 
-import { kindPath, post } from "./api.js";
+import { attempt, get, kindPath, post } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { count, shortType } from "./format.js";
-import { isOpen } from "./journal.js";
+import { isOpen, needsUndoing, wasCancelled, whyStillRunning } from "./journal.js";
 import { signalForm } from "./signals.js";
 import { isAdmin } from "./state.js";
 
@@ -27,7 +27,7 @@ export function pauseButton(kind, key, paused) {
 const effects = {
   activities: ["The activity starts now, with the same id.", "Its key receives a failure. Earlier attempts may have had effects."],
   inbox: ["The message is handled now.", "The message is never handled, and the next one gets its turn. If it is a call, the caller receives a failure."],
-  reminders: ["The reminder fires now.", "The reminder is cancelled, even if it repeats."],
+  reminders: ["The reminder fires now.", "The reminder is cancelled, even if it repeats. Only a workflow's schedule sets it again."],
   dead_letters: ["The message is queued again, after the others between the same keys.", "The message is forgotten."],
   calls: [null, "The key receives a failure. The call may still take effect, but its answer is dropped."],
   deferred: [null, "The request is rejected. If it is a call, the caller receives a failure."],
@@ -66,16 +66,31 @@ export function retryAllButton(kind, { key, place }) {
 
 const send = (kind, run, message, body, id) => post(kindPath(kind, ["keys", run, message]), { body, id });
 
-function steer(kind, run, message, effect, done, danger) {
+// outcomeOf says what a command has done, by the state of the run after it.
+function outcomeOf(message, run) {
+  if (!run?.Phase) return "has accepted the command, but its state is unknown.";
+  if (message === "Kill" && run.Phase === "killed") return "has ended.";
+  if (message === "Kill" && run.GivenUp) return "has given up its failed compensation.";
+  if (message === "Kill" || (message === "Cancel" && !wasCancelled(run))) return isOpen(run) ? `is ${run.Phase}.` : `had already ended as ${run.Phase}.`;
+  const done = message === "Cancel" ? "is asked to end" : "is tried again";
+  if (run.Phase === "parked") return `${done}, but is parked.`;
+  return isOpen(run) ? `${done}. ${whyStillRunning(run) ?? ""}` : `${done}, and has ended as ${run.Phase}.`;
+}
+
+function steer(kind, run, message, effect, danger) {
   return offer(`${message} run`, {
     question: `${message} the run ${quoted(run)}?`,
     effect,
     danger,
-    run: (_, id) => send(kind, run, message, "{}", id).then(() => `The run ${quoted(run)} ${done}.`),
+    async run(_, id) {
+      await send(kind, run, message, "{}", id);
+      const { answer } = await attempt(() => get(kindPath(kind, ["keys", run])));
+      return `The run ${quoted(run)} ${outcomeOf(message, answer?.state?.value)}`;
+    },
   });
 }
 
-export const retryRunButton = (kind, run, effect = "It takes its failed steps again, and goes on from there.") => steer(kind, run, "Retry", effect, "is tried again");
+export const retryRunButton = (kind, run, effect = "It takes its failed steps again, and goes on from there.") => steer(kind, run, "Retry", effect);
 
 function signalButton(kind, run) {
   return offer("Signal", {
@@ -88,11 +103,17 @@ function signalButton(kind, run) {
 }
 
 export function runButtons(kind, id, run, retryable) {
+  if (run.NotUndone) {
+    return [
+      retryRunButton(kind, id, "It repeats the compensations that have failed."),
+      needsUndoing(run) && steer(kind, id, "Kill", "Its failed compensation is given up and no longer reported. What that should have undone stays in effect.", true),
+    ];
+  }
   if (!isOpen(run)) return retryable && retryRunButton(kind, id);
   return [
-    run.Phase === "parked" && retryRunButton(kind, id, "It is replayed now with the function that is deployed, and goes on if that matches."),
+    run.Phase === "parked" && retryRunButton(kind, id, "It is replayed now with the function that is deployed, and goes on if that matches. Work that was purged or dropped is taken up again."),
     signalButton(kind, id),
-    !run.Cancelled && steer(kind, id, "Cancel", "Its open steps are cancelled, and it ends after its compensations. This can't be undone.", "is asked to end", true),
-    steer(kind, id, "Kill", "It ends at once with its children, and runs no compensations. This can't be undone.", "has ended", true),
+    !run.Cancelled && steer(kind, id, "Cancel", "Its open steps are cancelled, and it ends after its compensations, unless its function ignores that. This can't be undone.", true),
+    steer(kind, id, "Kill", "It ends at once with its children, and runs no compensations. This can't be undone.", true),
   ];
 }

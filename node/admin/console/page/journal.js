@@ -10,6 +10,33 @@ export const isRun = (key) => Boolean(key.state?.value?.Rules && key.state.value
 
 export const isOpen = (run) => run.Phase === "running" || run.Phase === "parked";
 
+export const wasCancelled = (run) => Boolean(run.Cancelled || run.CancelledBefore);
+
+// needsUndoing says that a compensation has failed, and that no operator has given it up.
+export const needsUndoing = (run) => Boolean(run.NotUndone) && !run.GivenUp;
+
+// failureOf returns the error of a run without those of its compensations, if these are shown separately.
+export const failureOf = ({ Failure: failure, NotUndone: notUndone }) => (notUndone ? { ...failure, Text: failure.Text.split("\na compensation has failed, too: ")[0] } : failure);
+
+// remarksOf returns in a few words each what the phase of a run doesn't say.
+export function remarksOf(run) {
+  const unread = Object.entries(run.UnreadSignals ?? {}).map(([name, n]) => `${name} (${n})`);
+  return [
+    wasCancelled(run) && run.Phase !== "cancelled" && (isOpen(run) ? "asked to end" : "was asked to end"),
+    run.NotUndone && (run.GivenUp ? "a failed compensation was given up" : "a compensation has failed"),
+    unread.length > 0 && `unread signals: ${unread.join(", ")}`,
+  ];
+}
+
+// whyStillRunning explains a run that somebody may expect to have ended, and is null for any other.
+export function whyStillRunning(run) {
+  if (run.Phase !== "running") return null;
+  if (run.Stage === "holding") return "Its compensations wait, because a step that was given up may still take effect. “Kill run” ends it without them.";
+  if (!wasCancelled(run)) return null;
+  if (run.Stage || !run.Seed) return "It was cancelled, and waits for its open steps. “Kill run” ends it at once."; // without a seed, no stage is stored
+  return "It was cancelled, but its function goes on. “Kill run” ends it without compensations.";
+}
+
 // endOf returns when a run has ended, or null.
 export const endOf = (run) => (isOpen(run) ? null : Date.parse(run.Ended));
 
@@ -47,13 +74,14 @@ export async function readRun(kind, id, signal, previous) {
 const isCancellation = (error) => error?.Reason === "cancelled";
 
 // arrive notes the outcome of a step, or returns an entry for another arrival.
-function arrive(run, taken, { Sort: sort, Step: number = 0, Steps: before = 0, AtMs: at, Signal: name, Value: value, Error: error }) {
+function arrive(run, taken, position, { Sort: sort, Step: number = 0, Steps: before = 0, AtMs: at, Signal: name, Value: value, Error: error }) {
   const step = taken.get(number);
-  if (sort !== "outcome" && sort !== "retried") return { sort, name, value, from: at, to: at, outcome: "arrived" };
-  if (step && sort === "retried") step.earlier.push({ error, at });
+  if (sort !== "outcome" && sort !== "retried" && sort !== "late") return { sort, name, value, from: at, to: at, outcome: "arrived" };
+  if (step && sort === "late") step.late = { value, error, at };
+  else if (step && (sort === "retried" || position < step.since)) step.earlier.push({ error, at });
   else if (step) {
     const failed = Boolean(error) && !isCancellation(error);
-    Object.assign(step, { to: at, value, error, outcome: failed ? "failed" : error ? "cancelled" : "done", retryable: failed && run.Phase === "failed" && before === run.Steps });
+    Object.assign(step, { to: at, value, error, outcome: failed ? "failed" : error ? "cancelled" : "done", retryable: failed && run.Phase === "failed" && !run.NotUndone && before === run.Steps });
   }
   return null;
 }
@@ -65,10 +93,10 @@ export function entriesOf({ run, steps, arrivals }, work) {
   const taken = new Map();
   const workByName = Map.groupBy(work, (it) => it.name);
   arrivals.forEach((arrival, i) => {
-    entries.push(arrive(run, taken, arrival));
+    entries.push(arrive(run, taken, i, arrival));
     const until = i + 1 < arrivals.length ? (arrivals[i + 1].Steps ?? 0) : steps.length;
     for (let number = arrival.Steps ?? 0; number < Math.min(until, steps.length); number++) {
-      const { Sort: sort, Name: name, Key: key } = steps[number];
+      const { Sort: sort, Name: name, Key: key, Since: since = 0, Reused: reused } = steps[number];
       const at = arrival.AtMs;
       if (sort === "cancellation") {
         const target = taken.get(Number(name));
@@ -76,7 +104,7 @@ export function entriesOf({ run, steps, arrivals }, work) {
         if (target?.sort === "timer" && target.to === null) Object.assign(target, { to: at, outcome: "cancelled" }); // the others get an outcome
         continue;
       }
-      const step = { number, sort, name, key, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
+      const step = { number, sort, name, key, since, reused, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
       entries.push(sort === "patch" ? { ...step, to: at, outcome: "done" } : step);
       taken.set(number, step);
     }

@@ -10,6 +10,7 @@ import { callout, dotted, empty, freshness, link, notAllowed, pager, payload, se
 import { workList, workOf } from "./pending.js";
 import { readData } from "./reads.js";
 import { here, kindUrl, parameter, runUrl } from "./routes.js";
+import { scheduleSection } from "./schedule.js";
 import { addressLink } from "./shapes.js";
 import { mayReadStates } from "./state.js";
 
@@ -94,7 +95,7 @@ export function keyPage(kind, key) {
     title({ trail, name: key, about, actions: [answer && ownPauseButton(kind, answer), freshness(read)] }),
     shown(gone ? { answer: { key, collections: [], pending: [] } } : read, (found) => [
       h("div", {}, restraints(kind, found)),
-      h("div", { class: "columns" }, column(stateSection(found), pendingSection(kind, found), itemSection(kind, found)), column(historySection(kind, key), eventSection(kind, key))),
+      h("div", { class: "columns" }, column(scheduleSection(kind, found), stateSection(found), pendingSection(kind, found), itemSection(kind, found)), column(historySection(kind, key), eventSection(kind, key))),
     ]),
   );
 }

@@ -2,14 +2,15 @@
 
 import { runButtons } from "./actions.js";
 import { h } from "./dom.js";
-import { duration } from "./format.js";
-import { endOf, entriesOf, isOpen, readRun, stepOfWork } from "./journal.js";
+import { duration, sentence } from "./format.js";
+import { endOf, entriesOf, failureOf, isOpen, needsUndoing, readRun, remarksOf, stepOfWork, whyStillRunning } from "./journal.js";
 import { ownPauseButton, restraints } from "./key.js";
 import { callout, dotted, empty, freshness, link, notAllowed, payload, section, shown, time, title } from "./parts.js";
 import { workList, workOf } from "./pending.js";
 import { readData } from "./reads.js";
 import { here, keyUrl, kindUrl } from "./routes.js";
 import { attributeLinks, phaseBadge } from "./runs.js";
+import { scheduleLink, scheduleSection } from "./schedule.js";
 import { mayReadStates } from "./state.js";
 import { errorText, nameOf, timeline } from "./timeline.js";
 
@@ -17,22 +18,35 @@ function about(kind, id, run) {
   const end = endOf(run);
   return dotted([
     phaseBadge(run.Phase),
-    isOpen(run) && run.Cancelled && "asked to end",
+    ...remarksOf(run),
     run.Status,
     ["started ", time(run.Started)],
     end && `took ${duration(end - Date.parse(run.Started))}`,
     `version ${run.Version}`,
     ...attributeLinks(kind, run.Attributes),
+    scheduleLink(kind, id),
     link(keyUrl(kind, id), "State and history"),
   ]);
 }
 
+const stepLink = (step) => link(here({ step: step.number }), `Step ${step.number}, ${nameOf(step)}`);
+
+function failedCompensation(run, entries) {
+  const step = entries.findLast(({ error }) => error && errorText(error) === errorText(run.NotUndone));
+  return callout(
+    "unavailable",
+    h("p", {}, h("strong", {}, "The run has failed: "), errorText(failureOf(run))),
+    h("p", {}, h("strong", {}, "A compensation has failed: "), errorText(run.NotUndone), step && [" (", stepLink(step), ")"]),
+    h("p", {}, run.GivenUp ? "An operator has given it up." : "“Retry run” repeats it, and “Kill run” gives it up. The run is kept until then."),
+  );
+}
+
 // trouble says what has gone wrong, and links to the step.
 function trouble(run, entries) {
-  const stepLink = (step) => link(here({ step: step.number }), `Step ${step.number}, ${nameOf(step)}`);
   const failing = entries.find(({ outcome }) => outcome === "failing");
   if (run.Problem) return callout("degraded", h("p", {}, h("strong", {}, "The run is parked: "), run.Problem));
   if (failing) return callout("degraded", stepLink(failing), ", is stuck. The run waits for it.");
+  if (run.NotUndone) return failedCompensation(run, entries);
   if (run.Phase !== "failed") return null;
   const failed = entries.findLast(({ outcome, error }) => outcome === "failed" && error.Reason === run.Failure.Reason);
   const final = failed && !entries.some(({ retryable }) => retryable);
@@ -44,10 +58,13 @@ function trouble(run, entries) {
 }
 
 function content(kind, id, { key, run }, entries, at) {
-  if (!run) return empty("This key is no run. ", link(keyUrl(kind, id), "Show it as a key"));
-  const otherWork = workOf(key).filter((it) => it.stuck && !entries.some((entry) => entry.to === null && entry.number === stepOfWork(it)));
+  if (!run) return [scheduleSection(kind, key), empty("This key is no run. ", link(keyUrl(kind, id), "Show it as a key"))];
+  const isReport = (it) => needsUndoing(run) && it.message.type?.endsWith(".Resume"); // retrying that message would mend nothing
+  const delay = whyStillRunning(run);
+  const otherWork = workOf(key).filter((it) => it.stuck && !isReport(it) && !entries.some((entry) => entry.to === null && entry.number === stepOfWork(it)));
   return [
-    h("div", {}, restraints(kind, key), trouble(run, entries)),
+    h("div", {}, restraints(kind, key), trouble(run, entries), delay && callout("degraded", h("p", {}, h("strong", {}, "The run hasn't ended. "), delay))),
+    run.Notes && section("Notes", h("ul", { class: "entries" }, run.Notes.map((note) => h("li", {}, sentence(note))))),
     run.Result !== undefined && section("Result", payload({ value: run.Result })),
     section("Steps", timeline(kind, id, run, entries, at)),
     otherWork.length > 0 && section("Stuck", workList(kind, otherWork, false)),

@@ -3,7 +3,7 @@
 import { kindPath } from "./api.js";
 import { h } from "./dom.js";
 import { count, duration } from "./format.js";
-import { endOf } from "./journal.js";
+import { endOf, failureOf, remarksOf } from "./journal.js";
 import { listed } from "./keys.js";
 import { dotted, empty, field, finder, link, pager, pageSize, symbol, table, tabs, time } from "./parts.js";
 import { readData, readPath } from "./reads.js";
@@ -26,8 +26,8 @@ function row(kind, { key, state: stored }) {
   const run = stored?.value;
   if (!run) return [key, [link(runUrl(kind, key), key)]];
   const end = endOf(run);
-  const remark = run.Problem || (run.Failure && (run.Failure.Text || run.Failure.Reason)) || (!end && run.Status);
-  const details = h("span", { class: "quiet" }, dotted([remark && h("span", { class: run.Problem || run.Phase === "failed" ? "fault" : null }, remark), ...attributeLinks(kind, run.Attributes)]));
+  const remark = run.Problem || (run.Failure && (failureOf(run).Text || run.Failure.Reason)) || (!end && run.Status);
+  const details = h("span", { class: "quiet" }, dotted([remark && h("span", { class: run.Problem || run.Phase === "failed" ? "fault" : null }, remark), ...remarksOf(run), ...attributeLinks(kind, run.Attributes)]));
   return [key, [link(runUrl(kind, key), key), phaseBadge(run.Phase), time(run.Started), end ? duration(end - Date.parse(run.Started)) : "–", count(run.Steps ?? 0), details]];
 }
 

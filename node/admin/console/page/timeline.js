@@ -13,11 +13,12 @@ const maxEntries = 100; // at the end of a long run; of the earlier ones, only t
 
 const symbols = { done: "healthy", failed: "unavailable", failing: "degraded", open: "open", cancelled: "neutral", abandoned: "neutral", arrived: "arrival" };
 const labels = { start: "Start", cancel: "Cancellation", timer: "Timer" };
+const markers = new Map([["$retry", "Retry of the compensations"], ["$continue", "Time to continue"]]); // patches that the runtime records
 
 export const errorText = ({ Reason: reason, Text: text }) => [reason, text].filter(Boolean).join(": ");
 
 // nameOf returns what the app calls a step. That of a transaction has the names of all its messages.
-export const nameOf = ({ sort, name = "" }) => labels[sort] ?? (sort === "activity" || sort === "call" ? name.split("+").map(shortType).join(" + ") : name);
+export const nameOf = ({ sort, name = "" }) => labels[sort] ?? markers.get(name) ?? (sort === "activity" || sort === "call" ? name.split("+").map(shortType).join(" + ") : name);
 
 // receiverOf links to the key of a call or the run of a child. The name of a method has that of its kind, in the form of an identifier.
 function receiverOf({ sort, name, key }) {
@@ -35,14 +36,24 @@ function workDetails(kind, it) {
   return [it.error && h("p", { class: "fault" }, it.error), h("p", { class: "quiet" }, dotted(progressOf(it))), it.stuck && [payload(it.message), remedy(kind, it)]];
 }
 
+function valueOf({ value = {} }) {
+  const json = JSON.stringify(value);
+  return json !== "{}" && folded(json);
+}
+
+// lateDetails is for an outcome that came after the run had given the step up.
+const lateDetails = (late) => [h("p", { class: "quiet" }, late.error ? "It ended at " : "It succeeded after all, at ", time(late.at), late.error && ` with ${errorText(late.error)}`), valueOf(late)];
+
 function details(kind, id, entry) {
-  const json = entry.value === undefined ? "{}" : JSON.stringify(entry.value);
   return h(
     "div",
     { class: "details" },
     entry.earlier?.map(({ error, at }) => h("p", { class: "quiet" }, "Retried after it failed at ", time(at), ` with ${errorText(error)}`)),
     entry.outcome === "failed" && h("p", { class: "fault" }, errorText(entry.error)),
-    json !== "{}" && folded(json),
+    entry.outcome === "cancelled" && entry.error && h("p", { class: "quiet" }, entry.error.Text),
+    valueOf(entry),
+    entry.error && entry.late && lateDetails(entry.late),
+    entry.reused && h("p", { class: "quiet" }, "This run existed already, so the step did no new work."),
     entry.to === null && entry.work.map((it) => workDetails(kind, it)),
     entry.retryable && h("div", { class: "actions" }, retryRunButton(kind, id)),
   );
@@ -51,7 +62,7 @@ function details(kind, id, entry) {
 function row(kind, id, entry, position, scale) {
   const { number, sort, outcome, from, to } = entry;
   const isStep = number !== undefined;
-  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && sort, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
+  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && !markers.has(entry.name) && sort, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
   const label = `${isStep ? `Step ${number}, ` : ""}${nameOf(entry)}, ${outcome}`;
   return h(
     "li",
@@ -68,7 +79,7 @@ function row(kind, id, entry, position, scale) {
 export function timeline(kind, id, run, entries, now) {
   const start = entries[0]?.from ?? now;
   const scale = { start, end: Math.max(start + 1, endOf(run) ?? now, ...entries.map(({ from, to }) => to ?? from)) };
-  const matters = ({ outcome, number }, i) => parameter("all") || i === 0 || i >= entries.length - maxEntries || ["failed", "failing", "open"].includes(outcome) || String(number) === parameter("step");
+  const matters = ({ outcome, number, late }, i) => parameter("all") || late || i === 0 || i >= entries.length - maxEntries || ["failed", "failing", "open"].includes(outcome) || String(number) === parameter("step");
   const rows = entries.map((entry, i) => matters(entry, i) && row(kind, id, entry, i, scale)).filter(Boolean);
   return [
     rows.length < entries.length && h("p", { class: "quiet" }, `${plural(entries.length - rows.length, "earlier row")} without a failure are left out. `, link(here({ all: true }), "Show all")),
