@@ -60,7 +60,7 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 	open.Store(true)
 	expect("runs retry letter a", 0)
 	ends("a", nil)
-	expect("runs show letter a -o json", 0, `"phase": "completed"`, `"result": "\"hello\""`)
+	expect("runs show letter a -o json", 0, `"phase": "completed"`, `"retries": 1`, `"result": "\"hello\""`)
 	expect("runs cancel letter b", 0)
 	ends("b", workflow.ErrCancelled)
 	expect("runs kill letter c", 0)
@@ -112,24 +112,59 @@ func TestCommandsShowAndSteerRuns(t *testing.T) {
 }
 
 func TestCommandListsTheSkipsOfASchedule(t *testing.T) {
-	flow := workflow.Define("report", func(*workflow.Run, int) (int, error) { return 0, nil })
-	shop := shoptest.StartWithKind(t, flow.With(ringactor.Replicas(1)))
-	expect := commandsFor(t, shop)
-	shop.Until("the schedule is set", func() bool { return flow.Schedule(t.Context(), shop.Node, "yearly", "@yearly", 0) == nil })
-	expect("runs skips report yearly", 0, "no skips")
-	expect("runs skips report yearly -o json", 0, `"skips":[]`)
-	expect("runs skips report year", 3)
-	expect("runs start report a 1", 0)
-	expect("runs skips report a", 3, `no schedule "a"`)
-
-	// A real skip takes minutes, so this is the state of a removed schedule.
-	const line = `{"key":"old","state":{"type":"go.report.State","value":{"Timetable":{"Skips":[` +
-		`{"First":"2026-03-01T02:00:00Z","Last":"2026-03-03T02:00:00Z","Count":3,"Reason":"missed"}]}}}}`
-	if _, err := shop.Admin.Durable("report").Import(t.Context(), strings.NewReader(line), client.ImportOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	if skips, err := flow.Skips(t.Context(), shop.Node, "old"); err != nil || len(skips) != 1 || skips[0].Count != 3 {
+	trips := shoptest.StartTrips(t)
+	expect := commandsFor(t, trips.Shop)
+	trips.Until("the schedule is set", func() bool { return trips.Flow.Schedule(t.Context(), trips.Node, "yearly", "@yearly", 0) == nil })
+	expect("runs skips trip yearly", 0, "no skips")
+	expect("runs skips trip yearly -o json", 0, `"skips":[]`)
+	expect("runs skips trip year", 3)
+	expect("runs skips trip parked", 3, `no schedule "parked"`)
+	expect("runs skips trip nightly", 0, "2026-03-01T02:00:00Z", "2026-03-03T02:00:00Z", " 3 ", "missed")
+	if skips, err := trips.Flow.Skips(t.Context(), trips.Node, "nightly"); err != nil || len(skips) != 1 || skips[0].Count != 3 {
 		t.Errorf("the skips are %v: %v", skips, err)
 	}
-	expect("runs skips report old", 0, "2026-03-01T02:00:00Z", "2026-03-03T02:00:00Z", " 3 ", "missed")
+}
+
+func TestCommandsSayWhatHasBecomeOfARun(t *testing.T) {
+	const fault = `the bank says <b>no</b>\u001b[2J\u202e`
+	trips := shoptest.StartTrips(t)
+	t.Run("cancelled", func(t *testing.T) {
+		expect := commandsFor(t, trips.Shop)
+		expect("runs cancel trip stubborn", 0, "is asked to end", "goes on", "runs kill trip ID")
+		expect("runs cancel trip stubborn", 0, "had already been asked", "goes on")
+		expect("runs list trip --phase running", 0, "asked to end", "unread signals")
+		expect("runs show trip stubborn", 0, "Wave (1)", "goes on", "reused an existing run", `succeeded later: "booked"`)
+		expect("runs show trip stubborn -o json", 0, `"cancelled": true`, `"Wave": 1`, `"reused": true`, `"late_result"`, `"notes"`)
+		expect("runs kill trip stubborn", 0, "has ended", "Wave (1)")
+	})
+	t.Run("ended", func(t *testing.T) {
+		expect := commandsFor(t, trips.Shop)
+		expect("runs cancel trip <b>leg", 0, "had already ended as completed")
+		expect("runs kill trip <b>leg", 0, "had already ended as completed")
+		expect("runs kill trip <b>leg -o json", 0, `"phase":"completed"`)
+		expect("runs retry trip <b>leg", 4, "can be retried")
+		expect("runs cancel trip none", 3, "has no run")
+	})
+	t.Run("parked", func(t *testing.T) {
+		expect := commandsFor(t, trips.Shop)
+		expect("runs retry trip parked", 0, "but is parked", fault)
+		expect("runs cancel trip parked", 0, "but is parked", fault, "runs kill trip ID")
+	})
+	t.Run("failing", func(t *testing.T) {
+		expect := commandsFor(t, trips.Shop)
+		expect("runs show trip failing", 0, "open; attempt 1 failed", fault)
+		expect("runs show trip failing -o json", 0, `"attempts": 1`, `"last_error"`)
+	})
+	t.Run("compensation", func(t *testing.T) {
+		expect := commandsFor(t, trips.Shop)
+		expect("runs show trip unpaid", 0, "closed: "+fault, "Retry repeats it, and Kill gives it up")
+		expect("runs list trip --phase failed", 0, "a compensation has failed")
+		expect("runs list trip --phase failed -o json", 0, `"compensation_error"`)
+		expect("runs kill trip hopeless", 0, "compensation is given up")
+		expect("runs list trip hopeless", 0, "given up")
+		trips.Refunds.Store(true)
+		expect("runs retry trip unpaid", 0, "tried again")
+		_, _ = trips.Flow.Run(trips.Node, "unpaid").Result(t.Context())
+		expect("runs show trip unpaid", 0, `"booked"; taken 2 times`)
+	})
 }

@@ -72,6 +72,8 @@ type Step struct {
 	LastError string
 	// Reused says that a child's run existed before this step, which therefore did no new work.
 	Reused bool
+	// Retries is how often [Handle.Retry] has taken the step again after a failure.
+	Retries int
 }
 
 // Handle reaches one run through a node. It holds nothing else, so any node can make one for any run.

@@ -107,7 +107,10 @@ func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []St
 		}
 		all = append(all, shown)
 	}
-	for _, a := range j.arrivals {
+	for i, a := range j.arrivals {
+		if a.Sort == retried || a.Sort == outcome && i < j.steps[a.Step].Since {
+			all[a.Step].Retries++
+		}
 		if a.Sort == late && all[a.Step].Error != nil {
 			all[a.Step].LateResult = shortened(string(a.Value), textBytes)
 		}

@@ -7,6 +7,8 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,9 +23,9 @@ type runCommands struct{ program }
 func (a runCommands) command() *cobra.Command {
 	var o command.Connection
 	c := o.Group("runs", "Start, see and steer the runs of a workflow", a.list(&o), a.show(&o), a.start(&o), a.signal(&o), a.skips(&o),
-		a.steer(&o, "Cancel", "Ask a run to end, after its compensations", "is asked to end"),
-		a.steer(&o, "Kill", "End a run and its children at once, without compensations", "has ended"),
-		a.steer(&o, "Retry", "Take the failed steps of a failed run again, or replay a parked one", "is tried again"))
+		a.steer(&o, "Cancel", "Ask a run to end, after its compensations", effectOfCancel),
+		a.steer(&o, "Kill", "End a run and its children at once, and give up its compensations", effectOfKill),
+		a.steer(&o, "Retry", "Repeat a run's failed steps or compensations, or replay a parked run", effectOfRetry))
 	c.Long = c.Short + ".\nThe role admin can steer every workflow, and a caller those with workflow.Expose."
 	return c
 }
@@ -38,6 +40,22 @@ type run struct {
 	Problem string    `json:"problem,omitempty"`
 
 	Attributes map[string]string `json:"attributes,omitempty"`
+	Cancelled  bool              `json:"cancelled,omitempty"`
+
+	// These have other names in the state and in the status.
+	UnreadSignals     map[string]int `json:"unread_signals,omitempty"`
+	CompensationError *runError      `json:"compensation_error,omitempty"`
+	givenUp           bool           // the compensation
+}
+
+func (r run) hasEnded() bool { return r.Phase != "" && r.Phase != "running" && r.Phase != "parked" }
+
+func (r run) unread() string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(r.UnreadSignals)) {
+		all = append(all, fmt.Sprintf("%s (%d)", name, r.UnreadSignals[name]))
+	}
+	return strings.Join(all, ", ")
 }
 
 type runError struct {
@@ -47,11 +65,34 @@ type runError struct {
 
 func (e *runError) String() string { return e.Reason + ": " + e.Text }
 
+// runStatus is a workflow.Status.
+type runStatus struct {
+	run
+	Text  string    `json:"text,omitempty"`
+	Error *runError `json:"error,omitempty"`
+	Notes []string  `json:"notes,omitempty"`
+}
+
+// troubles lists what has gone wrong with a run, and what an operator may not expect.
+func (r runStatus) troubles(workflow string) (all rows) {
+	all.add(r.Problem != "", "problem", "%s", r.Problem)
+	if r.Error != nil {
+		for line := range strings.SplitSeq(r.Error.String(), "\n") { // each failed compensation adds one
+			all.add(true, "error", "%s", line)
+		}
+	}
+	all.add(r.CompensationError != nil, "undo", "%v", r.CompensationError)
+	all.add(len(r.UnreadSignals) > 0, "unread", "%s", r.unread())
+	for _, note := range r.Notes {
+		all.add(true, "note", "%s", note)
+	}
+	all.add(r.Cancelled && !r.hasEnded(), "to end it", "rivven-node runs kill %s ID", workflow)
+	return all
+}
+
 // shownRun is the output of "runs show".
 type shownRun struct {
-	run
-	Text    string    `json:"text,omitempty"`
-	Error   *runError `json:"error,omitempty"`
+	runStatus
 	Journal []runStep `json:"journal"`
 }
 
@@ -62,6 +103,30 @@ type runStep struct {
 	Ended  time.Time `json:"ended,omitzero"`
 	Result string    `json:"result,omitempty"`
 	Error  *runError `json:"error,omitempty"`
+
+	LateResult string `json:"late_result,omitempty"`
+	Attempts   int    `json:"attempts,omitempty"`
+	LastError  string `json:"last_error,omitempty"`
+	Reused     bool   `json:"reused,omitempty"`
+	Retries    int    `json:"retries,omitempty"`
+}
+
+// summary returns the outcome, followed by what else has happened to the step.
+func (s runStep) summary() string {
+	text := s.outcome()
+	if s.Retries > 0 {
+		text += fmt.Sprintf("; taken %d times", s.Retries+1)
+	}
+	if s.Attempts > 0 {
+		text += fmt.Sprintf("; attempt %d failed: %s", s.Attempts, s.LastError)
+	}
+	if s.LateResult != "" {
+		text += "; succeeded later: " + s.LateResult
+	}
+	if s.Reused {
+		text += "; reused an existing run"
+	}
+	return text
 }
 
 func (s runStep) outcome() string {
@@ -83,28 +148,57 @@ func askRun[T any](ctx context.Context, c *client.Client, args []string, message
 	return json.Unmarshal(text, answer)
 }
 
+func askStatus(ctx context.Context, c *client.Client, args []string) (runStatus, error) {
+	var answer struct {
+		runStatus
+		Unread    map[string]int
+		NotUndone *runError `json:"CompensationError"`
+	}
+	err := askRun(ctx, c, args, "Status", &answer)
+	answer.UnreadSignals, answer.CompensationError = answer.Unread, answer.NotUndone
+	return answer.runStatus, err
+}
+
+func askSteps(ctx context.Context, c *client.Client, args []string) (steps []runStep, _ error) {
+	var answer []struct {
+		runStep
+		Late string `json:"LateResult"`
+		Last string `json:"LastError"`
+	}
+	err := askRun(ctx, c, args, "Steps", &answer)
+	if answer != nil {
+		steps = make([]runStep, len(answer))
+	}
+	for i, s := range answer {
+		s.LateResult, s.LastError = s.Late, s.Last
+		steps[i] = s.runStep
+	}
+	return steps, err
+}
+
 func (a runCommands) show(o *command.Connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "show WORKFLOW ID", Short: "Show a run, and its steps with their results and errors", Args: cobra.ExactArgs(2),
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			var r shownRun
-			if err := askRun(ctx, c, args, "Status", &r); err != nil {
+			status, err := askStatus(ctx, c, args)
+			if err != nil {
 				return err
 			}
-			if err := askRun(ctx, c, args, "Steps", &r.Journal); err != nil {
+			steps, err := askSteps(ctx, c, args)
+			if err != nil {
 				return err
 			}
+			r := shownRun{status, steps}
 			return a.Print(r, func(b *bytes.Buffer) {
 				var about rows
 				about.add(true, "started", "%s, with version %d", r.Started.Format(time.RFC3339), r.Version)
 				about.add(r.Text != "", "status", "%s", r.Text)
 				about.add(len(r.Attributes) > 0, "attributes", "%s", r.attributes())
-				about.add(r.Problem != "", "problem", "%s", r.Problem)
-				about.add(r.Error != nil, "error", "%v", r.Error)
+				about = append(about, r.troubles(args[0])...)
 				kindCommands(a).writeBlock(b, command.Cell{Text: fmt.Sprintf("run %q is %s", r.ID, command.Escape(r.Phase)), Color: command.Bold}, about)
 				t := command.Table{Header: []string{"STEP", "SORT", "NAME", "KEY", "OUTCOME"}}
 				for number, s := range r.Journal {
-					t.Row(number, s.Sort, cmp.Or(s.Name, "-"), cmp.Or(s.Key, "-"), s.outcome())
+					t.Row(number, s.Sort, cmp.Or(s.Name, "-"), cmp.Or(s.Key, "-"), s.summary())
 				}
 				b.WriteByte('\n')
 				t.Write(b, a.Color)
@@ -154,16 +248,4 @@ func (a runCommands) signal(o *command.Connection) *cobra.Command {
 	}
 	c.Flags().StringVar(&id, "request-id", "", "makes it safe to repeat the command")
 	return c
-}
-
-func (a runCommands) steer(o *command.Connection, message, short, done string) *cobra.Command {
-	return &cobra.Command{
-		Use: strings.ToLower(message) + " WORKFLOW ID", Short: short, Args: cobra.ExactArgs(2),
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			if _, err := c.Call(ctx, client.Call{Kind: args[0], Key: args[1], Message: message, RequestID: rand.Text()}); err != nil {
-				return err
-			}
-			return a.PrintLine(struct{}{}, fmt.Sprintf("run %q %s", args[1], done))
-		}),
-	}
 }

@@ -54,7 +54,7 @@ all runs whose ids begin with that instead, and lists them by id.`,
 			return a.Print(l, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"ID", "PHASE", "VERSION", "STEPS", "STARTED", "ATTRIBUTES", "PROBLEM"}}
 				for _, r := range l.Runs {
-					t.Row(r.ID, r.Phase, r.Version, r.Steps, r.Started.Format(time.RFC3339), cmp.Or(r.attributes(), "-"), cmp.Or(r.Problem, "-"))
+					t.Row(r.ID, r.Phase, r.Version, r.Steps, r.Started.Format(time.RFC3339), cmp.Or(r.attributes(), "-"), cmp.Or(r.remarks(), "-"))
 				}
 				if t.Write(b, a.Color); l.More {
 					b.WriteString("more runs follow: use --limit 0 for all\n")
@@ -137,8 +137,7 @@ func (l *runList) add(id string, state *client.Payload) error {
 	if state == nil || len(state.Value) == 0 {
 		return nil
 	}
-	var r run
-	err := json.Unmarshal(state.Value, &r)
+	r, err := storedRun(state.Value)
 	switch r.ID = id; {
 	case err != nil:
 		return fmt.Errorf("the kind is no workflow: key %.100q: %w", id, err)
@@ -150,6 +149,38 @@ func (l *runList) add(id string, state *client.Payload) error {
 		l.Runs = append(l.Runs, r)
 	}
 	return nil
+}
+
+func storedRun(state []byte) (run, error) {
+	var s struct {
+		run
+		Signalled                map[string]int `json:"UnreadSignals"`
+		NotUndone                *runError
+		CancelledBefore, GivenUp bool
+	}
+	err := json.Unmarshal(state, &s)
+	s.Cancelled, s.UnreadSignals, s.CompensationError, s.givenUp = s.Cancelled || s.CancelledBefore, s.Signalled, s.NotUndone, s.GivenUp
+	return s.run, err
+}
+
+// remarks says what the phase of a run doesn't.
+func (r run) remarks() string {
+	var all []string
+	if r.Problem != "" {
+		all = append(all, r.Problem)
+	}
+	switch {
+	case r.givenUp:
+		all = append(all, "a failed compensation was given up")
+	case r.CompensationError != nil:
+		all = append(all, "a compensation has failed")
+	case r.Cancelled && (!r.hasEnded() || r.Phase == "completed"):
+		all = append(all, "was asked to end")
+	}
+	if len(r.UnreadSignals) > 0 {
+		all = append(all, "unread signals: "+r.unread())
+	}
+	return strings.Join(all, "; ")
 }
 
 func (l *runList) selects(r run) bool {
