@@ -1,6 +1,9 @@
 package ringactor
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
@@ -47,6 +50,16 @@ var ErrTooLarge = partition.ErrTooLarge
 
 // ErrPanicked means that the handler panicked.
 var ErrPanicked = partition.ErrPanicked
+
+// ErrUnreadable means that this program can't read the state or an event of one key. A scan, a query or a watch
+// yields it together with that key, and goes on if your loop does.
+var ErrUnreadable = errors.New("unreadable")
+
+func unreadable(key string, why error) error {
+	return fmt.Errorf("key %q is %w: %w", key, ErrUnreadable, why)
+}
+
+func endsIteration(err error) bool { return err != nil && !errors.Is(err, ErrUnreadable) }
 
 // Error is the failure of a request, for errors.As. It has a Code, a Message and a Reason.
 type Error = partition.Error

@@ -35,7 +35,7 @@ func AfterKey(key string) ScanOption { return ScanOption{func(r *scanRange) { r.
 //
 // It reads pages from all partitions, about 4 MiB in all or two states of each. So it has every change
 // that was answered before it began, but is no snapshot. An error ends it, such as [ErrUnavailable]
-// if a partition doesn't answer for 10 seconds; continue with [AfterKey].
+// if a partition doesn't answer for 10 seconds; continue with [AfterKey]. Only after [ErrUnreadable] does it go on.
 func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanOption) iter.Seq2[KeyState[S], error] {
 	var within scanRange
 	for _, option := range options {
@@ -47,7 +47,7 @@ func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanO
 			if err == nil {
 				next.State, err = decodeState[S](k, stored)
 			}
-			if !yield(next, err) || err != nil {
+			if !yield(next, err) || endsIteration(err) {
 				return
 			}
 		}
@@ -77,7 +77,7 @@ func decodeState[S proto.Message](k Kind, stored *protocol.KeyState) (none S, _ 
 		return none, fmt.Errorf("%w: the states of kind %q are %v, not %T", ErrInvalid, k.Name, stateType.Descriptor().FullName(), none)
 	}
 	if err := proto.Unmarshal(stored.GetState(), state); err != nil {
-		return none, fmt.Errorf("%w: the state of key %q can't be decoded: %w", ErrInvalid, stored.GetKey(), err)
+		return none, unreadable(stored.GetKey(), fmt.Errorf("%w: the state can't be decoded: %w", ErrInvalid, err))
 	}
 	return state, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -24,7 +25,7 @@ type Typed[S any] struct {
 
 	state    *plain.Codec[S]
 	version  int                                  // of the states that this program writes
-	upgrades map[int]func([]byte) (S, error)      // by the version that they read
+	upgrades map[int]*upgrade[S]                  // by the version that they read
 	handlers map[protoreflect.FullName]handler[S] // by message
 	outcomes map[protoreflect.FullName]handler[S] // by result, and by the message of a Failure
 	other    handler[S]
@@ -51,25 +52,17 @@ type handler[S any] func(*Turn, *S, proto.Message) (proto.Message, error)
 // holds here too. Complete a kind while the program initializes, before a node or a harness gets it.
 //
 // Values are stored as JSON, under the names of their fields or those in their json tags. A node refuses
-// to start with a type that would not come back as it was, such as one with an unexported field or an
-// interface. Fields that the program doesn't know are kept, so adding one is safe in a rolling deployment.
+// to start with a type that would not come back as it was, such as one with an unexported field or a
+// function. Fields that the program doesn't know are kept, so adding one is safe in a rolling deployment.
 func Define[S any](name string, options ...KindOption) *Typed[S] {
 	k := &Typed[S]{
-		state: plain.For[S](), version: 1, upgrades: map[int]func([]byte) (S, error){},
+		state: plain.For[S](), version: 1, upgrades: map[int]*upgrade[S]{},
 		handlers: map[protoreflect.FullName]handler[S]{}, outcomes: map[protoreflect.FullName]handler[S]{},
 	}
 	k.Kind = Kind{Name: name, Type: metadata.KindDurable, Partitions: 1, ReplicationFactor: 3, autoSplit: true, handler: k.handle}
+	k.settings.Plain = plain.Declared{Messages: map[protoreflect.FullName]*plain.Type{}, Collections: map[string]plain.Collection{}}
 	stateType := k.declare(k.state, "State")
-	stateType.Accept = func(text []byte) error {
-		state, err := k.openState(text)
-		if err != nil {
-			return err
-		}
-		if guard, ok := any(&state.Value).(interface{ CheckImport() error }); ok { // as the runs of a workflow are
-			return guard.CheckImport()
-		}
-		return nil
-	}
+	stateType.Versions = storedStates[S]{k}
 	if k.state.IsMessage() {
 		k.fail("its state is a protobuf message: use Durable")
 	}
@@ -102,6 +95,7 @@ func (k *Typed[S]) declare(form plain.Form, name string, suffix ...string) *plai
 		k.fail("the name %s is taken", name)
 	}
 	k.declared, k.faults = append(k.declared, t), append(k.faults, checkIdentifier(name), form.Check())
+	k.settings.Plain.Messages[t.FullName()] = t
 	return t
 }
 
@@ -125,7 +119,7 @@ func (k *Typed[S]) handle(t *Turn, before []byte, message proto.Message) ([]byte
 	if run == nil {
 		return nil, nil, Unhandled(message)
 	}
-	state, err := k.openState(before)
+	state, err := k.openState(turn.MemoryOf(t), before)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -133,7 +127,7 @@ func (k *Typed[S]) handle(t *Turn, before []byte, message proto.Message) ([]byte
 	if err != nil {
 		return nil, nil, err
 	}
-	after, err := k.encodeState(state, before)
+	after, err := k.encodeState(t, state, before)
 	return after, answer, err
 }
 
@@ -173,7 +167,7 @@ func (k *Typed[S]) Scan(ctx context.Context, n Node, options ...ScanOption) iter
 			if err == nil {
 				next.State, err = k.stateOf(stored.Key, stored.State.JSON())
 			}
-			if !yield(next, err) || err != nil {
+			if !yield(next, err) {
 				return
 			}
 		}
@@ -181,9 +175,9 @@ func (k *Typed[S]) Scan(ctx context.Context, n Node, options ...ScanOption) iter
 }
 
 func (k *Typed[S]) stateOf(key string, stored []byte) (none S, _ error) {
-	state, err := k.openState(stored)
+	state, err := k.readState(stored)
 	if err != nil {
-		return none, fmt.Errorf("key %q: %w", key, err)
+		return none, unreadable(key, err)
 	}
-	return state.Value, nil
+	return *state, nil
 }

@@ -51,7 +51,8 @@ type Published[E any] struct {
 	Value E
 }
 
-// Watch is [Watch] for these events of a key, or of all keys if key is empty. It skips the other sorts.
+// Watch is [Watch] for these events of a key, or of all keys if key is empty. It skips the other sorts,
+// and goes on after [ErrUnreadable].
 func (e *TypedEvent[E]) Watch(ctx context.Context, n Node, key string, options ...WatchOption) iter.Seq2[Published[E], error] {
 	return func(yield func(Published[E], error) bool) {
 		for event, err := range follow(ctx, n, *e.kind, key, key == "", options) {
@@ -60,9 +61,11 @@ func (e *TypedEvent[E]) Watch(ctx context.Context, n Node, key string, options .
 				continue
 			}
 			if err == nil {
-				next.Value, err = decodePlain[E](e.t, event.Message)
+				if next.Value, err = decodePlain[E](e.t, event.Message); err != nil {
+					err = unreadable(event.Key, err)
+				}
 			}
-			if !yield(next, err) || err != nil {
+			if !yield(next, err) || endsIteration(err) {
 				return
 			}
 		}

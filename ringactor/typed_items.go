@@ -18,7 +18,9 @@ type TypedItems[N ItemName, V any] struct{ stored Collection[N, *plain.Value] }
 //
 //	var lines = ringactor.DefineItems[uint64, Line](rooms, "lines")
 func DefineItems[N ItemName, V, S any](k *Typed[S], name string) TypedItems[N, V] {
-	k.declared = append(k.declared, plain.NewType(plain.Name(k.Name, "items", name), plain.For[V]()))
+	values := plain.NewType(plain.Name(k.Name, "items", name), plain.For[V]())
+	k.declared = append(k.declared, values)
+	k.settings.Plain.Collections[name] = plain.Collection{Values: values, IsNumbered: isNumber[N]()}
 	k.faults = append(k.faults, plain.For[V]().Check())
 	return TypedItems[N, V]{Items[N, *plain.Value](name)}
 }
@@ -29,28 +31,30 @@ func (c TypedItems[N, V]) Get(t *Turn, name N) (V, bool) {
 	return c.decode(t, name, stored), ok
 }
 
-// Put adds or replaces an item. It keeps the fields of the old value that this program doesn't know.
+// Put adds or replaces an item. It keeps the fields that this program doesn't know.
 func (c TypedItems[N, V]) Put(t *Turn, name N, value V) {
 	stored, _ := c.stored.Get(t, name)
-	codec := plain.For[V]()
-	text, err := codec.Encode(&value)
-	if stored != nil {
-		if old, unreadable := codec.Open(stored.JSON()); unreadable == nil {
-			old.Value = value
-			text, _, err = old.Encode(turn.RemovedOf(t))
-		}
-	}
-	c.stored.Put(t, name, plain.Item.Of(text, err))
+	c.stored.Put(t, name, plain.Item.Of(plain.For[V]().Replace(turn.MemoryOf(t), c.placeOf(name), stored.JSON(), &value, turn.RemovedOf(t))))
+}
+
+func (c TypedItems[N, V]) placeOf(name N) plain.Place {
+	return plain.Place{Collection: c.stored.name, Name: storedName(name)}
 }
 
 // Delete removes an item, and reports whether there was one.
-func (c TypedItems[N, V]) Delete(t *Turn, name N) bool { return c.stored.Delete(t, name) }
+func (c TypedItems[N, V]) Delete(t *Turn, name N) bool {
+	turn.MemoryOf(t).Delete(c.placeOf(name))
+	return c.stored.Delete(t, name)
+}
 
 // Len returns the number of items, without reading them.
 func (c TypedItems[N, V]) Len(t *Turn) int { return c.stored.Len(t) }
 
 // Clear removes all items, without reading them.
-func (c TypedItems[N, V]) Clear(t *Turn) { c.stored.Clear(t) }
+func (c TypedItems[N, V]) Clear(t *Turn) {
+	turn.MemoryOf(t).Clear(c.stored.name)
+	c.stored.Clear(t)
+}
 
 // All is [Collection.All].
 func (c TypedItems[N, V]) All(t *Turn) iter.Seq2[N, V] { return c.decodeAll(t, c.stored.All(t)) }
@@ -77,9 +81,11 @@ func (c TypedItems[N, V]) decodeAll(t *Turn, all iter.Seq2[N, *plain.Value]) ite
 }
 
 func (c TypedItems[N, V]) decode(t *Turn, name N, stored *plain.Value) V {
-	value, err := plain.For[V]().Decode(stored.JSON())
+	codec := plain.For[V]()
+	value, err := codec.Decode(stored.JSON())
 	if err != nil {
 		durable.ItemsOf(t).Fail(partition.CodeInvalid, c.stored.name, "item %.100q can't be read as %v: %v", textOf(name), reflect.TypeFor[V](), err)
 	}
+	codec.NoteItem(turn.MemoryOf(t), func() plain.Place { return c.placeOf(name) }, value, stored.JSON())
 	return value
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 // Signature is what a [Method] and a [TypedActivity] have in common: a named input, and a result.
@@ -62,6 +63,15 @@ func decodePlain[T any](t *plain.Type, message proto.Message) (T, error) {
 	return value, nil
 }
 
+// decodeInTurn is decodePlain for a value that the handler may store, with the fields that only its sender knows.
+func decodeInTurn[T any](t *Turn, of *plain.Type, message proto.Message) (T, error) {
+	value, err := decodePlain[T](of, message)
+	if text, _ := of.TextOf(message); err == nil {
+		plain.For[T]().NoteMessage(turn.MemoryOf(t), value, text)
+	}
+	return value, err
+}
+
 // Method is a message that the keys of a [Typed] kind take, with the type of their answer. Use struct{}
 // where there is nothing to say.
 type Method[S, In, Out any] struct {
@@ -94,7 +104,7 @@ func Declare[In, Out, S any](k *Typed[S], name string) *Method[S, In, Out] {
 // Implement gives a declared method its function.
 func (m *Method[S, In, Out]) Implement(handle func(t *Turn, state *S, in In) (Out, error)) {
 	m.of.handlers[m.in.FullName()] = func(t *Turn, state *S, message proto.Message) (proto.Message, error) {
-		in, err := decodePlain[In](m.in, message)
+		in, err := decodeInTurn[In](t, m.in, message)
 		if err != nil {
 			return nil, err
 		}
@@ -217,7 +227,7 @@ func OnResult[S, In, Out any](k *Typed[S], of Operation[In, Out], handle func(t 
 		return nil, handle(t, state, none, failure)
 	}
 	k.outcomes[s.out.FullName()] = func(t *Turn, state *S, message proto.Message) (proto.Message, error) {
-		result, err := decodePlain[Out](s.out, message)
+		result, err := decodeInTurn[Out](t, s.out, message)
 		if err != nil {
 			return nil, err
 		}

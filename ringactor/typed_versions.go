@@ -2,17 +2,22 @@ package ringactor
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
-// A state above version 1 is stored as {"$version":2,"$state":…}. No field can have those names.
+// A state above version 1 is stored as {"$version":2,"$state":…}. No field can have those names, but the
+// keys of a map can. A state of version 1 that has them is wrapped in the same way.
 const (
 	versionPrefix = `{"$version":`
 	statePrefix   = `,"$state":`
@@ -41,40 +46,99 @@ func Migrate[Old, S any](k *Typed[S], version int, convert func(Old) S) {
 		k.fail("it migrates from version %d: want each version once, from 1", version)
 	}
 	k.version, k.faults = max(k.version, version+1), append(k.faults, old.Check())
-	k.upgrades[version] = func(stored []byte) (state S, _ error) {
+	k.upgrades[version] = &upgrade[S]{old, func(stored []byte) (state S, _ error) {
 		value, err := old.Decode(stored)
 		if err == nil {
 			state = convert(value)
 		}
 		return state, err
+	}}
+}
+
+// upgrade reads the states of an earlier version.
+type upgrade[S any] struct {
+	from plain.Form
+	read func(stored []byte) (S, error)
+}
+
+// unwrap takes a state apart that names its version, in any order of the members. For any other it returns 0.
+// isMarked reports whether the text has one of the two members.
+func unwrap(stored []byte) (version int, state []byte, isMarked bool) {
+	if !bytes.HasPrefix(stored, []byte(`{"$`)) && !bytes.HasPrefix(stored, []byte(`{"\u0024`)) {
+		return 0, nil, false
 	}
+	return unwrapAny(stored)
+}
+
+func unwrapAny(stored []byte) (version int, state []byte, isMarked bool) {
+	count := 0
+	for quoted, value := range jsonsplit.Members(stored) {
+		name, isPlain := jsonsplit.Plain(quoted)
+		if !isPlain {
+			var escaped string
+			_ = json.Unmarshal(quoted, &escaped) // it is valid
+			name = []byte(escaped)
+		}
+		count++
+		switch string(name) {
+		case "$version":
+			number, _ := strconv.ParseFloat(string(value), 64)
+			if isMarked = true; number == float64(int32(number)) {
+				version = int(number)
+			}
+		case "$state":
+			state, isMarked = value, true
+		}
+	}
+	if count != 2 || state == nil || version < 1 {
+		return 0, nil, isMarked
+	}
+	return version, state, true
 }
 
 // versionOf takes a stored state apart.
-func versionOf(stored []byte) (version int, state []byte) {
-	rest, versioned := bytes.CutPrefix(stored, []byte(versionPrefix))
-	if !versioned {
+func (k *Typed[S]) versionOf(stored []byte) (version int, state []byte) {
+	version, state, _ = unwrap(stored)
+	isOwnMap := k.version == 1 && reflect.TypeFor[S]().Kind() == reflect.Map && !bytes.HasPrefix(stored, []byte(versionPrefix)) // its keys are sorted
+	if version == 0 || isOwnMap && version > 1 {
 		return 1, stored
 	}
-	digits, state, _ := bytes.Cut(rest, []byte(statePrefix))
-	version, _ = strconv.Atoi(string(digits))
-	return version, bytes.TrimSuffix(state, []byte("}"))
+	return version, state
 }
 
-func (k *Typed[S]) openState(stored []byte) (state *plain.Edit[S], err error) {
-	version, text := versionOf(stored)
+// wrap is the inverse of versionOf.
+func wrap(version int, state []byte) []byte {
+	if _, _, isMarked := unwrap(state); version == 1 && !isMarked {
+		return state
+	}
+	return fmt.Appendf(nil, "%s%d%s%s}", versionPrefix, version, statePrefix, state)
+}
+
+// formOf returns the form of the states of a version.
+func (k *Typed[S]) formOf(version int) (plain.Form, error) {
+	switch {
+	case version == k.version:
+		return k.state, nil
+	case k.upgrades[version] != nil:
+		return k.upgrades[version].from, nil
+	}
+	return nil, protocol.Failedf(partition.CodeUnavailable,
+		"the state has version %d, and this program has version %d and no migration from that: deploy one that has", version, k.version).AsError()
+}
+
+func (k *Typed[S]) openState(memory *plain.Memory, stored []byte) (state *plain.Edit[S], err error) {
+	version, text := k.versionOf(stored)
 	if len(stored) > 0 && version != k.version {
-		if k.upgrades[version] == nil {
-			return nil, protocol.Failedf(partition.CodeUnavailable,
-				"the state has version %d, and this program has version %d and no migration from that: deploy one that has", version, k.version).AsError()
+		if _, err := k.formOf(version); err != nil {
+			return nil, err
 		}
 		var value S
-		if value, err = k.upgrades[version](text); err == nil {
+		if value, err = k.upgrades[version].read(text); err == nil {
 			text, err = k.state.Encode(&value)
 		}
 	}
 	if err == nil {
-		state, err = k.state.Open(text)
+		state, err = k.state.OpenIn(memory, text)
 	}
 	if err != nil {
 		return nil, protocol.Invalid("the state can't be read as %v: %v", reflect.TypeFor[S](), err)
@@ -84,12 +148,12 @@ func (k *Typed[S]) openState(stored []byte) (state *plain.Edit[S], err error) {
 
 // readState is openState for a state that won't be changed, and quicker.
 func (k *Typed[S]) readState(stored []byte) (*S, error) {
-	if version, text := versionOf(stored); version == k.version {
+	if version, text := k.versionOf(stored); version == k.version {
 		if value, err := k.state.Decode(text); err == nil {
 			return &value, nil
 		}
 	}
-	state, err := k.openState(stored)
+	state, err := k.openState(&plain.Memory{}, stored)
 	if err != nil {
 		return nil, err
 	}
@@ -97,15 +161,58 @@ func (k *Typed[S]) readState(stored []byte) (*S, error) {
 }
 
 // encodeState returns before if the turn has changed nothing, which makes it a read.
-func (k *Typed[S]) encodeState(state *plain.Edit[S], before []byte) ([]byte, error) {
-	text, changed, err := state.Encode(k.settings.Removed)
+func (k *Typed[S]) encodeState(t *Turn, state *plain.Edit[S], before []byte) ([]byte, error) {
+	removed := turn.RemovedOf(t) // which Kind.With may have added to
+	if removed == nil {
+		removed = k.settings.Removed
+	}
+	text, changed, err := state.Encode(removed)
 	switch {
 	case err != nil:
 		return nil, protocol.Invalid("the state can't be stored: %v", err)
 	case !changed:
 		return before, nil
-	case k.version > 1:
-		return fmt.Appendf(nil, "%s%d%s%s}", versionPrefix, k.version, statePrefix, text), nil
 	}
-	return text, nil
+	return wrap(k.version, text), nil
+}
+
+// storedStates implements plain.Versions.
+type storedStates[S any] struct{ k *Typed[S] }
+
+func (s storedStates[S]) Footprint(stored []byte) int {
+	version, text, _ := unwrapAny(stored)
+	if version == 0 {
+		version, text = 1, stored
+	}
+	form, err := s.k.formOf(version)
+	if err != nil {
+		return 0
+	}
+	return form.Footprint(text)
+}
+
+func (s storedStates[S]) Import(stored []byte) ([]byte, error) {
+	version, text, isMarked := unwrapAny(stored)
+	if version == 0 {
+		version, text = 1, stored
+	}
+	form, err := s.k.formOf(version)
+	if isMarked && len(text) == len(stored) && (err != nil || form.GoType().Kind() == reflect.Struct) {
+		return nil, errors.New(`a state with a version has the members "$version", which is a whole number, and "$state", and no others`)
+	}
+	if err == nil {
+		err = form.CheckStored(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if name := plain.MistakenField(text, form, s.k.state); name != "" { // the migration would drop it
+		return nil, fmt.Errorf(`it has version %d, but the field %.50q of version %d: write it as {"$version":%[3]d,"$state":…}`, version, name, s.k.version)
+	}
+	stored = wrap(version, text)
+	state, err := s.k.readState(stored)
+	if guard, ok := any(state).(interface{ CheckImport() error }); ok && err == nil { // as the runs of a workflow are
+		err = guard.CheckImport()
+	}
+	return stored, err
 }

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"iter"
+	"strconv"
 )
 
 // maxDepth is that of package json.
@@ -43,6 +44,29 @@ func Plain(value []byte) (content []byte, ok bool) {
 		return nil, false
 	}
 	return value[1 : len(value)-1], true
+}
+
+// LeadingString returns the valid JSON string at the start of b, or nil if it has half of a surrogate pair.
+// Package json would replace that with another character.
+func LeadingString(b []byte) []byte {
+	wantLow := false
+	for i := 1; ; i++ {
+		c := b[i]
+		var unit uint64
+		if c == '\\' {
+			if i++; b[i] == 'u' {
+				unit, _ = strconv.ParseUint(string(b[i+1:i+5]), 16, 16)
+				i += 4
+			}
+		}
+		if isLow := unit&0xfc00 == 0xdc00; isLow != wantLow {
+			return nil
+		}
+		wantLow = unit&0xfc00 == 0xd800
+		if c == '"' {
+			return b[:i+1]
+		}
+	}
 }
 
 // scanner follows the grammar of RFC 8259. Its methods report whether they found what they name.

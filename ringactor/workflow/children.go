@@ -2,7 +2,6 @@ package workflow
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +24,7 @@ var (
 
 type join struct {
 	Purpose purpose
-	Input   json.RawMessage
+	Input   plain.Encoded
 	// Origin identifies the parent's step.
 	Origin int64
 	// Unique refuses a run that another step has started.
@@ -42,7 +41,7 @@ const (
 )
 
 type report struct {
-	Result json.RawMessage
+	Result plain.Encoded
 	Error  *Error
 	// Refused says that the join has had no effect, and Reused that its step has not started the run.
 	Refused, Reused bool

@@ -1,7 +1,6 @@
 package workflow
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
@@ -54,7 +54,7 @@ type state struct {
 
 	Status  string
 	Problem string
-	Result  json.RawMessage
+	Result  plain.Encoded
 	Failure *Error
 
 	// The fields from here to Notes need feature level 5.
@@ -83,7 +83,7 @@ type state struct {
 	Notes         []string
 
 	Cron  string
-	Input json.RawMessage // of a schedule's runs
+	Input plain.Encoded // of a schedule's runs
 	// Timetable outlasts the Cron of a removed schedule.
 	Timetable *timetable
 }
@@ -160,7 +160,7 @@ type arrival struct {
 	Sort   arrivalSort
 	Step   int    // of an outcome
 	Signal string // the name
-	Value  json.RawMessage
+	Value  plain.Encoded
 	Error  *Error
 	AtMs   int64
 	// Steps is how many the run had taken by then.

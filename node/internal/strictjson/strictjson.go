@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
 )
 
 // maxValues is several times what the largest valid text has: a transaction, or a keep-alive of
@@ -110,7 +112,7 @@ func checkLossless(what string, b []byte) error {
 			names = names[:starts[len(starts)-1]]
 			starts = starts[:len(starts)-1]
 		case '"':
-			if text = leadingString(b[i:]); text == nil {
+			if text = jsonsplit.LeadingString(b[i:]); text == nil {
 				return fmt.Errorf("%s has half of a surrogate pair: give bytes as base64, in value_base64", what)
 			}
 			i += len(text) - 1
@@ -123,26 +125,4 @@ func checkLossless(what string, b []byte) error {
 		}
 	}
 	return nil
-}
-
-// leadingString returns the valid JSON string at the start of b, or nil if it has a lone surrogate.
-func leadingString(b []byte) []byte {
-	wantLow := false
-	for i := 1; ; i++ {
-		c := b[i]
-		var unit uint64
-		if c == '\\' {
-			if i++; b[i] == 'u' {
-				unit, _ = strconv.ParseUint(string(b[i+1:i+5]), 16, 16)
-				i += 4
-			}
-		}
-		if isLow := unit&0xfc00 == 0xdc00; isLow != wantLow {
-			return nil
-		}
-		wantLow = unit&0xfc00 == 0xd800
-		if c == '"' {
-			return b[:i+1]
-		}
-	}
 }

@@ -67,6 +67,9 @@ func (k Kind) message(name string) (message, *failure) {
 
 // footprint returns about how much memory a body takes once it is decoded.
 func (m message) footprint(body []byte) int {
+	if plain, ok := m.request.(plainType); ok {
+		return plain.Footprint(body)
+	}
 	return footprint.OfJSON(m.request.Descriptor(), body, maxDepth)
 }
 

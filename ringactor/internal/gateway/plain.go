@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"sync"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -10,6 +12,7 @@ type plainType interface {
 	ParseJSON(text []byte) (proto.Message, error)
 	CompleteJSON(m proto.Message) ([]byte, error)
 	JSONSchema(complete bool) object
+	Footprint(text []byte) int
 }
 
 func decodeAs(t protoreflect.MessageType, body []byte) (proto.Message, *failure) {
@@ -30,11 +33,22 @@ func decodeAs(t protoreflect.MessageType, body []byte) (proto.Message, *failure)
 
 // encodeAs is encode for a message that is exposed as a type.
 func encodeAs(t protoreflect.MessageType, m proto.Message) ([]byte, error) {
-	if plain, ok := t.(plainType); ok {
-		return plain.CompleteJSON(m)
+	plain, ok := t.(plainType)
+	if !ok {
+		return encode(m)
 	}
-	return encode(m)
+	if value, ok := m.(interface{ JSON() []byte }); ok && plain.Footprint(value.JSON()) > largeAnswer {
+		completing.Lock()
+		defer completing.Unlock()
+	}
+	return plain.CompleteJSON(m)
 }
+
+// An answer is decoded in order to add its zero values. It is too late to refuse the request then, so answers
+// with a larger footprint than largeAnswer take turns.
+const largeAnswer = 1 << 20
+
+var completing sync.Mutex
 
 // request is [schemas.message] for the body of a request, in which a plain value may lack any field.
 func (s schemas) request(d protoreflect.MessageDescriptor) object {

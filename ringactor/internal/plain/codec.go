@@ -12,6 +12,9 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/footprint"
 )
 
 // Codec encodes and decodes the values of one type. Safe for concurrent use.
@@ -50,23 +53,23 @@ func (c *Codec[T]) layout() *shape { return c.shape }
 // IsMessage reports whether the type is a protobuf message. Its unknown fields aren't kept.
 func (c *Codec[T]) IsMessage() bool { return c.err == nil && c.shape == nil }
 
-// Encode returns the stable encoding of a value.
-func (c *Codec[T]) Encode(value *T) ([]byte, error) { return c.encode(value, false) }
+// Encode returns the stable encoding of a value. It refuses one that couldn't be decoded again.
+func (c *Codec[T]) Encode(value *T) ([]byte, error) { return c.encode(value, encoder{verifies: true}) }
 
-func (c *Codec[T]) encode(value *T, complete bool) ([]byte, error) {
+func (c *Codec[T]) encode(value *T, e encoder) ([]byte, error) {
 	if c.err != nil {
 		return nil, c.err
 	}
 	v := reflect.ValueOf(value).Elem()
 	if c.shape == nil {
-		text, err := protojson.MarshalOptions{EmitDefaultValues: complete}.Marshal(v.Interface().(proto.Message))
+		text, err := protojson.MarshalOptions{EmitDefaultValues: e.complete}.Marshal(v.Interface().(proto.Message))
 		var compact bytes.Buffer // the library varies its spaces by binary
 		if err == nil {
 			err = json.Compact(&compact, text)
 		}
 		return compact.Bytes(), err
 	}
-	e := encoder{out: make([]byte, 0, 64), complete: complete}
+	e.out = make([]byte, 0, 64)
 	if f := e.value(c.shape, v); f != nil {
 		return nil, fmt.Errorf("%s%w", nameOf(c.shape.t), f)
 	}
@@ -83,7 +86,7 @@ func (c *Codec[T]) decode(text []byte, strict bool) (value T, err error) {
 	case c.shape == nil:
 		m := reflect.New(reflect.TypeFor[T]().Elem()).Interface()
 		return m.(T), protojson.UnmarshalOptions{DiscardUnknown: !strict}.Unmarshal(text, m.(proto.Message))
-	case strict && json.Valid(text): // a decoder would ignore what follows the value
+	case strict: // Parse has made sure that nothing follows the value
 		d := json.NewDecoder(bytes.NewReader(text))
 		d.DisallowUnknownFields()
 		err = d.Decode(&value)
@@ -96,50 +99,13 @@ func (c *Codec[T]) decode(text []byte, strict bool) (value T, err error) {
 	return value, err
 }
 
-// Edit is a stored value that is about to be replaced.
-type Edit[T any] struct {
-	Value T
-
-	codec          *Codec[T]
-	stored, before []byte // see keeper
-}
-
-// Open decodes a stored value.
-func (c *Codec[T]) Open(stored []byte) (*Edit[T], error) {
-	e := &Edit[T]{codec: c, stored: stored}
-	var err error
-	if e.Value, err = c.Decode(stored); err == nil {
-		e.before, err = c.Encode(&e.Value)
-	}
-	return e, err
-}
-
-// Encode returns the new text, with the fields of the stored one that the type doesn't have, except for
-// those with the removed paths. It returns the stored text itself if Value has not changed.
-func (e *Edit[T]) Encode(removed []string) (text []byte, changed bool, err error) {
-	after, err := e.codec.Encode(&e.Value)
-	if err != nil || bytes.Equal(after, e.before) {
-		return e.stored, false, err
-	}
-	if e.codec.shape != nil {
-		after, err = keeper{removed}.keep(e.codec.shape, "", e.stored, e.before, after)
-	}
-	return after, true, err
-}
-
 // maxDecoded bounds the memory that a text from outside may decode to.
-const maxDecoded = 64 << 20
+const maxDecoded = footprint.Max
 
 // Parse implements [Form].
 func (c *Codec[T]) Parse(text []byte) ([]byte, error) {
-	if c.shape != nil && (c.shape.form == scalar || c.shape.form == object) && string(bytes.TrimSpace(text)) == "null" {
-		return nil, fmt.Errorf("null is no %v", c.shape.t) // package json would take it for the zero value
-	}
-	if c.shape != nil {
-		values := bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte(":"))
-		if values*largest(c.shape, map[*shape]bool{}) > maxDecoded {
-			return nil, fmt.Errorf("decoding it could take more than %d MiB: send fewer values at once", maxDecoded>>20)
-		}
+	if err := checkText(c.shape, text); err != nil {
+		return nil, err
 	}
 	value, err := c.decode(text, true)
 	if err != nil {
@@ -148,19 +114,28 @@ func (c *Codec[T]) Parse(text []byte) ([]byte, error) {
 	return c.Encode(&value)
 }
 
-// largest returns the most bytes that a decoder allocates for one value within a shape.
-func largest(s *shape, seen map[*shape]bool) (size int) {
-	if seen[s] {
+// CheckStored implements [Form].
+func (c *Codec[T]) CheckStored(text []byte) error {
+	if err := checkText(c.shape, text); err != nil {
+		return err
+	}
+	value, err := c.Decode(text)
+	if err == nil {
+		_, err = c.Encode(&value)
+	}
+	return err
+}
+
+// Footprint implements [Form].
+func (c *Codec[T]) Footprint(text []byte) int {
+	if c.IsMessage() {
+		var none T
+		return footprint.OfJSON(any(none).(proto.Message).ProtoReflect().Descriptor(), text, maxTextDepth)
+	}
+	if c.shape == nil || !jsonsplit.Valid(text) { // package json decodes nothing of it
 		return 0
 	}
-	seen[s] = true
-	if s.elem != nil {
-		size = max(int(s.elem.t.Size()), largest(s.elem, seen)) //nolint:gosec // the size of a type
-	}
-	for _, f := range s.fields {
-		size = max(size, largest(f.shape, seen))
-	}
-	return size
+	return surveyOf(c.shape, text).bytes
 }
 
 // Complete implements [Form].
@@ -169,5 +144,15 @@ func (c *Codec[T]) Complete(stored []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.encode(&value, true)
+	return c.encode(&value, encoder{complete: true})
+}
+
+// MistakenField returns a member of an object that only the later of two forms has, or "".
+func MistakenField(text []byte, earlier, later Form) string {
+	for name := range jsonsplit.Members(text) {
+		if from, to := earlier.layout(), later.layout(); from != nil && to != nil && from.form == object && from.fieldNamed(name) == nil && to.fieldNamed(name) != nil {
+			return unquote(name)
+		}
+	}
+	return ""
 }

@@ -1,16 +1,11 @@
 package plain
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"math"
 	"reflect"
-	"slices"
 	"strconv"
-	"strings"
-	"time"
 	"unicode/utf8"
 )
 
@@ -23,6 +18,8 @@ type encoder struct {
 	out []byte
 	// complete keeps zero values, for readers who don't have the type.
 	complete bool
+	// verifies makes sure that the types which write themselves can read the result.
+	verifies bool
 	depth    int
 }
 
@@ -55,7 +52,11 @@ func (e *encoder) value(s *shape, v reflect.Value) *fault {
 	case s.form == binary:
 		e.out = append(base64.StdEncoding.AppendEncode(append(e.out, '"'), v.Bytes()), '"')
 	case s.form == opaque:
-		return e.opaque(v)
+		return e.opaque(s, v)
+	case s.form == quoted:
+		return e.quoted(v)
+	case s.form == dynamic:
+		return e.dynamic(v)
 	case s.form == pointer:
 		return e.value(s.elem, v.Elem())
 	case s.form == list:
@@ -107,26 +108,13 @@ func (e *encoder) text(s string) *fault {
 	return nil
 }
 
-func (e *encoder) opaque(v reflect.Value) *fault {
-	p := reflect.New(v.Type()) // its methods may need a pointer
-	p.Elem().Set(v)
-	if t, ok := p.Interface().(*time.Time); ok {
-		if _, offset := t.Zone(); offset%60 != 0 { // the format would cut the seconds, and so move the instant
-			*t = t.UTC()
-		}
-		if out, err := t.AppendText(append(e.out, '"')); err == nil { // as below, but much faster
-			e.out = append(out, '"')
-			return nil
-		}
+// quoted writes a scalar within a string, for the tag option of that name.
+func (e *encoder) quoted(v reflect.Value) *fault {
+	var inner encoder
+	if f := inner.scalar(v); f != nil {
+		return f
 	}
-	var encoded bytes.Buffer
-	to := json.NewEncoder(&encoded)
-	to.SetEscapeHTML(false) // which would make a text up to six times as long
-	if err := to.Encode(p.Interface()); err != nil {
-		return &fault{why: fmt.Sprintf("can't be encoded: %v", err)}
-	}
-	e.out = append(e.out, bytes.TrimSpace(encoded.Bytes())...)
-	return nil
+	return e.text(string(inner.out))
 }
 
 // separate adds a comma unless a list or an object has just begun.
@@ -157,34 +145,14 @@ func (e *encoder) member(name string, s *shape, v reflect.Value) *fault {
 	return e.value(s, v)
 }
 
-func keyText(key reflect.Value) string {
-	switch {
-	case key.CanInt():
-		return strconv.FormatInt(key.Int(), 10)
-	case key.CanUint():
-		return strconv.FormatUint(key.Uint(), 10)
-	}
-	return key.String()
-}
-
-func (e *encoder) dictionary(s *shape, v reflect.Value) *fault {
-	keys := v.MapKeys()
-	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(keyText(a), keyText(b)) })
-	e.out = append(e.out, '{')
-	for _, key := range keys {
-		if f := e.member(keyText(key), s.elem, v.MapIndex(key)); f != nil {
-			return f.within(fmt.Sprintf("[%.50q]", keyText(key)))
-		}
-	}
-	e.out = append(e.out, '}')
-	return nil
-}
-
 func (e *encoder) object(s *shape, v reflect.Value) *fault {
 	e.out = append(e.out, '{')
 	for _, f := range s.fields {
 		value := v.FieldByIndex(f.index)
-		if value.IsZero() && !e.complete {
+		if value.IsZero() {
+			if e.complete {
+				e.zeroField(f, value)
+			}
 			continue
 		}
 		if fault := e.member(f.name, f.shape, value); fault != nil {
@@ -193,4 +161,19 @@ func (e *encoder) object(s *shape, v reflect.Value) *fault {
 	}
 	e.out = append(e.out, '}')
 	return nil
+}
+
+// zeroField writes a zero that has no JSON, such as an enum that isn't set, as null. With omitempty it leaves it out.
+func (e *encoder) zeroField(f field, v reflect.Value) {
+	before := len(e.out)
+	e.separate()
+	e.text(f.name)
+	e.out = append(e.out, ':')
+	switch {
+	case e.zero(f.shape, v) == nil:
+	case f.isOptional:
+		e.out = e.out[:before]
+	default:
+		e.out = append(e.out, "null"...)
+	}
 }

@@ -25,6 +25,10 @@ func (s *shape) schema(complete bool, within []*shape) Schema {
 	switch s.form {
 	case pointer:
 		return Schema{"anyOf": []Schema{s.elem.schema(complete, within), {"type": "null"}}}
+	case quoted:
+		return Schema{"type": "string", "description": "The JSON of " + nameOf(s.t) + ", within a string."}
+	case dynamic:
+		return Schema{}
 	case list:
 		return Schema{"type": "array", "items": s.elem.schema(complete, within)}
 	case dictionary:
@@ -32,7 +36,10 @@ func (s *shape) schema(complete bool, within []*shape) Schema {
 	case object:
 		properties, names := Schema{}, []string{}
 		for _, f := range s.fields {
-			properties[f.name], names = f.schema(complete, within), append(names, f.name)
+			properties[f.name] = f.schema(complete, within)
+			if !f.isOptional || new(encoder).zero(f.shape, reflect.Zero(f.t)) == nil {
+				names = append(names, f.name)
+			}
 		}
 		if complete {
 			return Schema{"type": "object", "properties": properties, "required": names}
@@ -56,6 +63,10 @@ func (s *shape) leaf() string {
 	switch kind := s.t.Kind(); {
 	case s.form == binary:
 		return "bytes"
+	case s.form == quoted:
+		return "quoted " + (&shape{t: s.t}).leaf()
+	case s.form == dynamic:
+		return "any"
 	case s.form == opaque:
 		return s.t.String()
 	case kind == reflect.Bool:

@@ -20,6 +20,13 @@ type shape struct {
 	// elem is set for a pointer, a list and a map, and fields for a struct.
 	elem   *shape
 	fields []field // by name
+	// hasTextKeys says that the keys of a map write themselves.
+	hasTextKeys bool
+
+	// structs has the type of a struct and those that it embeds. For a type that encodes itself it has all structs
+	// within, and largestPart is the most that decoding one of its values may allocate.
+	structs     []reflect.Type
+	largestPart int
 }
 
 type form uint8
@@ -32,12 +39,15 @@ const (
 	list
 	dictionary
 	object
+	quoted  // a scalar with the tag option "string"
+	dynamic // an interface with one of JSON's own values
 )
 
 type field struct {
 	name  string
 	index []int
 	*shape
+	isOptional bool // it has the tag option omitempty or omitzero
 }
 
 var (
@@ -67,10 +77,18 @@ func (seen shapes) of(t reflect.Type, path string) (*shape, error) {
 	case s.form == pointer:
 		s.elem, err = seen.of(t.Elem(), path)
 	case s.form == list, s.form == dictionary:
-		s.elem, err = seen.of(t.Elem(), path+"[]")
+		s.hasTextKeys = s.form == dictionary && reflect.PointerTo(t.Key()).Implements(textUnmarshaler)
+		if elem := t.Elem(); elem.Kind() == reflect.Interface && elem.NumMethod() == 0 {
+			s.elem = &shape{t: elem, form: dynamic}
+		} else {
+			s.elem, err = seen.of(elem, path+"[]")
+		}
 	case s.form == object:
 		err = seen.addFields(s, t, nil, path)
 		slices.SortFunc(s.fields, func(a, b field) int { return strings.Compare(a.name, b.name) })
+	}
+	if s.form == object || s.form == opaque {
+		s.findParts(t, map[reflect.Type]bool{})
 	}
 	return s, err
 }
@@ -83,6 +101,8 @@ func formOf(t reflect.Type) (form, error) {
 		return 0, fmt.Errorf("%v has only one of the methods that write and read its JSON or text", t)
 	case writes && hidesFields(t):
 		return 0, fmt.Errorf("%v embeds a type that writes its own JSON, which would drop the other fields: give that field a name", t)
+	case writes && borrowsFromPointer(t):
+		return 0, fmt.Errorf("%v embeds a pointer to a type that writes its own JSON, which couldn't be read back: give that field a name", t)
 	case writes, t == reflect.TypeFor[json.Number]():
 		return opaque, nil
 	case p.Implements(protoMessage):
@@ -97,10 +117,10 @@ func formOf(t reflect.Type) (form, error) {
 		return object, nil
 	case kind == reflect.Pointer && t.Elem().Kind() != reflect.Pointer:
 		return pointer, nil
-	case kind == reflect.Map && (t.Key().Kind() == reflect.String || isInteger(t.Key().Kind())) && !reflect.PointerTo(t.Key()).Implements(textUnmarshaler):
+	case kind == reflect.Map && isKey(t.Key()):
 		return dictionary, nil
 	case kind == reflect.Map:
-		return 0, fmt.Errorf("the keys of %v must be plain strings or integers", t)
+		return 0, fmt.Errorf("the keys of %v must be strings or integers, or write and read their own text", t)
 	}
 	return 0, fmt.Errorf("JSON has no form from which a %v comes back", t)
 }
@@ -133,20 +153,47 @@ func (seen shapes) addFields(s *shape, t reflect.Type, index []int, path string)
 			err = fmt.Errorf("%s.%s can't be stored: embed the struct instead of a pointer, or give the field a name", path, f.Name)
 		case !f.IsExported():
 			err = fmt.Errorf(`%s.%s can't be stored, because it isn't exported: rename it, or tag it json:"-"`, path, f.Name)
-		case slices.Contains(strings.Split(options, ","), "string") || !fieldName.MatchString(name):
-			err = fmt.Errorf(`%s.%s can't be stored with the tag %q: want a name of letters, digits, _ and -, and not the option "string"`, path, f.Name, f.Tag.Get("json"))
+		case !fieldName.MatchString(name):
+			err = fmt.Errorf(`%s.%s can't be stored with the tag %q: want a name of letters, digits, _ and -`, path, f.Name, f.Tag.Get("json"))
 		case s.field(name) != nil:
 			err = fmt.Errorf("%s.%s can't be stored, because JSON can't tell it from the field %s", path, f.Name, s.field(name).name)
 		default:
 			var of *shape
-			of, err = seen.of(f.Type, path+"."+f.Name)
-			s.fields = append(s.fields, field{name, at, of})
+			has := func(option string) bool { return slices.Contains(strings.Split(options, ","), option) }
+			if of, err = seen.of(f.Type, path+"."+f.Name); err == nil && has("string") {
+				of, err = of.inQuotes(path + "." + f.Name)
+			}
+			s.fields = append(s.fields, field{name, at, of, has("omitempty") || has("omitzero")})
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// inQuotes returns the shape of a field with the tag option "string", which package json applies only to scalars.
+func (s *shape) inQuotes(path string) (*shape, error) {
+	switch kind := s.t.Kind(); {
+	case s.form == scalar:
+		return &shape{t: s.t, form: quoted}, nil
+	case s.form == pointer && s.t.Name() == "" && s.elem != nil:
+		elem, err := s.elem.inQuotes(path)
+		return &shape{t: s.t, form: pointer, elem: elem}, err
+	case s.form == opaque && (kind <= reflect.Float64 || kind == reflect.String):
+		return nil, fmt.Errorf(`%s can't be stored with the option "string", because a %v writes itself: remove the option`, path, s.t)
+	}
+	return s, nil
+}
+
+// fieldNamed is field for a name in quotes.
+func (s *shape) fieldNamed(quoted []byte) *field {
+	for i := range s.fields {
+		if s.fields[i].name == string(quoted[1:len(quoted)-1]) {
+			return &s.fields[i]
+		}
+	}
+	return s.field(unquote(quoted))
 }
 
 var fieldName = regexp.MustCompile(`^[\pL\pN_-]+$`)

@@ -3,134 +3,361 @@ package plain
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
-	"strings"
 )
 
-// During a rolling deployment an old program changes values that a new one has written. The fields that
-// it doesn't know must stay. So it compares three texts: what is stored, what its own type made of that,
-// and what its handler made of that.
+// During a deployment and after a rollback, an old program changes values that a new one has written. Each field
+// that it doesn't know must stay with the struct that it belongs to, wherever the handler has put that struct.
+//
+// So a turn remembers the values with such fields that it has read: its state, its message and its items. When it
+// writes a value, it first pairs each part with what was in the same place. The elements of a list have no place, and
+// are paired with equal ones. A struct that is left over is looked up among all that were read, because it may have
+// moved. Where two explanations would put a field in different places, the turn is refused.
 
-// keeper puts unknown fields back into a changed value.
+// maxRemembered bounds the items with unknown fields that one turn keeps track of, in bytes.
+const maxRemembered = 2 << 20
+
+// Memory has the unknown fields that one turn has read. The zero value has none, and costs nothing.
+type Memory struct{ k *keeper }
+
+// Place names an item. The zero value is the state.
+type Place struct{ Collection, Name string }
+
+// fate is what a turn has done with a part of a value that it has read.
+type fate uint8
+
+const (
+	stays  fate = iota
+	edited      // or replaced, which looks the same
+	emptied
+	gone
+	given // it is a part of the turn's message
+)
+
 type keeper struct {
-	// removed has the paths of the fields that are to be discarded instead.
 	removed []string
+	read    []*tree
+	indexed int // how many of those are in twins
+	size    int
+	places  map[string]map[string]*tree
+	twins   map[likeness]*twins
+	// aliases leads from the identities of a value that was read again to those of the first read.
+	aliases map[uint64]uint64
+	reread  []*tree
+
+	fresh  []*shape // of the written structs that are new as far as it can tell
+	doubts []doubt
+	err    error
 }
 
-type members map[string]json.RawMessage
-
-// membersOf returns nothing for a text that is no object, such as null or none at all.
-func membersOf(text []byte) (m members) {
-	_ = json.Unmarshal(text, &m)
-	return m
+type likeness struct {
+	t        reflect.Type
+	text     string
+	identity uint64
 }
 
-func elementsOf(text []byte) (all []json.RawMessage) {
-	_ = json.Unmarshal(text, &all)
-	return all
+func (n *node) likeness() likeness { return likeness{n.shape.t, string(n.text), n.identity} }
+
+// twins are the parts that this program can't tell from each other.
+type twins struct {
+	nodes   []*node
+	carried string
+	whole   []byte // of the first
+	differ  bool   // in their unknown fields
 }
 
-func (m members) encode() []byte {
-	e := encoder{out: []byte{'{'}}
-	for _, name := range slices.Sorted(maps.Keys(m)) {
-		e.separate()
-		_ = e.text(name) // package json has decoded it
-		e.out = append(append(e.out, ':'), m[name]...)
+func (t *twins) add(n *node) {
+	whole := n.text
+	if n.carried != "" {
+		whole = n.render("", nil)
 	}
-	return append(e.out, '}')
+	if len(t.nodes) == 0 {
+		t.whole = whole
+	}
+	t.nodes, t.carried, t.differ = append(t.nodes, n), cmp.Or(t.carried, n.carried), t.differ || !bytes.Equal(whole, t.whole)
 }
 
-var emptyObject = []byte("{}")
+func addTwin(all map[likeness]*twins, like likeness, n *node) {
+	if all[like] == nil {
+		all[like] = &twins{}
+	}
+	all[like].add(n)
+}
 
-// keep returns after with the unknown fields of stored. before is stored without them.
-func (k keeper) keep(s *shape, path string, stored, before, after []byte) ([]byte, error) {
+// doubt is a struct that was taken for edited, although it now equals others. It may be one of those that has moved.
+type doubt struct {
+	*twins
+	field string
+}
+
+func (m *Memory) keeper() *keeper {
+	if m.k == nil {
+		m.k = &keeper{places: map[string]map[string]*tree{}, twins: map[likeness]*twins{}, aliases: map[uint64]uint64{}}
+	}
+	return m.k
+}
+
+// Delete notes that the turn has deleted an item.
+func (m *Memory) Delete(at Place) {
+	if m.k != nil && m.k.places[at.Collection][at.Name] != nil {
+		m.k.places[at.Collection][at.Name].setFate(gone)
+		delete(m.k.places[at.Collection], at.Name)
+	}
+}
+
+// Clear notes that the turn has deleted all items of a collection.
+func (m *Memory) Clear(collection string) {
+	if m.k != nil {
+		for _, name := range slices.Sorted(maps.Keys(m.k.places[collection])) {
+			m.Delete(Place{collection, name})
+		}
+	}
+}
+
+func (n *node) setFate(f fate) { n.walk(func(part *node) { part.fate = f }) }
+
+// remember adds a value that was read.
+func (k *keeper) remember(at Place, t *tree) {
+	if first := k.places[at.Collection][at.Name]; first != nil {
+		k.reread = append(k.reread, t)
+		k.alias(t.node, first.node)
+		return
+	}
+	if k.places[at.Collection] == nil {
+		k.places[at.Collection] = map[string]*tree{}
+	}
+	k.resolveAliases(t)
+	k.places[at.Collection][at.Name], k.read = t, append(k.read, t)
+}
+
+func (k *keeper) alias(n, first *node) {
+	k.aliases[n.identity] = first.identity
+	for i := range min(len(n.children), len(first.children)) {
+		k.alias(n.children[i], first.children[i])
+	}
+}
+
+func (k *keeper) resolveAliases(t *tree) {
+	t.walk(func(n *node) { n.identity = cmp.Or(k.aliases[n.identity], n.identity) })
+}
+
+// index is put off until a turn writes, because most only read.
+func (k *keeper) index(removed []string) {
+	k.removed = removed
+	for _, t := range k.read[k.indexed:] {
+		t.attach(parse(t.stored), "", removed)
+		t.walk(func(n *node) {
+			if n.isStruct() && !n.isZero() {
+				addTwin(k.twins, n.likeness(), n)
+			}
+		})
+	}
+	k.indexed = len(k.read)
+}
+
+// write returns the text of a value for a place, with the unknown fields that belong to it.
+func (k *keeper) write(at Place, t *tree, removed []string) (text []byte, changed bool) {
+	k.index(removed)
+	k.resolveAliases(t)
+	old := k.places[at.Collection][at.Name]
+	if old != nil {
+		old.setFate(gone)
+		k.pair(t.node, old.node)
+		delete(k.places[at.Collection], at.Name)
+	}
+	k.trace(t.node)
+	text = t.render("", removed)
+	return text, old == nil || !bytes.Equal(text, old.render("", removed))
+}
+
+func (n *node) keep(old *node) {
+	n.source = old
+	old.setFate(stays)
+}
+
+// pair matches a written node and its parts with what was in their place.
+func (k *keeper) pair(n, old *node) {
 	switch {
-	case len(stored) == 0 || bytes.Equal(stored, before) || string(after) == "null":
-		return after, nil
-	case s.form == pointer:
-		return k.keep(s.elem, path, stored, before, after)
-	case s.form == list:
-		return k.keepInList(s, path, stored, before, after)
-	case s.form == dictionary || s.form == object:
-		return k.keepInObject(s, path, membersOf(stored), membersOf(before), membersOf(after))
-	}
-	return after, nil
-}
-
-func (k keeper) keepInObject(s *shape, path string, stored, before, after members) (_ []byte, err error) {
-	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		value, inner := stored[name], strings.TrimPrefix(path+"."+name, ".")
-		f := s.field(name)
-		switch {
-		case s.form == dictionary && after[name] != nil:
-			after[name], err = k.keep(s.elem, path, value, before[name], after[name])
-		case s.form == dictionary:
-		case f == nil && !slices.Contains(k.removed, inner):
-			after[name] = value
-		case f == nil:
-		case after[f.name] != nil:
-			after[f.name], err = k.keep(f.shape, inner, value, before[f.name], after[f.name])
-		case f.form == object: // it is left out because all its known fields are zero
-			after[f.name], err = k.keep(f.shape, inner, value, before[f.name], emptyObject)
-			if bytes.Equal(after[f.name], emptyObject) {
-				delete(after, f.name)
+	case n.identity == old.identity && bytes.Equal(n.text, old.text):
+		n.keep(old)
+	case n.isList() && old.isList():
+		k.pairElements(n, old)
+	case n.isObject() && old.isObject():
+		n.replaced, old.fate = old, edited
+		if n.isOmitted {
+			old.fate = emptied
+		} else if bytes.Equal(n.text, old.text) {
+			old.fate = stays
+		}
+		before := old.byName()
+		for _, child := range n.children {
+			if before[child.name] != nil {
+				k.pair(child, before[child.name])
 			}
 		}
-		if err != nil {
-			return nil, err
-		}
 	}
-	return after.encode(), nil
 }
 
-// keepInList finds elements by their known fields, because they may have moved. An element that is gone
-// was either removed or changed. That can't be told if there are new ones, too.
-func (k keeper) keepInList(s *shape, path string, storedText, beforeText, afterText []byte) ([]byte, error) {
-	stored, before, after := elementsOf(storedText), elementsOf(beforeText), elementsOf(afterText)
-	whole, unused := make([][]byte, min(len(stored), len(before))), map[string][]int{}
-	for i := range whole {
-		var err error
-		if whole[i], err = k.keep(s.elem, path, stored[i], before[i], before[i]); err != nil {
-			return nil, err
-		}
-		unused[string(before[i])] = append(unused[string(before[i])], i)
+// pairElements first pairs the elements that are certainly the same, and then those that were made again from equal strings.
+func (k *keeper) pairElements(n, old *node) {
+	k.pairEqual(n, old, (*node).likeness, func(*node) bool { return true })
+	k.pairEqual(n, old, func(e *node) likeness { return likeness{text: string(e.text)} }, func(e *node) bool { return k.twins[e.likeness()] == nil })
+	hasNew := slices.ContainsFunc(n.children, func(e *node) bool { return e.source == nil })
+	if !hasNew || !slices.ContainsFunc(old.children, func(e *node) bool { return e.fate == gone }) {
+		return
 	}
-	out, hasNew := make([][]byte, len(after)), false
-	for j, element := range after {
-		same := unused[string(element)]
-		if len(same) == 0 {
-			out[j], hasNew = element, true
-			continue
-		}
-		out[j], whole[same[0]], unused[string(element)] = whole[same[0]], nil, same[1:]
-	}
-	for i, gone := range whole {
-		if hasNew && gone != nil && !bytes.Equal(gone, before[i]) {
-			return nil, fmt.Errorf("element %d of %s is changed, but has a field that this program doesn't know (%s): finish the deployment, or declare the field with Removed",
-				i, cmp.Or(path, "the list"), strings.TrimPrefix(path+difference(gone, before[i]), "."))
+	for i, e := range n.children { // [1, 2] has become [2, 3] by a shift, or by two edits
+		if e.source != nil && e.identity == 0 && i < len(old.children) && e.source != old.children[i] {
+			k.refuse(e.source.carried)
 		}
 	}
-	return slices.Concat([]byte("["), bytes.Join(out, []byte(",")), []byte("]")), nil
 }
 
-// difference returns the path of a member that only the first of two texts has.
-func difference(with, without []byte) string {
-	for i, element := range elementsOf(with) {
-		if others := elementsOf(without); i < len(others) && !bytes.Equal(element, others[i]) {
-			return difference(element, others[i])
+func (k *keeper) pairEqual(n, old *node, likenessOf func(*node) likeness, mayPair func(*node) bool) {
+	before, counts, places := map[likeness]*twins{}, map[likeness]int{}, map[*node]int{}
+	for i, e := range old.children {
+		if e.fate == gone {
+			addTwin(before, likenessOf(e), e)
+			places[e] = i
 		}
 	}
-	all, known := membersOf(with), membersOf(without)
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if !bytes.Equal(all[name], known[name]) {
-			if known[name] == nil {
-				return "." + name
+	var paired []*node
+	last, isReordered := -1, false
+	for _, e := range n.children {
+		like := likenessOf(e)
+		if same := before[like]; e.source == nil && same != nil && mayPair(e) {
+			if counts[like] < len(same.nodes) {
+				e.keep(same.nodes[counts[like]])
+				paired, isReordered, last = append(paired, e), isReordered || places[e.source] < last, places[e.source]
 			}
-			return "." + name + difference(all[name], known[name])
+			counts[like]++
 		}
 	}
-	return ""
+	for _, e := range paired {
+		same, count := before[likenessOf(e)], counts[likenessOf(e)]
+		isSureCopy := likenessOf(e).identity != 0
+		if same.differ && (isReordered || count != len(same.nodes)) || count > len(same.nodes) && !isSureCopy {
+			k.refuse(same.carried)
+		}
+	}
+}
+
+// trace finds out where the structs in a written node have come from.
+func (k *keeper) trace(n *node) {
+	if n.source != nil {
+		return
+	}
+	var same *twins
+	if n.isStruct() {
+		same = k.twins[n.likeness()]
+	}
+	isNew := n.replaced == nil || n.replaced.isOmitted && n.replaced.carried == ""
+	if same != nil && (isNew || same.find(given) != nil) {
+		k.take(n, same)
+		return
+	}
+	for _, child := range n.children {
+		k.trace(child)
+	}
+	switch {
+	case !n.isStruct():
+	case isNew:
+		k.addFresh(n)
+	default:
+		k.edit(n, same)
+	}
+}
+
+func (k *keeper) addFresh(n *node) {
+	if n.isStruct() && !slices.Contains(k.fresh, n.shape) {
+		k.fresh = append(k.fresh, n.shape)
+	}
+}
+
+// find returns a twin with a fate that has not turned up elsewhere, or nil.
+func (t *twins) find(f fate) *node {
+	for _, n := range t.nodes {
+		if n.fate == f && (!n.isTaken || f == given) {
+			return n
+		}
+	}
+	return nil
+}
+
+// take explains a written struct as one that was moved or copied.
+func (k *keeper) take(n *node, same *twins) {
+	if same.differ {
+		k.refuse(same.carried)
+	}
+	n.source = cmp.Or(same.find(gone), same.find(given), same.find(stays), same.nodes[0])
+	if n.identity == 0 && n.source.fate != given {
+		n.source.mayBeChance = true
+		if n.source.isTaken {
+			k.refuse(same.carried)
+		}
+		if same.carried == "" {
+			n.walk(k.addFresh)
+		}
+	}
+	n.source.walk(func(part *node) { part.isTaken = true })
+}
+
+// edit explains a written struct as a change of the one that was in its place. same may be nil.
+func (k *keeper) edit(n *node, same *twins) {
+	for _, member := range n.replaced.unknown {
+		// A type that writes itself may have left a member out because it was zero.
+		isWritten := n.shape.form == opaque && slices.ContainsFunc(n.children, func(child *node) bool { return child.name == member.name })
+		if !isWritten {
+			n.unknown = append(n.unknown, member)
+		} else if member.isObject() && !member.isZero() {
+			k.refuse(member.carried)
+		}
+	}
+	if same == nil || !same.differ && bytes.Equal(n.render("", nil), same.whole) {
+		return
+	}
+	if field := cmp.Or(same.carried, n.replaced.carried); n.identity != 0 {
+		k.refuse(field)
+	} else {
+		k.doubts = append(k.doubts, doubt{same, field})
+	}
+}
+
+// refuse fails the turn, unless field is empty.
+func (k *keeper) refuse(field string) {
+	if field != "" && k.err == nil {
+		k.err = fmt.Errorf("a field that this program doesn't know (%.200s) could be lost, or end up with the wrong value: finish the deployment, or declare the field with Removed", field)
+	}
+}
+
+// check is called when a turn has written everything, because only then is the fate of each part known.
+func (k *keeper) check() error {
+	for _, d := range k.doubts {
+		if slices.ContainsFunc(d.nodes, func(n *node) bool { return n.fate != stays }) {
+			k.refuse(d.field)
+		}
+	}
+	for _, t := range k.read {
+		t.walk(k.checkFate)
+	}
+	carries := func(t *tree) bool { return t.carried != "" }
+	if k.size > maxRemembered && len(k.fresh) > 0 && slices.ContainsFunc(k.read, carries) {
+		return fmt.Errorf("the turn has read more than %d MiB of items with fields that this program doesn't know, and may have moved one: finish the deployment, or read fewer", maxRemembered>>20)
+	}
+	return k.err
+}
+
+func (k *keeper) checkFate(n *node) {
+	switch {
+	case n.mayBeChance && n.fate != gone: // copied, or made again
+		k.refuse(n.carried)
+	case len(n.unknown) == 0:
+	case n.isTaken && (n.fate == edited || n.fate == emptied): // copied and then edited, or moved and then replaced
+		k.refuse(n.unknown[0].carried)
+	case !n.isTaken && (n.fate == gone || n.fate == emptied) && slices.ContainsFunc(k.fresh, n.shape.isRelatedTo): // removed, or edited
+		k.refuse(n.unknown[0].carried)
+	}
 }

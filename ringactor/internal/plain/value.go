@@ -20,6 +20,10 @@ type Form interface {
 	Check() error
 	// Parse returns the stable encoding of a text from outside. It refuses unknown fields.
 	Parse(text []byte) ([]byte, error)
+	// CheckStored is Parse for a text that is to be stored as it is, and may have unknown fields.
+	CheckStored(text []byte) error
+	// Footprint returns about how many bytes a text takes once it is decoded.
+	Footprint(text []byte) int
 	// Complete returns a stored text with all zero values written out.
 	Complete(stored []byte) ([]byte, error)
 	Schema(complete bool) Schema
@@ -35,8 +39,16 @@ type Type struct {
 	name protoreflect.FullName
 	// Form is nil for the type under which a name is registered, because several Go types may share one.
 	Form Form
-	// Accept checks a text that an operator imports. It may be nil.
-	Accept func(text []byte) error
+	// Versions is set for the state of a kind.
+	Versions Versions
+}
+
+// Versions reads the stored texts of a type whose form has changed.
+type Versions interface {
+	// Import is [Type.Import].
+	Import(text []byte) ([]byte, error)
+	// Footprint is that of the text's own form.
+	Footprint(text []byte) int
 }
 
 var registering sync.Mutex
@@ -94,7 +106,7 @@ func (t *Type) TextOf(m proto.Message) ([]byte, bool) {
 	return v.JSON(), ok && v.typ().name == t.name
 }
 
-// The gateway and the views for operators find the next five methods through interfaces of their own.
+// The gateway finds the next four methods through an interface of its own.
 
 // ParseJSON returns the value in a text from outside.
 func (t *Type) ParseJSON(text []byte) (proto.Message, error) {
@@ -111,19 +123,42 @@ func (t *Type) CompleteJSON(m proto.Message) ([]byte, error) {
 // JSONSchema describes what ParseJSON takes, or with complete what CompleteJSON returns.
 func (t *Type) JSONSchema(complete bool) Schema { return t.Form.Schema(complete) }
 
-// StoredJSON returns what is stored for a text that an operator imports. That may have unknown fields.
-func (t *Type) StoredJSON(text []byte) ([]byte, error) {
-	var compact bytes.Buffer
-	err := json.Compact(&compact, text)
-	return compact.Bytes(), err
+// Footprint returns about how many bytes a text takes once it is decoded.
+func (t *Type) Footprint(text []byte) int {
+	switch {
+	case t.Versions != nil:
+		return t.Versions.Footprint(text)
+	case t.Form != nil:
+		return t.Form.Footprint(text)
+	}
+	return 0
 }
 
-// CheckImport returns why a stored text may not be imported.
-func (t *Type) CheckImport(stored []byte) error {
-	if t.Accept == nil {
-		return nil
+// Import returns what is stored for a text that an operator imports, or why it is refused. It may have unknown fields.
+func (t *Type) Import(text []byte) ([]byte, error) {
+	if err := checkText(nil, text); err != nil {
+		return nil, err
 	}
-	return t.Accept(stored)
+	var compact bytes.Buffer
+	switch err := json.Compact(&compact, text); {
+	case err != nil || t.Form == nil:
+		return compact.Bytes(), err
+	case t.Versions != nil:
+		return t.Versions.Import(compact.Bytes())
+	}
+	return compact.Bytes(), t.Form.CheckStored(compact.Bytes())
+}
+
+// Declared has the types that a kind has declared for its messages and items.
+type Declared struct {
+	Messages    map[protoreflect.FullName]*Type
+	Collections map[string]Collection
+}
+
+// Collection describes the items of one name.
+type Collection struct {
+	Values     *Type
+	IsNumbered bool
 }
 
 // Value is a protobuf message whose whole encoding is a JSON text.

@@ -57,6 +57,8 @@ type Settings struct {
 	ExpireAfter time.Duration
 	// Removed has the paths of the fields that plain values no longer have.
 	Removed []string
+	// Plain is zero unless the kind keeps plain Go values.
+	Plain plain.Declared
 	// Checks return further faults of the kind. They run late, because package variables add to a kind after it is made.
 	Checks   []func() error
 	Workflow Workflow

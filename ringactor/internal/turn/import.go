@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
@@ -221,7 +222,10 @@ func (b *Batch) importCollection(draft *items.Draft, c *protocol.CollectionView)
 		fail("their type is %.200q, want a full name such as chat.Said", c.GetType())
 	}
 	current := b.p.Settings.Renames.CurrentName(c.GetType())
-	spec, known := items.Spec{Name: c.GetName(), Type: string(current), Numbered: c.GetNumbered()}, views.KnownType(current)
+	spec, known := items.Spec{Name: c.GetName(), Type: string(current), Numbered: c.GetNumbered()}, views.ItemType(&b.p.Settings, c)
+	if declared, ok := b.p.Settings.Plain.Collections[c.GetName()]; ok && (current != plain.Item.FullName() || declared.IsNumbered != spec.Numbered) {
+		fail(`the kind reads them with "type": %q and "numbered": %t`, plain.Item.FullName(), declared.IsNumbered)
+	}
 	seen := map[string]bool{}
 	for _, it := range c.GetItems() {
 		name, ok := items.ParseText(it.GetName(), spec.Numbered)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/footprint"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
 )
@@ -33,8 +34,10 @@ func (b *Batch) decodeRecord(record *protocol.KeyRecord, check bool) (e changes,
 // footprintOf sums the payloads of a record. Those of unknown types aren't decoded.
 func (b *Batch) footprintOf(record *protocol.KeyRecord) (total int) {
 	add := func(p *protocol.Payload, t protoreflect.MessageType) {
-		switch {
+		switch typed, isPlain := t.(*plain.Type); {
 		case p == nil || t == nil || total > footprint.Max:
+		case isPlain:
+			total += typed.Footprint(views.TextOf(p))
 		case p.Binary != nil:
 			total += footprint.OfBinary(t.Descriptor(), p.GetBinary())
 		default:
@@ -43,10 +46,10 @@ func (b *Batch) footprintOf(record *protocol.KeyRecord) (total int) {
 	}
 	add(record.GetState(), b.p.Settings.State)
 	for _, r := range record.GetReminders() {
-		add(r.GetMessage(), views.KnownType(b.p.Settings.Renames.CurrentName(r.GetMessage().GetType())))
+		add(r.GetMessage(), views.MessageType(&b.p.Settings, r.GetMessage().GetType()))
 	}
 	for _, c := range record.GetCollections() {
-		t := views.KnownType(b.p.Settings.Renames.CurrentName(c.GetType()))
+		t := views.ItemType(&b.p.Settings, c)
 		for _, it := range c.GetItems() {
 			add(it.GetValue(), t)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
@@ -31,6 +32,9 @@ func RemovedOf(t *Turn) []string {
 	}
 	return t.batch.p.Settings.Removed
 }
+
+// MemoryOf returns the fields that a turn has read and its program doesn't know.
+func MemoryOf(t *Turn) *plain.Memory { return &t.unknown }
 
 // EncodedMessageOf returns the message of a turn as it has arrived, with the fields that the program doesn't know.
 func EncodedMessageOf(t *Turn) []byte { return t.request.Message.GetValue() }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
@@ -46,10 +47,11 @@ type Turn struct {
 	// orphaned says that the handler has deleted the key after deferring its answer.
 	orphaned bool
 
-	batch *Batch       // nil for a turn of New, and once the handler has returned
-	tx    *store.Tx    // a fork of the batch's; nil until the handler needs it
-	draft *items.Draft // nil until the handler uses items
-	ended bool         // the handler has returned
+	batch   *Batch       // nil for a turn of New, and once the handler has returned
+	tx      *store.Tx    // a fork of the batch's; nil until the handler needs it
+	draft   *items.Draft // nil until the handler uses items
+	unknown plain.Memory
+	ended   bool // the handler has returned
 }
 
 // New returns a turn, for tests that call a handler. Its key has no items.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
@@ -39,7 +41,7 @@ func (v *Partition) showMessage(message *anypb.Any) *protocol.Payload {
 		return p
 	}
 	input := failure.GetMessage()
-	if _, ok := KnownType(input.MessageName()).(plainType); !ok {
+	if _, ok := KnownType(input.MessageName()).(*plain.Type); !ok {
 		return p
 	}
 	type plainMessage struct {
@@ -76,7 +78,13 @@ func KnownType(name protoreflect.FullName) protoreflect.MessageType {
 // show gives a payload the JSON of a value if there is one, and its encoding unless the JSON leads
 // back to exactly that.
 func show(p *protocol.Payload, t protoreflect.MessageType, encoded []byte) *protocol.Payload {
-	if text, err := toJSON(t, encoded); err == nil && len(text) <= maxPayloadJSON {
+	if _, isPlain := t.(*plain.Type); isPlain {
+		var compact bytes.Buffer
+		if len(encoded) <= maxPayloadJSON && utf8.Valid(encoded) && json.Compact(&compact, encoded) == nil && !plain.IsTooDeep(encoded) {
+			p.Json = compact.Bytes()
+			return p
+		}
+	} else if text, err := toJSON(t, encoded); err == nil && len(text) <= maxPayloadJSON {
 		p.Json = text
 		if again, err := fromJSON(t, text); err == nil && bytes.Equal(again, encoded) {
 			return p
@@ -110,16 +118,7 @@ func withMessage(t protoreflect.MessageType, use func(proto.Message) ([]byte, er
 	return out, nil
 }
 
-// plainType is the type of a plain Go value, whose encoding is JSON.
-type plainType interface {
-	StoredJSON(text []byte) ([]byte, error)
-	CheckImport(stored []byte) error
-}
-
 func toJSON(t protoreflect.MessageType, encoded []byte) ([]byte, error) {
-	if _, ok := t.(plainType); ok && json.Valid(encoded) {
-		return encoded, nil
-	}
 	return withMessage(t, func(m proto.Message) ([]byte, error) {
 		if err := proto.Unmarshal(encoded, m); err != nil {
 			return nil, err
@@ -136,9 +135,6 @@ func toJSON(t protoreflect.MessageType, encoded []byte) ([]byte, error) {
 
 func fromJSON(t protoreflect.MessageType, text []byte) ([]byte, error) {
 	return withMessage(t, func(m proto.Message) ([]byte, error) {
-		if plain, ok := t.(plainType); ok {
-			return plain.StoredJSON(text)
-		}
 		if err := protojson.Unmarshal(text, m); err != nil {
 			return nil, err
 		}
@@ -148,13 +144,39 @@ func fromJSON(t protoreflect.MessageType, text []byte) ([]byte, error) {
 
 // EncodingOf is the inverse of show. Without a type, it takes an encoding as it is.
 func EncodingOf(p *protocol.Payload, t protoreflect.MessageType) ([]byte, error) {
-	switch {
+	switch typed, isPlain := t.(*plain.Type); {
+	case isPlain && len(TextOf(p)) > 0:
+		return withMessage(t, func(proto.Message) ([]byte, error) { return typed.Import(TextOf(p)) })
 	case p.Binary == nil:
 		return fromJSON(t, p.GetJson())
 	case t == nil:
 		return p.GetBinary(), nil
 	}
 	return withMessage(t, func(m proto.Message) ([]byte, error) { return p.GetBinary(), proto.Unmarshal(p.GetBinary(), m) })
+}
+
+// TextOf returns the JSON of a plain Go value, which is also its encoding.
+func TextOf(p *protocol.Payload) []byte {
+	if p.Binary != nil {
+		return p.GetBinary()
+	}
+	return p.GetJson()
+}
+
+// MessageType is KnownType with the Go type that a kind has for a message.
+func MessageType(s *settings.Settings, name string) protoreflect.MessageType {
+	if declared := s.Plain.Messages[s.Renames.CurrentName(name)]; declared != nil {
+		return declared
+	}
+	return KnownType(s.Renames.CurrentName(name))
+}
+
+// ItemType is MessageType for the values of a collection.
+func ItemType(s *settings.Settings, c *protocol.CollectionView) protoreflect.MessageType {
+	if declared := s.Plain.Collections[c.GetName()].Values; declared != nil {
+		return declared
+	}
+	return KnownType(s.Renames.CurrentName(c.GetType()))
 }
 
 // ParseState returns the encoding of a state in a payload, which may be nil.
@@ -171,10 +193,8 @@ func ParseState(s *settings.Settings, p *protocol.Payload) ([]byte, error) {
 		what = fmt.Sprintf("the state is no %s", want)
 	}
 	state, err := EncodingOf(p, known)
-	if plain, ok := known.(plainType); ok && err == nil {
-		if _, err := withMessage(known, func(proto.Message) ([]byte, error) { return nil, plain.CheckImport(state) }); err != nil {
-			return nil, protocol.Prefixed("the state is refused", err)
-		}
+	if _, isPlain := known.(*plain.Type); isPlain {
+		what = "the state is refused"
 	}
 	return state, protocol.Prefixed(what, err)
 }
@@ -185,7 +205,7 @@ func ParseMessage(s *settings.Settings, p *protocol.Payload) (*anypb.Any, error)
 		return nil, protocol.Invalid("the type of the message is %.200q, want a full name such as shop.Expire", p.GetType())
 	}
 	name := s.Renames.CurrentName(p.GetType())
-	value, err := EncodingOf(p, KnownType(name))
+	value, err := EncodingOf(p, MessageType(s, p.GetType()))
 	if len(value) > protocol.MaxMessage {
 		return nil, protocol.TooLarge("the message has %d bytes, allowed are %d", len(value), protocol.MaxMessage)
 	}

@@ -1,0 +1,135 @@
+package plain
+
+import (
+	"bytes"
+	"reflect"
+)
+
+// Edit is a stored value that is about to be replaced.
+type Edit[T any] struct {
+	Value T
+
+	codec *Codec[T]
+	// before is what this program makes of stored.
+	stored, before []byte
+	memory         *Memory
+}
+
+// Open decodes a stored value.
+func (c *Codec[T]) Open(stored []byte) (*Edit[T], error) { return c.OpenIn(&Memory{}, stored) }
+
+// OpenIn decodes the state of a turn.
+func (c *Codec[T]) OpenIn(m *Memory, stored []byte) (*Edit[T], error) {
+	e := &Edit[T]{codec: c, stored: stored, memory: m}
+	var err error
+	if e.Value, err = c.Decode(stored); err == nil {
+		e.before, err = c.encode(&e.Value, encoder{})
+	}
+	if err == nil && c.shape != nil && len(stored) > 0 && !bytes.Equal(stored, e.before) {
+		m.keeper().remember(Place{}, c.treeOf(&e.Value, e.before, stored))
+	}
+	return e, err
+}
+
+func (c *Codec[T]) treeOf(value *T, text, stored []byte) *tree {
+	t := newTree(c.shape, reflect.ValueOf(value).Elem(), text)
+	t.stored = stored
+	return t
+}
+
+// Encode ends the turn. It returns the new text with the fields that the type doesn't have, except for those
+// with the removed paths. It returns the stored text itself if Value has not changed.
+func (e *Edit[T]) Encode(removed []string) (text []byte, changed bool, err error) {
+	c, k := e.codec, e.memory.k
+	if text, err = c.Encode(&e.Value); err != nil { // a value that an earlier version has let through can still be read
+		if text, _ = c.encode(&e.Value, encoder{}); !bytes.Equal(text, e.before) {
+			return nil, false, err
+		}
+	}
+	changed = !bytes.Equal(text, e.before)
+	if k != nil && c.shape != nil {
+		c.rememberReplaced(k, Place{}, e.before)
+		text, changed = k.write(Place{}, c.treeOf(&e.Value, text, nil), removed)
+		if err := k.check(); err != nil {
+			return nil, false, err
+		}
+	}
+	if !changed {
+		return e.stored, false, nil
+	}
+	return text, true, nil
+}
+
+// rememberReplaced makes sure that a keeper knows what a place has, although the turn has not noted it.
+func (c *Codec[T]) rememberReplaced(k *keeper, at Place, stored []byte) {
+	if k.places[at.Collection][at.Name] == nil && stored != nil {
+		if value, err := c.Decode(stored); err == nil {
+			if text, err := c.encode(&value, encoder{}); err == nil {
+				k.remember(at, c.treeOf(&value, text, stored))
+			}
+		}
+	}
+}
+
+// unknownIn returns the tree of a value that was just decoded, and nil if its text has no unknown fields.
+func (c *Codec[T]) unknownIn(value T, stored []byte) *tree {
+	text, err := c.encode(&value, encoder{})
+	if err != nil || bytes.Equal(text, stored) {
+		return nil
+	}
+	return c.treeOf(&value, text, stored)
+}
+
+func (c *Codec[T]) mayHaveUnknown(stored []byte) bool {
+	return c.shape != nil && bytes.IndexByte(stored, '{') >= 0 && surveyOf(c.shape, stored).mayHaveUnknown
+}
+
+// NoteMessage is called with the decoded message of a turn. Its unknown fields are stored if the handler stores
+// the struct that has them.
+func (c *Codec[T]) NoteMessage(m *Memory, value T, text []byte) {
+	if !c.mayHaveUnknown(text) {
+		return
+	}
+	if t := c.unknownIn(value, text); t != nil {
+		t.setFate(given)
+		m.keeper().read = append(m.keeper().read, t)
+	}
+}
+
+// NoteItem is called with each item that a turn has decoded. at is called only if that matters.
+func (c *Codec[T]) NoteItem(m *Memory, at func() Place, value T, stored []byte) {
+	if m.k != nil && m.k.size > maxRemembered || !c.mayHaveUnknown(stored) {
+		return
+	}
+	if t := c.unknownIn(value, stored); t != nil {
+		m.keeper().remember(at(), t)
+		m.k.size += len(stored)
+	}
+}
+
+// Replace returns the new text of an item. stored is nil if the item is new. The turn may still be refused when it ends.
+func (c *Codec[T]) Replace(m *Memory, at Place, stored []byte, value *T, removed []string) ([]byte, error) {
+	text, err := c.Encode(value)
+	if err != nil || c.shape == nil || m.k == nil && c.isKnown(stored) {
+		return text, err
+	}
+	k := m.keeper()
+	c.rememberReplaced(k, at, stored)
+	whole, changed := k.write(at, c.treeOf(value, text, nil), removed)
+	if !changed {
+		whole = stored
+	}
+	if !bytes.Equal(whole, text) {
+		k.remember(at, c.treeOf(value, text, whole))
+	}
+	return whole, k.err
+}
+
+// isKnown reports whether this program loses nothing by replacing a stored text.
+func (c *Codec[T]) isKnown(stored []byte) bool {
+	if stored == nil {
+		return true
+	}
+	value, err := c.Decode(stored)
+	return err != nil || c.unknownIn(value, stored) == nil
+}

@@ -1,0 +1,274 @@
+package plain
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+	"unsafe"
+)
+
+// node is a part of a value that a turn has read or is writing.
+type node struct {
+	name     string // within an object
+	text     []byte // as this program encodes it
+	children []*node
+	// shape is never a pointer. The parts of a value that encodes itself have the shape of that value.
+	shape *shape
+	// isOmitted says that it is a zero field, which its struct leaves out.
+	isOmitted bool
+	// identity is a hash of the addresses of its strings, and 0 without any. An assignment keeps it, and decoding
+	// gives each string its own. So it tells apart values that look the same.
+	identity uint64
+
+	unknown []*node // the members that this program lacks
+	// spelling is the stored text of a leaf that encodes itself, if that differs, as for a new value of an enum.
+	spelling []byte
+	// carried is the path of an unknown field in it, at any depth, and empty if there is none.
+	carried string
+
+	fate    fate // of one that was read
+	isTaken bool // it turns up in another place
+	// mayBeChance says that it was taken for lack of anything that tells it from an equal new value.
+	mayBeChance bool
+	// One that is written may be the same as one that was read, or replace one.
+	source, replaced *node
+}
+
+func parse(text []byte) *node { return parseAt(&cursor{text: text}) }
+
+func parseAt(c *cursor) *node {
+	if !c.isAtContainer() {
+		return &node{text: c.token()}
+	}
+	n, start := &node{}, c.at
+	for isObject := c.enter(); c.more(); {
+		name := ""
+		if isObject {
+			name = unquote(c.token())
+		}
+		child := parseAt(c)
+		child.name, n.children = name, append(n.children, child)
+	}
+	n.text = c.text[start:c.at]
+	return n
+}
+
+func (n *node) isList() bool   { return n.text[0] == '[' }
+func (n *node) isObject() bool { return n.text[0] == '{' }
+
+// isStruct reports whether a newer program may know further members of the node.
+func (n *node) isStruct() bool {
+	return n.isObject() && (n.shape.form == object || n.shape.form == opaque && !n.shape.isVerbatim())
+}
+
+func (n *node) isZero() bool { return n.isOmitted || string(n.text) == "{}" }
+
+func (n *node) walk(visit func(*node)) {
+	visit(n)
+	for _, child := range n.children {
+		child.walk(visit)
+	}
+}
+
+func (n *node) byName() map[string]*node {
+	all := make(map[string]*node, len(n.children))
+	for _, child := range n.children {
+		all[child.name] = child
+	}
+	return all
+}
+
+// pathOf returns the path of a child or an unknown member, as ringactor.Removed takes it.
+func (n *node) pathOf(child *node, path string) string {
+	if !n.isStruct() {
+		return path
+	}
+	return strings.TrimPrefix(path+"."+child.name, ".")
+}
+
+// tree is a whole value.
+type tree struct {
+	*node
+	// strings keeps the addresses in the identities from being used again.
+	strings []string
+	stored  []byte // nil if it is being written
+}
+
+// newTree takes a value with its encoding.
+func newTree(s *shape, v reflect.Value, text []byte) *tree {
+	t := &tree{node: parse(text)}
+	t.describe(t.node, s, v)
+	return t
+}
+
+func (t *tree) describe(n *node, s *shape, v reflect.Value) {
+	if s.form == pointer && !v.IsNil() {
+		s, v = s.elem, v.Elem()
+	}
+	n.shape = s
+	switch {
+	case s.form == dynamic || s.isVerbatim():
+		n.children = nil
+	case s.form == opaque:
+		n.walk(func(part *node) { part.shape = s })
+	case s.form == list:
+		for i, child := range n.children {
+			t.describe(child, s.elem, v.Index(i))
+		}
+	case s.form == dictionary:
+		entries, _ := entriesOf(s, v) // it has been encoded
+		for i, child := range n.children {
+			t.describe(child, s.elem, entries[i].value)
+		}
+	case s.form == object:
+		t.describeFields(n, v)
+	case v.Kind() == reflect.String && v.Len() > 1: // shorter ones share their bytes
+		t.strings = append(t.strings, v.String())
+		n.identity = uint64(uintptr(unsafe.Pointer(unsafe.StringData(v.String())))) //nolint:gosec // it is only compared
+	}
+	for _, child := range n.children {
+		n.identity = (n.identity + child.identity) * 0x9e3779b97f4a7c15
+		n.identity ^= n.identity >> 32
+	}
+}
+
+// describeFields adds the zero fields in which a newer program may have stored something.
+func (t *tree) describeFields(n *node, v reflect.Value) {
+	written := n.children
+	n.children = nil
+	for _, f := range n.shape.fields {
+		var child *node
+		switch value := v.FieldByIndex(f.index); {
+		case len(written) > 0 && written[0].name == f.name:
+			child, written = written[0], written[1:]
+		case f.form == object || f.form == opaque || value.Kind() == reflect.Array:
+			e := encoder{}
+			if e.zero(f.shape, value) != nil {
+				e.out = []byte("null")
+			}
+			child = parse(e.out)
+			child.name, child.isOmitted = f.name, true
+		default:
+			continue
+		}
+		t.describe(child, f.shape, v.FieldByIndex(f.index))
+		n.children = append(n.children, child)
+	}
+}
+
+// attach finds what the stored form of a node has beyond it, except for the removed paths.
+func (n *node) attach(stored *node, path string, removed []string) {
+	switch {
+	case bytes.Equal(n.text, stored.text) || n.shape.form == dynamic || n.shape.isVerbatim():
+	case n.shape.form == opaque && !n.ignoresRestOf(stored):
+		n.spelling = stored.text
+	default:
+		n.attachParts(stored, path, removed)
+	}
+}
+
+func (n *node) attachParts(stored *node, path string, removed []string) {
+	n.eachStored(stored, func(child, part *node) {
+		inner := n.pathOf(cmp.Or(child, part), path)
+		switch {
+		case child != nil && n.shape.form == opaque:
+			child.attachParts(part, inner, removed)
+		case child != nil:
+			child.attach(part, inner, removed)
+		case n.isStruct() && n.shape.field(part.name) == nil && !slices.Contains(removed, inner):
+			part.children, part.carried = nil, inner
+			child, n.unknown = part, append(n.unknown, part)
+		default:
+			return
+		}
+		n.carried = cmp.Or(n.carried, child.carried)
+	})
+}
+
+// eachStored visits the parts of a node's stored form, each with its child or nil.
+func (n *node) eachStored(stored *node, visit func(child, part *node)) {
+	if n.isList() && stored.isList() {
+		for i, part := range stored.children[:min(len(stored.children), len(n.children))] {
+			visit(n.children[i], part)
+		}
+	}
+	if n.isObject() && stored.isObject() {
+		children := n.byName()
+		for _, part := range stored.children {
+			visit(children[n.shape.nameOf(part.name)], part)
+		}
+	}
+}
+
+// ignoresRestOf reports whether a type that reads itself gets the same value without the stored members that it
+// doesn't write. Otherwise it knows them, for example as its former names.
+func (n *node) ignoresRestOf(stored *node) bool {
+	written := n.without(stored)
+	if bytes.Equal(written, stored.text) {
+		return false
+	}
+	value, e := reflect.New(n.shape.t), encoder{}
+	return json.Unmarshal(written, value.Interface()) == nil && e.zero(n.shape, value.Elem()) == nil && bytes.Equal(e.out, n.text)
+}
+
+// without returns a stored form without the members that the node lacks.
+func (n *node) without(stored *node) []byte {
+	if n.text[0] != stored.text[0] || len(stored.children) == 0 || n.isList() && len(n.children) != len(stored.children) {
+		return stored.text
+	}
+	var parts []*node
+	n.eachStored(stored, func(child, part *node) {
+		if child != nil {
+			parts = append(parts, &node{name: part.name, text: child.without(part)})
+		}
+	})
+	return n.join(parts)
+}
+
+// render returns the text of a node with its unknown fields, for a place with a path.
+func (n *node) render(path string, removed []string) []byte {
+	switch {
+	case n.source != nil:
+		return n.source.render(path, removed)
+	case n.spelling != nil:
+		return n.spelling
+	}
+	var parts []*node
+	differs := false
+	for _, child := range n.children {
+		if text := child.render(n.pathOf(child, path), removed); !bytes.Equal(text, child.text) {
+			parts, differs = append(parts, &node{name: child.name, text: text}), true
+		} else if !child.isOmitted {
+			parts = append(parts, child)
+		}
+	}
+	for _, member := range n.unknown {
+		if !slices.Contains(removed, n.pathOf(member, path)) {
+			parts, differs = append(parts, member), true
+		}
+	}
+	if !differs {
+		return n.text
+	}
+	if n.shape.form == object {
+		slices.SortStableFunc(parts, func(a, b *node) int { return strings.Compare(a.name, b.name) })
+	}
+	return n.join(parts)
+}
+
+// join returns a container like the node, with other parts.
+func (n *node) join(parts []*node) []byte {
+	e := encoder{out: []byte{n.text[0]}}
+	for _, part := range parts {
+		e.separate()
+		if n.isObject() {
+			e.text(strings.ToValidUTF8(part.name, "\ufffd"))
+			e.out = append(e.out, ':')
+		}
+		e.out = append(e.out, part.text...)
+	}
+	return append(e.out, n.text[len(n.text)-1])
+}
