@@ -155,7 +155,7 @@ func All[T any](w *Run, futures ...Future[T]) (results []T, err error) {
 		}
 		if !f.f.done && f.f.oldest() >= 0 {
 			f.f.takeSignal()
-			signals = append(signals, f.f)
+			signals, w.collected = append(signals, f.f), append(w.collected, f.f)
 		}
 	}
 	for _, f := range futures {

@@ -14,6 +14,8 @@ type mailbox struct {
 	read      int
 	// matched has the futures that got a signal under the first rules.
 	matched []*future
+	// collected has the futures for which All has set a signal aside while it waits for the others.
+	collected []*future
 }
 
 type unreadSignal struct {
@@ -69,6 +71,7 @@ func (f *future) returnSignal() {
 	w := f.run
 	at, _ := slices.BinarySearchFunc(w.unread, f.order, func(s unreadSignal, order int) int { return cmp.Compare(s.order, order) })
 	w.unread = slices.Insert(w.unread, at, unreadSignal{f.asSignal(), f.order})
+	w.collected = slices.DeleteFunc(w.collected, func(other *future) bool { return other == f })
 	f.done, f.value = false, nil
 	f.cancel()
 }
@@ -108,9 +111,10 @@ func (w *Run) matchEagerly() {
 	})
 }
 
-// swallowed returns the signals that the first rules have given to a future which the function never looked at.
+// swallowed returns the signals that the first rules, or an All that is still waiting, have given to a future
+// which the function never looked at.
 func (w *Run) swallowed() (all []arrival) {
-	for _, f := range w.matched {
+	for _, f := range slices.Concat(w.matched, w.collected) {
 		if !f.seen {
 			all = append(all, f.asSignal())
 		}

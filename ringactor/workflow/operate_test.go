@@ -436,3 +436,19 @@ func TestAnActivityFromBeforeAnUpgradeKeepsItsIDOrIsNotRetried(t *testing.T) {
 	s.expectDone("after")
 	s.expectIDs(2)
 }
+
+func TestASignalIsUnreadUntilAllReturnsIt(t *testing.T) {
+	r := newRig(t, func(w *workflow.Run, _ int) (string, error) {
+		both, err := workflow.All(w, said.Next(w), said.Next(w))
+		return fmt.Sprint(both), err
+	})
+	killed, cancelled, completed := r.start("a", 0), r.start("b", 0), r.start("c", 0)
+	for _, run := range []workflow.Handle[string]{killed, cancelled, completed, completed} {
+		r.say(run, "hello")
+	}
+	r.must(killed.Kill(t.Context()))
+	r.must(cancelled.Cancel(t.Context()))
+	r.expectUnread(killed, "map[Said:1]")
+	r.expectUnread(cancelled, "map[Said:1]")
+	r.expectUnread(completed, "map[]")
+}
