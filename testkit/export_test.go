@@ -38,3 +38,12 @@ func (n *Node) AskKey(key *actor.PID, message *ringactor.Call, end func(answer a
 	process, _ := n.System().ProcessRegistry.Get(key)
 	n.askProcess(process, key, message, 2*message.Timeout, end)
 }
+
+// TakeBackup runs the world until a backup through node 1 has succeeded, and returns its file.
+func (w *World) TakeBackup() []byte {
+	parts := gaps{World: w}.readBackup()
+	saved := &backup{cluster: w.Node(1).disk.ClusterID()}
+	err := saved.check(parts)
+	w.Require("backup: whole", err == nil, "%v", err)
+	return saved.file.Bytes()
+}

@@ -1,0 +1,183 @@
+package testkit_test
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit"
+)
+
+// This file has what the runs of TestWorkflows act on: a payment service outside of the cluster, and a durable
+// kind of books. Both check what they see as it happens.
+
+// entry names the effect of an operation, or of its compensation.
+type entry struct {
+	Run    string
+	Number int
+	Undo   bool
+}
+
+type payment struct {
+	Entry   entry
+	Manner  manner
+	BeganMs int64 // tells apart two starts of a run, the first of which a backup lacks
+}
+
+// manner is how the service treats a payment.
+type manner string
+
+const (
+	prompt        manner = "prompt"
+	deaf          manner = "deaf"     // it is slow, and the attempt ignores its context
+	garbling      manner = "garbling" // it takes effect, but returns errors until an operator retries the run
+	declining     manner = "declining"
+	decliningOnce manner = "declining once" // only under its first idempotency key
+)
+
+const (
+	paymentAttempts       = 5
+	paymentAttemptTimeout = 3 * time.Second
+)
+
+var (
+	chargeCard = ringactor.DefineActivity[payment, int]("Charge")
+	refundCard = ringactor.DefineActivity[payment, int]("Refund")
+	quotePrice = ringactor.DefineActivity[int, int]("Quote")
+
+	errGarbled = errors.New("400 Bad Request")
+)
+
+// paymentKey is what the service remembers under an idempotency key.
+type paymentKey struct {
+	payment
+	step           string // its number in the run
+	era            int    // in which it was last used
+	attempts       int    // the highest number of one
+	paid, declined bool
+}
+
+func (f *flows) activities() []ringactor.KindOption {
+	backoff, timeout := ringactor.Backoff(10*time.Millisecond, time.Second), ringactor.AttemptTimeout(paymentAttemptTimeout)
+	quote := func(ctx context.Context, _ string, n int) (int, error) {
+		return n, testkit.Sleep(ctx, f.upTo(200*time.Millisecond))
+	}
+	return []ringactor.KindOption{
+		chargeCard.Implement(f.pay, backoff, timeout, ringactor.MaxAttempts(paymentAttempts)),
+		refundCard.Implement(f.pay, backoff, timeout),
+		quotePrice.Implement(quote, backoff, timeout),
+	}
+}
+
+// pay is one attempt of a charge or a refund.
+func (f *flows) pay(ctx context.Context, id string, p payment) (int, error) {
+	r, began := f.runNamed(p.Entry.Run), f.Now()
+	key := f.keyOf(r, id, p, ringactor.ActivityOf(ctx))
+	if p.Entry.Undo {
+		r.noticeEffect(p.Entry)
+	}
+	f.aimAt(r)
+	takes := f.upTo(200 * time.Millisecond)
+	if p.Manner == deaf && !key.paid {
+		ctx, takes = context.WithoutCancel(ctx), 500*time.Millisecond+f.upTo(1500*time.Millisecond)
+	}
+	if err := testkit.Sleep(ctx, takes); err != nil {
+		return 0, err
+	}
+	switch {
+	case key.paid || key.declined:
+	case p.Manner == prompt && f.rand.IntN(8) == 0:
+		return 0, errors.New("the service is down")
+	case p.Manner == declining || p.Manner == decliningOnce && key == r.keys[p.Entry][0]:
+		key.declined = true
+	default:
+		key.paid = true
+		if f.Now()-began < paymentAttemptTimeout { // or its process was paused
+			f.checkNotOvertaken(r, p.Entry)
+		}
+		r.noticeEffect(p.Entry)
+	}
+	switch {
+	case key.declined:
+		return 0, ringactor.Refuse("declined", "the bank says no")
+	case p.Manner == garbling && !r.hasSuffered(doRetry), f.rand.IntN(8) == 0:
+		return 0, errGarbled
+	}
+	return p.Entry.Number, nil
+}
+
+// keyOf returns the record of an idempotency key. A payment may get a new key only if its earlier ones were
+// declined, or if the run went back to a backup and reached the payment in another way.
+func (f *flows) keyOf(r *flowRun, id string, p payment, attempt ringactor.Attempt) *paymentKey {
+	key := f.payments[id]
+	if key == nil {
+		key = &paymentKey{payment: p, step: path.Base(attempt.Name)}
+		for _, old := range r.keys[p.Entry] {
+			sameStep := old.era == f.era || old.payment == p && old.step == key.step
+			f.Require(flowsOnce, old.declined || !sameStep, "%+v is repeated under a new id in era %d: %v", *old, f.era, r)
+		}
+		f.payments[id], r.keys[p.Entry] = key, append(r.keys[p.Entry], key)
+	}
+	f.Require(flowsNewWork, key.Entry == p.Entry, "%+v has the id of %+v: %v", p, *key, r)
+	f.Sometimes("workflows: a backup repeats a payment", key.paid && key.era < f.era)
+	key.era, key.attempts = f.era, max(key.attempts, attempt.Number)
+	return key
+}
+
+func (f *flows) defineBooks() {
+	f.books = ringactor.Define[[]entry]("book")
+	f.write = ringactor.Handle(f.books, "Write", func(_ *ringactor.Turn, all *[]entry, e entry) ([]entry, error) {
+		if e == (entry{}) {
+			return *all, nil
+		}
+		r := f.runNamed(e.Run)
+		f.Require(flowsOnce, !slices.Contains(*all, e) || f.hasLostRuns(), "%+v is written twice: %v", e, r)
+		if !slices.Contains(r.effects, e) && f.lost == nil { // a turn that wasn't committed runs again
+			f.checkNotOvertaken(r, e)
+		}
+		r.noticeEffect(e)
+		*all = append(*all, e)
+		return nil, nil
+	})
+}
+
+// checkNotOvertaken is called when an operation takes effect. Neither its run nor the parent may have begun
+// to compensate.
+func (f *flows) checkNotOvertaken(r *flowRun, e entry) {
+	if e.Undo {
+		return
+	}
+	f.Require(flowsOvertake, !r.compensates(e.Number), "%+v takes effect after %+v: %v", e, r.effects, r)
+	if r.parent != nil && f.lost == nil {
+		f.Require(flowsOvertake, !r.root.compensates(r.startAt), "%+v takes effect after its parent's %+v: %v", e, r.root.effects, r.root)
+	}
+}
+
+// mayLoseCalls reports whether a run may have been told that the outcome of a call or a child will never be known.
+func (f *flows) mayLoseCalls(r *flowRun) bool { return f.lost != nil || r.hasSuffered(doDrop, doPurge) }
+
+// hasLostRuns reports whether a repair has taken runs back in time, which then repeat their calls.
+func (f *flows) hasLostRuns() bool {
+	return slices.Contains(f.lost, f.app.main.Name) || slices.Contains(f.lost, f.app.part.Name)
+}
+
+func (r *flowRun) noticeEffect(e entry) {
+	if !slices.Contains(r.effects, e) {
+		r.effects = append(r.effects, e)
+	}
+}
+
+// compensates reports whether a compensation has begun in the leg of an operation.
+func (r *flowRun) compensates(number int) bool {
+	return slices.ContainsFunc(r.effects, func(e entry) bool { return e.Undo && r.legOf(e.Number) == r.legOf(number) })
+}
+
+func (r *flowRun) hasKey(e entry, matches func(*paymentKey) bool) bool {
+	return slices.ContainsFunc(r.keys[e], matches)
+}
+
+func (k *paymentKey) isPaid() bool     { return k.paid }
+func (k *paymentKey) isDeclined() bool { return k.declined }
