@@ -299,6 +299,7 @@ linters:
           files: ["**/ringactor/*.go", "**/ringactor/internal/manager/**", "!$test"]
           allow:
             - $gostd
+            - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/crashes$
             - github.com/hupe1980/rivven-cluster/internal/stopping$
@@ -466,6 +467,7 @@ linters:
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/internal/bucket$
             - github.com/hupe1980/rivven-cluster/internal/packing$
+            - github.com/hupe1980/rivven-cluster/internal/spelling$
             - github.com/hupe1980/rivven-cluster/internal/loopback$
             - github.com/hupe1980/rivven-cluster/node/internal/wholefile$
             - github.com/hupe1980/rivven-cluster/remote/certs$

@@ -48,7 +48,7 @@ func ring(names ...string) (paths []string) {
 }
 
 // everywhere is what any package may import, like the standard library.
-var everywhere = []string{"internal/backoff", "internal/fanout", "internal/loopback", "internal/priority"}
+var everywhere = []string{"internal/backoff", "internal/fanout", "internal/loopback", "internal/priority", "internal/spelling"}
 
 // law is one row of the table: what the packages at and below dir may import directly beside the
 // standard library and packages at and below dir itself. The row with the longest dir counts.
@@ -68,6 +68,7 @@ var laws = []law{
 	{"actors/consensus", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/membership", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/partition", allow([]string{"actors"}, protoactor, protobuf), nil, "a vocabulary holds messages and their errors, and depends on no other"},
+	{"internal/spelling", nil, nil, "it reads text, and no clock"},
 	{"internal/backoff", nil, nil, "it is arithmetic, and reads no clock"},
 	{"internal/fanout", nil, nil, "it calls functions, and knows no work"},
 	{"internal/priority", nil, nil, "it is a pure data structure"},

@@ -15,7 +15,7 @@ import (
 //
 // A value is a string, a slice or array of bytes, a number, a bool, a time.Time, a protobuf Timestamp or
 // Duration, or nil. A type that is defined as a string, a number or a bool works too, such as an enum, and so
-// does a pointer. All numbers compare by their value, whatever their types, and strings by their bytes.
+// do a pointer and an sql.NullTime or the like. All numbers compare by their value, whatever their types, and strings by their bytes.
 type Tuple []any
 
 // Values returns a tuple.
@@ -31,6 +31,7 @@ type DeclaredIndex[S any] struct {
 	kind       string
 	definition *indexes.Definition
 	decode     func(state []byte) (*S, error)
+	declared   *indexes.Declared
 }
 
 // IndexOption configures an index.
@@ -94,7 +95,7 @@ func declareIndex[S any](k Kind, name string, hasFunction bool, options []IndexO
 	if declared := k.settings.Indexes; declared != nil {
 		declared.All = append(declared.All, def)
 	}
-	return &DeclaredIndex[S]{k.Name, def, decode}
+	return &DeclaredIndex[S]{k.Name, def, decode, k.settings.Indexes}
 }
 
 // decodeWith lets a durable kind have indexes. P is a pointer to its state.

@@ -24,6 +24,7 @@ type query struct {
 	conditions []indexes.Condition
 	descending bool
 	cursor     string
+	skips      bool
 }
 
 func condition(operator indexes.Operator, values ...any) QueryOption {
@@ -53,6 +54,10 @@ func StartsWith(prefix string) QueryOption { return condition(indexes.StartsWith
 
 // Descending reverses the order of a query.
 func Descending() QueryOption { return QueryOption{func(q *query) { q.descending = true }} }
+
+// SkipUnreadable leaves out the keys whose state can't be read, or on which the function of the index fails.
+// Without it, a query fails and names such a key, because its result would be incomplete.
+func SkipUnreadable() QueryOption { return QueryOption{func(q *query) { q.skips = true }} }
 
 // AfterCursor goes on after [Page.Next] or [Found.Cursor]. An empty cursor is the beginning. A cursor stays
 // valid on all nodes and through splits. With another index, version, condition or direction than it was made
@@ -91,7 +96,8 @@ type Page[S any] struct {
 // meanwhile may appear at the old place, at the new one, at both or at neither. All other keys appear exactly once.
 //
 // It reads from all partitions, about 4 MiB at a time. An error ends it, such as [ErrIndexNotReady], or
-// [ErrUnavailable] if a partition doesn't answer for 10 seconds; continue with [AfterCursor].
+// [ErrUnavailable] if a partition doesn't answer for 10 seconds; continue with [AfterCursor]. Only after
+// [ErrUnreadable] does it go on.
 func (x *DeclaredIndex[S]) Find(ctx context.Context, n Node, options ...QueryOption) iter.Seq2[Found[S], error] {
 	return func(yield func(Found[S], error) bool) {
 		r, err := x.begin(ctx, n, options)
@@ -104,7 +110,10 @@ func (x *DeclaredIndex[S]) Find(ctx context.Context, n Node, options ...QueryOpt
 			if err == nil {
 				found, err = x.found(r, hit)
 			}
-			if !yield(found, r.explain(err)) || err != nil {
+			if r.skips(err) {
+				continue
+			}
+			if !yield(found, r.explain(err)) || endsIteration(err) {
 				return
 			}
 		}
@@ -127,9 +136,11 @@ func (x *DeclaredIndex[S]) Page(ctx context.Context, n Node, size int, options .
 	if err != nil {
 		return Page[S]{}, r.explain(err)
 	}
-	page := Page[S]{Found: make([]Found[S], len(hits)), Next: r.whole.Cursor(last)}
-	for i, hit := range hits {
-		if page.Found[i], err = x.found(r, hit); err != nil {
+	page := Page[S]{Found: make([]Found[S], 0, len(hits)), Next: r.whole.Cursor(last)}
+	for _, hit := range hits {
+		if found, err := x.found(r, hit); err == nil {
+			page.Found = append(page.Found, found)
+		} else if !r.skips(err) {
 			return Page[S]{}, err
 		}
 	}
@@ -170,6 +181,7 @@ func (x *DeclaredIndex[S]) begin(ctx context.Context, n Node, options []QueryOpt
 		return nil, protocol.Invalid("index %.100q: %v", def.Name, err)
 	}
 	r := &runningQuery{whole: reach.Query{Kind: x.kind, Index: def.Name, Version: def.Version, Span: span, Descending: q.descending}}
+	r.whole.StateVersion, r.whole.SkipFailed = x.declared.StateVersion(), q.skips
 	if r.rest, err = r.whole.Continue(q.cursor); err != nil {
 		return nil, err
 	}
@@ -180,6 +192,10 @@ func (x *DeclaredIndex[S]) begin(ctx context.Context, n Node, options []QueryOpt
 	kind, err := reach.Open(ctx, n.System(), x.kind)
 	r.querier, r.progress = kind.Querier(ctx), func(err error) error { return kind.WithProgress(ctx, r.whole, err) }
 	return r, err
+}
+
+func (r *runningQuery) skips(err error) bool {
+	return r.whole.SkipFailed && errors.Is(err, ErrUnreadable)
 }
 
 func (r *runningQuery) explain(err error) error { return explainQuery(err, r.progress) }
@@ -200,7 +216,7 @@ func (x *DeclaredIndex[S]) found(r *runningQuery, hit *reach.Hit) (Found[S], err
 	found := Found[S]{Key: indexes.KeyAt(position), query: &r.whole, position: position}
 	state, err := x.decode(hit.GetState())
 	if err != nil {
-		return found, fmt.Errorf("key %q: %w", found.Key, err)
+		return found, unreadable(found.Key, err)
 	}
 	found.State = state
 	return found, nil

@@ -94,9 +94,7 @@ type operator struct {
 	*ringactor.Harness
 }
 
-func (o operator) local() *turn.Local {
-	return (*turn.Local)(reflect.ValueOf(o.Harness).Elem().FieldByName("local").UnsafePointer())
-}
+func (o operator) local() *turn.Local { return ringactor.LocalOf(o.Harness) }
 
 func jsonPayload(text string) *protocol.Payload { return &protocol.Payload{Json: []byte(text)} }
 

@@ -40,12 +40,14 @@ func Removed(paths ...string) KindOption {
 //
 // A state is converted whenever it is read, and stored in the new version when it next changes. From then
 // on, a leader with the old program refuses the key with [ErrUnavailable], so there is no rolling back.
+// The kind's indexes are filled again, because their functions get other values now.
 func Migrate[Old, S any](k *Typed[S], version int, convert func(Old) S) {
 	old := plain.For[Old]()
 	if version < 1 || k.upgrades[version] != nil {
 		k.fail("it migrates from version %d: want each version once, from 1", version)
 	}
 	k.version, k.faults = max(k.version, version+1), append(k.faults, old.Check())
+	k.settings.Indexes.Migrated = uint32(k.version - 1) //nolint:gosec // a small number
 	k.upgrades[version] = &upgrade[S]{old, func(stored []byte) (state S, _ error) {
 		value, err := old.Decode(stored)
 		if err == nil {

@@ -1831,7 +1831,7 @@ components:
     index: {name: index, in: path, required: true, description: The name of an index., schema: {type: string}}
     lockedKey: {name: key, in: query, required: true, description: The key at which the transaction is in doubt., schema: {type: string, minLength: 1, maxLength: 1024}}
     transaction: {name: transaction, in: query, required: true, description: The id in the key's lock., schema: {type: string}}
-    equal: {name: equal, in: query, description: "The first values of the entries, once for each. Numbers, true, false and null are as in JSON, and times as in RFC 3339. All else is a string, and so is anything in double quotes.", schema: {type: array, items: {type: string}}}
+    equal: {name: equal, in: query, description: "The first values of the entries, once for each. Each is read as the type that the index holds, or refused: a string, which may be in double quotes, a number, a bool, a UUID, or a time such as 2026-03-01T12:00:00Z, 2026-03-01 or 7d (ago). null is nil.", schema: {type: array, items: {type: string}}}
     atLeast: {name: at_least, in: query, description: "A lower bound for the value after those of equal.", schema: {type: array, items: {type: string}}}
     above: {name: above, in: query, description: "Like at_least, without the bound itself.", schema: {type: array, items: {type: string}}}
     atMost: {name: at_most, in: query, description: "An upper bound for the value after those of equal.", schema: {type: array, items: {type: string}}}

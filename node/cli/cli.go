@@ -68,6 +68,7 @@ func (a App) execute(ctx context.Context, args []string, stdout, stderr io.Write
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
+	command.SpellDurations(root)
 	c, err := root.ExecuteContextC(ctx)
 	if err != nil && !i.ran {
 		err = command.Usage("%w\nusage: %s\nsee %q", err, c.UseLine(), c.CommandPath()+" --help")

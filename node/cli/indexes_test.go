@@ -32,6 +32,9 @@ func TestCommandsQueryVerifyAndRebuildIndexes(t *testing.T) {
 		}
 		return ringactor.Values(p.Grams)
 	})
+	ringactor.Index(parcels, "id", func(p *parcel) ringactor.Tuple {
+		return ringactor.Values([16]byte{0: 0xab, 8: 0x80, 15: byte(p.Sent.Day())})
+	})
 	shop := shoptest.StartWithKind(t, parcels.Kind)
 	expect := commandsFor(t, shop)
 	for i, zip := range []string{"10115", "10115", "10115", "N1 \x1b[2J"} {
@@ -53,6 +56,15 @@ func TestCommandsQueryVerifyAndRebuildIndexes(t *testing.T) {
 	keys(`zip "10115" --above 2026-05-01T00:00:00Z --descending`, "p2 p1")
 	keys("zip --starts-with 101 --limit 0", "p0 p1 p2")
 	keys("weight --at-least 280 --below 840.0", "p1 p2")
+	keys("zip 10115 --at-least 2026-05-02 --timeout 7d", "p1 p2")
+	keys("zip 10115 --above 36500d --after "+keys("zip 10115 --above 36500d --limit 2", "p0 p1"), "p2")
+	keys("id AB000000-0000-0000-8000-000000000002", "p1")
+	keys(`id --above "ab000000-0000-0000-8000-000000000002"`, "p2 p3")
+	expect("indexes query parcel id", 0, "ab000000-0000-0000-8000-000000000004")
+	expect("indexes query parcel id ab000000-0000-0000-8000-0002", 2, "is a UUID")
+	expect("indexes query parcel zip 10115 --below 02.05.2026", 2, `below is "02.05.2026", but value 2 of index "zip" is a time`)
+	expect("indexes query parcel weight --at-most 1,5", 2, "is a number")
+	expect("indexes query parcel weight --starts-with 2", 2, "is no string")
 	cursor := keys("weight --limit 3", "p0 p1 p2")
 	keys("weight --after "+cursor, "p3")
 	expect("indexes query parcel zip --after "+cursor, 2, "another query")

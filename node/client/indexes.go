@@ -41,8 +41,8 @@ func (d Durable) Indexes(ctx context.Context) (*Indexes, error) {
 
 // IndexQuery selects entries of an index, like the options of a query in package ringactor.
 //
-// Its values are texts. Numbers, true, false and null are as in JSON, and times as in RFC 3339. All else is a
-// string, and so is the result of strconv.Quote: use that for any string that comes from outside.
+// Its values are texts, which are read as the types that the index holds, or refused. Numbers and bools are as in JSON,
+// times as in RFC 3339 or as a day, and null is nil. Use strconv.Quote for any string that comes from outside.
 type IndexQuery struct {
 	Equal                         []string // the first values
 	AtLeast, Above, AtMost, Below []string // bounds for the values after those

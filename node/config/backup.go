@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/packing"
+	"github.com/hupe1980/rivven-cluster/internal/spelling"
 )
 
 // Backup contains the settings of the backups that the cluster takes by itself. They should be the same
@@ -66,9 +67,9 @@ func (b Backup) check(k *checker) {
 type period time.Duration
 
 func (p *period) set(text string) error {
-	d, err := time.ParseDuration(text)
+	d, err := spelling.Duration(text)
 	if err != nil || d <= 0 {
-		return fmt.Errorf("%s is no time above zero with the unit s, m or h, such as 5m or 168h", shortQuote(text))
+		return fmt.Errorf("%s is no time above zero with the unit s, m, h or d, such as 5m or 7d", shortQuote(text))
 	}
 	*p = period(d)
 	return nil

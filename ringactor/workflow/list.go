@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -144,11 +145,7 @@ func (x runIndexes) find(ctx context.Context, n ringactor.Node, f Filter) iter.S
 func (w *Workflow[In, Out]) List(ctx context.Context, n ringactor.Node, f Filter) iter.Seq2[Status, error] {
 	return func(yield func(Status, error) bool) {
 		for run, err := range w.indexes.find(ctx, n, f) {
-			if err != nil {
-				yield(Status{}, err)
-				return
-			}
-			if !yield(run.State.status(run.Key), nil) {
+			if !yield(cmp.Or(run.State, &state{}).status(run.Key), err) {
 				return
 			}
 		}

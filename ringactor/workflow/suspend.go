@@ -18,7 +18,7 @@ func (w *Run) guard(call func()) {
 		w.taking.Lock()
 		defer w.taking.Unlock()
 		if fault := recover(); fault != nil && !w.stopped.Load() {
-			w.problem = fmt.Sprintf("the function panicked after step %d: %v", len(w.taken)-1, fault)
+			w.problem = fmt.Sprintf("the function panicked before step %d: %v", len(w.taken), fault)
 		}
 		w.stopped.Store(true)
 	}()

@@ -31,6 +31,7 @@ var exempt = []string{
 	"ringactor/internal/fixture/**",                                                                                          // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
 	"ringactor/internal/gateway/**", "ringactor/internal/inspect/**", "internal/sse/**", "internal/origin/**", "internal/stopping/**", "internal/fanout/wait.go", // run on the goroutines of an HTTP server
+	"internal/program/build.go",                                                   // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/await/**",                                                            // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
@@ -48,7 +49,7 @@ var allowed = map[string][]string{
 	"ringactor/internal/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
 	"ringactor/internal/plain/codec.go":    {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
 	// It sorts the keys at once.
-	"ringactor/internal/plain/encode.go": {"reflect.Value.MapKeys"},
+	"ringactor/internal/plain/maps.go": {"reflect.Value.MapKeys"},
 	// A field of protoactor's is read through its address, which goes nowhere.
 	"actors/spawn.go": {"reflect.Value.UnsafeAddr"},
 }

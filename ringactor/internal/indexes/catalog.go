@@ -42,20 +42,43 @@ func (x *Catalog) Store(tx *store.Tx) {
 }
 
 // Find returns nil unless the catalog has this version of an index, and is not removing it.
-func (x *Catalog) Find(name string, version uint32) *Index {
+func (x *Catalog) Find(name string, version, stateVersion uint32) *Index {
 	for _, index := range x.GetIndexes() {
-		if index.GetName() == name && index.GetVersion() == version && !index.GetRemoving() {
+		if index.GetName() == name && index.GetVersion() == version && index.isFor(stateVersion) && !index.GetRemoving() {
 			return index
 		}
 	}
 	return nil
 }
 
+// isFor reports whether an index has the entries for a version of the state. One that doesn't know serves all.
+func (x *Index) isFor(stateVersion uint32) bool {
+	return x.GetStateVersion() == 0 || x.GetStateVersion() == stateVersion
+}
+
+// LevelSources is the feature level from which an index knows the version of its states.
+const LevelSources = 5
+
+// NameSources gives the indexes of a program its version of the state, and reports whether that has changed
+// any. A migration may have come after the entries of such an index, so a walk checks them.
+func (x *Catalog) NameSources(declared *Declared) (changed bool) {
+	for _, index := range x.GetIndexes() {
+		if index.GetStateVersion() != 0 || declared.Of(index) == nil {
+			continue
+		}
+		index.StateVersion, changed = declared.StateVersion(), true
+		if index.GetStateVersion() > 1 {
+			index.Walk, index.Checking = &Walk{}, index.GetFilled()
+		}
+	}
+	return changed
+}
+
 // Adopt makes a catalog follow a program, and reports whether it has changed. expires says that the
 // program wants stamps.
 func (x *Catalog) Adopt(declared *Declared, expires bool, nowMs int64) (changed bool) {
 	for _, def := range declared.List() {
-		if x.Find(def.Name, def.Version) == nil {
+		if x.Find(def.Name, def.Version, declared.StateVersion()) == nil {
 			x.Indexes = append(x.Indexes, &Index{Id: x.freeID(), Name: def.Name, Version: def.Version, Walk: &Walk{}})
 			changed = true
 		}

@@ -24,6 +24,16 @@ type Declared struct {
 	// Decode returns a pointer to the value of a state.
 	Decode func(state []byte) (any, error)
 	All    []*Definition
+	// Migrated is the highest version of the state that the program converts, 0 if there is none.
+	Migrated uint32
+}
+
+// StateVersion returns the version of the states that Decode returns.
+func (d *Declared) StateVersion() uint32 {
+	if d == nil {
+		return 1
+	}
+	return d.Migrated + 1
 }
 
 // Definition is one version of an index.
@@ -56,7 +66,7 @@ func (d *Declared) Find(name string, version uint32) *Definition {
 
 // Of returns the definition of an index in a catalog, nil if it is unknown or being removed.
 func (d *Declared) Of(x *Index) *Definition {
-	if x.GetRemoving() {
+	if x.GetRemoving() || !x.isFor(d.StateVersion()) {
 		return nil
 	}
 	return d.Find(x.GetName(), x.GetVersion())

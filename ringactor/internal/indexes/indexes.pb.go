@@ -140,7 +140,11 @@ type Index struct {
 	// Since when the leaders' programs have lacked it.
 	UnknownSinceMs *int64 `protobuf:"varint,6,opt,name=unknown_since_ms,json=unknownSinceMs,proto3,oneof" json:"unknown_since_ms,omitempty"`
 	// Its entries are being removed. Nothing adds any, and nothing ends the removal.
-	Removing      bool `protobuf:"varint,7,opt,name=removing,proto3" json:"removing,omitempty"`
+	Removing bool `protobuf:"varint,7,opt,name=removing,proto3" json:"removing,omitempty"`
+	// From feature level 5: the version of the state that its function gets. 0 is unknown.
+	StateVersion uint32 `protobuf:"varint,8,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
+	// From feature level 5: the walk checks entries that were made for an unknown version.
+	Checking      bool `protobuf:"varint,9,opt,name=checking,proto3" json:"checking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +224,20 @@ func (x *Index) GetUnknownSinceMs() int64 {
 func (x *Index) GetRemoving() bool {
 	if x != nil {
 		return x.Removing
+	}
+	return false
+}
+
+func (x *Index) GetStateVersion() uint32 {
+	if x != nil {
+		return x.StateVersion
+	}
+	return 0
+}
+
+func (x *Index) GetChecking() bool {
+	if x != nil {
+		return x.Checking
 	}
 	return false
 }
@@ -473,7 +491,7 @@ const file_ringactor_internal_indexes_indexes_proto_rawDesc = "" +
 	"(ringactor/internal/indexes/indexes.proto\x12\x11rivven.effects.v1\"o\n" +
 	"\aCatalog\x122\n" +
 	"\aindexes\x18\x01 \x03(\v2\x18.rivven.effects.v1.IndexR\aindexes\x120\n" +
-	"\x06stamps\x18\x02 \x01(\v2\x18.rivven.effects.v1.IndexR\x06stamps\"\xea\x01\n" +
+	"\x06stamps\x18\x02 \x01(\v2\x18.rivven.effects.v1.IndexR\x06stamps\"\xab\x02\n" +
 	"\x05Index\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -481,7 +499,9 @@ const file_ringactor_internal_indexes_indexes_proto_rawDesc = "" +
 	"\x06filled\x18\x04 \x01(\bR\x06filled\x12+\n" +
 	"\x04walk\x18\x05 \x01(\v2\x17.rivven.effects.v1.WalkR\x04walk\x12-\n" +
 	"\x10unknown_since_ms\x18\x06 \x01(\x03H\x00R\x0eunknownSinceMs\x88\x01\x01\x12\x1a\n" +
-	"\bremoving\x18\a \x01(\bR\bremovingB\x13\n" +
+	"\bremoving\x18\a \x01(\bR\bremoving\x12#\n" +
+	"\rstate_version\x18\b \x01(\rR\fstateVersion\x12\x1a\n" +
+	"\bchecking\x18\t \x01(\bR\bcheckingB\x13\n" +
 	"\x11_unknown_since_ms\"J\n" +
 	"\x04Walk\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x12\n" +

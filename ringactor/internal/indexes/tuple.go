@@ -34,7 +34,8 @@ func Encode(tuple []any) ([]byte, error) {
 	for _, value := range tuple {
 		var ok bool
 		if k, ok = appendValue(k, value); !ok {
-			return nil, fmt.Errorf("a %T can't be in an index: want a string, bytes, a number, a bool, a time or nil", value)
+			return nil, fmt.Errorf("a %T can't be in an index: want a string, bytes, a number, a bool, a time or nil; "+
+				"convert a decimal to a whole number of its smallest unit, such as cents, because its text would sort 10 before 9", value)
 		}
 	}
 	return k, nil
@@ -78,8 +79,17 @@ func appendValue(k table.Key, value any) (_ table.Key, ok bool) {
 		text := make([]byte, v.Len())
 		reflect.Copy(reflect.ValueOf(text), v)
 		return k.Byte(tagText).Text(string(text)), true
+	case kind == reflect.Struct && isNullable(v.Type()) && v.Field(1).Bool():
+		return appendValue(k, v.Field(0).Interface())
+	case kind == reflect.Struct && isNullable(v.Type()):
+		return k.Byte(tagNil), true
 	}
 	return k, false
+}
+
+// isNullable reports whether a struct is like sql.NullTime.
+func isNullable(t reflect.Type) bool {
+	return t.NumField() == 2 && t.Field(0).IsExported() && t.Field(1).Name == "Valid" && t.Field(1).Type.Kind() == reflect.Bool
 }
 
 func appendInteger(k table.Key, sign int64, magnitude uint64) table.Key {

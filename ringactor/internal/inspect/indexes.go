@@ -26,7 +26,7 @@ type indexTally struct {
 
 // Indexes lists the indexes that a partition or the program of its leader has, by name and version.
 func (k Kind) Indexes(ctx context.Context) (*inspectwire.Indexes, error) {
-	out, err := k.sortedIndexes(ctx)
+	out, _, err := k.sortedIndexes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -34,13 +34,16 @@ func (k Kind) Indexes(ctx context.Context) (*inspectwire.Indexes, error) {
 	return out, err
 }
 
-// sortedIndexes leaves out the unique ones.
-func (k Kind) sortedIndexes(ctx context.Context) (*inspectwire.Indexes, error) {
+// sortedIndexes leaves out the unique ones. It also returns the newest version of the state that a leader has.
+func (k Kind) sortedIndexes(ctx context.Context) (_ *inspectwire.Indexes, stateVersion uint32, _ error) {
 	lists, err := k.reach.Indexes(ctx)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	out := &inspectwire.Indexes{Indexes: []inspectwire.Index{}}
+	for _, list := range lists {
+		stateVersion = max(stateVersion, list.GetStateVersion())
+	}
 	var tallies []indexTally
 	for _, list := range lists {
 		out.ExpireAfterMs = max(out.ExpireAfterMs, list.GetExpireAfterMs())
@@ -52,6 +55,7 @@ func (k Kind) sortedIndexes(ctx context.Context) (*inspectwire.Indexes, error) {
 			if !found {
 				tallies = slices.Insert(tallies, i, added)
 			}
+			view.Declared = view.GetDeclared() && cmp.Or(list.GetStateVersion(), stateVersion) == stateVersion
 			tallies[i].add(view)
 		}
 	}
@@ -59,7 +63,7 @@ func (k Kind) sortedIndexes(ctx context.Context) (*inspectwire.Indexes, error) {
 		x.State, x.Percent = x.state(len(lists)), reach.Progress(lists, x.Name, x.Version)
 		out.Indexes = append(out.Indexes, x.Index)
 	}
-	return out, nil
+	return out, stateVersion, nil
 }
 
 func (x *indexTally) add(view *protocol.IndexView) {
@@ -105,17 +109,12 @@ func isUndeclared(x inspectwire.Index) bool {
 	return x.State == inspectwire.IndexUnused || x.State == inspectwire.IndexRemoving
 }
 
-// IndexQuery is a query as an operator has typed it. indexes.Parse has the syntax of the values.
+// IndexQuery is a query as an operator has typed it.
 type IndexQuery struct {
 	k          Kind
 	name       string
 	parameters url.Values
 	descending bool
-}
-
-// operators has the names of the parameters, and so the order of the conditions.
-var operators = [...]string{
-	indexes.Equal: "equal", indexes.AtLeast: "at_least", indexes.Above: "above", indexes.AtMost: "at_most", indexes.Below: "below", indexes.StartsWith: "starts_with",
 }
 
 // Query returns a query of the newest version of an index that a leader has. It reads the conditions and
@@ -124,57 +123,45 @@ func (k Kind) Query(name string, parameters url.Values, descending bool) IndexQu
 	return IndexQuery{k, name, parameters, descending}
 }
 
-func (q IndexQuery) span() (indexes.Span, error) {
-	var conditions []indexes.Condition
-	for operator, name := range operators {
-		c := indexes.Condition{Operator: indexes.Operator(operator)} //nolint:gosec // an index of operators
-		for _, text := range q.parameters[name] {
-			value, err := indexes.Parse(text)
-			if c.Operator == indexes.StartsWith {
-				value = text
-			} else if err != nil {
-				return indexes.Span{}, err
-			}
-			c.Values = append(c.Values, value)
-		}
-		if len(c.Values) > 0 {
-			conditions = append(conditions, c)
-		}
-	}
-	return indexes.SpanOf(conditions)
-}
-
-// open returns the whole query, and what follows its cursor.
-func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ error) {
-	span, err := q.span()
+// newest returns the query for all entries of the index.
+func (q IndexQuery) newest(ctx context.Context) (whole reach.Query, _ error) {
+	all, stateVersion, err := q.k.sortedIndexes(ctx)
 	if err != nil {
-		return whole, rest, invalid("%v", err)
+		return whole, err
 	}
-	all, err := q.k.sortedIndexes(ctx)
-	if err != nil {
-		return whole, rest, err
-	}
-	whole = reach.Query{Kind: q.k.reach.Name, Index: q.name, Span: span, Descending: q.descending}
+	whole = reach.Query{Kind: q.k.reach.Name, Index: q.name, Descending: q.descending}
 	var names []string
 	for _, x := range slices.DeleteFunc(all.Indexes, isUndeclared) {
 		if names = append(names, x.Name); x.Name == q.name {
-			whole.Version = x.Version
+			whole.Version, whole.StateVersion = x.Version, stateVersion
 		}
 	}
 	if whole.Version == 0 && q.k.checkUnique(ctx, q.name) == nil {
-		return whole, rest, invalid(`the index %q is unique, and so has no order: find the key of a value with "rivven-node indexes lookup"`, q.name)
+		return whole, invalid(`the index %q is unique, and so has no order: find the key of a value with "rivven-node indexes lookup"`, q.name)
 	}
 	if whole.Version == 0 {
-		return whole, rest, &partition.Error{Code: partition.CodeNotFound, Reason: protocol.ReasonIndexUnknown,
+		return whole, &partition.Error{Code: partition.CodeNotFound, Reason: protocol.ReasonIndexUnknown,
 			Message: fmt.Sprintf("kind %s has no index %.100q; its indexes: %s", whole.Kind, q.name, cmp.Or(strings.Join(slices.Compact(names), ", "), "none"))}
 	}
-	rest, err = whole.Continue(q.parameters.Get("after"))
-	return whole, rest, err
+	return whole, nil
+}
+
+// open returns the whole query, and what follows its cursor.
+func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ *bounds, err error) {
+	if whole, err = q.newest(ctx); err != nil {
+		return whole, rest, nil, err
+	}
+	b, cursor := q.newBounds(ctx, whole)
+	if whole.Span, err = b.span(q.parameters); err != nil {
+		return whole, rest, nil, q.k.reach.WithProgress(ctx, whole, err)
+	}
+	rest, err = whole.Continue(cursor)
+	return whole, rest, b, err
 }
 
 // Entries returns the next entries.
 func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspectwire.IndexEntries, error) {
-	whole, rest, err := q.open(ctx)
+	whole, rest, b, err := q.open(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -182,12 +169,12 @@ func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspectwire.Ind
 	if err != nil {
 		return nil, q.k.reach.WithProgress(ctx, whole, err)
 	}
-	return &inspectwire.IndexEntries{Entries: listOf(hits, entryOf), Next: whole.Cursor(last)}, nil
+	return &inspectwire.IndexEntries{Entries: listOf(hits, entryOf), Next: b.cursor(whole.Cursor(last))}, nil
 }
 
 func entryOf(hit *reach.Hit) inspectwire.IndexEntry {
 	position := string(hit.GetPosition())
-	return inspectwire.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.TextsAt(position), State: payloadOf(hit.GetShown())}
+	return inspectwire.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.ShownAt(position), State: payloadOf(hit.GetShown())}
 }
 
 // IndexCount is the number of entries of a query.
@@ -197,7 +184,7 @@ type IndexCount struct {
 
 // Count counts all entries.
 func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
-	whole, _, err := q.open(ctx)
+	whole, _, _, err := q.open(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func (x *deriving) tend(ctx actor.Context) {
 	}
 	now, settings, tx := x.clock.now(), &x.p.Settings, x.head.Tx()
 	nowMs, began := now.elapsedMs+now.missedMs, x.env.Boot()
-	if !x.upkeepJob.queued && x.isDue(ctx, &x.upkeepJob, turn.UpkeepMs(settings, tx, x.upkeep, nowMs), nowMs) {
+	if !x.upkeepJob.queued && x.isDue(ctx, &x.upkeepJob, turn.UpkeepMs(settings, tx, x.upkeep, x.replica.Level.Load(), nowMs), nowMs) {
 		step := func(b *turn.Batch, r *turn.Request) turn.Upkeep { return b.TendIndexes(r, x.upkeep) }
 		queueStep(x.waiting, &x.upkeepJob.queued, step, func(next turn.Upkeep) {
 			x.upkeep, x.upkeepJob = next, recurring{notBefore: x.splits.afterRest(began, upkeepRest)}

@@ -80,9 +80,13 @@ type QueryIndex struct {
 	To         []byte `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
 	Descending bool   `protobuf:"varint,5,opt,name=descending,proto3" json:"descending,omitempty"`
 	// The page ends when it has so many entries or bytes.
-	Limit         uint32          `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	Bytes         uint32          `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Want          QueryIndex_Want `protobuf:"varint,8,opt,name=want,proto3,enum=rivven.effects.v1.QueryIndex_Want" json:"want,omitempty"`
+	Limit uint32          `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	Bytes uint32          `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Want  QueryIndex_Want `protobuf:"varint,8,opt,name=want,proto3,enum=rivven.effects.v1.QueryIndex_Want" json:"want,omitempty"`
+	// The version of the state that the positions are meant for. 0 is that of the leader.
+	StateVersion uint32 `protobuf:"varint,9,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
+	// Answer although the index lacks keys on which its function has failed.
+	SkipFailed    bool `protobuf:"varint,10,opt,name=skip_failed,json=skipFailed,proto3" json:"skip_failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +175,20 @@ func (x *QueryIndex) GetWant() QueryIndex_Want {
 		return x.Want
 	}
 	return QueryIndex_WANT_STATES
+}
+
+func (x *QueryIndex) GetStateVersion() uint32 {
+	if x != nil {
+		return x.StateVersion
+	}
+	return 0
+}
+
+func (x *QueryIndex) GetSkipFailed() bool {
+	if x != nil {
+		return x.SkipFailed
+	}
+	return false
 }
 
 type IndexPage struct {
@@ -348,7 +366,9 @@ type IndexList struct {
 	// The setting of the leader's program, 0 if keys don't expire.
 	ExpireAfterMs int64 `protobuf:"varint,3,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"`
 	// In Unix milliseconds. 0 if it doesn't.
-	KeyExpiresMs  int64 `protobuf:"varint,4,opt,name=key_expires_ms,json=keyExpiresMs,proto3" json:"key_expires_ms,omitempty"`
+	KeyExpiresMs int64 `protobuf:"varint,4,opt,name=key_expires_ms,json=keyExpiresMs,proto3" json:"key_expires_ms,omitempty"`
+	// That of the leader's program, 0 if it doesn't say.
+	StateVersion  uint32 `protobuf:"varint,5,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -407,6 +427,13 @@ func (x *IndexList) GetExpireAfterMs() int64 {
 func (x *IndexList) GetKeyExpiresMs() int64 {
 	if x != nil {
 		return x.KeyExpiresMs
+	}
+	return 0
+}
+
+func (x *IndexList) GetStateVersion() uint32 {
+	if x != nil {
+		return x.StateVersion
 	}
 	return 0
 }
@@ -737,7 +764,7 @@ var File_ringactor_internal_protocol_indexes_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_protocol_indexes_proto_rawDesc = "" +
 	"\n" +
-	")ringactor/internal/protocol/indexes.proto\x12\x11rivven.effects.v1\x1a)ringactor/internal/protocol/inspect.proto\"\x9a\x02\n" +
+	")ringactor/internal/protocol/indexes.proto\x12\x11rivven.effects.v1\x1a)ringactor/internal/protocol/inspect.proto\"\xe0\x02\n" +
 	"\n" +
 	"QueryIndex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -749,7 +776,11 @@ const file_ringactor_internal_protocol_indexes_proto_rawDesc = "" +
 	"descending\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\rR\x05bytes\x126\n" +
-	"\x04want\x18\b \x01(\x0e2\".rivven.effects.v1.QueryIndex.WantR\x04want\"6\n" +
+	"\x04want\x18\b \x01(\x0e2\".rivven.effects.v1.QueryIndex.WantR\x04want\x12#\n" +
+	"\rstate_version\x18\t \x01(\rR\fstateVersion\x12\x1f\n" +
+	"\vskip_failed\x18\n" +
+	" \x01(\bR\n" +
+	"skipFailed\"6\n" +
 	"\x04Want\x12\x0f\n" +
 	"\vWANT_STATES\x10\x00\x12\r\n" +
 	"\tWANT_JSON\x10\x01\x12\x0e\n" +
@@ -764,12 +795,13 @@ const file_ringactor_internal_protocol_indexes_proto_rawDesc = "" +
 	"\x05state\x18\x02 \x01(\fR\x05state\x120\n" +
 	"\x05shown\x18\x03 \x01(\v2\x1a.rivven.effects.v1.PayloadR\x05shown\"\x1f\n" +
 	"\vListIndexes\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\"\xa5\x01\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\"\xca\x01\n" +
 	"\tIndexList\x126\n" +
 	"\aindexes\x18\x01 \x03(\v2\x1c.rivven.effects.v1.IndexViewR\aindexes\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x04R\x04keys\x12&\n" +
 	"\x0fexpire_after_ms\x18\x03 \x01(\x03R\rexpireAfterMs\x12$\n" +
-	"\x0ekey_expires_ms\x18\x04 \x01(\x03R\fkeyExpiresMs\"\xe5\x01\n" +
+	"\x0ekey_expires_ms\x18\x04 \x01(\x03R\fkeyExpiresMs\x12#\n" +
+	"\rstate_version\x18\x05 \x01(\rR\fstateVersion\"\xe5\x01\n" +
 	"\tIndexView\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x1a\n" +

@@ -48,6 +48,21 @@ func (m *QueryIndex) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SkipFailed {
+		i--
+		if m.SkipFailed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
+	if m.StateVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.StateVersion))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.Want != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Want))
 		i--
@@ -285,6 +300,11 @@ func (m *IndexList) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.StateVersion != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.StateVersion))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.KeyExpiresMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.KeyExpiresMs))
@@ -640,6 +660,12 @@ func (m *QueryIndex) SizeVT() (n int) {
 	if m.Want != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Want))
 	}
+	if m.StateVersion != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.StateVersion))
+	}
+	if m.SkipFailed {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -723,6 +749,9 @@ func (m *IndexList) SizeVT() (n int) {
 	}
 	if m.KeyExpiresMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.KeyExpiresMs))
+	}
+	if m.StateVersion != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.StateVersion))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1064,6 +1093,45 @@ func (m *QueryIndex) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StateVersion", wireType)
+			}
+			m.StateVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.StateVersion |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SkipFailed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SkipFailed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1578,6 +1646,25 @@ func (m *IndexList) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.KeyExpiresMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StateVersion", wireType)
+			}
+			m.StateVersion = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.StateVersion |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

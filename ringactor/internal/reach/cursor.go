@@ -23,6 +23,9 @@ func (q Query) head() []byte {
 		direction = 1
 	}
 	described := table.Prefix(q.Kind).Text(q.Index).Uint(uint64(q.Version)).Text(q.Span.From).Text(q.Span.To).Byte(direction)
+	if q.StateVersion > 1 { // a migration may have moved all entries
+		described = described.Uint(uint64(q.StateVersion))
+	}
 	return table.Key{cursorFormat}.Uint(keymap.Hash(described.String()))
 }
 

@@ -35,6 +35,9 @@ type Query struct {
 	Version     uint32
 	Span        indexes.Span
 	Descending  bool
+	// These are as in protocol.QueryIndex.
+	StateVersion uint32
+	SkipFailed   bool
 }
 
 // Hit is an entry with the state of its key.
@@ -167,7 +170,10 @@ func (k Kind) WithProgress(ctx context.Context, q Query, err error) error {
 }
 
 func (q Query) request(want protocol.QueryIndex_Want) *protocol.QueryIndex {
-	return &protocol.QueryIndex{Name: q.Index, Version: q.Version, From: []byte(q.Span.From), To: []byte(q.Span.To), Descending: q.Descending, Want: want}
+	return &protocol.QueryIndex{
+		Name: q.Index, Version: q.Version, From: []byte(q.Span.From), To: []byte(q.Span.To), Descending: q.Descending, Want: want,
+		StateVersion: q.StateVersion, SkipFailed: q.SkipFailed,
+	}
 }
 
 // After returns what is left of the query after a position.

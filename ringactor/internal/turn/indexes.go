@@ -32,9 +32,9 @@ type Upkeep struct {
 }
 
 // UpkeepMs returns when [Batch.TendIndexes] next has work in a state: at nowMs or later, or indexes.Never.
-func UpkeepMs(s *settings.Settings, tx *store.Tx, at Upkeep, nowMs int64) int64 {
+func UpkeepMs(s *settings.Settings, tx *store.Tx, at Upkeep, level uint32, nowMs int64) int64 {
 	catalog := indexes.CatalogOf(tx)
-	if catalog.Adopt(s.Indexes, s.ExpireAfter > 0, nowMs) || catalog.GetStamps().GetWalk() != nil || catalog.GetStamps().GetRemoving() {
+	if adopt(catalog, s, level, nowMs) || catalog.GetStamps().GetWalk() != nil || catalog.GetStamps().GetRemoving() {
 		return nowMs
 	}
 	next := catalog.GetStamps().RemovalMs()
@@ -45,6 +45,11 @@ func UpkeepMs(s *settings.Settings, tx *store.Tx, at Upkeep, nowMs int64) int64 
 		next = min(next, index.RemovalMs())
 	}
 	return next
+}
+
+func adopt(catalog *indexes.Catalog, s *settings.Settings, level uint32, nowMs int64) (changed bool) {
+	changed = catalog.Adopt(s.Indexes, s.ExpireAfter > 0, nowMs)
+	return level >= indexes.LevelSources && catalog.NameSources(s.Indexes) || changed
 }
 
 // nextMarked returns a key that is to be brought up to date in an index, "" if there is none.
@@ -82,7 +87,7 @@ func (b *Batch) TendIndexes(r *Request, at Upkeep) Upkeep {
 	u, catalog := &upkeep{Batch: b, Upkeep: at, r: r}, b.catalog()
 	u.Blocked = false
 	before := records.Encode(catalog)
-	catalog.Adopt(b.p.Settings.Indexes, b.p.Settings.ExpireAfter > 0, b.clockMs())
+	adopt(catalog, &b.p.Settings, b.level, b.clockMs())
 	u.catchUp()
 	u.fill()
 	u.stampAll()
@@ -135,10 +140,23 @@ func (u *upkeep) refresh(key string, state []byte) bool {
 				entries[i] = old.In(in.GetIndex())
 			}
 		}
+		if len(state) > 0 {
+			u.check(old, &indexes.Indexed{Indexes: entries})
+		}
 		indexes.Set(u.tx, key, entries)
 		u.Derived.Refreshed++
 		return true
 	})
+}
+
+// check stops an index that is being checked from answering, once it turns out to have wrong entries.
+func (u *upkeep) check(old, right *indexes.Indexed) {
+	for _, index := range u.catalog().GetIndexes() {
+		if got := old.In(index.GetId()); index.GetChecking() && got.GetMark() == indexes.Mark_MARK_NONE &&
+			!slices.EqualFunc(got.GetTuples(), right.In(index.GetId()).GetTuples(), bytes.Equal) {
+			index.Filled, index.Checking = false, false
+		}
+	}
 }
 
 func (u *upkeep) catchUp() {
@@ -175,6 +193,7 @@ func (u *upkeep) fill() {
 	for _, index := range walking {
 		if walk == nil || index.GetWalk().GetAfter() < walk.GetAfter() {
 			index.Walk, index.Filled = walk, index.GetFilled() || walk == nil
+			index.Checking = index.GetChecking() && walk != nil
 		}
 	}
 }

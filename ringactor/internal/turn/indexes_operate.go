@@ -18,7 +18,7 @@ func (b *Batch) declaredIndex(name string) (*indexes.Index, *partition.Failed) {
 		if def.Name != name {
 			continue
 		}
-		if index := b.catalog().Find(name, def.Version); index != nil {
+		if index := b.catalog().Find(name, def.Version, b.p.Settings.Indexes.StateVersion()); index != nil {
 			return index, nil
 		}
 		return nil, protocol.NewFailed(partition.CodeUnavailable, protocol.ReasonIndexFilling, fmt.Sprintf("a partition has not begun to fill index %q: try again later", name))

@@ -25,6 +25,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )
@@ -69,7 +70,7 @@ func NewLocal(now time.Time, kinds []Partition) *Local {
 		p.Test = &l.test
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
 		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}, release: Release{Done: true}}
-		if k := l.kinds[p.Group.Kind]; UpkeepMs(&k.Settings, k.state.Tx(), k.upkeep, l.nowMs) == l.nowMs {
+		if k := l.kinds[p.Group.Kind]; UpkeepMs(&k.Settings, k.state.Tx(), k.upkeep, l.level, l.nowMs) == l.nowMs {
 			l.commit(k, k.tendIndexes)
 		}
 	}
@@ -158,6 +159,13 @@ func Stall(l *Local, d time.Duration) { l.nowMs += d.Milliseconds() }
 
 // SetLevel sets the feature level of the following turns, as if the cluster had older nodes.
 func SetLevel(l *Local, level uint32) { l.level = level }
+
+// Deploy gives a kind another program, as if its leader had changed, and takes the first step for its indexes.
+func Deploy(l *Local, kind string, handler Handler, s settings.Settings) {
+	k := l.kinds[kind]
+	k.Handler, k.Settings, k.upkeep = handler, s.WithDefaults(), Upkeep{}
+	l.commit(k, k.tendIndexes)
+}
 
 // commit evaluates one batch of a kind, and applies its entry.
 func (l *Local) commit(k *localKind, fill func(*Batch)) {
@@ -260,7 +268,7 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			}
 		}
 		if indexes.HasCatalog(tx) {
-			offer(k, UpkeepMs(&k.Settings, tx, k.upkeep, l.nowMs), k.tendIndexes)
+			offer(k, UpkeepMs(&k.Settings, tx, k.upkeep, l.level, l.nowMs), k.tendIndexes)
 			offer(k, ExpiryMs(&k.Settings, tx, k.expiring), func(b *Batch) { k.expiring = b.ExpireKeys(&Request{}, k.expiring) })
 		}
 	}

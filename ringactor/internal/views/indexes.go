@@ -1,6 +1,7 @@
 package views
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 
@@ -20,7 +21,7 @@ const (
 )
 
 func (v *Partition) queryIndex(m *protocol.QueryIndex) (*protocol.IndexPage, *partition.Failed) {
-	index, failed := v.readyIndex(m.GetName(), m.GetVersion())
+	index, failed := v.readyIndex(m)
 	if failed != nil {
 		return nil, failed
 	}
@@ -64,15 +65,23 @@ func (v *Partition) hitAt(position, key string, want protocol.QueryIndex_Want) *
 
 // readyIndex returns an index that has the entries of all states, or why there is none. The leader's
 // program needn't know one that is ready.
-func (v *Partition) readyIndex(name string, version uint32) (*indexes.Index, *partition.Failed) {
-	index := indexes.CatalogOf(v.tx()).Find(name, version)
+func (v *Partition) readyIndex(m *protocol.QueryIndex) (*indexes.Index, *partition.Failed) {
+	name, version, ownState := m.GetName(), m.GetVersion(), v.Settings.Indexes.StateVersion()
+	stateVersion := cmp.Or(m.GetStateVersion(), ownState)
+	index := indexes.CatalogOf(v.tx()).Find(name, version, stateVersion)
 	notReady := func(reason, format string, args ...any) (*indexes.Index, *partition.Failed) {
 		return nil, protocol.NewFailed(partition.CodeUnavailable, reason, fmt.Sprintf("index %.100q ", name)+fmt.Sprintf(format, args...))
 	}
 	stale, failing := index.FirstMarked(v.tx(), v.State.Share, indexes.Stale), index.FirstMarked(v.tx(), v.State.Share, indexes.Failed)
+	if m.GetSkipFailed() {
+		failing = ""
+	}
 	switch {
-	case index.GetFilled() && stale == "" && failing == "":
+	case index.GetFilled() && stale == "" && failing == "" && cmp.Or(index.GetStateVersion(), ownState) == stateVersion:
 		return index, nil
+	case stateVersion != ownState:
+		return notReady(protocol.ReasonIndexUnknown, "is asked for version %d of the state, and the program that leads a partition has version %d: try again when the deployment has ended",
+			stateVersion, ownState)
 	case v.Settings.Indexes.Find(name, version) == nil:
 		return notReady(protocol.ReasonIndexUnknown, "with version %d is not in the program that leads a partition: deploy it to all nodes", version)
 	case index == nil && v.Level > 0 && v.Level < store.LevelPlain:
@@ -92,9 +101,13 @@ func (v *Partition) listIndexes(m *protocol.ListIndexes) *protocol.IndexList {
 	if stamp := indexes.Stamps.Get(v.tx(), m.GetKey()); stamp != nil && list.ExpireAfterMs > 0 {
 		list.KeyExpiresMs = v.TimeMs + stamp.GetTimeMs() + list.ExpireAfterMs - v.ClockMs
 	}
+	list.StateVersion = v.Settings.Indexes.StateVersion()
 	catalog := indexes.CatalogOf(v.tx())
 	catalog.Adopt(v.Settings.Indexes, false, v.ClockMs) // a copy, which then has those that the leader has not begun yet
 	for _, index := range catalog.GetIndexes() {
+		if own := catalog.Find(index.GetName(), index.GetVersion(), list.StateVersion); own != nil && own != index {
+			continue // it is for another version of the state
+		}
 		view := &protocol.IndexView{
 			Name: index.GetName(), Version: index.GetVersion(), Declared: v.Settings.Indexes.Of(index) != nil,
 			Filled: index.GetFilled(), Walking: index.GetWalk() != nil, Removing: index.GetRemoving(),

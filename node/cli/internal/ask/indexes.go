@@ -61,9 +61,9 @@ func (a indexCommands) query(o *command.Connection) *cobra.Command {
 		Long: `List the entries of an index that begin with these values. The bounds are for the
 value that follows them. "-o json" also has the states.
 
-Numbers, true, false and null are as in JSON, and times as in RFC 3339. All else
-is a string. Put a string that looks like one of those in double quotes, as in
-'"10115"', and put -- before a value that begins with a dash.`,
+Each value is read as the type that the index holds: a string, a number, a bool,
+a UUID, or a time such as 2026-03-01T12:00:00Z, 2026-03-01 or 7d (ago). null is
+nil, and '"null"' the string. Put -- before a value that begins with a dash.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			if q.Equal = args[2:]; count {
 				n, err := c.Durable(args[0]).Count(ctx, args[1], q)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/spelling"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -68,7 +69,7 @@ are, and attempts that are running go on.`,
 func parseRate(text string) (count int, perMillis int64, err error) {
 	countText, perText, _ := strings.Cut(text, "/")
 	count, countErr := strconv.Atoi(countText)
-	per, perErr := time.ParseDuration(perText)
+	per, perErr := spelling.Duration(perText)
 	if countErr != nil || perErr != nil || count < 1 || per < time.Millisecond || per%time.Millisecond != 0 {
 		return 0, 0, command.Usage("--rate is %.50q, want a number and a time in whole milliseconds, such as 100/1m", text)
 	}

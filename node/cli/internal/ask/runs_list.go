@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/spelling"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -208,14 +209,8 @@ func (*timeFlag) Type() string { return "time" }
 func (f *timeFlag) String() string { return strings.Join(f.bound(), "") }
 
 func (f *timeFlag) Set(text string) (err error) {
-	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
-		f.at = time.Now().Add(-ago)
-		return nil
-	}
-	if f.at, err = time.Parse(time.RFC3339Nano, text); err != nil {
-		return errors.New("want a time such as 2026-03-01T12:00:00Z, or how long ago it was, such as 2h")
-	}
-	return nil
+	f.at, err = spelling.Time(text, time.Now())
+	return err
 }
 
 // bound returns the values for a query of an index.

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/packing"
 	"github.com/hupe1980/rivven-cluster/internal/points"
+	"github.com/hupe1980/rivven-cluster/internal/spelling"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/s3"
@@ -120,8 +121,8 @@ func (s *Source) Open(ctx context.Context, program *command.Program, destination
 	}
 	var at time.Time
 	if s.at != "" {
-		if at, err = time.Parse(time.RFC3339, strings.Replace(s.at, " ", "T", 1)); err != nil {
-			return nil, command.Usage("--at is %.50q, want a time with its zone, such as 2026-12-26T09:00:00Z", s.at)
+		if at, err = spelling.Time(s.at, time.Now()); err != nil {
+			return nil, command.Usage("--at is %.50q, %v", s.at, err)
 		}
 		if s.point != 0 {
 			return nil, command.Usage("give either --at or --point")
