@@ -33,13 +33,14 @@ type flowRun struct {
 
 // runEra is the knowledge that a restore or a repair makes void.
 type runEra struct {
-	started  bool
-	awaited  bool    // a visit is waiting for the result
-	givenUp  bool    // an operator has given up its failed compensations
-	accepted int     // signals
-	effects  []entry // in the order in which the services first saw them
-	retries  int
-	declined map[int]int64 // by operation, the Lifetime in which the run failed because it was declined
+	started   bool
+	startLost bool    // the backup lacks the run
+	awaited   bool    // a visit is waiting for the result
+	givenUp   bool    // an operator has given up its failed compensations
+	accepted  int     // signals
+	effects   []entry // in the order in which the services first saw them
+	retries   int
+	declined  map[int]int64 // by operation, the Lifetime in which the run failed because it was declined
 }
 
 func newRunEra() *runEra { return &runEra{declined: map[int]int64{}} }
@@ -156,6 +157,14 @@ func (v *visit) run(ctx context.Context) error {
 func (v *visit) start(ctx context.Context) error {
 	if v.era.started || v.r.parent != nil {
 		return nil
+	}
+	if v.f.era > 0 {
+		_, err := v.handle.Status(ctx)
+		if errors.Is(err, ringactor.ErrNotFound) {
+			v.era.startLost = true
+		} else if err != nil {
+			return err
+		}
 	}
 	_, err := v.f.app.main.Start(ctx, v.n, v.r.id, v.r.program)
 	v.require(flowsAsModel, !errors.Is(err, workflow.ErrConflict), "Start: %v", err)

@@ -116,7 +116,7 @@ func (f *flows) keyOf(r *flowRun, id string, p payment, attempt ringactor.Attemp
 	if key == nil {
 		key = &paymentKey{payment: p, step: path.Base(attempt.Name)}
 		for _, old := range r.keys[p.Entry] {
-			sameStep := old.era == f.era || old.payment == p && old.step == key.step
+			sameStep := old.era == f.era || old.payment == p && old.step == key.step && !f.mayHaveRestarted(r)
 			f.Require(flowsOnce, old.declined || !sameStep, "%+v is repeated under a new id in era %d: %v", *old, f.era, r)
 		}
 		f.payments[id], r.keys[p.Entry] = key, append(r.keys[p.Entry], key)
@@ -127,6 +127,12 @@ func (f *flows) keyOf(r *flowRun, id string, p payment, attempt ringactor.Attemp
 	return key
 }
 
+// mayHaveRestarted covers the starts that BeganMs can't tell apart, because the time of turns stands still
+// after a clock has been ahead.
+func (f *flows) mayHaveRestarted(r *flowRun) bool {
+	return f.jumps && (r.parent != nil || r.startLost)
+}
+
 func (f *flows) defineBooks() {
 	f.books = ringactor.Define[[]entry]("book")
 	f.write = ringactor.Handle(f.books, "Write", func(_ *ringactor.Turn, all *[]entry, e entry) ([]entry, error) {
@@ -135,7 +141,9 @@ func (f *flows) defineBooks() {
 		}
 		r := f.runNamed(e.Run)
 		f.Require(flowsOnce, !slices.Contains(*all, e) || f.hasLostRuns(), "%+v is written twice: %v", e, r)
-		if !slices.Contains(r.effects, e) && f.lost == nil { // a turn that wasn't committed runs again
+		isFirstTurn := !slices.Contains(r.effects, e) // one that wasn't committed runs again
+		mayBeForgotten := f.lost != nil || r.action == doDrop && r.disturbed
+		if isFirstTurn && !mayBeForgotten {
 			f.checkNotOvertaken(r, e)
 		}
 		r.noticeEffect(e)

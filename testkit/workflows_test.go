@@ -60,6 +60,7 @@ func varyWorkflows(r *rand.Rand, s *testkit.Scenario) {
 	case r.IntN(6) == 0:
 		f.awaitsReport = true
 	}
+	f.jumps = s.Chaos.Jump > 0
 	f.defineBooks()
 	f.app = f.define(firstRelease)
 	s.KindsOf, s.Setup = f.kinds, f.start
@@ -74,7 +75,7 @@ type flows struct {
 	period                          time.Duration // of the faults
 	upgrade                         flowRelease   // deployed halfway through them
 	repairs, splits, uniqueChildren bool
-	schedules                       bool
+	schedules, jumps                bool
 	awaitsReport                    bool // operators ignore failed compensations until the cluster's status shows one
 
 	app      *flowApp // for the nodes that start from now on
