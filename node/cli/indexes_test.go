@@ -71,7 +71,7 @@ func TestCommandsQueryVerifyAndRebuildIndexes(t *testing.T) {
 	expect("indexes query parcel zip --starts-with N", 0, `"N1 \x1b[2J", 2026-05-04T00:00:00Z`)
 	expect("indexes query parcel weight 560 -o json", 0, `"Zip": "10115"`)
 	expect("indexes query parcel weight --at-most 280 --count -o json", 0, `"count":2`)
-	expect("indexes query parcel size", 3, "its indexes: weight, zip")
+	expect("indexes query parcel size", 3, "its indexes: id, weight, zip")
 	expect("indexes verify parcel size", 3, `no index "size"`)
 	expect("indexes rebuild parcel size", 3, `no index "size"`)
 	expect("indexes list parcel", 0, "ready", "100%", "keys expire 1h0m0s after")

@@ -179,3 +179,12 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// The bytes are golden data of feature level 5.
+func TestTheSourceOfAnIndexKeepsItsFormat(t *testing.T) {
+	var catalog indexes.Catalog
+	err := catalog.UnmarshalVT([]byte("\x0a\x0f\x08\x01\x12\x01a\x18\x01\x20\x01\x2a\x00\x40\x02\x48\x01"))
+	if !catalog.Find("a", 1, 2).GetChecking() || catalog.Find("a", 1, 1) != nil {
+		t.Errorf("the catalog reads as %v: %v", &catalog, err)
+	}
+}
