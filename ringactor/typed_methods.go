@@ -178,7 +178,7 @@ func (a *TypedActivity[In, Out]) Implement(run func(ctx context.Context, id stri
 		activity.Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error) {
 			in, err := decodePlain[In](a.in, message)
 			if err != nil {
-				return nil, err
+				return nil, protocol.Misfit(err)
 			}
 			out, err := run(ctx, id, in)
 			return a.result(out), err

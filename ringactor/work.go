@@ -57,7 +57,7 @@ func ActivityOf(ctx context.Context) Attempt {
 	it := a.Activity
 	return Attempt{
 		Kind: a.Kind, Key: it.GetKey(), Name: it.GetName(), Tenant: it.GetTenant(),
-		Number: int(it.GetFailures()) + 1, Node: a.Node, LastProgress: a.LastProgress(), inner: a,
+		Number: it.FailedAttempts() + 1, Node: a.Node, LastProgress: a.LastProgress(), inner: a,
 	}
 }
 

@@ -52,6 +52,13 @@ func (m *Pending) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Misfits != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Misfits))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf8
+	}
 	if m.IsHop {
 		i--
 		if m.IsHop {
@@ -815,6 +822,9 @@ func (m *Pending) SizeVT() (n int) {
 	}
 	if m.IsHop {
 		n += 3
+	}
+	if m.Misfits != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Misfits))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1636,6 +1646,25 @@ func (m *Pending) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.IsHop = bool(v != 0)
+		case 31:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Misfits", wireType)
+			}
+			m.Misfits = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Misfits |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -187,11 +187,14 @@ func (x *Pending) Moved(to Place) *Pending {
 	}
 }
 
+// FailedAttempts returns the number of failures that count towards the limit of an activity.
+func (x *Pending) FailedAttempts() int { return max(int(x.GetFailures())-int(x.GetMisfits()), 0) }
+
 // Rescheduled returns a copy of a record that is due at another time.
 func (x *Pending) Rescheduled(dueMs int64) *Pending {
 	it := x.Moved(x.GetPlace())
 	it.Number, it.Id, it.DueMs = x.GetNumber(), x.GetId(), dueMs
-	it.FirstNumber = x.GetFirstNumber()
+	it.FirstNumber, it.Misfits = x.GetFirstNumber(), x.GetMisfits()
 	it.Failures, it.Error, it.Tenant = x.GetFailures(), x.GetError(), x.GetTenant()
 	return it
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -14,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
 
 // Outcome is how an attempt of an activity has ended.
@@ -35,11 +37,11 @@ func RunActivity(ctx context.Context, a *Attempt) (o Outcome) {
 	}()
 	activity := s.Activity(it.GetMessage())
 	if activity.Run == nil {
-		return Outcome{Failed: protocol.Failedf(partition.CodeInvalid, "the leader's program has no activity for %s: give the kind one with ringactor.Activity", it.GetMessage().MessageName())}
+		return misfit("the leader's program has no activity for %s: give the kind one with ringactor.Activity", it.GetMessage().MessageName())
 	}
 	message, err := decode(s.Renames, it.GetMessage())
 	if err != nil {
-		return Outcome{Failed: protocol.FailedFrom(it.GetKey(), err)}
+		return misfit("the leader's program can't read the input of the activity: %v", err)
 	}
 	result, err := activity.Run(context.WithValue(ctx, attemptKey{}, a), it.GetId(), message)
 	if err != nil {
@@ -52,6 +54,10 @@ func RunActivity(ctx context.Context, a *Attempt) (o Outcome) {
 		}
 	}
 	return o
+}
+
+func misfit(format string, args ...any) Outcome {
+	return Outcome{Failed: protocol.NewFailed(partition.CodeInvalid, protocol.ReasonMisfit, fmt.Sprintf(format, args...))}
 }
 
 // isRefusal reports whether an error is that of ringactor.Refuse, or of a request that was refused with a
@@ -76,7 +82,10 @@ func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) boo
 		message = failureOf(it.GetMessage(), o.Failed.GetReason(), o.Failed.GetMessage())
 	case it.GetFailures() != attempted.GetFailures():
 		return true // this failure is counted already
-	case attempts > 0 && int(it.GetFailures())+1 >= attempts:
+	case o.Failed.GetReason() == protocol.ReasonMisfit:
+		b.Change(entry.Put(b.afterMisfit(it, o.Failed.GetMessage())))
+		return true
+	case attempts > 0 && it.FailedAttempts()+1 >= attempts:
 		message = failureOf(it.GetMessage(), messages.ReasonAttempts, fmt.Sprintf("the last of %d attempts failed: %s", attempts, o.Failed.GetMessage()))
 	default:
 		b.Change(entry.Put(b.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, b.p.Runner.RandomNumber())))
@@ -89,6 +98,21 @@ func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) boo
 	b.endActivity(r, it, message, others)
 	return true
 }
+
+// afterMisfit returns an activity that waits for another program. Operators see it fail, but it keeps its attempts.
+func (b *Batch) afterMisfit(it *messages.Pending, why string) *messages.Pending {
+	next := it.Rescheduled(b.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
+	next.Error = protocol.Encodable(why, maxErrorText)
+	if b.level < entry.LevelPrograms { // nothing can be counted, so the pause can't grow
+		next.DueMs = b.nowMs() + misfitPause.Milliseconds()
+		return next
+	}
+	next.Failures++
+	next.Misfits++
+	return next
+}
+
+const misfitPause = 10 * time.Second
 
 // endActivity removes an activity, and gives its key a message in its place.
 func (b *Batch) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {

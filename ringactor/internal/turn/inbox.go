@@ -224,7 +224,7 @@ func (b *Batch) refuse(it *messages.Pending, why *partition.Failed) bool {
 // afterFailure returns a pending record with the time of its next attempt. A random number above 0 shortens
 // the wait by up to a half.
 func (b *Batch) afterFailure(it *messages.Pending, why string, pause backoff.Policy, random uint64) *messages.Pending {
-	wait := pause.At(int(it.GetFailures())).Milliseconds()
+	wait := pause.At(it.FailedAttempts()).Milliseconds()
 	next := it.Rescheduled(b.nowMs() + wait - int64(random>>32)%max(wait/2, 1))
 	next.Failures++
 	next.Error = protocol.Encodable(why, maxErrorText)
