@@ -34,7 +34,8 @@ type Kind struct {
 	Props func(Identity) *actor.Props
 	Sort  Sort
 
-	autoSplit   bool // no number of partitions was chosen
+	autoSplit   bool     // no number of partitions was chosen
+	neededBy    []string // see manager.Kind
 	ordinary    ordinary.Settings
 	idRetention time.Duration // see RequestIDRetention
 	exposed     []exposure    // see Expose
@@ -43,6 +44,8 @@ type Kind struct {
 	decoder     any             // a func([]byte) (*S, error) for the states of a durable kind, whose indexes know S
 
 	hasMethod func(*plain.Type) bool // nil unless Define has made the kind
+	// stateVersion is nil unless Define has made the kind. All copies share it, because a Migrate may follow them.
+	stateVersion *int
 }
 
 // With returns a copy of the kind with further options. Use it for those that belong to a node, such
@@ -57,9 +60,17 @@ func (k Kind) With(options ...KindOption) Kind {
 	return k
 }
 
+// finalSettings returns the settings of a kind that is complete.
+func (k Kind) finalSettings() *settings.Settings {
+	if k.stateVersion != nil {
+		k.settings.StateVersion = *k.stateVersion
+	}
+	return &k.settings
+}
+
 func (k Kind) openDurable(p partition.Group) Replica {
 	replica := &durable.Replica{}
-	server := durable.Props(durable.Config{Group: p, Replica: replica, Handler: k.handler, IDRetention: k.idRetention, Settings: k.settings})
+	server := durable.Props(durable.Config{Group: p, Replica: replica, Handler: k.handler, IDRetention: k.idRetention, Settings: *k.finalSettings()})
 	return Replica{Machine: replica.NewMachine, Server: server, durable: replica}
 }
 
@@ -74,6 +85,10 @@ type Replica struct {
 	durable *durable.Replica // nil for other types of kinds
 }
 
+func (r Replica) forManager() manager.Replica {
+	return manager.Replica{Machine: r.Machine, Server: r.Server, Durable: r.durable}
+}
+
 func kindsForManager(kinds []Kind) []manager.Kind {
 	kinds = slices.DeleteFunc(slices.Clone(withValues(kinds)), func(k Kind) bool { return k.Props != nil })
 	out := make([]manager.Kind, len(kinds))
@@ -86,15 +101,13 @@ func kindsForManager(kinds []Kind) []manager.Kind {
 			AutoSplit:         k.autoSplit && k.Partitions == 1 && k.Type == metadata.KindDurable,
 			IDRetention:       k.idRetention,
 			Settings:          k.settings,
+			NeededBy:          k.neededBy,
 			Ordinary:          k.ordinary,
 		}
 		if k.Open == nil {
 			continue // the manager's validation reports it
 		}
-		out[i].Open = func(g partition.Group) manager.Replica {
-			r := k.Open(g)
-			return manager.Replica{Machine: r.Machine, Server: r.Server, Durable: r.durable}
-		}
+		out[i].Open = func(g partition.Group) manager.Replica { return k.Open(g).forManager() }
 	}
 	return out
 }

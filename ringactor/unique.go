@@ -19,7 +19,11 @@ import (
 )
 
 // UniqueIndex is what [Unique] returns.
-type UniqueIndex struct{ kind, name string }
+type UniqueIndex struct {
+	kind, name string
+	of         AnyKind // a Migrate may follow the index
+	declared   *settings.Unique
+}
 
 // Unique lets no two keys of a kind of [Define] or [Durable] have the same value, whichever partitions they are in.
 // The function returns the value of a state, or "" if it has none:
@@ -32,7 +36,8 @@ type UniqueIndex struct{ kind, name string }
 //
 // A value has up to 256 bytes of UTF-8, and a kind up to 4 unique indexes. Names, versions and the function follow
 // the rules of [Index]. An index that is added to a kind with keys is filled in the background. If some of those
-// have the same value, it fails and lists them for operators, until they are changed.
+// have the same value, it fails and lists them for operators, until they are changed. While another [IndexVersion]
+// or a [Migrate] is deployed, and until the index is filled again, a change of a value may fail with [ErrUnavailable].
 //
 // While the index exists, a leader whose program lacks it refuses changes with [ErrUnavailable]. So remove it with
 // [RemovedUnique].
@@ -60,7 +65,7 @@ func Unique[S any](k AnyKind, name string, value func(state *S) string, options 
 		u.Fault = errors.New("it needs a function, and a version of at least 1")
 	}
 	kind.settings.Uniques.All = append(kind.settings.Uniques.All, u)
-	return &UniqueIndex{kind.Name, name}
+	return &UniqueIndex{kind.Name, name, k, u}
 }
 
 // RemovedUnique takes the place of a [Unique] index that a kind no longer has. The partitions then release its values
@@ -75,7 +80,8 @@ func RemovedUnique(name string) KindOption {
 func (u *UniqueIndex) Violated(err error) bool { return RefusalReason(err) == claims.Reason(u.name) }
 
 // Lookup returns the key that has a value, or "" if none has. It sees every change that was answered before it began.
-// While the index is being filled or has duplicates, it fails with [ErrIndexNotReady] instead of finding none.
+// While the index is being filled, has duplicates or has another version than this program, it fails with
+// [ErrIndexNotReady] instead of finding none.
 func (u *UniqueIndex) Lookup(ctx context.Context, n Node, value string) (key string, _ error) {
 	if value == "" || len(value) > claims.MaxValue || !utf8.ValidString(value) { // no key can have it
 		return "", nil
@@ -87,22 +93,29 @@ func (u *UniqueIndex) Lookup(ctx context.Context, n Node, value string) (key str
 	}
 	kind, err := reach.Open(ctx, n.System(), u.kind)
 	if err == nil {
-		key, err = kind.Owner(ctx, u.name, value)
+		key, err = kind.Owner(ctx, u.name, value, u.of.kind().finalSettings().EditionOf(u.declared, 0))
 	}
 	return key, explainQuery(err, nil)
 }
 
-// withValues adds the hidden kind whose keys are unique values, if a kind has any. It has as many replicas as the best
-// replicated kind that depends on it.
-func withValues(kinds []Kind) []Kind {
+// valuesKind returns the hidden kind whose keys are unique values.
+func valuesKind() Kind {
 	values := Kind{Name: claims.Kind, Type: metadata.KindDurable, Partitions: 1, autoSplit: true}
 	values.handler = func(_ *Turn, state []byte, message proto.Message) ([]byte, proto.Message, error) {
 		return claims.Handle(state, message)
 	}
 	values.settings.State = typeOf[*claims.Owner]{}
+	return values
+}
+
+// withValues adds the hidden kind, if a kind has unique values. It has as many replicas as the best replicated kind
+// that depends on it.
+func withValues(kinds []Kind) []Kind {
+	values := valuesKind()
 	for _, k := range kinds {
 		if len(k.settings.Uniques.List()) > 0 {
 			values.ReplicationFactor = max(values.ReplicationFactor, k.ReplicationFactor)
+			values.neededBy = append(values.neededBy, k.Name)
 		}
 	}
 	if values.ReplicationFactor == 0 {

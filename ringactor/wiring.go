@@ -115,6 +115,7 @@ func (c *Config) forManager() *manager.Config {
 		Members:           c.Members,
 		Draining:          c.Draining,
 		Kinds:             kindsForManager(c.Kinds),
+		OpenStandIn:       openStandIn,
 		CheckTags:         c.CheckTags,
 		TopicKinds:        topicKindsForManager(c.Kinds),
 		InitialVoters:     c.InitialVoters,

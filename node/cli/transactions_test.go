@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
@@ -34,6 +35,13 @@ func (k texts) store(t *testing.T, shop *shoptest.Shop, key, text string) {
 	})
 }
 
+// silent returns a kind whose partitions don't answer, as if they had no majority.
+func silent(kind ringactor.Kind) ringactor.Kind {
+	open := kind.Open
+	kind.Open = func(g partition.Group) ringactor.Replica { return ringactor.Replica{Machine: open(g).Machine} }
+	return kind
+}
+
 func deleteKind(t *testing.T, shop *shoptest.Shop, name string) {
 	t.Helper()
 	shop.Until("the kind is deleted", func() bool {
@@ -47,7 +55,7 @@ func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 	accounts, books, carts := defineTexts("account"), defineTexts("book"), defineTexts("cart")
 	points, shop := t.TempDir(), shoptest.StartWithKind(t, books.Kind)
 	books.store(t, shop, "b", "old")
-	shop.Deploy(accounts.Kind, carts.Kind)
+	shop.Deploy(accounts.Kind, silent(books.Kind), carts.Kind)
 	expect := commandsFor(t, shop)
 	carts.store(t, shop, "c", "old")
 	accounts.store(t, shop, "ann", "old")
@@ -78,6 +86,7 @@ func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 	}
 	t.Setenv("RIVVEN_TOKEN", shoptest.AdminToken)
 
+	shop.Deploy(silent(accounts.Kind), carts.Kind)
 	deleteKind(t, shop, "book")
 	shop.DeployWithBackups(points, accounts.Kind, books.Kind, carts.Kind) // without a new kind of that name, the keys would wait for one
 	expect = commandsFor(t, shop)
@@ -147,10 +156,6 @@ func TestCommandsLookAfterUniqueIndexes(t *testing.T) {
 	expect = commandsFor(t, shop)
 	await(client.IndexMissing)
 	expect("indexes list user", 0, "missing")
-	if err := shop.Admin.Durable("user").DropUnique(t.Context(), "name"); err == nil || !strings.Contains(err.Error(), "kinds delete rivven-unique") {
-		t.Fatalf("while nobody runs the hidden kind: %v", err)
-	}
-	deleteKind(t, shop, "rivven-unique")
 	shop.Until("the index is dropped", func() bool {
 		out, _, _ := run(t, "indexes", "drop", "user", "name")
 		return strings.Contains(out, "being removed")

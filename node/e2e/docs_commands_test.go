@@ -202,12 +202,14 @@ rivven-node kinds call user ann Set '"ann@example.com"'
 @ repair.md indexes rebuild
 prints ann indexes lookup user email ann@example.com
 
-# A transaction waits for a kind that no node runs. Deleting that kind leaves it in doubt.
+# A transaction waits for a kind that doesn't answer. Deleting that kind leaves it in doubt.
 rivven-node kinds call order o-7 Set '"old"'
 stop 1
-KINDS=${KINDS/order,/} BUY=1 start 1
+SILENT=order BUY=1 start 1
 prints 'waits for order' kinds locks account
 @ inspect.md kinds locks
+stop 1
+KINDS=${KINDS/order,/} SILENT=account start 1
 rivven-node kinds delete order
 stop 1
 start 1
@@ -345,6 +347,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
@@ -356,6 +359,13 @@ func define(name string, options ...ringactor.KindOption) (*ringactor.Typed[stri
 		*state = text
 		return true, nil
 	}).Expose()
+}
+
+// silent returns a kind whose partitions don't answer, as if they had no majority.
+func silent(kind ringactor.Kind) ringactor.Kind {
+	open := kind.Open
+	kind.Open = func(g partition.Group) ringactor.Replica { return ringactor.Replica{Machine: open(g).Machine} }
+	return kind
 }
 
 func main() {
@@ -390,6 +400,9 @@ func main() {
 
 	var app cli.App
 	for _, kind := range []ringactor.Kind{carts.Kind, accounts.Kind, orders.Kind, stock.Kind, users.Kind, checkout.With(generate)} {
+		if kind.Name == os.Getenv("SILENT") {
+			kind = silent(kind)
+		}
 		if strings.Contains(os.Getenv("KINDS"), kind.Name) {
 			app.Kinds = append(app.Kinds, kind)
 		}

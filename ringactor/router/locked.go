@@ -42,7 +42,8 @@ type line struct{ key, address, id string }
 func lineOf(q *request) line { return line{q.key, q.sender.GetAddress(), q.sender.GetId()} }
 
 func isLockedOut(q *request, f *partition.Failed) bool {
-	return f.GetReason() == protocol.ReasonLocked && f.GetCode() == partition.CodeUnavailable && q.ofRuntime == nil
+	waits := f.GetReason() == protocol.ReasonLocked || f.GetReason() == protocol.ReasonUnserved
+	return waits && f.GetCode() == partition.CodeUnavailable && q.ofRuntime == nil
 }
 
 // noteFollowers gives each open request the next one of its sender to the same key.

@@ -21,6 +21,72 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Stage says how far a partition has got in changing an index to another edition. See editions.go.
+type Stage int32
+
+const (
+	Stage_STAGE_NONE      Stage = 0
+	Stage_STAGE_CLOSING   Stage = 1
+	Stage_STAGE_CLOSED    Stage = 2
+	Stage_STAGE_RELEASING Stage = 3
+	Stage_STAGE_RELEASED  Stage = 4
+	Stage_STAGE_CLAIMING  Stage = 5
+	Stage_STAGE_CLAIMED   Stage = 6
+	// The index is older than state_version, and is enforced while its claims are compared with the states.
+	Stage_STAGE_CHECKING Stage = 7
+)
+
+// Enum value maps for Stage.
+var (
+	Stage_name = map[int32]string{
+		0: "STAGE_NONE",
+		1: "STAGE_CLOSING",
+		2: "STAGE_CLOSED",
+		3: "STAGE_RELEASING",
+		4: "STAGE_RELEASED",
+		5: "STAGE_CLAIMING",
+		6: "STAGE_CLAIMED",
+		7: "STAGE_CHECKING",
+	}
+	Stage_value = map[string]int32{
+		"STAGE_NONE":      0,
+		"STAGE_CLOSING":   1,
+		"STAGE_CLOSED":    2,
+		"STAGE_RELEASING": 3,
+		"STAGE_RELEASED":  4,
+		"STAGE_CLAIMING":  5,
+		"STAGE_CLAIMED":   6,
+		"STAGE_CHECKING":  7,
+	}
+)
+
+func (x Stage) Enum() *Stage {
+	p := new(Stage)
+	*p = x
+	return p
+}
+
+func (x Stage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Stage) Descriptor() protoreflect.EnumDescriptor {
+	return file_ringactor_internal_claims_claims_proto_enumTypes[0].Descriptor()
+}
+
+func (Stage) Type() protoreflect.EnumType {
+	return &file_ringactor_internal_claims_claims_proto_enumTypes[0]
+}
+
+func (x Stage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Stage.Descriptor instead.
+func (Stage) EnumDescriptor() ([]byte, []int) {
+	return file_ringactor_internal_claims_claims_proto_rawDescGZIP(), []int{0}
+}
+
 // Declaration is a unique index as a partition of its kind knows it.
 type Declaration struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -31,7 +97,15 @@ type Declaration struct {
 	// Every key has a Claim for its value.
 	Filled bool `protobuf:"varint,4,opt,name=filled,proto3" json:"filled,omitempty"`
 	// When it was last changed, in Unix milliseconds.
-	SinceMs       int64 `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	SinceMs int64 `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	// From feature level 5: the version of the states in the program that has declared it, which is at least 1.
+	StateVersion uint32 `protobuf:"varint,6,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
+	// From feature level 5: the id of the hidden kind that stores its values, 0 until that exists.
+	ValuesId uint64 `protobuf:"varint,7,opt,name=values_id,json=valuesId,proto3" json:"values_id,omitempty"`
+	// From feature level 5.
+	Stage Stage `protobuf:"varint,8,opt,name=stage,proto3,enum=rivven.claims.v1.Stage" json:"stage,omitempty"`
+	// From feature level 5: the claims are void, because the hidden kind was deleted after they were made.
+	Lost          bool `protobuf:"varint,9,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,6 +173,34 @@ func (x *Declaration) GetSinceMs() int64 {
 		return x.SinceMs
 	}
 	return 0
+}
+
+func (x *Declaration) GetStateVersion() uint32 {
+	if x != nil {
+		return x.StateVersion
+	}
+	return 0
+}
+
+func (x *Declaration) GetValuesId() uint64 {
+	if x != nil {
+		return x.ValuesId
+	}
+	return 0
+}
+
+func (x *Declaration) GetStage() Stage {
+	if x != nil {
+		return x.Stage
+	}
+	return Stage_STAGE_NONE
+}
+
+func (x *Declaration) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 // Claim is the value that a key has in a unique index.
@@ -330,13 +432,17 @@ var File_ringactor_internal_claims_claims_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_claims_claims_proto_rawDesc = "" +
 	"\n" +
-	"&ringactor/internal/claims/claims.proto\x12\x10rivven.claims.v1\"\x8a\x01\n" +
+	"&ringactor/internal/claims/claims.proto\x12\x10rivven.claims.v1\"\x8f\x02\n" +
 	"\vDeclaration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\tR\x05index\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x18\n" +
 	"\aretired\x18\x03 \x01(\bR\aretired\x12\x16\n" +
 	"\x06filled\x18\x04 \x01(\bR\x06filled\x12\x19\n" +
-	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\"a\n" +
+	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\x12#\n" +
+	"\rstate_version\x18\x06 \x01(\rR\fstateVersion\x12\x1b\n" +
+	"\tvalues_id\x18\a \x01(\x04R\bvaluesId\x12-\n" +
+	"\x05stage\x18\b \x01(\x0e2\x17.rivven.claims.v1.StageR\x05stage\x12\x12\n" +
+	"\x04lost\x18\t \x01(\bR\x04lost\"a\n" +
 	"\x05Claim\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\tR\x05index\x12\x14\n" +
@@ -349,7 +455,17 @@ const file_ringactor_internal_claims_claims_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x03(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\b\n" +
-	"\x06LookupB>Z<github.com/hupe1980/rivven-cluster/ringactor/internal/claimsb\x06proto3"
+	"\x06Lookup*\xa0\x01\n" +
+	"\x05Stage\x12\x0e\n" +
+	"\n" +
+	"STAGE_NONE\x10\x00\x12\x11\n" +
+	"\rSTAGE_CLOSING\x10\x01\x12\x10\n" +
+	"\fSTAGE_CLOSED\x10\x02\x12\x13\n" +
+	"\x0fSTAGE_RELEASING\x10\x03\x12\x12\n" +
+	"\x0eSTAGE_RELEASED\x10\x04\x12\x12\n" +
+	"\x0eSTAGE_CLAIMING\x10\x05\x12\x11\n" +
+	"\rSTAGE_CLAIMED\x10\x06\x12\x12\n" +
+	"\x0eSTAGE_CHECKING\x10\aB>Z<github.com/hupe1980/rivven-cluster/ringactor/internal/claimsb\x06proto3"
 
 var (
 	file_ringactor_internal_claims_claims_proto_rawDescOnce sync.Once
@@ -363,20 +479,23 @@ func file_ringactor_internal_claims_claims_proto_rawDescGZIP() []byte {
 	return file_ringactor_internal_claims_claims_proto_rawDescData
 }
 
+var file_ringactor_internal_claims_claims_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_ringactor_internal_claims_claims_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_ringactor_internal_claims_claims_proto_goTypes = []any{
-	(*Declaration)(nil), // 0: rivven.claims.v1.Declaration
-	(*Claim)(nil),       // 1: rivven.claims.v1.Claim
-	(*Owner)(nil),       // 2: rivven.claims.v1.Owner
-	(*Change)(nil),      // 3: rivven.claims.v1.Change
-	(*Lookup)(nil),      // 4: rivven.claims.v1.Lookup
+	(Stage)(0),          // 0: rivven.claims.v1.Stage
+	(*Declaration)(nil), // 1: rivven.claims.v1.Declaration
+	(*Claim)(nil),       // 2: rivven.claims.v1.Claim
+	(*Owner)(nil),       // 3: rivven.claims.v1.Owner
+	(*Change)(nil),      // 4: rivven.claims.v1.Change
+	(*Lookup)(nil),      // 5: rivven.claims.v1.Lookup
 }
 var file_ringactor_internal_claims_claims_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	0, // 0: rivven.claims.v1.Declaration.stage:type_name -> rivven.claims.v1.Stage
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_claims_claims_proto_init() }
@@ -389,13 +508,14 @@ func file_ringactor_internal_claims_claims_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_claims_claims_proto_rawDesc), len(file_ringactor_internal_claims_claims_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_ringactor_internal_claims_claims_proto_goTypes,
 		DependencyIndexes: file_ringactor_internal_claims_claims_proto_depIdxs,
+		EnumInfos:         file_ringactor_internal_claims_claims_proto_enumTypes,
 		MessageInfos:      file_ringactor_internal_claims_claims_proto_msgTypes,
 	}.Build()
 	File_ringactor_internal_claims_claims_proto = out.File

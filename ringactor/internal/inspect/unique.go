@@ -81,7 +81,7 @@ func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
 	if err := k.checkUnique(ctx, index); err != nil {
 		return nil, err
 	}
-	key, err := k.reach.Owner(ctx, index, value)
+	key, err := k.reach.Owner(ctx, index, value, claims.Edition{})
 	return &Owner{key}, err
 }
 
@@ -101,7 +101,7 @@ func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32)
 		d := &out.Duplicates[i]
 		*d = inspectwire.UniqueFault{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
 		if d.Value != "" {
-			d.Owner, _ = k.reach.Owner(ctx, index, d.Value) // the list is of use without it
+			d.Owner, _ = k.reach.Owner(ctx, index, d.Value, claims.Edition{}) // the list is of use without it
 		}
 		return nil
 	})
@@ -146,8 +146,8 @@ func (k Kind) checkReleases(ctx context.Context) error {
 		return nil
 	}
 	if err != nil {
-		return failf(partition.CodeUnavailable, "the values can't be released, because kind %s doesn't answer. If the programs have no unique index left, "+
-			`they don't run it: delete it with "rivven-node kinds delete %[1]s", and then drop all unique indexes`, claims.Kind)
+		return failf(partition.CodeUnavailable, "the values can't be released, because kind %s doesn't answer. See why with "+
+			`"rivven-node kinds describe %[1]s", and upgrade its nodes if they are older`, claims.Kind)
 	}
 	return nil
 }

@@ -75,6 +75,9 @@ func (x *activities) Claim(it *messages.Pending, id uint64) bool {
 
 // handOver gives up the attempts of the keys that a partition has now. term is that of protocol.Handover.
 func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves func(key string) bool) {
+	if x.p.Settings.StandIn { // it knows of no attempts, although some may run
+		return
+	}
 	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()
 	adopt, list := &attempts.Adopt{Kind: x.p.Group.Kind}, &protocol.Handover{Term: term, Strays: x.straysToHandOver()}
 	for _, a := range inOrder(x.open) {

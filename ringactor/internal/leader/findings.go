@@ -49,8 +49,9 @@ const activityPatience = 5 * time.Minute
 // findings tells operators of work that fails or is stuck: in the status, in metrics and in the log.
 type findings struct {
 	*shared
-	load  *load
-	inbox *inbox
+	uniques *uniques
+	load    *load
+	inbox   *inbox
 
 	panicLog, reminderLog, messageLog, activityLog logLimit
 	// reminderErrors has the last errors of reminders, which the state doesn't.

@@ -14,6 +14,9 @@ import (
 // longLock is for how long a transaction may keep a key locked before that is reported.
 const longLock = time.Minute
 
+// longClosed is for how long a unique index may wait for a deployment before that is reported.
+const longClosed = 5 * time.Minute
+
 // lockedKeys sums up the locks of a partition.
 type lockedKeys struct {
 	inDoubt, waiting int
@@ -77,11 +80,18 @@ func (f *findings) duplicateProblem(tx *store.Tx) actors.Problem {
 
 func (f *findings) missingUniqueProblem(tx *store.Tx) actors.Problem {
 	p := actors.Problem{Cause: causeUniqueMissing}
+	if f.p.Settings.StandIn {
+		return p
+	}
 	for d := range claims.Declared(tx) {
 		if !d.GetRetired() && f.p.Settings.Uniques.Named(d.GetIndex()) == nil {
 			p.Message = fmt.Sprintf("the leader's program lacks the unique index %q, so it refuses all changes of states", d.GetIndex())
 			p.NextStep = fmt.Sprintf(`deploy a program that has the index, or remove it with "rivven-node indexes drop %s %s"`, f.p.Group.Kind, d.GetIndex())
 			break
+		}
+		if (d.GetStage() == claims.Closed || d.IsClosed() && f.uniques.fill.Blocked) && f.env.Now().UnixMilli()-d.GetSinceMs() > longClosed.Milliseconds() {
+			p.Message = fmt.Sprintf("the unique index %q refuses new values, because other partitions or stored states have another version than the leader's program", d.GetIndex())
+			p.NextStep = "give all nodes the same program, which must be able to read all states"
 		}
 	}
 	return p

@@ -57,7 +57,7 @@ type historyExpiry struct {
 // tend is called every few seconds, and goes on by itself until nothing is left.
 func (x *historyExpiry) tend() {
 	tx := x.head.Tx()
-	if x.queued || history.Table.Len(tx) == 0 || !x.isOpen() {
+	if x.queued || history.Table.Len(tx) == 0 || x.p.Settings.StandIn || !x.isOpen() {
 		return
 	}
 	nowMs := x.clock.now().elapsedMs

@@ -35,7 +35,7 @@ type remindersDue struct{ _ byte }
 
 // setAlarm starts the timer for the reminder that is due first, if that is before the next renewal.
 func (t *reminderTimer) setAlarm(ctx actor.Context) {
-	if reminders.Table.Len(t.head.Tx()) == 0 || t.queued > 0 || !t.isOpen() || t.crashes.Paused() || !t.clock.settle(ctx) {
+	if reminders.Table.Len(t.head.Tx()) == 0 || t.queued > 0 || !t.isOpen() || !t.runsApp() || !t.clock.settle(ctx) {
 		return
 	}
 	now := t.clock.now()

@@ -112,7 +112,7 @@ func New(cfg Config) actor.Actor {
 	s.locks = locks{shared: c, waiting: &s.waiting, waking: map[string]bool{}}
 	s.uniques = uniques{shared: c, waiting: &s.waiting}
 	s.load = load{shared: c}
-	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox}
+	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox, uniques: &s.uniques}
 	s.watcher = watcher{shared: c}
 	s.screen = screen{shared: c, watcher: &s.watcher}
 	s.p.Handler, s.p.Screen, s.p.Watch = s.watcher.wrapHandler(s.p.Handler), s.screen.admit, s.watcher.watch
@@ -299,15 +299,19 @@ func (s *server) advance(ctx actor.Context) {
 	if s.head.HasEffects() && s.isOpen() && !applied.Share.Rests() && applied.Share.GetModulus() == s.head.Share.GetModulus() {
 		nowMs := s.clock.now().elapsedMs
 		s.courier.send(ctx, applied.Tx())
-		if !s.crashes.Paused() {
+		if s.runsApp() {
 			s.activities.start(ctx, applied.Tx(), nowMs)
 			s.inbox.queueDue(ctx, nowMs)
 		}
-		s.deadlines.queueDue(ctx, nowMs)
+		if !s.p.Settings.StandIn {
+			s.deadlines.queueDue(ctx, nowMs)
+		}
 		s.courier.tend(ctx)
 		s.expiry.checkEvents(nowMs)
 	}
-	s.deriving.tend(ctx)
+	if !s.p.Settings.StandIn { // it would remove the indexes
+		s.deriving.tend(ctx)
+	}
 	s.splits.tend(ctx)
 	s.waiting.later.release(ctx, &s.shared, s.waiting.unpark)
 	s.pipeline.flush(ctx)
@@ -316,6 +320,8 @@ func (s *server) advance(ctx actor.Context) {
 // obstacle says why requests wait or are sent elsewhere, "" if they are handled.
 func (s *server) obstacle() string {
 	switch {
+	case s.p.Settings.StandIn:
+		return "it doesn't run the kind"
 	case !s.serving:
 		return "it has not begun its term, and may still be loading its state or applying its log"
 	case !s.isOpen():

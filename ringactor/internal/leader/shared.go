@@ -83,6 +83,9 @@ func (s *shared) isOpen() bool {
 	return s.serving && phase != split.Rewriting && phase != split.Filling && !s.head.Share.Rests()
 }
 
+// runsApp reports whether reminders, activities and waiting messages may run.
+func (s *shared) runsApp() bool { return !s.p.Settings.StandIn && !s.crashes.Paused() }
+
 // wakeUp is the timer that calls advance.
 type wakeUp struct{ _ byte }
 

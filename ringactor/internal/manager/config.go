@@ -31,6 +31,7 @@ type Config struct {
 	Members           *actors.Members
 	Draining          *actors.Members
 	Kinds             []Kind
+	OpenStandIn       func(partition.Group) Replica // for the durable kinds that are not among Kinds; may be nil
 	CheckTags         func(map[string]string) error
 	TopicKinds        []TopicKind
 	InitialVoters     int
@@ -101,6 +102,7 @@ func Props(cfg Config) (*actor.Props, error) {
 		}
 	}
 	opened := newOpenedReplicas(cfg.Kinds)
+	opened.openStandIn = cfg.OpenStandIn
 	opened.cluster.ID = cfg.ClusterID
 	return actor.PropsFromProducer(func() actor.Actor {
 		m := newManager(cfg, opened)

@@ -41,10 +41,13 @@ type kindGroups struct {
 	unreported *partition.ReportSettled
 	// comparedKinds has the ids of the kinds whose settings were compared with those of this node.
 	comparedKinds map[string]uint64
+	// raising is set while a proposal of raiseReplicas is in flight.
+	raising bool
 }
 
 type server struct {
 	pid      *actor.PID
+	ordinary bool
 	stopping bool
 }
 
@@ -149,9 +152,37 @@ func (g *kindGroups) compareSettings() {
 		switch {
 		case own.Type != created.Type:
 			g.m.log.Error("kind has another type in the cluster, this node doesn't run it: give one of the two another name", fields...)
+		case len(g.m.cfg.Kinds[i].NeededBy) > 0: // see raiseReplicas
 		case own.Partitions != created.Partitions && !own.AutoSplit || own.ReplicationFactor != created.ReplicationFactor:
 			g.m.log.Warn(`kind was created with other settings, which stay: "kinds update" changes the replicas`, fields...)
 		}
+	}
+}
+
+// raiseReplicas gives a kind of the runtime as many replicas as the best replicated kind that depends on it. The
+// controller can't do that, because only the nodes that run a kind know what it depends on.
+func (g *kindGroups) raiseReplicas(ctx actor.Context) {
+	state := g.m.cache.state
+	for i := range g.m.cfg.Kinds {
+		own, needed := &g.m.cfg.Kinds[i], uint32(0)
+		for _, name := range own.NeededBy {
+			needed = max(needed, state.Kind(name).GetReplicationFactor())
+		}
+		k := state.Kind(own.Name)
+		if k == nil || k.ReplicationFactor >= needed || g.raising || !g.m.freshness.confirmed {
+			continue
+		}
+		command := &metadata.UpdateKind{Name: k.Name, Id: k.Id, ReplicationFactor: needed}
+		if level, _ := metadata.CommandLevel(command); level > state.MinFeatureLevel() {
+			return
+		}
+		g.raising = true
+		actors.Ask(ctx, g.m.cfg.Meta, consensus.NewPropose(command), g.m.cfg.RequestTimeout, func(res any, err error) {
+			g.raising = false
+			if _, err := consensus.Reply[*consensus.Proposed](res, err); err == nil {
+				g.m.log.Info("kind gets as many replicas as those that depend on it", zap.String("kind", k.Name), zap.Uint32("replication_factor", needed))
+			}
+		})
 	}
 }
 
@@ -163,6 +194,7 @@ func (g *kindGroups) retryServers(ctx actor.Context) {
 }
 
 // syncServers starts and stops servers until there is one for each partition that this node runs and has a replica of.
+// A durable partition that no node with a replica runs gets a stand-in.
 func (g *kindGroups) syncServers(ctx actor.Context) {
 	if g.sentState == nil {
 		return
@@ -179,11 +211,13 @@ func (g *kindGroups) syncServers(ctx actor.Context) {
 			if isWantedOn(self, p) {
 				id := k.Group(p)
 				wanted[id.Name()] = true
-				g.startServer(ctx, id)
+				g.startServer(ctx, k, id)
 			}
 		}
 	}
-	for _, group := range g.opened.groups() {
+	opened := g.opened.groups()
+	g.openedCount = len(opened) // replicas open on other goroutines
+	for _, group := range opened {
 		if wanted[group] {
 			continue
 		}
@@ -191,27 +225,37 @@ func (g *kindGroups) syncServers(ctx actor.Context) {
 		if id.KindID > g.sentIndex { // the metadata of this node are behind, after a restart
 			continue
 		}
-		p := state.KindPartition(id.Kind, id.Partition)
-		switch deleted := state.Kind(id.Kind).Group(p) != id; {
+		k, p := state.Kind(id.Kind), state.KindPartition(id.Kind, id.Partition)
+		switch deleted := k.Group(p) != id; {
 		case deleted:
 			g.opened.forget(group)
+			g.openedCount--
 			g.stopServer(ctx, group)
-		case p.GetSettledVersion() < p.GetVersion(): // the replica may lead until others have replaced it
-			g.startServer(ctx, id)
+		case g.opened.standsIn(k) && hasRunner(state, p): // the leadership goes there, and requests wait for that
+			g.stopServer(ctx, group)
+		case isWantedOn(self, p), p.GetSettledVersion() < p.GetVersion(): // the replica may lead until others have replaced it
+			g.startServer(ctx, k, id)
 		default:
 			g.stopServer(ctx, group)
 		}
 	}
-	g.openedCount = g.opened.count()
 	g.m.metrics.servers.Set(float64(len(g.servers)))
 }
 
-func (g *kindGroups) startServer(ctx actor.Context, id partition.Group) {
+// hasRunner reports whether a partition has a replica on a live node that can lead it with the kind's handler.
+func hasRunner(state metadata.State, p *metadata.KindPartition) bool {
+	return slices.ContainsFunc(p.GetReplicas(), func(r *metadata.KindReplica) bool {
+		n := state.Node(r.NodeId)
+		return n.GetState() == metadata.NodeAlive && canLead(n, p.GetKind())
+	})
+}
+
+func (g *kindGroups) startServer(ctx actor.Context, k *metadata.Kind, id partition.Group) {
 	group := id.Name()
 	if g.servers[group] != nil {
 		return
 	}
-	r, err := g.opened.open(id)
+	r, err := g.opened.open(k, id)
 	if err == nil && r.Server == nil {
 		return
 	}
@@ -225,7 +269,7 @@ func (g *kindGroups) startServer(ctx actor.Context, id partition.Group) {
 		g.m.log.Error("starting the server of a partition failed, retrying", zap.String("group", group), zap.Error(err))
 		return
 	}
-	g.servers[group] = &server{pid: pid}
+	g.servers[group] = &server{pid: pid, ordinary: k.GetType().IsOrdinary()}
 }
 
 func (g *kindGroups) stopServer(ctx actor.Context, group string) {

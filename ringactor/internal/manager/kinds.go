@@ -30,6 +30,8 @@ type Kind struct {
 	IDRetention       time.Duration // see ringactor.RequestIDRetention
 	Settings          settings.Settings
 	Ordinary          ordinary.Settings
+	// NeededBy lists, for a kind of the runtime, the kinds that depend on it.
+	NeededBy []string
 }
 
 // Replica is what a node runs for one partition of a kind. See ringactor.Replica.

@@ -35,6 +35,7 @@ func withLimiters(kinds []Kind, meta *actor.PID) []Kind {
 	for _, user := range kinds {
 		if len(limitsOf(user)) > 0 {
 			k.ReplicationFactor = max(k.ReplicationFactor, user.ReplicationFactor)
+			k.NeededBy = append(k.NeededBy, user.Name)
 		}
 	}
 	if k.ReplicationFactor == 0 {

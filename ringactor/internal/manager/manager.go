@@ -184,6 +184,7 @@ func (m *manager) onTick(ctx actor.Context) {
 	m.confirmFreshness(ctx)
 	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
 	m.groups.retryServers(ctx)
+	m.groups.raiseReplicas(ctx)
 	m.reporter.announce(ctx)
 	m.actors.onTick(ctx)
 	if m.ticks%loadTicks == 0 {

@@ -30,7 +30,7 @@ func (g *kindGroups) retire(ctx actor.Context) {
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(g.servers)) {
-		if id, _ := partition.ParseGroup(group); g.opened.kinds[id.Kind].Type.IsOrdinary() && id.Kind != limiter.Kind {
+		if id, _ := partition.ParseGroup(group); g.servers[group].ordinary && id.Kind != limiter.Kind {
 			waiting++
 			actors.Ask(ctx, g.servers[group].pid, &ordinary.Retire{}, ordinary.RetireTimeout, done)
 		}

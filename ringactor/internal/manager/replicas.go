@@ -22,6 +22,8 @@ type openedReplicas struct {
 	cluster leader.Cluster
 	paused  atomic.Bool // the node runs no code of the app
 
+	openStandIn func(partition.Group) Replica
+
 	mu      sync.Mutex
 	byGroup map[string]Replica
 	level   uint32 // the feature level that all nodes have
@@ -41,8 +43,13 @@ func (o *openedReplicas) runs(k *metadata.Kind) bool {
 	return own != nil && own.Type == k.GetType()
 }
 
+// standsIn reports whether this node can end the transactions of a kind that it doesn't run.
+func (o *openedReplicas) standsIn(k *metadata.Kind) bool {
+	return o.openStandIn != nil && k.GetType() == metadata.KindDurable && !o.runs(k)
+}
+
 // open returns what this node runs for a partition. It recovers from panics, because Open may be the application's code.
-func (o *openedReplicas) open(g partition.Group) (r Replica, err error) {
+func (o *openedReplicas) open(k *metadata.Kind, g partition.Group) (r Replica, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	name := g.Name()
@@ -54,7 +61,11 @@ func (o *openedReplicas) open(g partition.Group) (r Replica, err error) {
 			err = fmt.Errorf("open partition %d of kind %q: panic: %v", g.Partition, g.Kind, fault)
 		}
 	}()
-	if r = o.kinds[g.Kind].Open(g); r.Machine == nil {
+	open := o.openStandIn
+	if o.runs(k) {
+		open = o.kinds[g.Kind].Open
+	}
+	if r = open(g); r.Machine == nil {
 		return r, fmt.Errorf("open partition %d of kind %q: Open returned no Machine", g.Partition, g.Kind)
 	}
 	if r.Durable != nil {
@@ -69,9 +80,9 @@ func (o *openedReplicas) open(g partition.Group) (r Replica, err error) {
 func (o *openedReplicas) machine(k *metadata.Kind, g partition.Group) func() consensus.Machine {
 	switch {
 	case o.paused.Load() && k.GetType() == metadata.KindMachine:
-	case o.runs(k):
+	case o.runs(k), o.standsIn(k):
 		return func() consensus.Machine {
-			r, err := o.open(g)
+			r, err := o.open(k, g)
 			if err != nil {
 				panic(err) // the replica is started again later
 			}

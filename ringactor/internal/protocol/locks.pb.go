@@ -609,7 +609,11 @@ type UniqueView struct {
 	// How many keys the leader has got through while it is not filled.
 	Examined uint64 `protobuf:"varint,6,opt,name=examined,proto3" json:"examined,omitempty"`
 	// It stops counting at 10,000.
-	Conflicts     uint32 `protobuf:"varint,7,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Conflicts uint32 `protobuf:"varint,7,opt,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// From feature level 5, as in rivven.claims.v1.Declaration.
+	StateVersion  uint32 `protobuf:"varint,8,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
+	ValuesId      uint64 `protobuf:"varint,9,opt,name=values_id,json=valuesId,proto3" json:"values_id,omitempty"`
+	Stage         int32  `protobuf:"varint,10,opt,name=stage,proto3" json:"stage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -689,6 +693,27 @@ func (x *UniqueView) GetExamined() uint64 {
 func (x *UniqueView) GetConflicts() uint32 {
 	if x != nil {
 		return x.Conflicts
+	}
+	return 0
+}
+
+func (x *UniqueView) GetStateVersion() uint32 {
+	if x != nil {
+		return x.StateVersion
+	}
+	return 0
+}
+
+func (x *UniqueView) GetValuesId() uint64 {
+	if x != nil {
+		return x.ValuesId
+	}
+	return 0
+}
+
+func (x *UniqueView) GetStage() int32 {
+	if x != nil {
+		return x.Stage
 	}
 	return 0
 }
@@ -1007,7 +1032,7 @@ const file_ringactor_internal_protocol_locks_proto_rawDesc = "" +
 	"\n" +
 	"UniqueList\x127\n" +
 	"\auniques\x18\x01 \x03(\v2\x1d.rivven.effects.v1.UniqueViewR\auniques\x12\x12\n" +
-	"\x04keys\x18\x02 \x01(\x04R\x04keys\"\xbe\x01\n" +
+	"\x04keys\x18\x02 \x01(\x04R\x04keys\"\x96\x02\n" +
 	"\n" +
 	"UniqueView\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\tR\x05index\x12\x18\n" +
@@ -1016,7 +1041,11 @@ const file_ringactor_internal_protocol_locks_proto_rawDesc = "" +
 	"\aretired\x18\x04 \x01(\bR\aretired\x12\x16\n" +
 	"\x06filled\x18\x05 \x01(\bR\x06filled\x12\x1a\n" +
 	"\bexamined\x18\x06 \x01(\x04R\bexamined\x12\x1c\n" +
-	"\tconflicts\x18\a \x01(\rR\tconflicts\"Q\n" +
+	"\tconflicts\x18\a \x01(\rR\tconflicts\x12#\n" +
+	"\rstate_version\x18\b \x01(\rR\fstateVersion\x12\x1b\n" +
+	"\tvalues_id\x18\t \x01(\x04R\bvaluesId\x12\x14\n" +
+	"\x05stage\x18\n" +
+	" \x01(\x05R\x05stage\"Q\n" +
 	"\rListConflicts\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\tR\x05index\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +

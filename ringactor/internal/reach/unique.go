@@ -41,23 +41,34 @@ func (k Kind) Uniques(ctx context.Context) ([]*protocol.UniqueList, error) {
 }
 
 // Owner returns the key that has a value in a unique index, or "" if there is none and the index is complete.
-func (k Kind) Owner(ctx context.Context, index, value string) (string, error) {
+// caller is the edition in the caller's program, or zero if the value is meant as it is stored.
+func (k Kind) Owner(ctx context.Context, index, value string, caller claims.Edition) (string, error) {
 	address := claims.Address{Kind: k.Name, KindID: k.ID, Index: index, Value: value}
-	owner, err := AskKey[*claims.Owner](ctx, Kind{Name: claims.Kind, system: k.system}, address.String(), &claims.Lookup{})
-	if owner.GetKey() != "" || err != nil && !errors.Is(err, partition.ErrNotFound) {
-		return owner.GetKey(), withoutEffect(err)
+	if owner, err := k.ownerAt(ctx, address); owner != "" || err != nil {
+		return owner, err
 	}
 	lists, err := k.Uniques(ctx)
+	if err == nil {
+		err = StateOf(index, lists).notReady(caller)
+	}
 	if err != nil {
 		return "", err
 	}
-	return "", StateOf(index, lists).NotReady()
+	return k.ownerAt(ctx, address) // a fill may have ended in between
+}
+
+func (k Kind) ownerAt(ctx context.Context, address claims.Address) (string, error) {
+	owner, err := AskKey[*claims.Owner](ctx, Kind{Name: claims.Kind, system: k.system}, address.String(), &claims.Lookup{})
+	if errors.Is(err, partition.ErrNotFound) {
+		return "", nil
+	}
+	return owner.GetKey(), withoutEffect(err)
 }
 
 // UniqueState is a unique index over all partitions.
 type UniqueState struct {
-	Index   string
-	Version uint32 // the highest
+	Index                 string
+	Version, StateVersion uint32 // the highest
 	// Declared, Known, Filled and Retired count the partitions of which that is true.
 	Partitions, Declared, Known, Filled, Retired int
 	Keys, Examined, Conflicts                    uint64
@@ -81,7 +92,8 @@ func StateOf(index string, lists []*protocol.UniqueList) UniqueState {
 		count(&s.Filled, u.GetFilled())
 		count(&s.Retired, u.GetRetired())
 		s.Version, s.Keys, s.Conflicts = max(s.Version, u.GetVersion()), s.Keys+list.GetKeys(), s.Conflicts+uint64(u.GetConflicts())
-		if u.GetFilled() {
+		s.StateVersion = max(s.StateVersion, u.GetStateVersion())
+		if u.GetFilled() || claims.Stage(u.GetStage()) == claims.Claimed {
 			s.Examined += list.GetKeys()
 		} else {
 			s.Examined += min(u.GetExamined(), list.GetKeys())
@@ -90,8 +102,8 @@ func StateOf(index string, lists []*protocol.UniqueList) UniqueState {
 	return s
 }
 
-// NotReady returns why a value that has no owner may still be in use, or nil.
-func (s UniqueState) NotReady() error {
+// notReady returns why a value that has no owner may still be in use, or nil.
+func (s UniqueState) notReady(caller claims.Edition) error {
 	notReady := func(reason, format string, args ...any) error {
 		return &partition.Error{Code: partition.CodeUnavailable, Reason: reason, Message: fmt.Sprintf("the unique index %q ", s.Index) + fmt.Sprintf(format, args...)}
 	}
@@ -100,6 +112,8 @@ func (s UniqueState) NotReady() error {
 		return notReady(protocol.ReasonIndexUnknown, "is missing in %d of %d partitions, because their leaders' programs don't have it", s.Partitions-s.Declared+s.Retired, s.Partitions)
 	case s.Filled < s.Partitions:
 		return notReady(protocol.ReasonIndexFilling, "is being filled, and has been through %d of %d keys", s.Examined, s.Keys)
+	case caller.Version != 0 && !(&claims.Declaration{Version: s.Version, StateVersion: s.StateVersion}).Fits(caller):
+		return notReady(protocol.ReasonIndexUnknown, "has version %d over states of version %d, but this program has %d and %d", s.Version, max(s.StateVersion, 1), caller.Version, caller.StateVersion)
 	case s.Conflicts > 0:
 		return notReady(protocol.ReasonIndexFailing, "has failed, because %d keys that are older than it have the value of another key, or none that it can take", s.Conflicts)
 	}

@@ -83,3 +83,28 @@ func TestTheRecordsOfTransactionsKeepTheirFormat(t *testing.T) {
 		t.Errorf("the conflicts are %v, or the value has lost its owner", got)
 	}
 }
+
+func TestStagesAndMisfitsKeepTheirFormat(t *testing.T) {
+	fork := new(store.Tx).Fork()
+	for _, stage := range []claims.Stage{claims.Closing, claims.Closed, claims.Releasing, claims.Released, claims.Claiming, claims.Claimed, claims.Checking} {
+		claims.Declarations.Put(fork, &claims.Declaration{Index: stage.String(), Version: 2, StateVersion: 3, ValuesId: 4, Stage: stage, Lost: true})
+	}
+	activity := &messages.Pending{Number: 1, Place: messages.Activities, Key: "ann", Id: "a", Message: &anypb.Any{TypeUrl: "type.googleapis.com/shop.Add"}, Failures: 3, Misfits: 2}
+	state, err := replica.State{}.Apply(1, &entry.Entry{
+		Id: 1, Term: 1, Clock: &entry.Clock{ElapsedMs: 1000}, Effects: []*entry.Change{entry.Put(activity)}, Records: fork.Changes(),
+	})
+	fixture.Must(t, err)
+	var written bytes.Buffer
+	_, err = state.WriteTo(&written)
+	fixture.Must(t, err)
+	golden, err := os.ReadFile("testdata/programs.snapshot")
+	fixture.Must(t, err)
+	if !bytes.Equal(written.Bytes(), golden) {
+		t.Errorf("the snapshot is now %x", written.Bytes())
+	}
+	state, err = replica.ReadState(bytes.NewReader(golden))
+	fixture.Must(t, err)
+	if d, it := claims.Declarations.Get(state.Tx(), claims.Released.String()), messages.Get(state.Tx(), 1); !d.Waits() || it.FailedAttempts() != 1 {
+		t.Errorf("got %v and %v", d, it)
+	}
+}

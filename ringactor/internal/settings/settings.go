@@ -43,6 +43,8 @@ var RetryPause = backoff.Policy{Min: time.Second, Max: time.Minute}
 type Settings struct {
 	// State is the type of the keys' states, nil if it is unknown.
 	State protoreflect.MessageType
+	// StateVersion is the version of the states that the program writes. 0 means 1.
+	StateVersion int
 	// Activities has the last one for a type of message after the earlier ones.
 	Activities  []Activity
 	Renames     Renames
@@ -62,6 +64,8 @@ type Settings struct {
 	// Checks return further faults of the kind. They run late, because package variables add to a kind after it is made.
 	Checks   []func() error
 	Workflow Workflow
+	// StandIn says that the program doesn't have the kind. There is no handler, and the server only ends transactions.
+	StandIn bool
 }
 
 // Workflow has what package workflow says of its kinds. It is zero for all others.

@@ -74,6 +74,8 @@ func (b *Batch) call(r *Request) (*anypb.Any, *partition.Failed) {
 		return b.operate(r)
 	case r.Caller != nil && protocol.IsAwaitReply(r.Message):
 		return b.awaitReply(r)
+	case b.p.Settings.StandIn:
+		return nil, b.unserved(protocol.ReasonUnserved)
 	case r.Caller != nil && protocol.IsReport(r.Message):
 		return nil, b.takeReport(r)
 	case r.Caller != nil && protocol.IsForKey(r.Message):

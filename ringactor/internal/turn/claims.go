@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
@@ -26,22 +27,46 @@ func (b *Batch) declareUniques() {
 	}
 	b.declared = true
 	for _, u := range b.p.Settings.Uniques.List() {
-		if next := nextDeclaration(b.tx, u); next != nil {
+		if next := b.p.nextDeclaration(b.tx, u, b.level); next != nil {
 			next.SinceMs = b.Entry.TimeMs
 			claims.Declarations.Put(b.tx, next)
 		}
 	}
 }
 
-// nextDeclaration returns nil if the partition's declaration agrees with the program.
-func nextDeclaration(tx *store.Tx, u *settings.Unique) *claims.Declaration {
+// nextDeclaration returns nil if the partition's declaration is to stay. Below entry.LevelPrograms it stays although
+// the program has another edition, which keeps the index closed.
+func (p *Partition) nextDeclaration(tx *store.Tx, u *settings.Unique, level uint32) *claims.Declaration {
 	switch d := claims.Declarations.Get(tx, u.Name); {
-	case u.IsActive() && (d == nil || d.GetRetired() || d.GetVersion() != u.Version):
+	case u.IsActive() && level >= entry.LevelPrograms:
+		return d.For(u.Name, p.editionOf(u))
+	case u.IsActive() && (d == nil || d.GetRetired()):
 		return &claims.Declaration{Index: u.Name, Version: u.Version}
 	case !u.IsActive() && d != nil && !d.GetRetired():
-		return &claims.Declaration{Index: u.Name, Retired: true}
+		return &claims.Declaration{Index: u.Name, Retired: true, ValuesId: d.GetValuesId(), Lost: d.GetLost()}
 	}
 	return nil
+}
+
+func (p *Partition) editionOf(u *settings.Unique) claims.Edition {
+	return p.Settings.EditionOf(u, p.Directory().Kind(claims.Kind).ID)
+}
+
+// isClosed reports whether no key may get another value in an index, because that could not be checked.
+func (p *Partition) isClosed(d *claims.Declaration) bool {
+	u := p.Settings.Uniques.Named(d.GetIndex())
+	return d.IsClosed() || u.IsActive() && !d.Fits(p.editionOf(u))
+}
+
+// refuseClosed returns the error for what has to wait until an index is open again.
+func (b *Batch) refuseClosed(d *claims.Declaration) error {
+	if b.level < entry.LevelPrograms {
+		return protocol.Failedf(partition.CodeUnavailable, "another version of the unique index %q needs feature level %d: upgrade or remove all older nodes",
+			d.GetIndex(), entry.LevelPrograms).AsError()
+	}
+	return &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonIndexFilling, Message: fmt.Sprintf(
+		"the unique index %q of kind %q is being filled again and can't check values yet, the request had no effect: try again once all nodes have the same program",
+		d.GetIndex(), b.p.Group.Kind)}
 }
 
 // claimValues adds to a turn the unique values that it claims and releases.
@@ -58,11 +83,21 @@ func (b *Batch) claimValues(key string, e *changes) error {
 			return err
 		}
 		have := claims.Get(b.tx, key, d.GetIndex())
+		if len(e.after) > 0 && b.p.isClosed(d) { // a deleted key has no value in any edition
+			old, err := b.valueIn(d, e.before)
+			if err != nil {
+				old = have.GetValue()
+			}
+			if want != old {
+				return b.refuseClosed(d)
+			}
+			continue
+		}
 		if want == have.GetValue() && (want != "" || have == nil) {
 			continue
 		}
 		// A key that is older than the index may be a duplicate. That is for the fill to report, and keeps no turn from taking effect.
-		if old, err := b.valueIn(d, e.before); !d.GetFilled() && want != "" && err == nil && old == want {
+		if old, err := b.valueIn(d, e.before); (!d.GetFilled() || d.GetStage() == claims.Checking) && want != "" && err == nil && old == want {
 			continue
 		}
 		if err := b.changeClaim(e, have, &claims.Claim{Key: key, Index: d.GetIndex(), Value: want}); err != nil {
@@ -123,7 +158,7 @@ func (b *Batch) changeClaim(e *changes, have, want *claims.Claim) error {
 }
 
 // valuesAreGone reports whether an index is being removed and has nothing to release, because an operator has deleted the
-// hidden kind. A program without any unique index doesn't run that kind.
+// hidden kind.
 func (b *Batch) valuesAreGone(index string) bool {
 	return claims.Declarations.Get(b.tx, index).GetRetired() && b.p.Directory().Absent(claims.Kind, 0)
 }
@@ -196,6 +231,9 @@ func (b *Batch) checkClaim(key string, m *protocol.CheckClaim) (changes, error) 
 	if d == nil {
 		return e, &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("kind %q has no unique index %.100q", b.p.Group.Kind, index)}
 	}
+	if b.p.isClosed(d) {
+		return e, b.refuseClosed(d)
+	}
 	value, err := b.valueIn(d, e.before)
 	have := claims.Get(b.tx, key, index)
 	switch {
@@ -219,7 +257,7 @@ func (b *Batch) retireUnique(index string) error {
 	if b.p.Settings.Uniques.Named(index).IsActive() {
 		return protocol.Invalid("the leader's program has the unique index %q, and would add it again: replace it with RemovedUnique", index)
 	}
-	if next := nextDeclaration(b.tx, &settings.Unique{Name: index}); next != nil {
+	if next := b.p.nextDeclaration(b.tx, &settings.Unique{Name: index}, b.level); next != nil {
 		next.SinceMs = b.Entry.TimeMs
 		claims.Declarations.Put(b.tx, next)
 	}

@@ -2,16 +2,17 @@ package turn
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )
@@ -36,40 +37,60 @@ type ClaimFill struct {
 	repeats  bool
 	// Waits says that the next step should follow after a pause.
 	Waits bool
+	// Blocked says that the next key has a state that only another program can read.
+	Blocked bool
 }
 
 // NeedsClaims reports whether [Batch.FillClaims] has anything to do.
-func NeedsClaims(tx *store.Tx, s *settings.Settings) bool {
-	for _, u := range s.Uniques.List() {
-		if nextDeclaration(tx, u) != nil {
+func NeedsClaims(tx *store.Tx, p *Partition, level uint32) bool {
+	for _, u := range p.Settings.Uniques.List() {
+		if p.nextDeclaration(tx, u, level) != nil {
 			return true
 		}
 	}
-	return len(unfilled(tx, s)) > 0
+	return len(p.unfilled(tx)) > 0
 }
 
-// unfilled leaves out the indexes whose values the program can't compute.
-func unfilled(tx *store.Tx, s *settings.Settings) (all []*claims.Declaration) {
+// unfilled returns the indexes that need a pass over the keys, without those whose values the program can't compute.
+func (p *Partition) unfilled(tx *store.Tx) (all []*claims.Declaration) {
 	if claims.Declarations.Len(tx) == 0 {
 		return nil
 	}
 	for d := range claims.Declared(tx) {
-		if !d.GetFilled() && (d.GetRetired() || s.Uniques.Named(d.GetIndex()).IsActive()) {
+		u, needsPass := p.Settings.Uniques.Named(d.GetIndex()), !d.GetFilled() && !d.Waits() || d.GetStage() == claims.Checking
+		if needsPass && (d.GetRetired() || u.IsActive() && d.Fits(p.editionOf(u))) {
 			all = append(all, d)
 		}
 	}
 	return all
 }
 
+// AdvanceUniques ends the present stage of those declarations that have not changed since.
+func (b *Batch) AdvanceUniques(all []*claims.Declaration) {
+	for _, d := range all {
+		switch {
+		case !proto.Equal(d, claims.Declarations.Get(b.tx, d.GetIndex())):
+		case d.GetRetired():
+			claims.Declarations.Delete(b.tx, d.GetIndex())
+		default:
+			claims.Declarations.Put(b.tx, d.Advanced())
+		}
+	}
+}
+
 // FillClaims does the next step of a fill, and returns where to go on.
 func (b *Batch) FillClaims(r *Request, at ClaimFill) ClaimFill {
-	of := unfilled(b.tx, &b.p.Settings)
+	of := b.p.unfilled(b.tx)
 	if !slices.EqualFunc(of, at.of, func(x, y *claims.Declaration) bool { return proto.Equal(x, y) }) {
 		at = ClaimFill{of: of}
 	}
-	at.Waits = true
+	at.Waits, at.Blocked = true, false
 	if len(of) == 0 || at.after == "" && b.hasLockBefore(of) {
 		return at
+	}
+	if i := slices.IndexFunc(of, func(d *claims.Declaration) bool { return d.GetStage() == claims.Closing }); i >= 0 {
+		b.AdvanceUniques(of[i : i+1])
+		return ClaimFill{}
 	}
 	step := b.newStep(r)
 	for key := range keystates.Table.Rows(b.tx).Range("", at.after+"\x00") {
@@ -77,7 +98,12 @@ func (b *Batch) FillClaims(r *Request, at ClaimFill) ClaimFill {
 			at.Waits = crowded
 			return at
 		}
-		if b.base.Share.Owns(key) && !b.fillKey(key, of) && !at.again {
+		inOrder, blocked := b.fillKey(key, of)
+		if blocked {
+			at.Blocked = true
+			return at
+		}
+		if !inOrder && !at.again {
 			at.again, at.inOrder = true, at.after
 		}
 		at.after = key
@@ -88,13 +114,7 @@ func (b *Batch) FillClaims(r *Request, at ClaimFill) ClaimFill {
 	if at.again {
 		return ClaimFill{of: of, after: at.inOrder, Examined: at.Examined, repeats: true, Waits: true}
 	}
-	for _, d := range of {
-		if d.GetRetired() {
-			claims.Declarations.Delete(b.tx, d.GetIndex())
-		} else {
-			claims.Declarations.Put(b.tx, &claims.Declaration{Index: d.GetIndex(), Version: d.GetVersion(), Filled: true, SinceMs: d.GetSinceMs()})
-		}
-	}
+	b.AdvanceUniques(of)
 	return ClaimFill{}
 }
 
@@ -110,12 +130,16 @@ func (b *Batch) hasLockBefore(all []*claims.Declaration) bool {
 }
 
 // fillKey reports whether a key has its claims. Otherwise it begins a transaction for the first that is wrong.
-func (b *Batch) fillKey(key string, all []*claims.Declaration) (inOrder bool) {
+// A key whose state has another program's version blocks the fill, because any value could be the one that it has.
+func (b *Batch) fillKey(key string, all []*claims.Declaration) (inOrder, blocked bool) {
+	if !b.base.Share.Owns(key) {
+		return true, false
+	}
 	r := &Request{Key: key, Message: &anypb.Any{TypeUrl: indexingURL, Value: keystates.Get(b.tx, key)}}
 	b.p.Runner.BeginTurn(r)
 	setAside := b.screen(r)
 	if setAside != nil && !r.Final {
-		return false
+		return false, false
 	}
 	for _, d := range all {
 		have := claims.Get(b.tx, key, d.GetIndex())
@@ -126,21 +150,40 @@ func (b *Batch) fillKey(key string, all []*claims.Declaration) (inOrder bool) {
 		} else {
 			err = setAside.AsError()
 		}
+		if errors.Is(err, partition.ErrUnavailable) {
+			return false, true
+		}
 		want := &claims.Claim{Key: key, Index: d.GetIndex(), Value: value}
 		if err != nil {
 			want.Conflict = protocol.Encodable(protocol.FailedFrom(key, err).GetMessage(), maxErrorText)
 		}
-		if value == have.GetValue() && (value != "" || want.GetConflict() == have.GetConflict()) {
-			continue
+		if !b.fillClaim(d, have, want) {
+			return false, false
 		}
-		// The old value goes first and alone, because a violation would undo its release.
-		if have.Owned() != "" {
-			want = &claims.Claim{Key: key, Index: d.GetIndex()}
-		}
-		b.reclaim(have, want)
-		return false
 	}
-	return true
+	return true, false
+}
+
+// fillClaim reports whether a key's claim is as the stage of its index needs it. Otherwise it begins to correct it.
+func (b *Batch) fillClaim(d *claims.Declaration, have, want *claims.Claim) (inOrder bool) {
+	none := &claims.Claim{Key: want.GetKey(), Index: want.GetIndex()}
+	switch {
+	case d.GetLost() && have.Owned() != "":
+		b.reclaim(nil, none) // there is nothing to release
+	case want.GetValue() == have.GetValue() && (want.GetValue() != "" || want.GetConflict() == have.GetConflict()):
+		return true
+	case d.GetStage() == claims.Checking:
+		closing := proto.CloneOf(d)
+		closing.Stage, closing.Filled, closing.SinceMs = claims.Closing, false, b.Entry.TimeMs
+		claims.Declarations.Put(b.tx, closing)
+	case have.Owned() != "": // the old value goes first and alone, because a violation would undo its release
+		b.reclaim(have, none)
+	case d.GetStage() == claims.Releasing:
+		return true
+	default:
+		b.reclaim(have, want)
+	}
+	return false
 }
 
 // reclaim changes the claim of a key whose state stays as it is. If that can't be done now, a later pass does it.
@@ -169,7 +212,7 @@ func (b *Batch) RetryConflicts(r *Request, last *claims.Claim) *claims.Claim {
 				return last
 			}
 			last = claims.Get(b.tx, key, d.GetIndex())
-			if d.GetFilled() && last.GetValue() != "" && b.base.Share.Owns(key) {
+			if d.GetFilled() && !b.p.isClosed(d) && last.GetValue() != "" && b.base.Share.Owns(key) {
 				b.reclaim(last, &claims.Claim{Key: key, Index: d.GetIndex(), Value: last.GetValue()})
 			}
 		}

@@ -172,7 +172,7 @@ func (l *Local) commit(k *localKind, fill func(*Batch)) {
 	b := NewBatch(&k.Partition, Start{State: k.state, TimeMs: l.nowMs, Clock: &entry.Clock{ElapsedMs: l.nowMs, WallMs: l.nowMs}, Level: l.level})
 	b.Entry.Id = k.state.Last + 1
 	b.DropOldEvents()
-	if NeedsClaims(b.tx, &k.Settings) { // there are no keys yet, so one step is enough
+	if NeedsClaims(b.tx, &k.Partition, l.level) { // there are no keys yet, so one step is enough
 		b.declareUniques()
 		b.FillClaims(&Request{}, ClaimFill{})
 	}

@@ -23,6 +23,10 @@ func (b *Batch) serve(r *Request) *protocol.Reply {
 		reply.Failed = protocol.Failedf(partition.CodeInvalid, "the leader runs an older version: %v", err)
 		return reply
 	}
+	if b.p.Settings.StandIn && !isForStandIn(request) {
+		reply.Failed = b.unserved(protocol.ReasonUnserved)
+		return reply
+	}
 	var answer proto.Message
 	switch m := request.(type) {
 	case *messages.Deliver:

@@ -153,6 +153,9 @@ func (b *Batch) prepareStep(l *leg) *partition.Failed {
 }
 
 func (b *Batch) stepTurn(l *leg, turn *Request) *partition.Failed {
+	if b.p.Settings.StandIn {
+		return b.unserved("") // with the reason, the router would keep locking the earlier keys
+	}
 	e, failed := b.guarded(turn)
 	if failed != nil {
 		return failed

@@ -48,9 +48,12 @@ func (v *Partition) showLock(lock *transactions.Lock) *protocol.LockView {
 func (v *Partition) listUniques() *protocol.UniqueList {
 	list := &protocol.UniqueList{Keys: uint64(keystates.Table.Len(v.tx()))}
 	for d := range claims.Declared(v.tx()) {
+		u, valuesID := v.Settings.Uniques.Named(d.GetIndex()), v.Directory.Kind(claims.Kind).ID
+		outdated := d.IsClosed() || u.IsActive() && !d.Fits(v.Settings.EditionOf(u, valuesID)) || valuesID == 0 && d.GetValuesId() != 0
 		view := &protocol.UniqueView{
-			Index: d.GetIndex(), Version: d.GetVersion(), Known: v.Settings.Uniques.Named(d.GetIndex()).IsActive(),
-			Retired: d.GetRetired(), Filled: d.GetFilled() || list.GetKeys() == 0 && !d.GetRetired(), Examined: v.Leader.ClaimsExamined(),
+			Index: d.GetIndex(), Version: d.GetVersion(), Known: u.IsActive(),
+			StateVersion: d.GetStateVersion(), ValuesId: d.GetValuesId(), Stage: int32(d.GetStage()),
+			Retired: d.GetRetired(), Filled: !outdated && (d.GetFilled() || list.GetKeys() == 0 && !d.GetRetired()), Examined: v.Leader.ClaimsExamined(),
 			Conflicts: uint32(v.countOwned(claims.Conflicts(v.tx(), d.GetIndex(), ""))), //nolint:gosec // bounded
 		}
 		list.Uniques = append(list.Uniques, view)
