@@ -44,8 +44,6 @@ type Kind struct {
 	decoder     any             // a func([]byte) (*S, error) for the states of a durable kind, whose indexes know S
 
 	hasMethod func(*plain.Type) bool // nil unless Define has made the kind
-	// stateVersion is nil unless Define has made the kind. All copies share it, because a Migrate may follow them.
-	stateVersion *int
 }
 
 // With returns a copy of the kind with further options. Use it for those that belong to a node, such
@@ -60,17 +58,9 @@ func (k Kind) With(options ...KindOption) Kind {
 	return k
 }
 
-// finalSettings returns the settings of a kind that is complete.
-func (k Kind) finalSettings() *settings.Settings {
-	if k.stateVersion != nil {
-		k.settings.StateVersion = *k.stateVersion
-	}
-	return &k.settings
-}
-
 func (k Kind) openDurable(p partition.Group) Replica {
 	replica := &durable.Replica{}
-	server := durable.Props(durable.Config{Group: p, Replica: replica, Handler: k.handler, IDRetention: k.idRetention, Settings: *k.finalSettings()})
+	server := durable.Props(durable.Config{Group: p, Replica: replica, Handler: k.handler, IDRetention: k.idRetention, Settings: k.settings})
 	return Replica{Machine: replica.NewMachine, Server: server, durable: replica}
 }
 

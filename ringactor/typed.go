@@ -59,7 +59,7 @@ func Define[S any](name string, options ...KindOption) *Typed[S] {
 		state: plain.For[S](), version: 1, upgrades: map[int]*upgrade[S]{},
 		handlers: map[protoreflect.FullName]handler[S]{}, outcomes: map[protoreflect.FullName]handler[S]{},
 	}
-	k.Kind = Kind{Name: name, Type: metadata.KindDurable, Partitions: 1, ReplicationFactor: 3, autoSplit: true, handler: k.handle, stateVersion: &k.version}
+	k.Kind = Kind{Name: name, Type: metadata.KindDurable, Partitions: 1, ReplicationFactor: 3, autoSplit: true, handler: k.handle}
 	k.settings.Plain = plain.Declared{Messages: map[protoreflect.FullName]*plain.Type{}, Collections: map[string]plain.Collection{}}
 	stateType := k.declare(k.state, "State")
 	stateType.Versions = storedStates[S]{k}

@@ -21,7 +21,7 @@ import (
 // UniqueIndex is what [Unique] returns.
 type UniqueIndex struct {
 	kind, name string
-	of         AnyKind // a Migrate may follow the index
+	program    *settings.Settings
 	declared   *settings.Unique
 }
 
@@ -65,7 +65,7 @@ func Unique[S any](k AnyKind, name string, value func(state *S) string, options 
 		u.Fault = errors.New("it needs a function, and a version of at least 1")
 	}
 	kind.settings.Uniques.All = append(kind.settings.Uniques.All, u)
-	return &UniqueIndex{kind.Name, name, k, u}
+	return &UniqueIndex{kind.Name, name, &kind.settings, u}
 }
 
 // RemovedUnique takes the place of a [Unique] index that a kind no longer has. The partitions then release its values
@@ -93,7 +93,7 @@ func (u *UniqueIndex) Lookup(ctx context.Context, n Node, value string) (key str
 	}
 	kind, err := reach.Open(ctx, n.System(), u.kind)
 	if err == nil {
-		key, err = kind.Owner(ctx, u.name, value, u.of.kind().finalSettings().EditionOf(u.declared, 0))
+		key, err = kind.Owner(ctx, u.name, value, u.program.EditionOf(u.declared, 0))
 	}
 	return key, explainQuery(err, nil)
 }

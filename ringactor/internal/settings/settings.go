@@ -43,8 +43,6 @@ var RetryPause = backoff.Policy{Min: time.Second, Max: time.Minute}
 type Settings struct {
 	// State is the type of the keys' states, nil if it is unknown.
 	State protoreflect.MessageType
-	// StateVersion is the version of the states that the program writes. 0 means 1.
-	StateVersion int
 	// Activities has the last one for a type of message after the earlier ones.
 	Activities  []Activity
 	Renames     Renames

@@ -46,7 +46,7 @@ func (u *Unique) IsActive() bool { return u != nil && u.Value != nil }
 
 // EditionOf returns the edition of an index in this program. valuesID is the id of the hidden kind.
 func (s *Settings) EditionOf(u *Unique, valuesID uint64) claims.Edition {
-	return claims.Edition{Version: u.Version, StateVersion: uint32(max(s.StateVersion, 1)), ValuesID: valuesID} //nolint:gosec // a small number
+	return claims.Edition{Version: u.Version, StateVersion: s.Indexes.StateVersion(), ValuesID: valuesID}
 }
 
 // Of returns the value of a state. It runs the application's code.

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
@@ -30,9 +31,9 @@ func newUniqueShelf(t *testing.T) shelf {
 	return s
 }
 
-func (s shelf) deployUnique(level, version uint32, stateVersion int, value func(string) string) {
+func (s shelf) deployUnique(level, version, stateVersion uint32, value func(string) string) {
 	u := &settings.Unique{Name: "text", Version: version, Value: func(state []byte) (string, error) { return value(textOf(state)), nil }}
-	s.level, s.Settings.StateVersion, s.Settings.Uniques = level, stateVersion, &settings.Uniques{All: []*settings.Unique{u}}
+	s.level, s.Settings.Indexes, s.Settings.Uniques = level, &indexes.Declared{Migrated: stateVersion - 1}, &settings.Uniques{All: []*settings.Unique{u}}
 }
 
 // offer returns the text of the failure, if the turn fails before its transaction begins.
