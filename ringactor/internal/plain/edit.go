@@ -26,13 +26,13 @@ func (c *Codec[T]) OpenIn(m *Memory, stored []byte) (*Edit[T], error) {
 		e.before, err = c.encode(&e.Value, encoder{})
 	}
 	if err == nil && c.shape != nil && len(stored) > 0 && !bytes.Equal(stored, e.before) {
-		m.keeper().remember(Place{}, c.treeOf(&e.Value, e.before, stored))
+		m.keeper().remember(Place{}, c.treeOf(m.keeper(), &e.Value, e.before, stored))
 	}
 	return e, err
 }
 
-func (c *Codec[T]) treeOf(value *T, text, stored []byte) *tree {
-	t := newTree(c.shape, reflect.ValueOf(value).Elem(), text)
+func (c *Codec[T]) treeOf(k *keeper, value *T, text, stored []byte) *tree {
+	t := k.newTree(c.shape, reflect.ValueOf(value).Elem(), text)
 	t.stored = stored
 	return t
 }
@@ -49,7 +49,7 @@ func (e *Edit[T]) Encode(removed []string) (text []byte, changed bool, err error
 	changed = !bytes.Equal(text, e.before)
 	if k != nil && c.shape != nil {
 		c.rememberReplaced(k, Place{}, e.before)
-		text, changed = k.write(Place{}, c.treeOf(&e.Value, text, nil), removed)
+		text, changed = k.write(Place{}, c.treeOf(k, &e.Value, text, nil), removed)
 		if err := k.check(); err != nil {
 			return nil, false, err
 		}
@@ -65,19 +65,19 @@ func (c *Codec[T]) rememberReplaced(k *keeper, at Place, stored []byte) {
 	if k.places[at.Collection][at.Name] == nil && stored != nil {
 		if value, err := c.Decode(stored); err == nil {
 			if text, err := c.encode(&value, encoder{}); err == nil {
-				k.remember(at, c.treeOf(&value, text, stored))
+				k.remember(at, c.treeOf(k, &value, text, stored))
 			}
 		}
 	}
 }
 
 // unknownIn returns the tree of a value that was just decoded, and nil if its text has no unknown fields.
-func (c *Codec[T]) unknownIn(value T, stored []byte) *tree {
+func (c *Codec[T]) unknownIn(m *Memory, value T, stored []byte) *tree {
 	text, err := c.encode(&value, encoder{})
 	if err != nil || bytes.Equal(text, stored) {
 		return nil
 	}
-	return c.treeOf(&value, text, stored)
+	return c.treeOf(m.keeper(), &value, text, stored)
 }
 
 func (c *Codec[T]) mayHaveUnknown(stored []byte) bool {
@@ -90,7 +90,7 @@ func (c *Codec[T]) NoteMessage(m *Memory, value T, text []byte) {
 	if !c.mayHaveUnknown(text) {
 		return
 	}
-	if t := c.unknownIn(value, text); t != nil {
+	if t := c.unknownIn(m, value, text); t != nil {
 		t.setFate(given)
 		m.keeper().read = append(m.keeper().read, t)
 	}
@@ -101,7 +101,7 @@ func (c *Codec[T]) NoteItem(m *Memory, at func() Place, value T, stored []byte) 
 	if m.k != nil && m.k.size > maxRemembered || !c.mayHaveUnknown(stored) {
 		return
 	}
-	if t := c.unknownIn(value, stored); t != nil {
+	if t := c.unknownIn(m, value, stored); t != nil {
 		m.keeper().remember(at(), t)
 		m.k.size += len(stored)
 	}
@@ -110,26 +110,26 @@ func (c *Codec[T]) NoteItem(m *Memory, at func() Place, value T, stored []byte) 
 // Replace returns the new text of an item. stored is nil if the item is new. The turn may still be refused when it ends.
 func (c *Codec[T]) Replace(m *Memory, at Place, stored []byte, value *T, removed []string) ([]byte, error) {
 	text, err := c.Encode(value)
-	if err != nil || c.shape == nil || m.k == nil && c.isKnown(stored) {
+	if err != nil || c.shape == nil || m.k == nil && c.isKnown(m, stored) {
 		return text, err
 	}
 	k := m.keeper()
 	c.rememberReplaced(k, at, stored)
-	whole, changed := k.write(at, c.treeOf(value, text, nil), removed)
+	whole, changed := k.write(at, c.treeOf(k, value, text, nil), removed)
 	if !changed {
 		whole = stored
 	}
 	if !bytes.Equal(whole, text) {
-		k.remember(at, c.treeOf(value, text, whole))
+		k.remember(at, c.treeOf(k, value, text, whole))
 	}
 	return whole, k.err
 }
 
 // isKnown reports whether this program loses nothing by replacing a stored text.
-func (c *Codec[T]) isKnown(stored []byte) bool {
+func (c *Codec[T]) isKnown(m *Memory, stored []byte) bool {
 	if stored == nil {
 		return true
 	}
 	value, err := c.Decode(stored)
-	return err != nil || c.unknownIn(value, stored) == nil
+	return err != nil || c.unknownIn(m, value, stored) == nil
 }

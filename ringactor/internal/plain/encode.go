@@ -167,7 +167,7 @@ func (e *encoder) object(s *shape, v reflect.Value) *fault {
 func (e *encoder) zeroField(f field, v reflect.Value) {
 	before := len(e.out)
 	e.separate()
-	e.text(f.name)
+	_ = e.text(f.name) // it has matched fieldName
 	e.out = append(e.out, ':')
 	switch {
 	case e.zero(f.shape, v) == nil:

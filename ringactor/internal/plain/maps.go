@@ -62,7 +62,9 @@ func (s *shape) readKey(name string) (string, *fault) {
 		return strings.TrimLeft(name, "0"), nil
 	}
 	var quoted encoder
-	quoted.text(name)
+	if f := quoted.text(name); f != nil {
+		return name, f
+	}
 	key, f := readBack(s.t.Key(), quoted.out)
 	if f != nil {
 		return name, f

@@ -245,7 +245,7 @@ func TestAnOldProgramStoresWhatTheNewOneWouldOrRefuses(t *testing.T) {
 
 		value, k := decodeAny(t, older, stored), new(Memory).keeper()
 		s, before := encodeAny(t, value, encoder{})
-		read := newTree(s, value, before)
+		read := k.newTree(s, value, before)
 		read.stored = stored
 		k.remember(Place{}, read)
 		looksAlike := change(random(2), value, sort)
@@ -253,7 +253,7 @@ func TestAnOldProgramStoresWhatTheNewOneWouldOrRefuses(t *testing.T) {
 		if looksAlike || bytes.Equal(stored, before) || bytes.Equal(before, after) { // nothing is unknown, or the old program sees no change
 			continue
 		}
-		got, _ := k.write(Place{}, newTree(s, value, after), nil)
+		got, _ := k.write(Place{}, k.newTree(s, value, after), nil)
 		tried[sort]++
 		if err := k.check(); err != nil && strings.Contains(err.Error(), added) {
 			refused[sort]++

@@ -59,7 +59,7 @@ func checkText(s *shape, text []byte) error {
 
 func surveyOf(s *shape, text []byte) survey {
 	v := survey{cursor: cursor{text: text}}
-	v.value(s)
+	_ = v.value(s) // only a strict one finds faults
 	return v
 }
 

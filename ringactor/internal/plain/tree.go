@@ -19,7 +19,7 @@ type node struct {
 	shape *shape
 	// isOmitted says that it is a zero field, which its struct leaves out.
 	isOmitted bool
-	// identity is a hash of the addresses of its strings, and 0 without any. An assignment keeps it, and decoding
+	// identity is a hash of the numbers of its strings, and 0 without any. An assignment keeps it, and decoding
 	// gives each string its own. So it tells apart values that look the same.
 	identity uint64
 
@@ -92,19 +92,17 @@ func (n *node) pathOf(child *node, path string) string {
 // tree is a whole value.
 type tree struct {
 	*node
-	// strings keeps the addresses in the identities from being used again.
-	strings []string
-	stored  []byte // nil if it is being written
+	stored []byte // nil if it is being written
 }
 
 // newTree takes a value with its encoding.
-func newTree(s *shape, v reflect.Value, text []byte) *tree {
+func (k *keeper) newTree(s *shape, v reflect.Value, text []byte) *tree {
 	t := &tree{node: parse(text)}
-	t.describe(t.node, s, v)
+	k.describe(t.node, s, v)
 	return t
 }
 
-func (t *tree) describe(n *node, s *shape, v reflect.Value) {
+func (k *keeper) describe(n *node, s *shape, v reflect.Value) {
 	if s.form == pointer && !v.IsNil() {
 		s, v = s.elem, v.Elem()
 	}
@@ -116,18 +114,17 @@ func (t *tree) describe(n *node, s *shape, v reflect.Value) {
 		n.walk(func(part *node) { part.shape = s })
 	case s.form == list:
 		for i, child := range n.children {
-			t.describe(child, s.elem, v.Index(i))
+			k.describe(child, s.elem, v.Index(i))
 		}
 	case s.form == dictionary:
 		entries, _ := entriesOf(s, v) // it has been encoded
 		for i, child := range n.children {
-			t.describe(child, s.elem, entries[i].value)
+			k.describe(child, s.elem, entries[i].value)
 		}
 	case s.form == object:
-		t.describeFields(n, v)
+		k.describeFields(n, v)
 	case v.Kind() == reflect.String && v.Len() > 1: // shorter ones share their bytes
-		t.strings = append(t.strings, v.String())
-		n.identity = uint64(uintptr(unsafe.Pointer(unsafe.StringData(v.String())))) //nolint:gosec // it is only compared
+		n.identity = k.numberOf(v.String())
 	}
 	for _, child := range n.children {
 		n.identity = (n.identity + child.identity) * 0x9e3779b97f4a7c15
@@ -135,8 +132,17 @@ func (t *tree) describe(n *node, s *shape, v reflect.Value) {
 	}
 }
 
+// numberOf gives two strings the same number if they share their bytes in memory.
+func (k *keeper) numberOf(text string) uint64 {
+	data := unsafe.StringData(text) //nolint:gosec // it is only compared
+	if k.strings[data] == 0 {
+		k.strings[data] = uint64(len(k.strings)) + 1
+	}
+	return k.strings[data]
+}
+
 // describeFields adds the zero fields in which a newer program may have stored something.
-func (t *tree) describeFields(n *node, v reflect.Value) {
+func (k *keeper) describeFields(n *node, v reflect.Value) {
 	written := n.children
 	n.children = nil
 	for _, f := range n.shape.fields {
@@ -154,7 +160,7 @@ func (t *tree) describeFields(n *node, v reflect.Value) {
 		default:
 			continue
 		}
-		t.describe(child, f.shape, v.FieldByIndex(f.index))
+		k.describe(child, f.shape, v.FieldByIndex(f.index))
 		n.children = append(n.children, child)
 	}
 }
@@ -265,7 +271,7 @@ func (n *node) join(parts []*node) []byte {
 	for _, part := range parts {
 		e.separate()
 		if n.isObject() {
-			e.text(strings.ToValidUTF8(part.name, "\ufffd"))
+			_ = e.text(strings.ToValidUTF8(part.name, "\ufffd"))
 			e.out = append(e.out, ':')
 		}
 		e.out = append(e.out, part.text...)

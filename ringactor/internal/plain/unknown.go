@@ -46,10 +46,11 @@ type keeper struct {
 	twins   map[likeness]*twins
 	// aliases leads from the identities of a value that was read again to those of the first read.
 	aliases map[uint64]uint64
-	reread  []*tree
+	strings map[*byte]uint64 // see numberOf
 
-	fresh  []*shape // of the written structs that are new as far as it can tell
-	doubts []doubt
+	fresh []*shape // of the written structs that are new as far as it can tell
+	// doubts has the twins that an edited struct now equals. It may be one of those that has moved instead.
+	doubts []*twins
 	err    error
 }
 
@@ -67,6 +68,9 @@ type twins struct {
 	carried string
 	whole   []byte // of the first
 	differ  bool   // in their unknown fields
+	given   *node  // one of the message, if there is any
+	passed  int    // see next
+	doubted string // the field that is at stake, if they are among the doubts
 }
 
 func (t *twins) add(n *node) {
@@ -76,6 +80,9 @@ func (t *twins) add(n *node) {
 	}
 	if len(t.nodes) == 0 {
 		t.whole = whole
+	}
+	if n.fate == given {
+		t.given = n
 	}
 	t.nodes, t.carried, t.differ = append(t.nodes, n), cmp.Or(t.carried, n.carried), t.differ || !bytes.Equal(whole, t.whole)
 }
@@ -87,15 +94,9 @@ func addTwin(all map[likeness]*twins, like likeness, n *node) {
 	all[like].add(n)
 }
 
-// doubt is a struct that was taken for edited, although it now equals others. It may be one of those that has moved.
-type doubt struct {
-	*twins
-	field string
-}
-
 func (m *Memory) keeper() *keeper {
 	if m.k == nil {
-		m.k = &keeper{places: map[string]map[string]*tree{}, twins: map[likeness]*twins{}, aliases: map[uint64]uint64{}}
+		m.k = &keeper{places: map[string]map[string]*tree{}, twins: map[likeness]*twins{}, aliases: map[uint64]uint64{}, strings: map[*byte]uint64{}}
 	}
 	return m.k
 }
@@ -122,7 +123,6 @@ func (n *node) setFate(f fate) { n.walk(func(part *node) { part.fate = f }) }
 // remember adds a value that was read.
 func (k *keeper) remember(at Place, t *tree) {
 	if first := k.places[at.Collection][at.Name]; first != nil {
-		k.reread = append(k.reread, t)
 		k.alias(t.node, first.node)
 		return
 	}
@@ -255,7 +255,7 @@ func (k *keeper) trace(n *node) {
 		same = k.twins[n.likeness()]
 	}
 	isNew := n.replaced == nil || n.replaced.isOmitted && n.replaced.carried == ""
-	if same != nil && (isNew || same.find(given) != nil) {
+	if same != nil && (isNew || same.given != nil) {
 		k.take(n, same)
 		return
 	}
@@ -277,14 +277,16 @@ func (k *keeper) addFresh(n *node) {
 	}
 }
 
-// find returns a twin with a fate that has not turned up elsewhere, or nil.
-func (t *twins) find(f fate) *node {
-	for _, n := range t.nodes {
-		if n.fate == f && (!n.isTaken || f == given) {
+// next returns the twin that most probably has turned up in a further place: one that has left its own, that of
+// the message, or one that may still leave. All calls together pass the twins twice.
+func (t *twins) next() *node {
+	for ; t.passed < 2*len(t.nodes); t.passed++ {
+		n, isSecondPass := t.nodes[t.passed%len(t.nodes)], t.passed >= len(t.nodes)
+		if !n.isTaken && (n.fate == gone || isSecondPass && t.given == nil) {
 			return n
 		}
 	}
-	return nil
+	return cmp.Or(t.given, t.nodes[0])
 }
 
 // take explains a written struct as one that was moved or copied.
@@ -292,7 +294,7 @@ func (k *keeper) take(n *node, same *twins) {
 	if same.differ {
 		k.refuse(same.carried)
 	}
-	n.source = cmp.Or(same.find(gone), same.find(given), same.find(stays), same.nodes[0])
+	n.source = same.next()
 	if n.identity == 0 && n.source.fate != given {
 		n.source.mayBeChance = true
 		if n.source.isTaken {
@@ -321,8 +323,8 @@ func (k *keeper) edit(n *node, same *twins) {
 	}
 	if field := cmp.Or(same.carried, n.replaced.carried); n.identity != 0 {
 		k.refuse(field)
-	} else {
-		k.doubts = append(k.doubts, doubt{same, field})
+	} else if same.doubted == "" && field != "" {
+		same.doubted, k.doubts = field, append(k.doubts, same)
 	}
 }
 
@@ -337,7 +339,7 @@ func (k *keeper) refuse(field string) {
 func (k *keeper) check() error {
 	for _, d := range k.doubts {
 		if slices.ContainsFunc(d.nodes, func(n *node) bool { return n.fate != stays }) {
-			k.refuse(d.field)
+			k.refuse(d.doubted)
 		}
 	}
 	for _, t := range k.read {
