@@ -58,7 +58,7 @@ const settlePrefix = "settle/"
 // The parent's side.
 
 func (j *journal) startChild(s freshStep, isNewWork bool) {
-	name, token := j.workName(s.number), j.token(s.number, s.step)
+	name, token := j.workName(s.number), j.token(s.step)
 	input, _ := encodeInput(s.message) // the replay has checked it
 	m := join{Purpose: toStart, Input: input, Origin: seedFrom(binary.BigEndian.Uint64(token[:])), Unique: j.d.uniqueChildren}
 	if !isNewWork {

@@ -54,29 +54,43 @@ func (j *journal) issue(s freshStep) {
 
 // identify gives a step what tells its new work from all other work.
 func (j *journal) identify(s *freshStep, isNew bool) {
+	identity := step{Name: s.Name, Input: s.hash, Twins: s.number} // below feature level 5 the journal has no inputs
+	if j.isUpgraded && s.Input == 0 && s.hash != 0 {
+		identity.Twins = j.count(s.Name, s.hash)
+		s.Input, s.Twins = s.hash, identity.Twins
+	}
 	if s.Sort == Child && s.Key == "" {
-		token := j.token(s.number, step{Name: s.Name, Input: s.hash})
+		token := j.token(identity)
 		s.Key = fmt.Sprintf("%s/%x", cut(j.id, maxIDPrefix), token[:8])
 	}
 	j.Bytes += len(s.Key)
 	if !j.isUpgraded {
 		return
 	}
-	s.Input = cmp.Or(s.Input, s.hash)
 	if !isNew {
 		s.ID, s.Refusals = "", s.Refusals+1
 	}
+}
+
+// count returns how many steps have a name and an input.
+func (j *journal) count(name string, input uint32) (count int) {
+	for i := range j.steps {
+		if j.steps[i].Input == input && j.steps[i].Name == name {
+			count++
+		}
+	}
+	return count
 }
 
 // maxIDPrefix is how many bytes of its parent's id begin the id of a child, so that Step.Key has all of that.
 const maxIDPrefix = 100
 
 // token identifies the work of a step. It is derived and not drawn, so a step that is taken once more after a restore
-// or a repair gets the same one. Ids that are in use depend on how it is computed.
-func (j *journal) token(number int, s step) [sha256.Size]byte {
+// or a repair gets the same one, even under another number. Ids that are in use depend on how it is computed.
+func (j *journal) token(s step) [sha256.Size]byte {
 	start := j.Started.UnixMilli()
 	return sha256.Sum256(fmt.Appendf(nil, "%s %q %d %d %d %s %q %d %d",
-		j.d.kind.Name, j.id, cmp.Or(j.Seed, start), j.Generation-start, number, s.Name, s.Key, s.Input, s.Refusals))
+		j.d.kind.Name, j.id, cmp.Or(j.Seed, start), j.Generation-start, s.Twins, s.Name, s.Key, s.Input, s.Refusals))
 }
 
 // hasID reports whether the id of an activity is known.
@@ -87,7 +101,7 @@ func (j *journal) activityID(s freshStep) string {
 	if s.ID != "" || s.Input == 0 {
 		return s.ID
 	}
-	b := j.token(s.number, s.step)
+	b := j.token(s.step)
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
 }

@@ -132,11 +132,11 @@ type step struct {
 
 	// Lost is set with Again if the step hasn't failed, but has lost its work.
 	Lost bool
-	// Input is a hash. The id of an activity is derived from it and from the number of Refusals so far. ID is the
-	// random one of an activity that began without a hash.
-	Input    uint32
-	Refusals int
-	ID       string
+	// Input is a hash, and Twins counts the earlier steps with the same name and input. The id of an activity is derived from
+	// both and from the number of Refusals so far. ID is the random one of an activity that began without a hash.
+	Input           uint32
+	Twins, Refusals int
+	ID              string
 	// Since is the number of arrivals when it was last taken again. Round is that of a compensation: see undoing.
 	Since, Round int
 	// Joins says that an earlier call may have started the child. Reused says that something else has.

@@ -452,3 +452,26 @@ func TestASignalIsUnreadUntilAllReturnsIt(t *testing.T) {
 	r.expectUnread(cancelled, "map[Said:1]")
 	r.expectUnread(completed, "map[]")
 }
+
+// Two harnesses draw the same seed, so the second one stands for a run that a repair has taken back to its start.
+func TestAStepKeepsItsIDUnderAnotherNumber(t *testing.T) {
+	var all []string
+	for _, isPatched := range []bool{false, true} {
+		s := newShop(t, func(s *shop, w *workflow.Run, in int) (string, error) {
+			if isPatched && w.Patched("wait") {
+				w.After(time.Hour).Cancel()
+			}
+			for range 2 - 2*in {
+				workflow.Do(w, charge, "charge")
+				workflow.Start(w, s.flow, "", 1)
+			}
+			return workflow.Do(w, charge, "charge").Get()
+		})
+		s.start("a", 0)
+		s.expectIDs(5)
+		all = append(all, fmt.Sprint(slices.Sorted(slices.Values(s.ids))))
+	}
+	if all[0] != all[1] {
+		t.Errorf("the ids were %s, and are now %s", all[0], all[1])
+	}
+}
