@@ -302,6 +302,7 @@ linters:
             - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/crashes$
+            - github.com/hupe1980/rivven-cluster/internal/schema$
             - github.com/hupe1980/rivven-cluster/internal/stopping$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
@@ -483,6 +484,7 @@ linters:
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/loopback$
             - github.com/hupe1980/rivven-cluster/internal/inspectwire$
+            - github.com/hupe1980/rivven-cluster/internal/schema$
             - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/node/coord$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$

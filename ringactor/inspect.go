@@ -23,4 +23,6 @@ func InspectLimits(n Node) inspect.Limits { return inspect.Limits{System: n.Syst
 func InspectSaved(k Kind) *inspect.Saved { return inspect.NewSaved(k.settings) }
 
 // AsWorkflow is for package workflow, and apps don't need it.
-func AsWorkflow(w settings.Workflow) KindOption { return func(k *Kind) { k.settings.Workflow = w } }
+func AsWorkflow(w settings.Workflow) KindOption {
+	return func(k *Kind) { k.settings.Workflow, k.isBareWorkflow = w, true }
+}

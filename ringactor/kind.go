@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary"
@@ -43,12 +44,15 @@ type Kind struct {
 	handler     durable.Handler // nil unless Durable has made the kind
 	decoder     any             // a func([]byte) (*S, error) for the states of a durable kind, whose indexes know S
 
-	hasMethod func(*plain.Type) bool // nil unless Define has made the kind
+	hasMethod      func(*plain.Type) bool // nil unless Define has made the kind
+	describePlain  func(*schema.Kind)     // the same
+	isBareWorkflow bool                   // the app has not called With
 }
 
 // With returns a copy of the kind with further options. Use it for those that belong to a node, such
 // as an [Activity] with a client or a fake. Requests reach the same actors through either copy.
 func (k Kind) With(options ...KindOption) Kind {
+	k.isBareWorkflow = false
 	for _, option := range options {
 		option(&k)
 	}

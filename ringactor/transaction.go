@@ -31,7 +31,9 @@ func newStep[Out any](kind, key string, message proto.Message, decode func(proto
 
 // On returns the message to a key as a step of a transaction. See [Transact].
 func (m *Method[S, In, Out]) On(key string, in In) *StepOf[Out] {
-	return newStep(m.of.Name, key, m.Message(in), m.Result)
+	s := newStep(m.of.Name, key, m.Message(in), m.Result)
+	transactions.Expect(s, m.out.Form)
+	return s
 }
 
 // On is [Method.On] for a protobuf message, whose answer is an A.

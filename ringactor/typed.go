@@ -68,6 +68,7 @@ func Define[S any](name string, options ...KindOption) *Typed[S] {
 	}
 	k.settings.State, k.settings.Checks = stateType, []func() error{k.check}
 	k.hasMethod = func(t *plain.Type) bool { return k.handlers[t.FullName()] != nil }
+	k.describePlain = k.describeTo
 	decodeWith(&k.Kind, k.readState)
 	k.exposed = []exposure{func(e gateway.Exposed) gateway.Exposed {
 		for _, add := range k.open {

@@ -37,8 +37,8 @@ func TestEveryFieldReachesTheManager(t *testing.T) {
 		from, to := reflect.TypeOf(pair[0]), reflect.ValueOf(pair[1])
 		for field := range from.Fields() {
 			_, passed := to.Type().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, field.Name) })
-			// The manager doesn't need the first four, and has the others in a TopicKind.
-			if !passed && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "Props", "Sort"}, field.Name) {
+			// The manager doesn't need the first six, and has the others in a TopicKind.
+			if !passed && !slices.Contains([]string{"handler", "exposed", "decoder", "hasMethod", "describePlain", "isBareWorkflow", "Props", "Sort"}, field.Name) {
 				t.Errorf("the manager lacks %v.%s", from, field.Name)
 			}
 		}

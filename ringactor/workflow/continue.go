@@ -49,6 +49,7 @@ func Continue[In any](w *Run, input In) error {
 	if err != nil || len(encoded) > maxValue {
 		return w.parkUnlessCancelled("the input of Continue can't be stored, or has more than %d bytes: %v", maxValue, err)
 	}
+	w.expect(inputSource, plain.For[In]())
 	return &continuation{encoded}
 }
 

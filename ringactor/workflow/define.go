@@ -1,9 +1,11 @@
 package workflow
 
 import (
+	"fmt"
 	"reflect"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
@@ -27,6 +29,8 @@ type definition struct {
 	retention time.Duration
 	signals   map[string]*plain.Type
 	exposed   bool
+	input     plain.Form    // of the newest version
+	types     []typedSource // under their names in a schema
 
 	uniqueChildren bool
 	checkResult    func(result []byte) error
@@ -37,7 +41,7 @@ type definition struct {
 	describe *ringactor.Method[state, nothing, []Step]
 	schedule *ringactor.Method[state, state, nothing]
 	// reply gives a waiter the result, and start starts another run.
-	reply func(t *ringactor.Turn, to waiter, result []byte)
+	reply func(t *ringactor.Turn, to waiter, run *state)
 	start *plain.Type
 }
 
@@ -83,7 +87,22 @@ func UniqueChildren() Option { return Option{func(d *definition) { d.uniqueChild
 // version 1 at first, and then the one after the highest that is given here. [Workflow.Runs] tells when a
 // version has no open runs any more.
 func Earlier[In, Out any](version int, f func(*Run, In) (Out, error)) Option {
-	return Option{func(d *definition) { d.functions[version], d.version = overJSON(f), max(d.version, version+1) }}
+	return Option{func(d *definition) {
+		addVersion(d, version, f)
+		d.version = max(d.version, version+1)
+	}}
+}
+
+func addVersion[In, Out any](d *definition, version int, f func(*Run, In) (Out, error)) {
+	d.functions[version] = overJSON(f)
+	d.types = append(d.types, typedSource{fmt.Sprint("Input@", version), plain.For[In]()}, typedSource{fmt.Sprint("Result@", version), plain.For[Out]()})
+}
+
+func (d *definition) describeTo(k *schema.Kind) {
+	k.Workflow, k.Version, k.Replay, k.Types = true, d.version, d.replayExport, nil
+	for _, t := range d.types {
+		k.Types = append(k.Types, schema.Type{Name: t.name, Fields: t.form.Fields()})
+	}
 }
 
 func overJSON[In, Out any](f func(*Run, In) (Out, error)) function {
@@ -92,6 +111,8 @@ func overJSON[In, Out any](f func(*Run, In) (Out, error)) function {
 		if err != nil {
 			w.park("the input can't be read as %v: %v", reflect.TypeFor[In](), err)
 		}
+		w.expect(inputSource, plain.For[In]())
+		w.checkValue(inputSource, plain.For[In](), input)
 		out, err := f(w, in)
 		if err != nil {
 			return nil, err
@@ -100,6 +121,7 @@ func overJSON[In, Out any](f func(*Run, In) (Out, error)) function {
 		if err != nil {
 			w.park("the result can't be stored: %v", err)
 		}
+		w.expect(resultSource, plain.For[Out]())
 		return result, nil
 	}
 }
@@ -118,7 +140,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 		if err != nil {
 			return out, err
 		}
-		return plain.For[Out]().Decode(result)
+		return resultOf[Out](run, result)
 	}
 	begin := func(t *ringactor.Turn, run *state) error {
 		return d.open(t, run).begin(turn.EncodedMessageOf(t), 0).orNil() // a newer program may have sent fields that a later leader will need
@@ -142,8 +164,8 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 		_, err := plain.For[Out]().Decode(result)
 		return err
 	}
-	d.reply = func(t *ringactor.Turn, to waiter, result []byte) {
-		out, err := plain.For[Out]().Decode(result)
+	d.reply = func(t *ringactor.Turn, to waiter, run *state) {
+		out, err := resultOf[Out](run, run.Result)
 		switch {
 		case err != nil: // of an earlier version
 			t.Reject(to.Token, newError("", err.Error()))
@@ -162,8 +184,9 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	for _, option := range options {
 		option.apply(d)
 	}
-	d.functions[d.version] = overJSON(f)
-	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{Resume: plain.Name(name, resumeName), Private: !d.exposed}))
+	d.input = plain.For[In]()
+	addVersion(d, d.version, f)
+	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{Resume: plain.Name(name, resumeName), Private: !d.exposed, Describe: d.describeTo}))
 	return w
 }
 

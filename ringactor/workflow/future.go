@@ -112,6 +112,7 @@ func (f Future[T]) Get() (value T, _ error) {
 	if err != nil {
 		w.park("a value in the journal can't be read as %v: %v", reflect.TypeFor[T](), err)
 	}
+	w.checkValue(f.f.source(), plain.For[T](), f.f.value)
 	return value, nil
 }
 

@@ -79,6 +79,9 @@ type state struct {
 	NotUndone *Error
 	GivenUp   bool
 
+	// Layouts lists, by source, the types that may have written the values in the journal. See layouts.go.
+	Layouts map[string][]plain.Layout
+
 	UnreadSignals map[string]int
 	Notes         []string
 

@@ -86,6 +86,9 @@ func newsIn(t *ringactor.Turn, message proto.Message) (n news, err error) {
 func (j *journal) takeNews(number int, n news) bool {
 	j.load()
 	s := j.steps[number]
+	if s.Sort == Activity { // a parked run doesn't get as far as this step
+		j.remember(s.Name, turn.ResultFormOf(j.t, s.Name))
+	}
 	a := j.fitted(arrival{Sort: outcome, Step: number, Value: n.report.Result, Error: n.report.Error, Refused: n.report.Refused && !s.Joins})
 	switch {
 	case n.Message == nil:

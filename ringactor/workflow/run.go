@@ -58,6 +58,9 @@ type verdict struct {
 	stage      stage
 	// notes are for Status.Notes. So are mistakes, which tests are told of as well.
 	notes, mistakes []string
+	// sources lists the types that the function reads, and doubt names a value that it may have misread.
+	sources []typedSource
+	doubt   string
 	// problem is why the run is to be parked. Nothing else counts then.
 	problem string
 

@@ -29,9 +29,10 @@ const (
 	scheduleReminder = "schedule"
 	dueLayout        = "2006-01-02T15:04Z" // in the id of a run, and as the name of the call that starts it
 
-	skipMissed  = "missed"
-	skipDropped = "dropped"
-	skipEarlier = "earlier"
+	skipMissed     = "missed"
+	skipDropped    = "dropped"
+	skipUnreadable = "unreadable"
+	skipEarlier    = "earlier"
 )
 
 // Skip describes due times at which a schedule has started no run.
@@ -45,6 +46,7 @@ type Skip struct {
 	//	missed     a later time had come before the schedule could act, as after an outage or a pause
 	//	conflict   the id was taken by a run with another input, or by a schedule
 	//	dropped    an operator dropped or purged the schedule's work; a start on its way may still have arrived
+	//	unreadable the schedule was replaced while a field of its input had another name in the program
 	//	earlier    this entry sums up the oldest skips, whatever their reasons
 	Reason string
 }
@@ -107,6 +109,7 @@ func (d *definition) onSchedule(t *ringactor.Turn, key *state, wanted state) (no
 	due, isSet := turn.DueTimeOf(t, scheduleReminder)
 	if isSet && due.After(t.Time()) && key.Cron == wanted.Cron && bytes.Equal(key.Input, wanted.Input) {
 		key.setNext(t, due)
+		d.open(t, key).remember(inputSource, d.input)
 		return nothing{}, nil
 	}
 	// If this node can't read the old expression, for example its zone, replacing it is the way out.
@@ -115,7 +118,8 @@ func (d *definition) onSchedule(t *ringactor.Turn, key *state, wanted state) (no
 		d.removeSchedule(t, key)
 		return nothing{}, nil
 	}
-	key.Cron, key.Input = wanted.Cron, wanted.Input
+	key.Cron, key.Input, key.Layouts = wanted.Cron, wanted.Input, nil
+	d.open(t, key).remember(inputSource, d.input)
 	d.awaitNextTime(t, key)
 	return nothing{}, nil
 }
@@ -123,6 +127,9 @@ func (d *definition) onSchedule(t *ringactor.Turn, key *state, wanted state) (no
 func (d *definition) onTick(t *ringactor.Turn, key *state) error {
 	if key.Cron == "" && key.Phase == "" { // the retention of a removed schedule has passed
 		t.Delete()
+	}
+	if err := key.checkStored(inputSource, d.input, key.Input); err != nil {
+		return err // the reminder is reported, and comes again
 	}
 	return d.catchUp(t, key)
 }
@@ -179,6 +186,10 @@ func (d *definition) catchUp(t *ringactor.Turn, key *state) error {
 	last := reminders.LastCron(key.Cron, first, now)
 	if last.After(first) {
 		key.skipTimes(first, last.Add(-time.Second), skipMissed)
+	}
+	if key.checkStored(inputSource, d.input, key.Input) != nil {
+		key.skipTimes(last, last, skipUnreadable)
+		return nil
 	}
 	d.startScheduled(t, key, last)
 	return nil

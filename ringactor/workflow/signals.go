@@ -29,8 +29,11 @@ type AnySignal interface{ addTo(*definition) }
 
 func (s Signal[T]) addTo(d *definition) {
 	ringactor.Handle(d.kind, s.name, func(t *ringactor.Turn, run *state, _ T) (nothing, error) {
-		return nothing{}, d.open(t, run).signal(s.name)
+		j := d.open(t, run)
+		j.remember(signalSource+s.name, plain.For[T]())
+		return nothing{}, j.signal(s.name)
 	}).Expose()
+	d.types = append(d.types, typedSource{s.name, plain.For[T]()})
 	d.signals[s.name] = plain.NewType(plain.Name(d.kind.Name, s.name), plain.For[T]())
 }
 
@@ -65,6 +68,7 @@ func (s Signal[T]) Send(ctx context.Context, run Target, value T, options ...rin
 // Next returns a future for the next signal. It takes the oldest unread one when the function gets its value, or when
 // [First] names it. Until then the signal stays for any other wait.
 func (s Signal[T]) Next(w *Run) Future[T] {
+	w.expect(signalSource+s.name, plain.For[T]())
 	next := w.expectSignal(s.name)
 	if err := s.checkType(w.journal.d); err != nil && w.journal.Rules > firstRules {
 		w.park("%v", err)

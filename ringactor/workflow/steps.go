@@ -35,14 +35,14 @@ func (s step) String() string {
 // is tried again until it has a result, is refused, or has used up its attempts. The options are
 // ringactor.Timeout and ringactor.Tenant.
 func Do[In, Out any](w *Run, activity *ringactor.TypedActivity[In, Out], in In, options ...ringactor.WorkOption) Future[Out] {
-	return Future[Out]{w.take(step{Sort: Activity, Name: activity.Name()}, work{input: func() proto.Message { return activity.Message(in) }, options: options})}
+	return takeFor[Out](w, step{Sort: Activity, Name: activity.Name()}, work{input: func() proto.Message { return activity.Message(in) }, options: options})
 }
 
 // Call sends a message to a key of a durable kind, on which it takes effect exactly once. The only option
 // is ringactor.Timeout.
 func Call[S, In, Out any](w *Run, method *ringactor.Method[S, In, Out], key string, in In, options ...ringactor.WorkOption) Future[Out] {
 	what := work{kind: method.Kind().Name, input: func() proto.Message { return method.Message(in) }, options: options}
-	return Future[Out]{w.take(step{Sort: Called, Name: method.Name(), Key: key}, what)}
+	return takeFor[Out](w, step{Sort: Called, Name: method.Name(), Key: key}, what)
 }
 
 // Start starts a run of another workflow as a child, which is cancelled, killed and retried with this one.
@@ -51,7 +51,7 @@ func Call[S, In, Out any](w *Run, method *ringactor.Method[S, In, Out], key stri
 // and input counts as the same run: the step then does no new work, but gets that run's result. [Step] says so, and
 // [UniqueChildren] makes it an error.
 func Start[In, Out any](w *Run, child *Workflow[In, Out], id string, in In) Future[Out] {
-	return Future[Out]{w.take(step{Sort: Child, Name: child.Name, Key: id}, work{input: func() proto.Message { return child.execute.Message(in) }})}
+	return takeFor[Out](w, step{Sort: Child, Name: child.Name, Key: id}, work{input: func() proto.Message { return child.execute.Message(in) }})
 }
 
 // After returns a future that is done after d. The time during which the cluster is down counts.

@@ -31,6 +31,11 @@ func Transact(w *Run, steps ...ringactor.Step) Future[struct{}] {
 	for _, s := range t.GetSteps() {
 		names[s.GetPlace()] = string(s.GetMessage().MessageName())
 	}
+	forms := make([]plain.Form, len(steps))
+	for i, s := range steps {
+		forms[i], _ = transactions.Expected(s).(plain.Form)
+		w.expect(names[i], forms[i])
+	}
 	first := t.GetSteps()[0]
 	f := w.take(step{Sort: Called, Name: strings.Join(names, "+"), Key: first.GetKey()}, work{kind: first.GetKind(), input: func() proto.Message { return t }})
 	f.distribute = func(value []byte) error {
@@ -38,12 +43,25 @@ func Transact(w *Run, steps ...ringactor.Step) Future[struct{}] {
 		if err := json.Unmarshal(value, &kept); err != nil {
 			w.park("the journal doesn't have the results of a transaction: %v", err)
 		}
+		for i, answer := range kept.Answers[:min(len(kept.Answers), len(steps))] {
+			if forms[i] != nil && answer.Value != nil {
+				w.checkAnswer(names[i], forms[i], answer.Value)
+			}
+		}
 		if err := t.Distribute(kept.results(), steps); err != nil {
 			return newError(badResult, err.Error())
 		}
 		return nil
 	}
 	return Future[struct{}]{f}
+}
+
+// checkAnswer parks the run if it can't read an answer. An error would have it compensate a transaction that succeeded.
+func (w *Run) checkAnswer(method string, form plain.Form, answer []byte) {
+	if _, err := form.Complete(answer); err != nil {
+		w.park("%s can't be read as %v: %v", sourceText(method), form.GoType(), err)
+	}
+	w.checkValue(method, form, answer)
 }
 
 // keptResults is how a journal stores the answers of a transaction. Those of plain Go stay readable.

@@ -44,6 +44,7 @@ func (j *journal) restart(generation int64, input []byte, leftOver []arrival) {
 		Phase: Running, Version: j.d.version, Rules: firstRules, First: j.First, Started: j.Started, Status: j.Status, Attributes: j.Attributes,
 		Generation: generation, Lifetime: j.Lifetime, Waiters: j.Waiters,
 		Origin: j.Origin, Seed: j.Seed, Settlers: j.Settlers, Notes: j.Notes, CancelledBefore: j.isUpgraded && j.wasCancelled(),
+		Layouts: j.layoutsOf(inputSource, signalSource),
 	}
 	if j.isUpgraded {
 		j.Rules = rules
@@ -72,6 +73,12 @@ func (j *journal) advance() {
 	w := j.d.replayPastLimits(j)
 	j.checkInTest(w)
 	j.checkInputs(w)
+	for _, s := range w.sources {
+		j.remember(s.name, s.form)
+	}
+	if w.doubt != "" {
+		j.note(w.doubt)
+	}
 	attributes := w.attributesAfter(j.Attributes)
 	if w.problem != "" {
 		j.park(w.problem)
@@ -154,7 +161,7 @@ func (j *journal) end(result []byte, failure, notUndone *Error) {
 	j.Result, j.Failure, j.Ended, j.Problem, j.Stage = result, failure, j.t.Time().UTC(), "", ""
 	switch {
 	case failure == nil:
-		j.Phase = Completed
+		j.Phase, j.Layouts = Completed, j.layoutsOf(resultSource)
 	case failure == ErrKilled:
 		j.Phase = Killed
 	case j.wasCancelled() && failure.Is(ErrCancelled) && notUndone == nil:
@@ -193,7 +200,7 @@ func (j *journal) answer(to waiter) {
 	case j.Failure != nil:
 		j.t.Reject(to.Token, j.Failure)
 	default:
-		j.d.reply(j.t, to, j.Result)
+		j.d.reply(j.t, to, j.state)
 	}
 }
 

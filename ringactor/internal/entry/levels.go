@@ -21,6 +21,6 @@ const (
 	// LevelRuns has inquiries after calls, work that lingers after its failure, and the fields that
 	// workflows have added to their states since their first release.
 	LevelRuns = 5
-	// LevelPrograms has the editions and stages of unique indexes, and the misfits of activities.
+	// LevelPrograms has the editions and stages of unique indexes, and the misfits and layouts of activities.
 	LevelPrograms = 5
 )

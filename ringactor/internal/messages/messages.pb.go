@@ -137,7 +137,9 @@ type Pending struct {
 	IsHop bool `protobuf:"varint,30,opt,name=is_hop,json=isHop,proto3" json:"is_hop,omitempty"`
 	// From feature level 5, in an activity: how many of its failures were no attempts, because the leader's program
 	// lacked its function or couldn't read its input.
-	Misfits       uint32 `protobuf:"varint,31,opt,name=misfits,proto3" json:"misfits,omitempty"`
+	Misfits uint32 `protobuf:"varint,31,opt,name=misfits,proto3" json:"misfits,omitempty"`
+	// From feature level 5, in an activity over plain values: the plain.Layout of its input.
+	Layout        string `protobuf:"bytes,32,opt,name=layout,proto3" json:"layout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +361,13 @@ func (x *Pending) GetMisfits() uint32 {
 		return x.Misfits
 	}
 	return 0
+}
+
+func (x *Pending) GetLayout() string {
+	if x != nil {
+		return x.Layout
+	}
+	return ""
 }
 
 // Stream is the position of the messages between this partition and another one.
@@ -879,7 +888,7 @@ var File_ringactor_internal_messages_messages_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\n" +
-	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\xdb\x05\n" +
+	"*ringactor/internal/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a&ringactor/internal/epochs/epochs.proto\"\xf3\x05\n" +
 	"\aPending\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05place\x18\x02 \x01(\x0e2\x18.rivven.effects.v1.PlaceR\x05place\x12\x10\n" +
@@ -912,7 +921,8 @@ const file_ringactor_internal_messages_messages_proto_rawDesc = "" +
 	"\n" +
 	"locked_out\x18\x1d \x01(\bR\tlockedOut\x12\x15\n" +
 	"\x06is_hop\x18\x1e \x01(\bR\x05isHop\x12\x18\n" +
-	"\amisfits\x18\x1f \x01(\rR\amisfits\"\xb8\x01\n" +
+	"\amisfits\x18\x1f \x01(\rR\amisfits\x12\x16\n" +
+	"\x06layout\x18  \x01(\tR\x06layout\"\xb8\x01\n" +
 	"\x06Stream\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +

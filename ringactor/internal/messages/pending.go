@@ -194,7 +194,7 @@ func (x *Pending) FailedAttempts() int { return max(int(x.GetFailures())-int(x.G
 func (x *Pending) Rescheduled(dueMs int64) *Pending {
 	it := x.Moved(x.GetPlace())
 	it.Number, it.Id, it.DueMs = x.GetNumber(), x.GetId(), dueMs
-	it.FirstNumber, it.Misfits = x.GetFirstNumber(), x.GetMisfits()
+	it.FirstNumber, it.Misfits, it.Layout = x.GetFirstNumber(), x.GetMisfits(), x.GetLayout()
 	it.Failures, it.Error, it.Tenant = x.GetFailures(), x.GetError(), x.GetTenant()
 	return it
 }

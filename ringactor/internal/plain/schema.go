@@ -3,7 +3,6 @@ package plain
 import (
 	"reflect"
 	"slices"
-	"strings"
 )
 
 // Schema is a JSON Schema, which is only written.
@@ -77,41 +76,4 @@ func (s *shape) leaf() string {
 		return "integer"
 	}
 	return "number"
-}
-
-// Fields implements [Form].
-func (c *Codec[T]) Fields() []Field {
-	if c.shape == nil {
-		return nil
-	}
-	return c.shape.describe("", "", nil)
-}
-
-// Field is a place within a type, and what is stored there.
-type Field struct {
-	// Path has the names of fields with dots between them. It is empty for the type itself.
-	Path string
-	Form string
-}
-
-func (s *shape) describe(path, form string, within []*shape) []Field {
-	if slices.Contains(within, s) {
-		return []Field{{path, form + "object"}}
-	}
-	within = append(slices.Clip(within), s)
-	switch s.form {
-	case pointer:
-		return s.elem.describe(path, form, within)
-	case list:
-		return s.elem.describe(path, form+"list of ", within)
-	case dictionary:
-		return s.elem.describe(path, form+"map of ", within)
-	case object:
-		all := []Field{{path, form + "object"}}
-		for _, f := range s.fields {
-			all = append(all, f.describe(strings.TrimPrefix(path+"."+f.name, "."), "", within)...)
-		}
-		return all
-	}
-	return []Field{{path, form + s.leaf()}}
 }

@@ -82,3 +82,12 @@ func TestTheRecordsOfLingeringWorkKeepTheirFormat(t *testing.T) {
 		t.Errorf("the record reads as %v", read)
 	}
 }
+
+func TestTheLayoutOfAnActivityKeepsItsFormat(t *testing.T) {
+	const golden = "\x10\x03\x68\x03\xf8\x01\x02\x82\x02\x081F6HjoG6"
+	it := &messages.Pending{}
+	fixture.Must(t, it.UnmarshalVT([]byte(golden)))
+	if again, _ := it.Rescheduled(0).MarshalVT(); it.GetLayout() != "1F6HjoG6" || it.FailedAttempts() != 1 || string(again) != golden {
+		t.Errorf("the record reads as %v, and is written as %q", it, again)
+	}
+}

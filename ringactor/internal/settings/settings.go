@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
@@ -72,6 +73,8 @@ type Workflow struct {
 	Resume protoreflect.FullName
 	// Private keeps the exposed messages from all but operators.
 	Private bool
+	// Describe replaces the types of the runtime by those of the app.
+	Describe func(*schema.Kind)
 }
 
 // Uncompensated begins the error of Workflow.Resume for a run whose compensation has failed.
@@ -131,6 +134,17 @@ func (s *Settings) CheckStart(input proto.Message, packed *anypb.Any) error {
 	if given, taken := plain.FormOf(input), s.Activity(packed).In; plain.Conflict(given, taken) {
 		return protocol.Invalid("the activity %s is started with a %v, but its function takes a %v: give each activity its own name",
 			packed.MessageName(), given.GoType(), taken.GoType())
+	}
+	return nil
+}
+
+// CheckInput returns an error if the function would misread an input that was written with a layout.
+func (a Activity) CheckInput(input *anypb.Any, written plain.Layout) error {
+	if a.In == nil || written == "" || written == plain.LayoutOf(a.In) {
+		return nil
+	}
+	if m := plain.Misread(a.In, input.GetValue(), written); m != nil && m.IsCertain {
+		return fmt.Errorf("the input of %s %v", input.MessageName(), m)
 	}
 	return nil
 }

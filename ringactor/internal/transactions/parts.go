@@ -22,14 +22,21 @@ type Caller struct {
 	kind, key string
 	message   proto.Message
 	take      func(answer proto.Message) bool
+	answer    any // see Expect
 }
 
 func (c *Caller) part() *Caller { return c }
 
 // NewCaller returns a part. take gets its answer after the commit, and reports whether that has the right type.
 func NewCaller(kind, key string, message proto.Message, take func(answer proto.Message) bool) Caller {
-	return Caller{kind, key, message, take}
+	return Caller{kind: kind, key: key, message: message, take: take}
 }
+
+// Expect gives a part a description of its answer's type. These are no methods, because apps would see those.
+func Expect(p Part, answer any) { p.part().answer = answer }
+
+// Expected returns what was given to [Expect], or nil.
+func Expected(p Part) any { return p.part().answer }
 
 // Build returns the transaction of parts. It goes to the key of its first step.
 func Build(parts []Part) (*Transaction, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
@@ -40,6 +41,9 @@ func RunActivity(ctx context.Context, a *Attempt) (o Outcome) {
 		return misfit("the leader's program has no activity for %s: give the kind one with ringactor.Activity", it.GetMessage().MessageName())
 	}
 	message, err := decode(s.Renames, it.GetMessage())
+	if err == nil {
+		err = activity.CheckInput(it.GetMessage(), plain.Layout(it.GetLayout()))
+	}
 	if err != nil {
 		return misfit("the leader's program can't read the input of the activity: %v", err)
 	}
@@ -58,6 +62,11 @@ func RunActivity(ctx context.Context, a *Attempt) (o Outcome) {
 
 func misfit(format string, args ...any) Outcome {
 	return Outcome{Failed: protocol.NewFailed(partition.CodeInvalid, protocol.ReasonMisfit, fmt.Sprintf(format, args...))}
+}
+
+// ResultFormOf returns the type that this program has for the results of an activity, or nil.
+func ResultFormOf(t *Turn, activity string) plain.Form {
+	return t.batch.p.Settings.Activity(&anypb.Any{TypeUrl: activity}).Out
 }
 
 // isRefusal reports whether an error is that of ringactor.Refuse, or of a request that was refused with a

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 )
@@ -36,6 +37,9 @@ func (b *Batch) encodePending(r *Request, turn *Turn) (all []newWork, _ error) {
 			return nil, err
 		}
 		it.Id, it.DueMs = b.p.Runner.NewActivityID(), b.nowMs()
+		if b.level >= entry.LevelPrograms {
+			it.Layout = string(plain.LayoutOf(plain.FormOf(m)))
+		}
 		all = append(all, b.withOptions(it, turn.startedWith[i]))
 	}
 	return all, nil

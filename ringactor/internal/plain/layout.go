@@ -1,0 +1,174 @@
+package plain
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// Zero fields aren't stored, so a value alone doesn't show whether a field was renamed. A reader with the
+// field Amount may find {"Cents":500} after a rename, or after the rollback of a program that added Cents and
+// had an Amount of 0. The two cases differ in whether the writer's type had both fields.
+
+// Layout says which fields a type has. It is stored, as the sorted tokens of their paths.
+type Layout string
+
+const (
+	tokenBytes = 4
+	// MaxLayoutFields is the most fields that a type with a Layout can have.
+	MaxLayoutFields = 512
+)
+
+// LayoutOf is empty for a nil form, and for a type with no fields or too many.
+func LayoutOf(form Form) Layout {
+	if form == nil {
+		return ""
+	}
+	return outlineOf(form).layout
+}
+
+func newLayout(fields []Field) Layout {
+	var tokens []string
+	for _, f := range fields[1:] { // the first is the type itself
+		tokens = append(tokens, tokenOf(f.Path))
+	}
+	if len(tokens) > MaxLayoutFields {
+		return ""
+	}
+	slices.Sort(tokens)
+	return Layout(strings.Join(tokens, ""))
+}
+
+func tokenOf(path string) string {
+	sum := crc32.ChecksumIEEE([]byte(strings.ToLower(path)))
+	return base64.URLEncoding.EncodeToString([]byte{byte(sum >> 24), byte(sum >> 16 & 0xff), byte(sum >> 8 & 0xff)})
+}
+
+func (l Layout) has(path string) bool {
+	for token := tokenOf(path); len(l) >= tokenBytes; l = l[tokenBytes:] {
+		if string(l[:tokenBytes]) == token {
+			return true
+		}
+	}
+	return false
+}
+
+// Misreading is a stored field that its reader may know under another name.
+type Misreading struct {
+	Stored, Instead string
+	// IsCertain says that no type which had Stored also had Instead. Otherwise the writer's type is unknown.
+	IsCertain bool
+}
+
+// String continues a sentence that begins with the name of the value.
+func (m *Misreading) String() string {
+	if m.IsCertain {
+		return fmt.Sprintf("has the field %.100s, and this program has %s instead: keep the stored name with a json tag, or keep both fields", m.Stored, m.Instead)
+	}
+	return fmt.Sprintf("has the field %.100s, which this program doesn't know: if it was renamed to %s, it reads as zero", m.Stored, m.Instead)
+}
+
+// Misread returns nil unless a text has a field that seems to be renamed in form. writers are the layouts of
+// the types that may have written it. Types that have only gained or only lost fields read each other.
+func Misread(form Form, text []byte, writers ...Layout) *Misreading {
+	r := reading{outline: outlineOf(form), writers: writers}
+	if len(r.fields) < 2 {
+		return nil
+	}
+	var value any
+	_ = json.Unmarshal(text, &value) // its decoder reports that
+	r.paths, r.harmless = map[*shape]string{}, map[string]bool{}
+	r.visit(r.shape, "", value)
+	return r.found
+}
+
+// reading looks for the members of a value that a type has no field for.
+type reading struct {
+	*outline
+	writers  []Layout
+	paths    map[*shape]string // of the shapes that are being visited
+	harmless map[string]bool   // by path
+	found    *Misreading
+}
+
+func (r *reading) visit(s *shape, path string, value any) {
+	if value == nil || r.found != nil && r.found.IsCertain {
+		return
+	}
+	if first, isRecursive := r.paths[s]; isRecursive {
+		path = first
+	} else {
+		r.paths[s] = path
+		defer delete(r.paths, s)
+	}
+	elements, _ := value.([]any)
+	present, _ := value.(map[string]any)
+	switch s.form {
+	case pointer:
+		r.visit(s.elem, path, value)
+	case list:
+		for _, element := range elements {
+			r.visit(s.elem, path, element)
+		}
+	case dictionary, object:
+		for _, name := range slices.Sorted(maps.Keys(present)) {
+			switch f := s.field(name); {
+			case s.form == dictionary:
+				r.visit(s.elem, path, present[name])
+			case f != nil:
+				r.visit(f.shape, below(path, f.name), present[name])
+			default:
+				r.judge(s, path, name, present)
+			}
+		}
+	}
+}
+
+// judge looks at an unknown member of an object.
+func (r *reading) judge(s *shape, path, name string, present map[string]any) {
+	stored, instead := below(path, name), ""
+	if r.harmless[stored] {
+		return
+	}
+	for _, writer := range r.writers {
+		if !writer.has(stored) {
+			continue
+		}
+		i := slices.IndexFunc(r.fields, func(f Field) bool { return f.Path != "" && !writer.has(f.Path) })
+		if i < 0 {
+			r.harmless[stored] = true
+			return
+		}
+		instead = r.fields[i].Path
+	}
+	if instead != "" {
+		r.found = &Misreading{stored, instead, true}
+	}
+	for _, f := range s.fields {
+		if r.found == nil && present[f.name] == nil && f.couldHold(present[name]) {
+			r.found = &Misreading{Stored: stored, Instead: below(path, f.name)}
+		}
+	}
+}
+
+// couldHold reports whether the shape is stored as the same sort of JSON as a value.
+func (s *shape) couldHold(value any) bool {
+	kind := reflect.ValueOf(value).Kind()
+	switch s.form {
+	case pointer:
+		return s.elem.couldHold(value)
+	case list:
+		return kind == reflect.Slice
+	case dictionary, object:
+		return kind == reflect.Map
+	case scalar:
+		return kind == s.t.Kind() || kind == reflect.Float64 && s.t.Kind() != reflect.String && s.t.Kind() != reflect.Bool
+	default:
+		return true
+	}
+}
