@@ -484,7 +484,6 @@ linters:
             - github.com/hupe1980/rivven-cluster/internal/backoff$
             - github.com/hupe1980/rivven-cluster/internal/loopback$
             - github.com/hupe1980/rivven-cluster/internal/inspectwire$
-            - github.com/hupe1980/rivven-cluster/internal/schema$
             - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/node/coord$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$

@@ -28,6 +28,7 @@ func (r *root) spawnSurvey(ctx actor.Context) error {
 		Swim:     n.Swim(),
 		Remote:   r.pid(actors.NameRemote),
 		Groups:   r.storage.Store.Groups,
+		Kinds:    n.opts.kinds,
 		Metrics:  n.opts.components.ring,
 		Local: func() survey.Local {
 			f := n.state.Load()

@@ -167,6 +167,18 @@ paths:
         "403": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
 
+  /v1/programs:
+    get:
+      summary: The types of the kinds in each program that the nodes run. "deploy check" compares them with its own.
+      responses:
+        "200":
+          description: Up to eight programs, beginning with the one that has run the longest.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Programs"}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
   /v1/certificate:
     post:
       summary: Make the node prepare a new key, and return the request for its certificate. "rivven-node tls cert renew" signs it.
@@ -2134,6 +2146,7 @@ components:
                   - unique_duplicates
                   - unique_missing
                   - backup_failing
+                  - programs_conflict
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               kinds: {type: array, items: {type: string}, description: The names of the affected kinds.}
               message: {type: string}
@@ -2245,6 +2258,50 @@ components:
             properties:
               name: {$ref: "#/components/schemas/TopicName"}
               partitions: {type: array, items: {$ref: "#/components/schemas/Partition"}}
+    Programs:
+      type: object
+      additionalProperties: false
+      required: [programs, unknown]
+      properties:
+        programs:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [nodes, kinds]
+            properties:
+              nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
+              kinds: {type: array, items: {$ref: "#/components/schemas/ProgramKind"}}
+        unknown: {type: array, items: {$ref: "#/components/schemas/NodeID"}, description: The nodes that have not described their program.}
+    ProgramKind:
+      type: object
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: {type: string}
+        version: {type: integer, minimum: 1, description: Of new plain states or runs.}
+        workflow: {type: boolean}
+        removed: {type: array, items: {type: string}, description: The paths of fields that are declared as removed.}
+        renames: {type: array, items: {type: array, items: {type: string}}, description: Pairs of an old and a new protobuf name.}
+        too_large: {type: boolean, description: The kind had no room in the 1 MiB of its program's description.}
+        types:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [name, fields]
+            properties:
+              name: {type: string}
+              fields:
+                type: array
+                items:
+                  type: object
+                  additionalProperties: false
+                  required: [path, form]
+                  properties:
+                    path: {type: string, description: Names with dots between them. It is empty for the type itself.}
+                    numbers: {type: string, description: The same path in the field numbers of protobuf.}
+                    form: {type: string, description: It is written like a Go type.}
     Peers:
       type: object
       additionalProperties: false

@@ -244,6 +244,8 @@ var exchanges = []exchange{
 	{operation: "DELETE /v1/members/{node}", path: "/v1/members/2", want: 409, code: client.CodeRefused},
 	{operation: "DELETE /v1/members/{node}", path: "/v1/members/3", want: 409, code: client.CodeRefused},
 	{operation: "DELETE /v1/members/{node}", path: "/v1/members/4", want: 204},
+	{operation: "GET /v1/programs", want: 200},
+	{operation: "GET /v1/programs", fault: mute, want: 503, code: client.CodeUnavailable},
 	{operation: "GET /v1/peers", want: 200},
 	{operation: "GET /v1/peers", fault: mute, want: 503, code: client.CodeUnavailable},
 

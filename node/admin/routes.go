@@ -65,6 +65,7 @@ func (s *Server) routeTable() []route {
 		{pattern: "DELETE /v1/members/{node}/drain", serve: withNode(members.undrainMember)},
 		{pattern: "GET /v1/members/{node}/can-stop", serve: withNode(members.canStop)},
 		{pattern: "GET /v1/peers", serve: status.getPeers},
+		{pattern: "GET /v1/programs", serve: status.getPrograms},
 		{pattern: "GET /v1/blocked", serve: blocks.listBlocked},
 		{pattern: "PUT /v1/blocked/{node}", serve: withNode(blocks.blockNode), query: []string{"reason"}},
 		{pattern: "DELETE /v1/blocked/{node}", serve: withNode(blocks.unblockNode)},

@@ -50,6 +50,14 @@ func (s statusHandlers) getStatus(w http.ResponseWriter, r *http.Request) error 
 	return s.answer(w, http.StatusOK, status)
 }
 
+func (s statusHandlers) getPrograms(w http.ResponseWriter, r *http.Request) error {
+	o := s.cluster.overview(r.Context())
+	if o.err != nil {
+		return o.err
+	}
+	return s.answer(w, http.StatusOK, o.view.Programs())
+}
+
 func (s statusHandlers) getMembers(w http.ResponseWriter, r *http.Request) error {
 	members, err := s.cluster.members(r.Context())
 	if err != nil {

@@ -69,6 +69,7 @@ const (
 	CauseUniqueDuplicates   Cause = "unique_duplicates"    // 46: keys have the same value in a unique index
 	CauseUniqueMissing      Cause = "unique_missing"       // 47: the program of a leader lacks a unique index of its kind
 	CauseBackupFailing      Cause = "backup_failing"       // 48: backups on a schedule fail, or their next point is overdue
+	CauseProgramsConflict   Cause = "programs_conflict"    // 49: the program of some nodes can't read what that of others stores
 )
 
 const firstCauseExitCode = 10
@@ -87,6 +88,7 @@ var Causes = []Cause{
 	CauseIndexFailing,
 	CauseTransactionInDoubt, CauseKeysLocked, CauseUniqueDuplicates, CauseUniqueMissing,
 	CauseBackupFailing,
+	CauseProgramsConflict,
 }
 
 // ExitCode returns the exit code with which "rivven-node status" ends if this is the most urgent cause.

@@ -261,6 +261,15 @@ groups:
           description: Its transaction waits for another partition, and its requests fail.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkeyslocked
 
+      - alert: RivvenProgramsConflict
+        expr: max by (job) (rivven_health_findings{cause="programs_conflict"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The programs of the nodes don't fit together
+          description: A field was renamed or has another type, so the new program can't read what the old one stores.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenprogramsconflict
+
       - alert: RivvenUniqueDuplicates
         expr: max by (job) (rivven_health_findings{cause="unique_duplicates"}) > 0
         for: 2m

@@ -461,6 +461,20 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenKeysLocked",alertstate="firing",severity="warning",job="rivven"}'
             value: 1
+  - name: RivvenProgramsConflict
+    interval: 1m
+    input_series:
+      - series: 'rivven_health_findings{job="rivven",instance="n1",cause="programs_conflict"}'
+        values: '0 1x20'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 2m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenProgramsConflict",alertstate="firing",severity="warning",job="rivven"}'
+            value: 1
   - name: RivvenUniqueDuplicates
     interval: 1m
     input_series:

@@ -47,6 +47,9 @@ func TestMain(m *testing.M) {
 		runApp(file)
 		return
 	}
+	if version := os.Getenv(versionEnvironment); version != "" {
+		os.Exit(runShopVersion(version))
+	}
 	if os.Getenv(busyEnvironment) != "" {
 		for sum := sha256.Sum256(nil); ; {
 			sum = sha256.Sum256(sum[:])

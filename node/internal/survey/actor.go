@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
 const (
@@ -31,6 +32,8 @@ type Config struct {
 	Metadata *actor.PID
 	// Groups returns the groups in the node's log store.
 	Groups func() []string
+	// Kinds are those of the node's program.
+	Kinds []ringactor.Kind
 	// Local returns the present state of the node.
 	Local func() Local
 	// Metrics makes the actor keep the cluster's metrics current while its node is the controller.
@@ -54,8 +57,9 @@ func WireTypes() []proto.Message { return []proto.Message{&GetReport{}} }
 // Props returns the Props of the actor. Other nodes reach it as [actors.NameHealth].
 func Props(cfg Config) *actor.Props {
 	reported := new(problems) // outlives a restart, because nobody would report them again
+	own := new(ownProgram)
 	return actor.PropsFromProducer(func() actor.Actor {
-		return &surveyor{cfg: cfg, reporter: reporter{cfg: cfg, problems: reported}}
+		return &surveyor{cfg: cfg, reporter: reporter{cfg: cfg, problems: reported, own: own}}
 	})
 }
 
@@ -84,6 +88,9 @@ func (s *surveyor) Receive(ctx actor.Context) {
 	case *actor.Started:
 		s.meters = newMeters(actors.Of(ctx))
 		s.reporter.refused = s.meters.refused
+		if s.reporter.own.started == nil {
+			s.reporter.own.started = new(actors.EnvOf(ctx).Boot())
+		}
 		if s.cfg.Metrics {
 			s.metricsTimer = actors.EnvOf(ctx).After(metricsInterval, ctx.Self(), &metricsDue{s})
 		}

@@ -252,6 +252,7 @@ func (c *collection) askForReport(n *node, after string, done func()) {
 			c.view.addReplica(n, replica)
 		}
 		n.problems = append(n.problems, r.GetProblems()...)
+		c.view.addProgram(n, r.GetProgram(), c.reporter.program())
 		n.stopping = n.stopping || r.GetStopping()
 		switch end := last(r.GetReplicas()).GetGroup(); {
 		case r == nil || r.GetFailed():
@@ -263,7 +264,11 @@ func (c *collection) askForReport(n *node, after string, done func()) {
 		}
 		done()
 	}
-	switch request := (&GetReport{After: after}); {
+	request := &GetReport{After: after}
+	if n.program == nil && n.featureLevel() >= levelPrograms {
+		request.Program = c.reporter.program().hash
+	}
+	switch {
 	case c.late():
 		done()
 	case n.id == c.cfg.NodeID:

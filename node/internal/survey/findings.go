@@ -25,7 +25,7 @@ func (v *View) findings() []client.Finding {
 	if !v.local.Joined || v.local.Stopping {
 		return nil
 	}
-	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.reportedFindings())
+	return slices.Concat(v.replicaFindings(), v.lostFindings(), v.stateFindings(), v.leaderFindings(), v.splitFindings(), v.programFindings(), v.reportedFindings())
 }
 
 func groupCount(n int) string { return plural.Of(n, "group") }

@@ -37,6 +37,7 @@ type problems []*Problem
 type reporter struct {
 	cfg      Config
 	problems *problems
+	own      *ownProgram
 	refused  actors.Counter
 	open     int // reports in progress
 }
@@ -76,7 +77,7 @@ func (r *reporter) report(ctx actor.Context, request *GetReport, then func(*Repo
 		slices.SortFunc(groups, func(a, b hosting.Group) int { return strings.Compare(a.Name, b.Name) })
 		out := &Report{More: len(groups) > pageSize, Failed: err != nil}
 		if request.GetAfter() == "" {
-			out.Problems = r.currentProblems(ctx)
+			out.Problems, out.Program = r.currentProblems(ctx), r.describeProgram(ctx, request.GetProgram())
 		}
 		describe(ctx, groups[:min(len(groups), pageSize)], func(replicas []*Replica) {
 			r.open--

@@ -24,8 +24,10 @@ const (
 // GetReport asks a node for a page of its replicas, in the order of their groups' names. Only nodes
 // with feature level 3 or more accept it.
 type GetReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	After string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	// From feature level 5. The hash of the asker's own program, if it wants that of the node.
+	Program       uint64 `protobuf:"fixed64,2,opt,name=program,proto3" json:"program,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,6 +69,13 @@ func (x *GetReport) GetAfter() string {
 	return ""
 }
 
+func (x *GetReport) GetProgram() uint64 {
+	if x != nil {
+		return x.Program
+	}
+	return 0
+}
+
 // Report has what the replicas of a node answered after the node had received the request.
 type Report struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -78,7 +87,8 @@ type Report struct {
 	// On the first page only.
 	Problems []*Problem `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The node could not look at its replicas.
-	Failed        bool `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
+	Failed        bool     `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
+	Program       *Program `protobuf:"bytes,6,opt,name=program,proto3" json:"program,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -148,6 +158,77 @@ func (x *Report) GetFailed() bool {
 	return false
 }
 
+func (x *Report) GetProgram() *Program {
+	if x != nil {
+		return x.Program
+	}
+	return nil
+}
+
+// Program describes the kinds that a node runs.
+type Program struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of kinds. It is never 0.
+	Hash uint64 `protobuf:"fixed64,1,opt,name=hash,proto3" json:"hash,omitempty"`
+	// The JSON of a []schema.Kind. It is left out if the asker has the same.
+	Kinds []byte `protobuf:"bytes,2,opt,name=kinds,proto3" json:"kinds,omitempty"`
+	// For how long the node has been running.
+	UptimeMs      int64 `protobuf:"varint,3,opt,name=uptime_ms,json=uptimeMs,proto3" json:"uptime_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Program) Reset() {
+	*x = Program{}
+	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Program) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Program) ProtoMessage() {}
+
+func (x *Program) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Program.ProtoReflect.Descriptor instead.
+func (*Program) Descriptor() ([]byte, []int) {
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Program) GetHash() uint64 {
+	if x != nil {
+		return x.Hash
+	}
+	return 0
+}
+
+func (x *Program) GetKinds() []byte {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+func (x *Program) GetUptimeMs() int64 {
+	if x != nil {
+		return x.UptimeMs
+	}
+	return 0
+}
+
 // Replica is the part of a replica's status from which the health of its group follows.
 type Replica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -189,7 +270,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -201,7 +282,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_survey_survey_proto_msgTypes[2]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -214,7 +295,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{2}
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Replica) GetGroup() string {
@@ -393,7 +474,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -405,7 +486,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_node_internal_survey_survey_proto_msgTypes[3]
+	mi := &file_node_internal_survey_survey_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -418,7 +499,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{3}
+	return file_node_internal_survey_survey_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Problem) GetCause() string {
@@ -460,15 +541,21 @@ var File_node_internal_survey_survey_proto protoreflect.FileDescriptor
 
 const file_node_internal_survey_survey_proto_rawDesc = "" +
 	"\n" +
-	"!node/internal/survey/survey.proto\x12\x10rivven.survey.v1\"!\n" +
+	"!node/internal/survey/survey.proto\x12\x10rivven.survey.v1\";\n" +
 	"\tGetReport\x12\x14\n" +
-	"\x05after\x18\x01 \x01(\tR\x05after\"\xbe\x01\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\x12\x18\n" +
+	"\aprogram\x18\x02 \x01(\x06R\aprogram\"\xf3\x01\n" +
 	"\x06Report\x125\n" +
 	"\breplicas\x18\x01 \x03(\v2\x19.rivven.survey.v1.ReplicaR\breplicas\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
 	"\bstopping\x18\x03 \x01(\bR\bstopping\x125\n" +
 	"\bproblems\x18\x04 \x03(\v2\x19.rivven.survey.v1.ProblemR\bproblems\x12\x16\n" +
-	"\x06failed\x18\x05 \x01(\bR\x06failed\"\xf6\x04\n" +
+	"\x06failed\x18\x05 \x01(\bR\x06failed\x123\n" +
+	"\aprogram\x18\x06 \x01(\v2\x19.rivven.survey.v1.ProgramR\aprogram\"P\n" +
+	"\aProgram\x12\x12\n" +
+	"\x04hash\x18\x01 \x01(\x06R\x04hash\x12\x14\n" +
+	"\x05kinds\x18\x02 \x01(\fR\x05kinds\x12\x1b\n" +
+	"\tuptime_ms\x18\x03 \x01(\x03R\buptimeMs\"\xf6\x04\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x12\n" +
@@ -516,21 +603,23 @@ func file_node_internal_survey_survey_proto_rawDescGZIP() []byte {
 	return file_node_internal_survey_survey_proto_rawDescData
 }
 
-var file_node_internal_survey_survey_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_node_internal_survey_survey_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_node_internal_survey_survey_proto_goTypes = []any{
 	(*GetReport)(nil), // 0: rivven.survey.v1.GetReport
 	(*Report)(nil),    // 1: rivven.survey.v1.Report
-	(*Replica)(nil),   // 2: rivven.survey.v1.Replica
-	(*Problem)(nil),   // 3: rivven.survey.v1.Problem
+	(*Program)(nil),   // 2: rivven.survey.v1.Program
+	(*Replica)(nil),   // 3: rivven.survey.v1.Replica
+	(*Problem)(nil),   // 4: rivven.survey.v1.Problem
 }
 var file_node_internal_survey_survey_proto_depIdxs = []int32{
-	2, // 0: rivven.survey.v1.Report.replicas:type_name -> rivven.survey.v1.Replica
-	3, // 1: rivven.survey.v1.Report.problems:type_name -> rivven.survey.v1.Problem
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: rivven.survey.v1.Report.replicas:type_name -> rivven.survey.v1.Replica
+	4, // 1: rivven.survey.v1.Report.problems:type_name -> rivven.survey.v1.Problem
+	2, // 2: rivven.survey.v1.Report.program:type_name -> rivven.survey.v1.Program
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_node_internal_survey_survey_proto_init() }
@@ -544,7 +633,7 @@ func file_node_internal_survey_survey_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_survey_survey_proto_rawDesc), len(file_node_internal_survey_survey_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

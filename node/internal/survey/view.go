@@ -28,6 +28,7 @@ type View struct {
 	nodes        []*node               // members and registered nodes, by id
 	replicas     map[string][]sighting // by group
 	replicaCount int
+	programs     []*program          // the one that has run the longest comes first
 	partitions   map[string][]*Group // by kind
 	index        uint64              // the log index that the metadata in the view has at least
 	// current is true if the view has all metadata that was committed when it was requested.
@@ -53,6 +54,7 @@ type node struct {
 	stopping bool
 	copying  bool // it sends a snapshot
 	problems []*Problem
+	program  *program
 }
 
 // sighting is a replica, and the node that described it.

@@ -15,6 +15,7 @@ import (
 type progress struct {
 	out   io.Writer
 	unit  string
+	label string // before the count
 	now   func() time.Time
 	last  time.Time
 	count int
@@ -40,7 +41,7 @@ func (p *progress) add(count int) {
 	if now.Sub(p.last) < time.Second {
 		return
 	}
-	line := plural.Of(p.count, p.unit)
+	line := p.label + plural.Of(p.count, p.unit)
 	if p.bytes > 0 {
 		line += fmt.Sprintf(", %.1f MiB", float64(p.bytes)/(1<<20))
 	}

@@ -86,6 +86,7 @@ var causeTexts = map[client.Cause]string{
 	client.CauseUniqueMissing:      "a leader's program lacks a unique index",
 	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
 	client.CauseBackupFailing:      "backups on a schedule fail, or are overdue",
+	client.CauseProgramsConflict:   "the programs of the nodes don't fit together",
 	client.CauseLogBudget:          "the logs of a node stay above their budget",
 }
 

@@ -1,0 +1,190 @@
+// Package deploycheck finds out what deploying a program would do to the data of a running cluster. It only
+// reads, and keeps one page of the cluster's data in memory at a time.
+package deploycheck
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/internal/schema"
+	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/internal/plural"
+)
+
+// Severity says what a finding means for the deployment.
+type Severity string
+
+// The severities.
+const (
+	Error     Severity = "error" // data would be lost or misread, or work would be stranded
+	Warning   Severity = "warning"
+	Unchecked Severity = "unchecked"
+)
+
+// Finding is one result of a check.
+type Finding struct {
+	Severity Severity `json:"severity"`
+	Kind     string   `json:"kind,omitempty"`
+	Message  string   `json:"message"`
+}
+
+func (f Finding) String() string {
+	if f.Kind == "" {
+		return f.Message
+	}
+	return f.Kind + ": " + f.Message
+}
+
+// Report is the outcome of [Run].
+type Report struct {
+	OK       bool      `json:"ok"` // Err returns nil
+	Kinds    int       `json:"kinds"`
+	OpenRuns int       `json:"open_runs"`
+	Findings []Finding `json:"findings"`
+
+	failure error // of the first request that failed
+}
+
+// Count returns the number of findings with a severity.
+func (r *Report) Count(s Severity) (n int) {
+	for _, f := range r.Findings {
+		if f.Severity == s {
+			n++
+		}
+	}
+	return n
+}
+
+// Err returns nil if the program may be deployed.
+func (r *Report) Err() error {
+	switch {
+	case r.Count(Error) > 0:
+		return &client.Error{Code: client.CodeRefused, Message: "deploying this program would lose data or strand work"}
+	case r.failure != nil:
+		return fmt.Errorf("the check is incomplete: %w", r.failure)
+	}
+	return nil
+}
+
+func (r *Report) add(f Finding) {
+	if !slices.Contains(r.Findings, f) { // the cluster may run several programs
+		r.Findings = append(r.Findings, f)
+	}
+}
+
+type check struct {
+	Report
+	api      *client.Client
+	own      []schema.Kind
+	only     []string
+	running  schema.Programs
+	progress func(kind string, records int)
+}
+
+// Run compares the kinds of a program with those of a cluster. If only isn't empty, it looks at no others.
+// It calls progress with the number of records that it has read since the last call.
+func Run(ctx context.Context, api *client.Client, own []schema.Kind, only []string, progress func(kind string, records int)) (*Report, error) {
+	c := &check{Report: Report{Findings: []Finding{}}, api: api, own: own, only: only, progress: progress}
+	kinds, err := c.listKinds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.readPrograms(ctx); err != nil {
+		return nil, err
+	}
+	for i := range kinds {
+		c.forKind(kinds[i].Name).run(ctx, kinds[i].Type)
+	}
+	c.Kinds, c.OK = len(kinds), c.Err() == nil
+	return &c.Report, ctx.Err()
+}
+
+func (c *check) covers(kind string) bool { return len(c.only) == 0 || slices.Contains(c.only, kind) }
+
+func (c *check) listKinds(ctx context.Context) (all []client.KindStatus, _ error) {
+	for after := ""; ; after = all[len(all)-1].Name {
+		page, err := c.api.Kinds(ctx, client.ListOptions{After: after})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page.Kinds...)
+		if !page.More || len(page.Kinds) == 0 {
+			break
+		}
+	}
+	for _, name := range c.only {
+		if schema.Find(c.own, name) == nil && !slices.ContainsFunc(all, func(k client.KindStatus) bool { return k.Name == name }) {
+			return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("neither the cluster nor this program has a kind %.100q", name)}
+		}
+	}
+	return slices.DeleteFunc(all, func(k client.KindStatus) bool { return !c.covers(k.Name) }), nil
+}
+
+func (c *check) readPrograms(ctx context.Context) error {
+	encoded, err := c.api.Programs(ctx)
+	if errors.Is(err, client.CodeNotFound) {
+		c.add(Finding{Severity: Unchecked, Message: "the types were not compared, because the node is too old to describe them. Use CheckSchema in a test."})
+		return nil
+	}
+	if err == nil {
+		err = json.Unmarshal(encoded, &c.running)
+	}
+	if len(c.running.Unknown) > 0 {
+		c.add(Finding{Severity: Unchecked, Message: fmt.Sprintf("the types of %s are unknown. Nodes that are down or too old don't describe them.", plural.Nodes(c.running.Unknown))})
+	}
+	return err
+}
+
+// kindCheck checks one kind of the cluster.
+type kindCheck struct {
+	*check
+	name string
+	data client.Durable
+	next *schema.Kind   // nil if the program lacks it
+	old  []*schema.Kind // in the running programs
+}
+
+func (c *check) forKind(name string) *kindCheck {
+	k := &kindCheck{check: c, name: name, data: c.api.Durable(name), next: schema.Find(c.own, name)}
+	for _, p := range c.running.Programs {
+		if old := schema.Find(p.Kinds, name); old != nil {
+			k.old = append(k.old, old)
+		}
+	}
+	return k
+}
+
+func (k *kindCheck) say(s Severity, format string, args ...any) {
+	k.add(Finding{s, k.name, fmt.Sprintf(format, args...)})
+}
+
+// tried notes a part that could not be read. The other parts are still checked.
+func (k *kindCheck) tried(what string, err error) {
+	if err != nil {
+		k.say(Unchecked, "its %s could not be read: %v", what, err)
+		k.failure = cmp.Or(k.failure, err)
+	}
+}
+
+func (k *kindCheck) run(ctx context.Context, kindType string) {
+	switch isDurable := kindType == "durable"; {
+	case k.next == nil && isDurable:
+		k.tried("figures", k.checkGone(ctx))
+	case k.next == nil:
+		k.say(Warning, "this program lacks the kind, so its requests will fail.")
+	case isDurable != k.next.Durable:
+		k.say(Error, "the kind has the type %s in the cluster, and another one in this program. Give the new kind another name.", kindType)
+	case kindType == "machine":
+		k.say(Unchecked, "a state machine doesn't describe its commands and snapshots.")
+	case isDurable:
+		k.checkTypes()
+		k.tried("states", k.checkVersions(ctx))
+		k.tried("indexes", k.checkIndexes(ctx))
+		k.tried("pending work", k.checkPending(ctx))
+		k.tried("runs", k.checkRuns(ctx))
+	}
+}
