@@ -126,7 +126,7 @@ func (k *kindCheck) checkIndexes(ctx context.Context) error {
 		case !slices.ContainsFunc(indexes, func(x client.Index) bool { return x.Name == name && x.Version == version }):
 			k.say(Warning, "version %d of the index %s will be filled. Its queries fail until then.", version, name)
 		case k.migrates():
-			k.say(Warning, "the index %s will be filled again, because the state has a new version.", name)
+			k.say(Warning, "the index %s will be filled again, because the state has a new version. Its queries fail until then.", name)
 		}
 	}
 	for _, x := range indexes {
@@ -147,10 +147,8 @@ func (k *kindCheck) checkUniques(stored []client.UniqueIndex) {
 			k.say(Error, "the unique index %s is gone, so the keys would refuse changes. Declare it with RemovedUnique.", u.Name)
 		case version == 0:
 			k.say(Warning, "the unique index %s will be removed, and its values released.", u.Name)
-		case version < u.Version:
-			k.say(Error, "the unique index %s has version %d, and this program has version %d, so the keys would refuse changes. Give it a higher IndexVersion.", u.Name, u.Version, version)
-		case version > u.Version || k.migrates():
-			k.say(Warning, "the unique index %s will be filled again. After that you can't roll back.", u.Name)
+		case version != u.Version || k.migrates():
+			k.say(Warning, "the unique index %s will be filled again. Changes of its values are refused until then.", u.Name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(added)) {

@@ -2,7 +2,6 @@ package page
 
 import (
 	"context"
-	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
@@ -15,7 +14,6 @@ type (
 
 // insert: type Cart
 // insert: var charge
-// insert: func TestSchema(
 
 func init() { validate(kinds(&Payments{})...) }
 
