@@ -56,6 +56,7 @@ func TestHunt(t *testing.T) {
 	t.Run("locks", TestScenarioADecisionOvertakesAFullInbox)
 	t.Run("successor", TestScenarioWaitingCallMissesTheNextKindOfItsName)
 	t.Run("indexes", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyIndexes, Parallel: true}) })
+	t.Run("deployments", TestDeployments)
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
 	t.Run("points", func(t *testing.T) { testkit.Run(t, randomDurable(varyPoints)) })
