@@ -176,6 +176,7 @@ func TestAnImportIsReadByItsMeaningOrRefused(t *testing.T) {
 		"no migration from that": state(`{"$state":{},"$version":3}`),
 		"Stars of type int":      {Collections: itemsOf("reviews", `{"Stars":"5"}`)},
 		`"numbered": true`:       {Collections: itemsOf("numbered", `5`)},
+		"with other capitals":    {Collections: itemsOf("Reviews", `{}`)},
 		"reminder 1":             {Reminders: []*protocol.ReminderRecord{{Message: &protocol.Payload{Type: cents.Name(), Json: []byte(`"5"`)}}}},
 	} {
 		if why := o.load(record); !strings.Contains(why, want) {

@@ -62,6 +62,7 @@ func TestCommandsQueryVerifyAndRebuildIndexes(t *testing.T) {
 	keys(`id --above "ab000000-0000-0000-8000-000000000002"`, "p2 p3")
 	expect("indexes query parcel id", 0, "ab000000-0000-0000-8000-000000000004")
 	expect("indexes query parcel id ab000000-0000-0000-8000-0002", 2, "is a UUID")
+	expect("indexes query parcel id nope", 2, "is a UUID")
 	expect("indexes query parcel zip 10115 --below 02.05.2026", 2, `below is "02.05.2026", but value 2 of index "zip" is a time`)
 	expect("indexes query parcel weight --at-most 1,5", 2, "is a number")
 	expect("indexes query parcel weight --starts-with 2", 2, "is no string")

@@ -56,6 +56,7 @@ func isBinary(text string) bool {
 
 // Convert returns what a text means for the held type. value is what [Parse] has made of it. The error says what the type is.
 func (h Held) Convert(text string, value any, now time.Time) (any, error) {
+	isQuoted := strings.HasPrefix(text, `"`) // it may be meant as bytes
 	if unquoted, isString := value.(string); isString {
 		text = unquoted
 	}
@@ -63,7 +64,7 @@ func (h Held) Convert(text string, value any, now time.Time) (any, error) {
 	switch parts := uuidText.FindStringSubmatch(text); {
 	case h.isUUID() && parts != nil:
 		return hex.DecodeString(strings.Join(parts[1:], ""))
-	case h.isUUID() && len(text) > uuidBytes && strings.Count(text, "-") == 4:
+	case h.isUUID() && (!isQuoted || len(text) > uuidBytes && strings.Count(text, "-") == 4):
 		return nil, errors.New("is a UUID: want one such as 123e4567-e89b-12d3-a456-426614174000")
 	case h == "" || h[0] == tagNil || h[0] == encoded[0]:
 		return value, nil

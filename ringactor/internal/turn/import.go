@@ -2,7 +2,10 @@ package turn
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -223,8 +226,11 @@ func (b *Batch) importCollection(draft *items.Draft, c *protocol.CollectionView)
 	}
 	current := b.p.Settings.Renames.CurrentName(c.GetType())
 	spec, known := items.Spec{Name: c.GetName(), Type: string(current), Numbered: c.GetNumbered()}, views.ItemType(&b.p.Settings, c)
-	if declared, ok := b.p.Settings.Plain.Collections[c.GetName()]; ok && (current != plain.Item.FullName() || declared.IsNumbered != spec.Numbered) {
+	all := b.p.Settings.Plain.Collections
+	if declared, ok := all[spec.Name]; ok && (current != plain.Item.FullName() || declared.IsNumbered != spec.Numbered) {
 		fail(`the kind reads them with "type": %q and "numbered": %t`, plain.Item.FullName(), declared.IsNumbered)
+	} else if !ok && slices.ContainsFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return strings.EqualFold(name, spec.Name) }) {
+		fail("the kind writes that name with other capitals, and wouldn't find them")
 	}
 	seen := map[string]bool{}
 	for _, it := range c.GetItems() {
