@@ -3,7 +3,6 @@ package workflow_test
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +26,7 @@ type scheduleRig struct {
 
 func newScheduleRig(t *testing.T) scheduleRig {
 	r := newRig(t, func(_ *workflow.Run, in int) (string, error) { return fmt.Sprint(in), nil })
-	return scheduleRig{r, (*turn.Local)(reflect.ValueOf(r.Harness).Elem().FieldByName("local").UnsafePointer())}
+	return scheduleRig{r, r.runtime()}
 }
 
 func (r scheduleRig) set(cron string, in int) {

@@ -171,7 +171,12 @@ func (k *kindCheck) tried(what string, err error) {
 }
 
 func (k *kindCheck) run(ctx context.Context, kindType string) {
+	isUnserved := len(k.old)+len(k.running.Unknown) == 0 && len(k.running.Programs) > 0 // as after a rollback
 	switch isDurable := kindType == "durable"; {
+	case isDurable && isUnserved && k.next == nil:
+		k.say(Warning, "neither this program nor a running one has the kind. Delete it if you no longer need its data.")
+	case isDurable && isUnserved && k.next.Durable:
+		k.say(Unchecked, "no node runs the kind at the moment, so neither its types nor its data can be read.")
 	case k.next == nil && isDurable:
 		k.tried("figures", k.checkGone(ctx))
 	case k.next == nil:

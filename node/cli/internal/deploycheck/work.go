@@ -44,10 +44,6 @@ func (ts *tallies[G]) add(group G, key, problem string) {
 
 // checkGone is for a durable kind that the program lacks.
 func (k *kindCheck) checkGone(ctx context.Context) error {
-	if len(k.old) == 0 && len(k.running.Programs) > 0 && len(k.running.Unknown) == 0 {
-		k.say(Warning, "neither this program nor a running one has the kind. Delete it if you no longer need its data.")
-		return nil
-	}
 	stats, err := k.data.Stats(ctx)
 	if err != nil {
 		return err
