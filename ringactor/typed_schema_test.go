@@ -35,8 +35,12 @@ func expectSchema(t *testing.T, committed, want string, versions ...schemaChecke
 	}
 }
 
-type inQuotes[T any] struct {
-	N T `json:",string"`
+type quoted64 struct {
+	N int64 `json:",string"`
+}
+
+type quoted32 struct {
+	N int32 `json:",string"`
 }
 
 func TestCheckSchemaNoticesNarrowerTypes(t *testing.T) {
@@ -50,8 +54,8 @@ func TestCheckSchemaNoticesNarrowerTypes(t *testing.T) {
 	expectSchema(t, "", "[3]string", kindWith[[3]string](), kindWith[[2]string]())
 	expectSchema(t, "", "map[string]", kindWith[map[string]bool](), kindWith[map[int]bool]())
 	expectSchema(t, "", "map[int64]", kindWith[map[int64]bool](), kindWith[map[int8]bool]())
-	expectSchema(t, "", "to quoted int32", kindWith[inQuotes[int64]](), kindWith[inQuotes[int32]]())
-	expectSchema(t, "", "to int64", kindWith[inQuotes[int64]](), kindWith[struct{ N int64 }]())
+	expectSchema(t, "", "to quoted int32", kindWith[quoted64](), kindWith[quoted32]())
+	expectSchema(t, "", "to int64", kindWith[quoted64](), kindWith[struct{ N int64 }]())
 	expectSchema(t, "", "]any", kindWith[map[string]any](), kindWith[map[string]string]())
 
 	expectSchema(t, "", "", kindWith[uint8](), kindWith[int32](), kindWith[int64](), kindWith[*int]())

@@ -167,7 +167,7 @@ func exchangeWithShop(t *testing.T, judge func(operation, base string, r request
 		ask(base, "POST pause", "order", "pause"+query, "", 400, client.CodeInvalid)
 		ask(base, "POST purge", "order", "purge"+query, "", 400, client.CodeInvalid)
 	}
-	for _, query := range []string{"equal=%22x", "above=1&below=z", "after=x", "descending=maybe", "starts_with=a&starts_with=b", "equal=1e999"} {
+	for _, query := range []string{"equal=%22x", "equal=n&above=1&below=z", "after=x", "descending=maybe", "starts_with=a&starts_with=b", "equal=1e999"} {
 		ask(base, "GET indexes/{index}/entries", "order", "indexes/note/entries?"+query, "", 400, client.CodeInvalid)
 	}
 	ask(base, "GET indexes/{index}/verify", "order", "indexes/note/verify?after=%21", "", 400, client.CodeInvalid)

@@ -187,10 +187,6 @@ func (d *definition) catchUp(t *ringactor.Turn, key *state) error {
 	if last.After(first) {
 		key.skipTimes(first, last.Add(-time.Second), skipMissed)
 	}
-	if key.checkStored(inputSource, d.input, key.Input) != nil {
-		key.skipTimes(last, last, skipUnreadable)
-		return nil
-	}
 	d.startScheduled(t, key, last)
 	return nil
 }
@@ -204,6 +200,10 @@ func (d *definition) awaitNextTime(t *ringactor.Turn, key *state) {
 }
 
 func (d *definition) startScheduled(t *ringactor.Turn, key *state, due time.Time) {
+	if key.checkStored(inputSource, d.input, key.Input) != nil {
+		key.skipTimes(due, due, skipUnreadable)
+		return
+	}
 	name, start := due.Format(dueLayout), d.start.Of(key.Input, nil)
 	times := key.Timetable
 	if times == nil { // a refusal becomes a dead letter
