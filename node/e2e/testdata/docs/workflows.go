@@ -28,6 +28,6 @@ func _(w *workflow.Run, o Order, tea, milk string) {
 }
 
 func _(w *workflow.Run, month int) (string, error) {
-	// insert: w.ShouldContinue()
+	// insert: for ; month < 120
 	return "", nil
 }
