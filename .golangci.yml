@@ -301,6 +301,7 @@ linters:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
             - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/finding$
             - github.com/hupe1980/rivven-cluster/internal/crashes$
             - github.com/hupe1980/rivven-cluster/internal/schema$
             - github.com/hupe1980/rivven-cluster/internal/stopping$
@@ -482,6 +483,7 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/finding$
             - github.com/hupe1980/rivven-cluster/internal/loopback$
             - github.com/hupe1980/rivven-cluster/internal/inspectwire$
             - github.com/hupe1980/rivven-cluster/internal/jsonsplit$

@@ -48,7 +48,7 @@ func ring(names ...string) (paths []string) {
 }
 
 // everywhere is what any package may import, like the standard library.
-var everywhere = []string{"internal/backoff", "internal/fanout", "internal/loopback", "internal/priority", "internal/spelling"}
+var everywhere = []string{"internal/backoff", "internal/fanout", "internal/finding", "internal/loopback", "internal/priority", "internal/spelling"}
 
 // law is one row of the table: what the packages at and below dir may import directly beside the
 // standard library and packages at and below dir itself. The row with the longest dir counts.
@@ -71,6 +71,7 @@ var laws = []law{
 	{"internal/spelling", nil, nil, "it reads text, and no clock"},
 	{"internal/backoff", nil, nil, "it is arithmetic, and reads no clock"},
 	{"internal/fanout", nil, nil, "it calls functions, and knows no work"},
+	{"internal/finding", nil, nil, "declarations are plain data"},
 	{"internal/priority", nil, nil, "it is a pure data structure"},
 	{"internal/clientsession", allow([]string{"actors", "actors/consensus"}, protobuf), nil, "its callers send and wait for it"},
 	{"internal/loopback", nil, nil, "it looks at addresses, and resolves no names"},

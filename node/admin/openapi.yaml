@@ -2107,6 +2107,7 @@ components:
               cause:
                 type: string
                 enum:
+                  # Generated from internal/finding.
                   - lost_quorum
                   - replica_halted
                   - not_joined
@@ -2147,6 +2148,7 @@ components:
                   - unique_missing
                   - backup_failing
                   - programs_conflict
+                  # End of what is generated.
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               kinds: {type: array, items: {type: string}, description: The names of the affected kinds.}
               message: {type: string}

@@ -126,12 +126,14 @@ groups:
           description: They work, but the next failure may cost their majority.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvengroupsunderreplicated
 
+      # Generated from internal/finding.
+
       - alert: RivvenHealthUnknown
         expr: max by (job) (rivven_health_findings{cause="unknown"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The state of some groups is unknown
+          summary: The state of a group could not be observed
           description: Their replicas don't answer the controller, although their nodes count as alive. They may be down.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenhealthunknown
 
@@ -158,7 +160,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: No node handles the requests of a kind
+          summary: No leader handles the requests of a kind
           description: The kind was not created, or the leaders of its partitions don't run it.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkindunserved
 
@@ -170,15 +172,6 @@ groups:
           summary: The handler of a durable kind doesn't return
           description: Each such call stops its partition for five seconds, and keeps a goroutine until the node restarts.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenhandlerblocked
-
-      - alert: RivvenAppCrashes
-        expr: max by (job) (rivven_health_findings{cause="app_crashes"}) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: An input keeps crashing the app
-          description: It has ended several processes, and is set aside or about to be.
-          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenappcrashes
 
       - alert: RivvenRemindersFailing
         expr: max by (job) (rivven_health_findings{cause="reminders_failing"}) > 0
@@ -203,7 +196,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Messages of a durable kind are not delivered
+          summary: Messages of a durable kind are not confirmed
           description: A full outbox refuses requests.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenoutboxstuck
 
@@ -212,16 +205,34 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Activities keep failing
+          summary: Activities of a durable kind keep failing
           description: They are tried again, and their keys wait for the results.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenactivitiesfailing
+
+      - alert: RivvenDeadLetters
+        expr: max by (job) (rivven_health_findings{cause="dead_letters"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A durable kind has dead letters
+          description: Messages were refused, had no receiver, or were lost in a repair.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvendeadletters
+
+      - alert: RivvenSplitStuck
+        expr: max by (job) (rivven_health_findings{cause="split_stuck"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A split has no room, or makes no progress
+          description: It may keep other splits from beginning.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvensplitstuck
 
       - alert: RivvenActivitiesWaiting
         expr: max by (job) (rivven_health_findings{cause="activities_waiting"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Activities wait for long
+          summary: Activities have waited a long time for their limit
           description: More are started than their Concurrency lets finish.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenactivitieswaiting
 
@@ -230,9 +241,27 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Messages and activities fill the budget
+          summary: Messages and activities take much of a node's budget
           description: Requests that add work are refused, and work that finds no room for ten minutes is given up.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenqueuesfull
+
+      - alert: RivvenOrdinaryActorsFailing
+        expr: max by (job) (max_over_time(rivven_health_findings{cause="actors_failing"}[5m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A singleton keeps failing, or ordinary actors can't start
+          description: They move to another node if they can, but the node that failed needs a repair.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenordinaryactorsfailing
+
+      - alert: RivvenAppCrashes
+        expr: max by (job) (rivven_health_findings{cause="app_crashes"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Work is suspected of ending its process, or was set aside
+          description: It has ended several processes, and is set aside or about to be.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenappcrashes
 
       - alert: RivvenIndexFailing
         expr: max by (job) (rivven_health_findings{cause="index_failing"}) > 0
@@ -261,15 +290,6 @@ groups:
           description: Its transaction waits for another partition, and its requests fail.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenkeyslocked
 
-      - alert: RivvenProgramsConflict
-        expr: max by (job) (rivven_health_findings{cause="programs_conflict"}) > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: The programs of the nodes don't fit together
-          description: A field was renamed or has another type, so the new program can't read what the old one stores.
-          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenprogramsconflict
-
       - alert: RivvenUniqueDuplicates
         expr: max by (job) (rivven_health_findings{cause="unique_duplicates"}) > 0
         for: 2m
@@ -288,24 +308,6 @@ groups:
           description: Its partition refuses all changes of states.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuniquemissing
 
-      - alert: RivvenOrdinaryActorsFailing
-        expr: max by (job) (max_over_time(rivven_health_findings{cause="actors_failing"}[5m])) > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: A singleton keeps failing, or ordinary actors can't start
-          description: They move to another node if they can, but the node that failed needs a repair.
-          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenordinaryactorsfailing
-
-      - alert: RivvenDeadLetters
-        expr: max by (job) (rivven_health_findings{cause="dead_letters"}) > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: A durable kind has dead letters
-          description: Messages were refused, had no receiver, or were lost in a repair.
-          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvendeadletters
-
       - alert: RivvenBackupFailing
         expr: max by (job) (rivven_health_findings{cause="backup_failing"}) > 0
         for: 10m
@@ -315,14 +317,16 @@ groups:
           description: A restore would lose all writes since the newest restore point.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenbackupfailing
 
-      - alert: RivvenSplitStuck
-        expr: max by (job) (rivven_health_findings{cause="split_stuck"}) > 0
-        for: 10m
+      - alert: RivvenProgramsConflict
+        expr: max by (job) (rivven_health_findings{cause="programs_conflict"}) > 0
+        for: 2m
         labels: {severity: warning}
         annotations:
-          summary: A split is stuck
-          description: It has no room or makes no progress, and may keep other splits from beginning.
-          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvensplitstuck
+          summary: The programs of the nodes don't fit together
+          description: A field was renamed or has another type, so the new program can't read what the old one stores.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenprogramsconflict
+
+      # End of what is generated.
 
       - alert: RivvenPartitionsStuck
         expr: max by (job) (rivven_ring_partitions_stuck) > 0

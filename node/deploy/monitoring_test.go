@@ -10,8 +10,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 )
 
 // promtool runs Prometheus's tool, which parses queries with Prometheus's own parser.
@@ -68,15 +71,42 @@ func alerts(t *testing.T) (all []rule) {
 	return all
 }
 
+// findingTests continues alerts_test.yaml with a test for the alert of each finding, which appears after a minute.
+func findingTests() string {
+	const test = `  - interval: 1m
+    input_series:
+      - {series: 'rivven_health_findings{job="rivven",instance="n1",cause=%q}', values: '0 1x120'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: %v, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: %v
+        exp_samples:
+          - {labels: 'ALERTS{alertname=%q,alertstate="firing",severity=%q,job="rivven"}', value: 1}
+`
+	var tests strings.Builder
+	for f := range finding.All() {
+		if a := f.Alert; a != nil {
+			fmt.Fprintf(&tests, test, f.Cause, a.For, a.For+2*time.Minute, a.Name, a.Severity())
+		}
+	}
+	return tests.String()
+}
+
 func TestAlertsFire(t *testing.T) {
-	tests := string(readFile(t, "alerts_test.yaml"))
+	tests := string(readFile(t, "alerts_test.yaml")) + findingTests()
 	for _, a := range alerts(t) {
 		if !strings.Contains(tests, `alertname="`+a.Alert+`",alertstate="firing"`) {
 			t.Errorf("alerts_test.yaml never lets %s fire", a.Alert)
 		}
 	}
 	promtool(t, "check", "rules", "alerts.yaml")
-	promtool(t, "test", "rules", "alerts_test.yaml")
+	dir := t.TempDir()
+	for name, text := range map[string][]byte{"alerts.yaml": readFile(t, "alerts.yaml"), "alerts_test.yaml": []byte(tests)} {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	promtool(t, "test", "rules", filepath.Join(dir, "alerts_test.yaml"))
 }
 
 // Each alert has a section in the runbooks, to which it points, and each section after the general ones has an alert.

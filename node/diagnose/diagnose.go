@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
@@ -23,9 +24,6 @@ const (
 var checks = []func(Facts) []client.Finding{
 	checkQuorum, checkReplicas, checkJoined, checkStopping, checkDisks, checkPartitions, checkNodes, checkMoves, checkCertificate, checkClocks, checkVersions,
 }
-
-// unavailable has the causes with which requests fail.
-var unavailable = []client.Cause{client.CauseLostQuorum, client.CauseNotJoined, client.CauseStopping, client.CauseNoLeader}
 
 // Diagnose returns the problems that the facts show, the most urgent first.
 func Diagnose(f Facts) client.Diagnosis {
@@ -45,7 +43,7 @@ func Diagnose(f Facts) client.Diagnosis {
 		if found.Cause == client.CauseNoLeader && f.SilentLeader != 0 {
 			continue // requests reach the leader through another node
 		}
-		if slices.Contains(unavailable, found.Cause) || found.Cause == client.CauseReplicaHalted && slices.Contains(found.Nodes, f.Self) {
+		if finding.Of(found.Cause).Impact == finding.Unavailable || found.Cause == client.CauseReplicaHalted && slices.Contains(found.Nodes, f.Self) {
 			d.Verdict = client.VerdictUnavailable
 		}
 	}
@@ -53,20 +51,8 @@ func Diagnose(f Facts) client.Diagnosis {
 	if len(d.Findings) > 0 && d.Verdict == client.VerdictHealthy {
 		d.Verdict = client.VerdictDegraded
 	}
-	slices.SortStableFunc(d.Findings, func(a, b client.Finding) int { return rank(a.Cause) - rank(b.Cause) })
+	slices.SortStableFunc(d.Findings, func(a, b client.Finding) int { return finding.Of(a.Cause).Rank() - finding.Of(b.Cause).Rank() })
 	return d
-}
-
-// advisory has the causes that come last whatever their exit codes are. A script that tolerates
-// different versions during an upgrade must still see that redundancy is missing.
-var advisory = []client.Cause{client.CauseCertificateExpires, client.CauseClockSkew, client.CauseVersionSkew}
-
-// rank orders the causes by urgency.
-func rank(c client.Cause) int {
-	if i := slices.Index(client.Causes, c); i >= 0 && !slices.Contains(advisory, c) {
-		return i
-	}
-	return len(client.Causes) + 1 + slices.Index(advisory, c)
 }
 
 func one(cause client.Cause, nodes []uint64, nextStep, format string, args ...any) []client.Finding {

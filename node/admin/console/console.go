@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"path"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 )
 
 //go:embed page
@@ -35,10 +37,25 @@ type file struct {
 	content          []byte
 }
 
+func newFile(name string, content []byte) file {
+	return file{contentType: contentTypes[path.Ext(name)], tag: fmt.Sprintf(`"%x"`, sha256.Sum256(content)), content: content}
+}
+
+// causesScript returns the module that tells the page which list of a kind shows the cause of a finding.
+func causesScript() []byte {
+	script := []byte("export const lists = {\n")
+	for t := range finding.All() {
+		if l := t.List; l != nil {
+			script = fmt.Appendf(script, "  %s: [%q, { view: %q, place: %q }],\n", t.Cause, l.Title, l.View, l.Place)
+		}
+	}
+	return append(script, "};\n"...)
+}
+
 var files = readFiles()
 
 func readFiles() map[string]file {
-	out := map[string]file{}
+	out := map[string]file{filesPath + "causes.js": newFile("causes.js", causesScript())}
 	err := fs.WalkDir(page, "page", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -47,7 +64,7 @@ func readFiles() map[string]file {
 		if err != nil {
 			return err
 		}
-		f := file{contentType: contentTypes[path.Ext(name)], tag: fmt.Sprintf(`"%x"`, sha256.Sum256(content)), content: content}
+		f := newFile(name, content)
 		if _, _, err := mime.ParseMediaType(f.contentType); err != nil {
 			return fmt.Errorf("%s has no content type: %w", name, err)
 		}

@@ -161,7 +161,7 @@ func TestHandler(t *testing.T) {
 			}
 		}
 	}
-	if all, _ := os.ReadDir("page"); len(seen) != len(all)-1 { // the font's license is not linked
+	if all, _ := os.ReadDir("page"); len(seen) != len(all) { // the font's license is not linked, and causes.js is generated
 		t.Errorf("the page uses %d of %d files: %v", len(seen), len(all), seen)
 	}
 	for _, other := range [][2]string{{http.MethodPost, "/"}, {http.MethodGet, "/console/"}, {http.MethodGet, "/console/none.js"}, {http.MethodGet, "/v1/status"}} {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
@@ -22,21 +23,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
 )
 
-// Causes of findings, as package node/client names them.
-const (
-	causeHandlerBlocked    = "handler_blocked"
-	causeRemindersFailing  = "reminders_failing"
-	causeMessagesFailing   = "messages_failing"
-	causeOutboxStuck       = "outbox_stuck"
-	causeActivitiesFailing = "activities_failing"
-	causeActivitiesWaiting = "activities_waiting"
-	causeQueuesFull        = "queues_full"
-	causeIndexFailing      = "index_failing"
-	causeInDoubt           = "transaction_in_doubt"
-	causeKeysLocked        = "keys_locked"
-	causeUniqueDuplicates  = "unique_duplicates"
-	causeUniqueMissing     = "unique_missing"
-	causeDeadLetters       = "dead_letters"
+var (
+	causeHandlerBlocked = finding.HandlerBlocked.Cause
+	causeIndexFailing   = finding.IndexFailing.Cause
 )
 
 // lastingFailures is after how many failures in a row a message or an activity is reported. They take
@@ -84,7 +73,7 @@ func (f *findings) review(ctx actor.Context) {
 		f.reminderProblem(tx),
 		f.withUncompensated(f.messageProblem(found.messages), found.uncompensated),
 		f.outboxProblem(tx),
-		found.activities.problem(causeActivitiesFailing, kind, messages.Activities, "activities keep failing", "repair what they call"),
+		found.activities.problem(finding.ActivitiesFailing.Cause, kind, messages.Activities, "activities keep failing", "repair what they call"),
 		f.queued.problem(kind),
 		f.roomProblem(tx),
 		f.indexProblem(tx),
@@ -103,7 +92,7 @@ func (f *findings) review(ctx actor.Context) {
 }
 
 func (f *findings) reminderProblem(tx *store.Tx) actors.Problem {
-	p, failing := actors.Problem{Cause: causeRemindersFailing}, reminders.Failing.Get(tx)
+	p, failing := actors.Problem{Cause: finding.RemindersFailing.Cause}, reminders.Failing.Get(tx)
 	if failing == 0 {
 		f.reminderErrors = nil
 		return p
@@ -115,7 +104,7 @@ func (f *findings) reminderProblem(tx *store.Tx) actors.Problem {
 
 func (f *findings) messageProblem(l lasting) actors.Problem {
 	kind := f.p.Group.Kind
-	p := l.problem(causeMessagesFailing, kind, messages.Inbox, "the handler keeps failing on messages", "deploy a handler that accepts them")
+	p := l.problem(finding.MessagesFailing.Cause, kind, messages.Inbox, "the handler keeps failing on messages", "deploy a handler that accepts them")
 	if l.count > 0 && l.first.GetMessage().MessageName() == f.p.Settings.Workflow.Resume {
 		p.Message = fmt.Sprintf("runs of the workflow are parked (%d)", l.count)
 		p.NextStep = fmt.Sprintf(`see why with "rivven-node runs list %s --phase parked"; deploy a function that matches them, retry those whose work was purged, or end one with "rivven-node runs kill %[1]s ID"`, kind)
@@ -197,7 +186,7 @@ type queuedWork struct {
 }
 
 func (q queuedWork) problem(kind string) actors.Problem {
-	p := actors.Problem{Cause: causeActivitiesWaiting}
+	p := actors.Problem{Cause: finding.ActivitiesWaiting.Cause}
 	if q.limit != "" {
 		p.Message = fmt.Sprintf("an activity for a %.200s has waited for over %.0f minutes for the limit %q", q.message, activityPatience.Minutes(), q.limit)
 		p.NextStep = fmt.Sprintf(`see its use with "rivven-node limits list"; find out why the attempts are slow, or raise it with "rivven-node limits set %s"`, q.limit)
@@ -209,7 +198,7 @@ func (q queuedWork) problem(kind string) actors.Problem {
 }
 
 func (f *findings) outboxProblem(tx *store.Tx) actors.Problem {
-	p, now := actors.Problem{Cause: causeOutboxStuck}, f.env.Boot()
+	p, now := actors.Problem{Cause: finding.OutboxStuck.Cause}, f.env.Boot()
 	for it := range messages.Outgoing(tx, 0) {
 		if it.GetNumber() != f.oldest {
 			f.oldest, f.oldestSince = it.GetNumber(), now
@@ -231,7 +220,7 @@ func (f *findings) outboxProblem(tx *store.Tx) actors.Problem {
 
 // roomProblem warns long before waiting messages are given up.
 func (f *findings) roomProblem(tx *store.Tx) actors.Problem {
-	p := actors.Problem{Cause: causeQueuesFull}
+	p := actors.Problem{Cause: finding.QueuesFull.Cause}
 	switch room := f.inbox.room.judge(); {
 	case f.inbox.fullFor() >= renewInterval:
 		p.Message = fmt.Sprintf("messages wait because the queues on the leader's node are full, and are given up if that lasts for %.0f minutes", roomPatience.Minutes())
@@ -245,7 +234,7 @@ func (f *findings) roomProblem(tx *store.Tx) actors.Problem {
 }
 
 func deadLetterProblem(kind string, count, gaps int) actors.Problem {
-	p := actors.Problem{Cause: causeDeadLetters}
+	p := actors.Problem{Cause: finding.DeadLetters.Cause}
 	if count == 0 {
 		return p
 	}

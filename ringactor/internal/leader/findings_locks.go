@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
@@ -40,7 +41,7 @@ func findLocks(tx *store.Tx, share *keymap.Share) (found lockedKeys) {
 }
 
 func (l lockedKeys) doubtProblem(kind string) actors.Problem {
-	p := actors.Problem{Cause: causeInDoubt}
+	p := actors.Problem{Cause: finding.TransactionInDoubt.Cause}
 	if l.inDoubt > 0 {
 		p.Message = fmt.Sprintf("keys (%d) stay locked, because a repair or the deletion of a kind has lost the decisions of their transactions", l.inDoubt)
 		p.NextStep = fmt.Sprintf(`see them with "rivven-node kinds locks %s --in-doubt", and decide each with "rivven-node kinds commit" or "rivven-node kinds abort"`, kind)
@@ -50,7 +51,7 @@ func (l lockedKeys) doubtProblem(kind string) actors.Problem {
 
 // lockProblem goes by this leader's own clock, because the lock has the time of whichever node led before.
 func (f *findings) lockProblem(l lockedKeys) actors.Problem {
-	p, now, h := actors.Problem{Cause: causeKeysLocked}, f.env.Boot(), l.oldest.GetHop()
+	p, now, h := actors.Problem{Cause: finding.KeysLocked.Cause}, f.env.Boot(), l.oldest.GetHop()
 	if name := h.Name(); name != f.oldestLock {
 		f.oldestLock, f.oldestLockSince = name, now
 	}
@@ -65,7 +66,7 @@ func (f *findings) lockProblem(l lockedKeys) actors.Problem {
 }
 
 func (f *findings) duplicateProblem(tx *store.Tx) actors.Problem {
-	p := actors.Problem{Cause: causeUniqueDuplicates}
+	p := actors.Problem{Cause: finding.UniqueDuplicates.Cause}
 	for d := range claims.Declared(tx) {
 		for key := range claims.Conflicts(tx, d.GetIndex(), "") {
 			if !d.GetRetired() && f.head.Share.Owns(key) {
@@ -79,7 +80,7 @@ func (f *findings) duplicateProblem(tx *store.Tx) actors.Problem {
 }
 
 func (f *findings) missingUniqueProblem(tx *store.Tx) actors.Problem {
-	p := actors.Problem{Cause: causeUniqueMissing}
+	p := actors.Problem{Cause: finding.UniqueMissing.Cause}
 	if f.p.Settings.StandIn {
 		return p
 	}

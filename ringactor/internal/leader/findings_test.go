@@ -6,8 +6,18 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+)
+
+var (
+	causeActivitiesWaiting = finding.ActivitiesWaiting.Cause
+	causeActivitiesFailing = finding.ActivitiesFailing.Cause
+	causeMessagesFailing   = finding.MessagesFailing.Cause
+	causeDeadLetters       = finding.DeadLetters.Cause
+	causeOutboxStuck       = finding.OutboxStuck.Cause
+	causeRemindersFailing  = finding.RemindersFailing.Cause
 )
 
 func TestParkedRunsAreReportedAsSuch(t *testing.T) {

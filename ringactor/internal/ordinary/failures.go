@@ -7,15 +7,13 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 	"github.com/hupe1980/rivven-cluster/internal/serving"
 )
 
 // A singleton that keeps failing, or actors that can't start, may lack something that only this node
 // lacks. So the server reports them in the status, and asks for another leader. The failure of an actor
 // on one message doesn't count here, because any caller can cause that.
-
-// causeActorsFailing is the cause of the finding, as package node/client names it.
-const causeActorsFailing = "actors_failing"
 
 const (
 	// A streak lasts once it has so many failures over so much time.
@@ -51,7 +49,7 @@ func (s *server) noteFailure(system *actor.ActorSystem, key, why string) {
 	}
 	f.reportAt, f.shown = now+reportInterval, true
 	p := actors.Problem{
-		Cause: causeActorsFailing, Group: s.name, Private: why,
+		Cause: finding.ActorsFailing.Cause, Group: s.name, Private: why,
 		Message:  fmt.Sprintf("singleton %s has failed %d times in a row", s.id.Kind, f.count),
 		NextStep: fmt.Sprintf(`read the errors in the node's log, and repair what they name; "rivven-node kinds describe %s" shows which node leads now`, s.id.Kind),
 	}
@@ -90,7 +88,7 @@ func (s *server) reviewStreak(system *actor.ActorSystem) {
 func (s *server) withdrawFinding(system *actor.ActorSystem) {
 	if s.streak.shown {
 		s.streak.shown = false
-		actors.ReportProblem(system, actors.Problem{Cause: causeActorsFailing, Group: s.name})
+		actors.ReportProblem(system, actors.Problem{Cause: finding.ActorsFailing.Cause, Group: s.name})
 	}
 }
 

@@ -1,5 +1,6 @@
 // The verdict on the cluster, and its findings with links to what they are about.
 
+import { lists } from "./causes.js";
 import { h } from "./dom.js";
 import { duration, sentence } from "./format.js";
 import { verdictOf } from "./model.js";
@@ -9,24 +10,6 @@ import { state } from "./state.js";
 
 const maxFindings = 8;
 const maxKinds = 4; // that a finding links to
-
-// The list of a kind that shows a cause: its name, and its parameters.
-const lists = {
-  activities_failing: ["Failing activities", { view: "stuck", place: "activities" }],
-  messages_failing: ["Failing messages", { view: "stuck", place: "inbox" }],
-  reminders_failing: ["Failing reminders", { view: "stuck", place: "reminders" }],
-  outbox_stuck: ["Outbox", { view: "stuck", place: "outbox" }],
-  dead_letters: ["Dead letters", { view: "stuck", place: "dead_letters" }],
-  app_crashes: ["Stuck work", { view: "stuck" }],
-  activities_waiting: ["Activities", { view: "pending", place: "activities" }],
-  queues_full: ["Pending work", { view: "pending" }],
-  handler_blocked: ["Pending work", { view: "pending" }],
-  keys_locked: ["Locked keys", { view: "locked" }],
-  transaction_in_doubt: ["Locked keys", { view: "locked" }],
-  index_failing: ["Indexes", { view: "index" }],
-  unique_duplicates: ["Indexes", { view: "index" }],
-  unique_missing: ["Indexes", { view: "index" }],
-};
 
 function linksOf({ cause, kinds = [], nodes = [] }) {
   const [name, query] = lists[cause] ?? [];

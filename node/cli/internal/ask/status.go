@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/finding"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
@@ -46,54 +47,10 @@ urgent problem:
 	return c
 }
 
-// causeTexts says what each cause means.
-var causeTexts = map[client.Cause]string{
-	client.CauseLostQuorum:         "a majority of the voters is down: no writes",
-	client.CauseReplicaHalted:      "a replica of a group has stopped",
-	client.CauseNotJoined:          "the node waits to form or join a cluster",
-	client.CauseStopping:           "the node is about to stop",
-	client.CauseNoLeader:           "no leader of the metadata is known",
-	client.CauseDiskFull:           "the disk of a node is full, or nearly so",
-	client.CauseDiskSlow:           "a disk takes longer than a second for a write",
-	client.CausePartitionDown:      "a partition has no quorum or no leader",
-	client.CauseNodeDown:           "a node does not run or can't be reached",
-	client.CauseMoveBlocked:        "too few nodes can take replicas that should move",
-	client.CauseCertificateExpires: "the node's certificate expires soon, or has expired",
-	client.CauseClockSkew:          "clocks differ by more than a second",
-	client.CauseVersionSkew:        "the nodes run different versions",
-	client.CauseUnderReplicated:    "a group has too few voters that have caught up",
-	client.CauseUnknown:            "the state of a group could not be observed",
-	client.CauseMoveStuck:          "a move of replicas makes no progress",
-	client.CauseSnapshotFailing:    "a replica can't take snapshots",
-	client.CauseReplicaProblem:     "a replica runs, but reports a problem",
-	client.CauseKindUnserved:       "no leader handles the requests of a kind",
-	client.CauseHandlerBlocked:     "the handler of a durable kind doesn't return",
-	client.CauseRemindersFailing:   "the handler of a durable kind fails on reminders",
-	client.CauseMessagesFailing:    "a handler keeps failing on messages",
-	client.CauseOutboxStuck:        "messages of a durable kind are not confirmed",
-	client.CauseActivitiesFailing:  "activities of a durable kind keep failing",
-	client.CauseDeadLetters:        "a durable kind has dead letters",
-	client.CauseSplitStuck:         "a split has no room, or makes no progress",
-	client.CauseActivitiesWaiting:  "activities have waited for long because of their limit",
-	client.CauseQueuesFull:         "messages and activities take much of a node's budget",
-	client.CauseActorsFailing:      "a singleton keeps failing, or ordinary actors can't start",
-	client.CauseAppCrashes:         "work is suspected of ending its process, or was set aside",
-	client.CauseAppPaused:          "a node runs with the app's code paused",
-	client.CauseIndexFailing:       "the function of an index fails on stored states",
-	client.CauseTransactionInDoubt: "an operator must decide a transaction",
-	client.CauseKeysLocked:         "a key has been locked for over a minute",
-	client.CauseUniqueDuplicates:   "keys have the same value in a unique index",
-	client.CauseUniqueMissing:      "a leader's program lacks a unique index",
-	client.CauseStateBudget:        "the state on a node is near its budget, or at it",
-	client.CauseBackupFailing:      "backups on a schedule fail, or are overdue",
-	client.CauseProgramsConflict:   "the programs of the nodes don't fit together",
-	client.CauseLogBudget:          "the logs of a node stay above their budget",
-}
-
 func causesHelp() string {
 	var b strings.Builder
-	for _, cause := range client.Causes {
-		fmt.Fprintf(&b, "  %d  %-20s %s\n", cause.ExitCode(), cause, causeTexts[cause])
+	for t := range finding.All() {
+		fmt.Fprintf(&b, "  %d  %-20s %s\n", t.ExitCode, t.Cause, t.Summary)
 	}
 	return b.String()
 }

@@ -1,0 +1,327 @@
+package finding
+
+import "time"
+
+// The findings, in the order of their exit codes. Scripts and alerts rely on causes and exit codes, so
+// neither ever changes, and a new finding goes at the end.
+var (
+	LostQuorum = declare(Type{
+		Cause: "lost_quorum", ExitCode: 10, Impact: Unavailable,
+		Summary: "a majority of the voters is down: no writes",
+		Link:    "backup.md",
+	})
+	ReplicaHalted = declare(Type{
+		Cause: "replica_halted", ExitCode: 11,
+		Summary: "a replica of a group has stopped",
+		Link:    "disk-faults.md",
+	})
+	NotJoined = declare(Type{
+		Cause: "not_joined", ExitCode: 12, Impact: Unavailable,
+		Summary: "the node waits to form or join a cluster",
+		Link:    "joining.md",
+	})
+	Stopping = declare(Type{
+		Cause: "stopping", ExitCode: 13, Impact: Unavailable,
+		Summary: "the node is about to stop",
+		Link:    "health.md#one-node-after-the-other",
+	})
+	NoLeader = declare(Type{
+		Cause: "no_leader", ExitCode: 14, Impact: Unavailable,
+		Summary: "no leader of the metadata is known",
+		Link:    "guarantees.md#when-a-node-fails",
+	})
+	DiskFull = declare(Type{
+		Cause: "disk_full", ExitCode: 15,
+		Summary: "the disk of a node is full, or nearly so",
+		Link:    "disk-faults.md",
+	})
+	DiskSlow = declare(Type{
+		Cause: "disk_slow", ExitCode: 16,
+		Summary: "a disk takes longer than a second for a write",
+		Link:    "disk-faults.md",
+	})
+	PartitionDown = declare(Type{
+		Cause: "partition_down", ExitCode: 17,
+		Summary: "a partition has no quorum or no leader",
+		Detail:  "Its group is `lost` or `leaderless`.",
+		Link:    "health.md#states-of-a-group",
+	})
+	NodeDown = declare(Type{
+		Cause: "node_down", ExitCode: 18,
+		Summary: "a node does not run or can't be reached",
+		Link:    "guarantees.md#when-a-node-fails",
+	})
+	MoveBlocked = declare(Type{
+		Cause: "move_blocked", ExitCode: 19,
+		Summary: "too few nodes can take replicas that should move",
+		Link:    "repair.md#grow-and-shrink",
+	})
+	CertificateExpires = declare(Type{
+		Cause: "certificate_expires", ExitCode: 20, Impact: Advisory,
+		Summary: "the node's certificate expires soon, or has expired",
+		Link:    "security.md#certificates",
+	})
+	ClockSkew = declare(Type{
+		Cause: "clock_skew", ExitCode: 21, Impact: Advisory,
+		Summary: "clocks differ by more than a second",
+		Link:    "guarantees.md",
+	})
+	VersionSkew = declare(Type{
+		Cause: "version_skew", ExitCode: 22, Impact: Advisory,
+		Summary: "the nodes run different versions",
+		Link:    "upgrades.md",
+	})
+	UnderReplicated = declare(Type{
+		Cause: "under_replicated", ExitCode: 23,
+		Summary: "a group has too few voters that have caught up",
+		Link:    "health.md#states-of-a-group",
+	})
+	Unknown = declare(Type{
+		Cause: "unknown", ExitCode: 24,
+		Summary: "the state of a group could not be observed",
+		Link:    "health.md#states-of-a-group",
+		Alert: &Alert{
+			Name: "RivvenHealthUnknown", For: 5 * time.Minute,
+			Description: "Their replicas don't answer the controller, although their nodes count as alive. They may be down.",
+		},
+	})
+	MoveStuck = declare(Type{
+		Cause: "move_stuck", ExitCode: 25,
+		Summary: "a move of replicas makes no progress",
+		Detail:  "It has been waiting for a minute, or for 30 minutes if its leader's node is sending snapshots.",
+		Link:    "repair.md#grow-and-shrink",
+		Alert: &Alert{
+			Name: "RivvenMoveStuck", For: 10 * time.Minute,
+			Description: "A group has not reached its wanted replicas. A drain or a replacement waits for it.",
+		},
+	})
+	SnapshotFailing = declare(Type{
+		Cause: "snapshot_failing", ExitCode: 26,
+		Summary: "a replica can't take snapshots",
+		Link:    "storage.md",
+		Alert: &Alert{
+			Name: "RivvenSnapshotsFailing", For: 10 * time.Minute,
+			Description: "Its log grows, and new replicas can't copy its state.",
+		},
+	})
+	ReplicaProblem = declare(Type{
+		Cause: "replica_problem", ExitCode: 27,
+		Summary: "a replica runs, but reports a problem",
+		Detail:  "For example, its state differs from another replica's.",
+		Link:    "disk-faults.md",
+	})
+	KindUnserved = declare(Type{
+		Cause: "kind_unserved", ExitCode: 28,
+		Summary: "no leader handles the requests of a kind",
+		Detail:  "The kind hasn't been created yet, or a leader's program doesn't include it.",
+		Link:    "changing-an-app.md",
+		Alert: &Alert{
+			Name: "RivvenKindUnserved", For: 5 * time.Minute, Critical: true,
+			Description: "The kind was not created, or the leaders of its partitions don't run it.",
+		},
+	})
+	StateBudget = declare(Type{
+		Cause: "state_budget", ExitCode: 29,
+		Summary: "the state on a node is near its budget, or at it",
+		Detail:  "This is reported at 80 %. At 100 %, growth is refused.",
+		Link:    "budgets.md",
+	})
+	LogBudget = declare(Type{
+		Cause: "log_budget", ExitCode: 30,
+		Summary: "the logs of a node stay above their budget",
+		Detail:  "This is reported after ten seconds.",
+		Link:    "budgets.md",
+	})
+	HandlerBlocked = declare(Type{
+		Cause: "handler_blocked", ExitCode: 31,
+		Summary: "the handler of a durable kind doesn't return",
+		Link:    "durable-actors.md#handlers-that-fail",
+		List:    &List{Title: "Pending work", View: "pending"},
+		Alert: &Alert{
+			Name: "RivvenHandlerBlocked", For: time.Minute, Critical: true,
+			Description: "Each such call stops its partition for five seconds, and keeps a goroutine until the node restarts.",
+		},
+	})
+	RemindersFailing = declare(Type{
+		Cause: "reminders_failing", ExitCode: 32,
+		Summary: "the handler of a durable kind fails on reminders",
+		Detail:  "This is reported at the first failure.",
+		Link:    "inspect.md#findings",
+		List:    &List{Title: "Failing reminders", View: "stuck", Place: "reminders"},
+		Alert: &Alert{
+			Name: "RivvenRemindersFailing", For: 10 * time.Minute,
+			Description: "They are kept and tried again, but their work is not done.",
+		},
+	})
+	MessagesFailing = declare(Type{
+		Cause: "messages_failing", ExitCode: 33,
+		Summary: "a handler keeps failing on messages",
+		Detail:  "This is reported at the sixth failure, after about half a minute, and for runs of a workflow that are parked or couldn't compensate.",
+		Link:    "inspect.md#findings",
+		List:    &List{Title: "Failing messages", View: "stuck", Place: "inbox"},
+		Alert: &Alert{
+			Name: "RivvenMessagesFailing", For: 10 * time.Minute,
+			Description: "They are tried again, and hold up later messages between the same keys.",
+		},
+	})
+	OutboxStuck = declare(Type{
+		Cause: "outbox_stuck", ExitCode: 34,
+		Summary: "messages of a durable kind are not confirmed",
+		Detail:  "The same message has been the oldest in an outbox for a minute.",
+		Link:    "inspect.md#findings",
+		List:    &List{Title: "Outbox", View: "stuck", Place: "outbox"},
+		Alert: &Alert{
+			Name: "RivvenOutboxStuck", For: 10 * time.Minute,
+			Description: "A full outbox refuses requests.",
+		},
+	})
+	ActivitiesFailing = declare(Type{
+		Cause: "activities_failing", ExitCode: 35,
+		Summary: "activities of a durable kind keep failing",
+		Detail:  "This is reported at the sixth failure, after 15 to 30 seconds plus the time that the attempts take.",
+		Link:    "inspect.md#findings",
+		List:    &List{Title: "Failing activities", View: "stuck", Place: "activities"},
+		Alert: &Alert{
+			Name: "RivvenActivitiesFailing", For: 10 * time.Minute,
+			Description: "They are tried again, and their keys wait for the results.",
+		},
+	})
+	DeadLetters = declare(Type{
+		Cause: "dead_letters", ExitCode: 36,
+		Summary: "a durable kind has dead letters",
+		Detail:  "Messages were refused or had no receiver, or a repair has left a gap.",
+		Link:    "inspect.md#findings",
+		List:    &List{Title: "Dead letters", View: "stuck", Place: "dead_letters"},
+		Alert: &Alert{
+			Name: "RivvenDeadLetters", For: 10 * time.Minute,
+			Description: "Messages were refused, had no receiver, or were lost in a repair.",
+		},
+	})
+	SplitStuck = declare(Type{
+		Cause: "split_stuck", ExitCode: 37,
+		Summary: "a split has no room, or makes no progress",
+		Link:    "partitions.md#when-a-split-is-stuck",
+		Alert: &Alert{
+			Name: "RivvenSplitStuck", For: 10 * time.Minute,
+			Description: "It may keep other splits from beginning.",
+		},
+	})
+	ActivitiesWaiting = declare(Type{
+		Cause: "activities_waiting", ExitCode: 38,
+		Summary: "activities have waited a long time for their limit",
+		Detail:  "An activity has been due for five minutes.",
+		Link:    "messages.md#limits",
+		List:    &List{Title: "Activities", View: "pending", Place: "activities"},
+		Alert: &Alert{
+			Name: "RivvenActivitiesWaiting", For: 10 * time.Minute,
+			Description: "More are started than their Concurrency lets finish.",
+		},
+	})
+	QueuesFull = declare(Type{
+		Cause: "queues_full", ExitCode: 39,
+		Summary: "messages and activities take much of a node's budget",
+		Detail:  "Requests are refused, or work waits for room.",
+		Link:    "messages.md#limits",
+		List:    &List{Title: "Pending work", View: "pending"},
+		Alert: &Alert{
+			Name: "RivvenQueuesFull", For: 2 * time.Minute,
+			Description: "Requests that add work are refused, and work that finds no room for ten minutes is given up.",
+		},
+	})
+	ActorsFailing = declare(Type{
+		Cause: "actors_failing", ExitCode: 40,
+		Summary: "a singleton keeps failing, or ordinary actors can't start",
+		Link:    "ordinary-actors.md#when-they-keep-failing",
+		Alert: &Alert{
+			Name: "RivvenOrdinaryActorsFailing", For: 2 * time.Minute, Window: 5 * time.Minute,
+			Description: "They move to another node if they can, but the node that failed needs a repair.",
+		},
+	})
+	AppCrashes = declare(Type{
+		Cause: "app_crashes", ExitCode: 41,
+		Summary: "work is suspected of ending its process, or was set aside",
+		Link:    "crashes.md#work-that-ends-its-process",
+		List:    &List{Title: "Stuck work", View: "stuck"},
+		Alert: &Alert{
+			Name: "RivvenAppCrashes", For: time.Minute, Critical: true,
+			Description: "It has ended several processes, and is set aside or about to be.",
+		},
+	})
+	AppPaused = declare(Type{
+		Cause: "app_paused", ExitCode: 42,
+		Summary: "a node runs with the app's code paused",
+		Link:    "crashes.md#starting-with-the-app-paused",
+	})
+	IndexFailing = declare(Type{
+		Cause: "index_failing", ExitCode: 43,
+		Summary: "the function of an index fails on stored states",
+		Detail:  "The index answers no queries.",
+		Link:    "indexes.md#when-the-function-fails",
+		List:    &List{Title: "Indexes", View: "index"},
+		Alert: &Alert{
+			Name: "RivvenIndexFailing", For: 2 * time.Minute,
+			Description: "The index answers no queries until it has all keys.",
+		},
+	})
+	TransactionInDoubt = declare(Type{
+		Cause: "transaction_in_doubt", ExitCode: 44,
+		Summary: "an operator must decide a transaction",
+		Detail:  "Its keys stay locked until then.",
+		Link:    "repair.md#transactions-in-doubt",
+		List:    &List{Title: "Locked keys", View: "locked"},
+		Alert: &Alert{
+			Name: "RivvenTransactionInDoubt", For: 2 * time.Minute,
+			Description: "Its keys stay locked until then, and their requests fail.",
+		},
+	})
+	KeysLocked = declare(Type{
+		Cause: "keys_locked", ExitCode: 45,
+		Summary: "a key has been locked for over a minute",
+		Link:    "inspect.md#locked-keys",
+		List:    &List{Title: "Locked keys", View: "locked"},
+		Alert: &Alert{
+			Name: "RivvenKeysLocked", For: 2 * time.Minute,
+			Description: "Its transaction waits for another partition, and its requests fail.",
+		},
+	})
+	UniqueDuplicates = declare(Type{
+		Cause: "unique_duplicates", ExitCode: 46,
+		Summary: "keys have the same value in a unique index",
+		Link:    "inspect.md#unique-indexes",
+		List:    &List{Title: "Indexes", View: "index"},
+		Alert: &Alert{
+			Name: "RivvenUniqueDuplicates", For: 2 * time.Minute,
+			Description: "New duplicates are refused, but looking up a free value fails.",
+		},
+	})
+	UniqueMissing = declare(Type{
+		Cause: "unique_missing", ExitCode: 47,
+		Summary: "a leader's program lacks a unique index",
+		Detail:  "It refuses changes. This is also reported when a new version of the index has waited five minutes for a deployment.",
+		Link:    "inspect.md#unique-indexes",
+		List:    &List{Title: "Indexes", View: "index"},
+		Alert: &Alert{
+			Name: "RivvenUniqueMissing", For: 2 * time.Minute,
+			Description: "Its partition refuses all changes of states.",
+		},
+	})
+	BackupFailing = declare(Type{
+		Cause: "backup_failing", ExitCode: 48,
+		Summary: "backups on a schedule fail, or are overdue",
+		Link:    "restore-points.md#know-that-it-works",
+		Alert: &Alert{
+			Name: "RivvenBackupFailing", For: 10 * time.Minute,
+			Description: "A restore would lose all writes since the newest restore point.",
+		},
+	})
+	ProgramsConflict = declare(Type{
+		Cause: "programs_conflict", ExitCode: 49,
+		Summary: "the programs of the nodes don't fit together",
+		Detail:  "A program that is being deployed can't read what an earlier one stores.",
+		Link:    "changing-an-app.md#during-a-deployment",
+		Alert: &Alert{
+			Name: "RivvenProgramsConflict", For: 2 * time.Minute,
+			Description: "A field was renamed or has another type, so the new program can't read what the old one stores.",
+		},
+	})
+)

@@ -1,0 +1,49 @@
+package client
+
+// The causes, with the exit code of "rivven-node status" for each.
+const (
+	// Generated from internal/finding.
+
+	CauseLostQuorum         Cause = "lost_quorum"          // 10: a majority of the voters is down: no writes
+	CauseReplicaHalted      Cause = "replica_halted"       // 11: a replica of a group has stopped
+	CauseNotJoined          Cause = "not_joined"           // 12: the node waits to form or join a cluster
+	CauseStopping           Cause = "stopping"             // 13: the node is about to stop
+	CauseNoLeader           Cause = "no_leader"            // 14: no leader of the metadata is known
+	CauseDiskFull           Cause = "disk_full"            // 15: the disk of a node is full, or nearly so
+	CauseDiskSlow           Cause = "disk_slow"            // 16: a disk takes longer than a second for a write
+	CausePartitionDown      Cause = "partition_down"       // 17: a partition has no quorum or no leader
+	CauseNodeDown           Cause = "node_down"            // 18: a node does not run or can't be reached
+	CauseMoveBlocked        Cause = "move_blocked"         // 19: too few nodes can take replicas that should move
+	CauseCertificateExpires Cause = "certificate_expires"  // 20: the node's certificate expires soon, or has expired
+	CauseClockSkew          Cause = "clock_skew"           // 21: clocks differ by more than a second
+	CauseVersionSkew        Cause = "version_skew"         // 22: the nodes run different versions
+	CauseUnderReplicated    Cause = "under_replicated"     // 23: a group has too few voters that have caught up
+	CauseUnknown            Cause = "unknown"              // 24: the state of a group could not be observed
+	CauseMoveStuck          Cause = "move_stuck"           // 25: a move of replicas makes no progress
+	CauseSnapshotFailing    Cause = "snapshot_failing"     // 26: a replica can't take snapshots
+	CauseReplicaProblem     Cause = "replica_problem"      // 27: a replica runs, but reports a problem
+	CauseKindUnserved       Cause = "kind_unserved"        // 28: no leader handles the requests of a kind
+	CauseStateBudget        Cause = "state_budget"         // 29: the state on a node is near its budget, or at it
+	CauseLogBudget          Cause = "log_budget"           // 30: the logs of a node stay above their budget
+	CauseHandlerBlocked     Cause = "handler_blocked"      // 31: the handler of a durable kind doesn't return
+	CauseRemindersFailing   Cause = "reminders_failing"    // 32: the handler of a durable kind fails on reminders
+	CauseMessagesFailing    Cause = "messages_failing"     // 33: a handler keeps failing on messages
+	CauseOutboxStuck        Cause = "outbox_stuck"         // 34: messages of a durable kind are not confirmed
+	CauseActivitiesFailing  Cause = "activities_failing"   // 35: activities of a durable kind keep failing
+	CauseDeadLetters        Cause = "dead_letters"         // 36: a durable kind has dead letters
+	CauseSplitStuck         Cause = "split_stuck"          // 37: a split has no room, or makes no progress
+	CauseActivitiesWaiting  Cause = "activities_waiting"   // 38: activities have waited a long time for their limit
+	CauseQueuesFull         Cause = "queues_full"          // 39: messages and activities take much of a node's budget
+	CauseActorsFailing      Cause = "actors_failing"       // 40: a singleton keeps failing, or ordinary actors can't start
+	CauseAppCrashes         Cause = "app_crashes"          // 41: work is suspected of ending its process, or was set aside
+	CauseAppPaused          Cause = "app_paused"           // 42: a node runs with the app's code paused
+	CauseIndexFailing       Cause = "index_failing"        // 43: the function of an index fails on stored states
+	CauseTransactionInDoubt Cause = "transaction_in_doubt" // 44: an operator must decide a transaction
+	CauseKeysLocked         Cause = "keys_locked"          // 45: a key has been locked for over a minute
+	CauseUniqueDuplicates   Cause = "unique_duplicates"    // 46: keys have the same value in a unique index
+	CauseUniqueMissing      Cause = "unique_missing"       // 47: a leader's program lacks a unique index
+	CauseBackupFailing      Cause = "backup_failing"       // 48: backups on a schedule fail, or are overdue
+	CauseProgramsConflict   Cause = "programs_conflict"    // 49: the programs of the nodes don't fit together
+
+	// End of what is generated.
+)
