@@ -115,8 +115,8 @@ func crashProblem(s crashes.Status) actors.Problem {
 	p := actors.Problem{Cause: string(client.CauseAppCrashes)}
 	switch {
 	case s.SetAside.What != "":
-		p.Message, p.Private = "work was set aside, because it keeps ending its process: "+s.SetAside.What, fmt.Sprintf("key %.100q", s.SetAside.Key)
-		p.NextStep = `find the cause in the output of the processes that died, and deploy a fix; "rivven-node kinds pending KIND --place dead_letters" shows what you can retry then`
+		p.Message, p.Private = "work was set aside, because processes kept dying while it ran: "+s.SetAside.What, fmt.Sprintf("key %.100q", s.SetAside.Key)
+		p.NextStep = `find the cause in the output of the processes that died, and deploy a fix; "rivven-node kinds pending KIND --stuck" shows what waits for you to retry or drop it`
 	case s.Suspect.What != "":
 		p.Message, p.Private = "processes have died repeatedly, and activities wait while this work is tried alone: "+s.Suspect.What, fmt.Sprintf("key %.100q", s.Suspect.Key)
 		p.NextStep = "wait, because the work is set aside if it is the cause; the output of the processes that died says why they did"

@@ -93,6 +93,9 @@ func Backoff(shortest, longest time.Duration) ActivityOption {
 // 4,096, by default 16 unless it is [Under] a limit. A free place goes to the [Tenant] that has the fewest
 // calls running, and there to the key that has the fewest. For a bound that doesn't grow when partitions
 // split, use a [Limit].
+//
+// The last four of the default's 16 places are reserved for keys that have no call running, so a key whose
+// calls hang doesn't hold up the others. If you set a number, a single key can use all of it.
 func Concurrency(n int) ActivityOption {
 	return ActivityOption{func(a *settings.Activity) { a.Concurrency = n }}
 }

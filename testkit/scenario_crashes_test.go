@@ -55,7 +55,19 @@ func (a *crashingApp) durable(id int) ringactor.Kind {
 			t.Call("app", "receiver", poison)
 		case "remind":
 			t.After(time.Second, poison)
-		case "activity", "result", "innocent":
+		case "unlucky": // something else ends the process before the turn is committed
+			if !a.finish {
+				a.w.Node(id).Pause(time.Millisecond)
+				a.w.After(0, func() { a.die(id, testkit.KeepPageCache) })
+			}
+			t.Send("app", "done", wrapperspb.Int64(1))
+		case "unlucky message":
+			t.Send("app", "receiver", wrapperspb.String("unlucky"))
+		case "unlucky call":
+			t.Call("app", "receiver", wrapperspb.String("unlucky"))
+		case "unlucky reminder":
+			t.After(time.Second, wrapperspb.String("unlucky"))
+		case "activity", "result", "innocent", "unlucky activity":
 			t.Run(wrapperspb.Bytes([]byte(command)))
 		default:
 			a.failures = append(a.failures, t.Key()+" "+command)
@@ -65,6 +77,10 @@ func (a *crashingApp) durable(id int) ringactor.Kind {
 		switch string(m.GetValue()) {
 		case "activity":
 			a.die(id, testkit.KeepPageCache)
+		case "unlucky activity":
+			if !a.finish {
+				a.w.After(300*time.Millisecond, func() { a.die(id, testkit.KeepPageCache) })
+			}
 		case "result":
 			return poison, nil
 		}
@@ -107,7 +123,7 @@ func (a *crashingApp) settle() {
 		w.RunFor(15 * time.Second)
 	}
 	w.Require("crashes: bad work ends at most ten processes", a.deaths >= 3 && a.deaths <= 10, "it has ended %d", a.deaths)
-	addTo(w, w.Node(1), a.kind, "other", 1, 1)
+	addTo(w, w.Node(1), a.kind, fmt.Sprint("other at ", w.Now()), 1, 1)
 	a.requireFinding(client.CauseAppCrashes, "set aside")
 }
 
@@ -143,7 +159,52 @@ func (a *crashingApp) insist(kind ringactor.Kind, text string) error {
 	return last.err
 }
 
-func TestScenarioCrashingActivityFails(t *testing.T) {
+// resolve retries or drops the one piece of work that is stuck.
+func (a *crashingApp) resolve(drop bool) {
+	operator := desks{World: a.w, via: a.w.Node(1)}
+	operator.operate("resolve", func(ctx context.Context, n *node.Node) error {
+		kind, err := ringactor.Inspect(ctx, n, "app")
+		if err != nil {
+			return err
+		}
+		page, err := kind.Select("", "", "").Pending(ctx, true, "", 0)
+		if err != nil {
+			return err
+		}
+		if len(page.Pending) != 1 || page.Pending[0].State != client.WorkSetAside {
+			return fmt.Errorf("want one piece of work that is set aside, got %+v", page.Pending)
+		}
+		_, err = kind.Select("", "", "").Resolve(ctx, drop, "")
+		return err
+	})
+}
+
+func TestScenarioSuspectedWorkWaitsForAnOperator(t *testing.T) {
+	t.Parallel()
+	for work, cause := range map[string]client.Cause{
+		"activity": client.CauseActivitiesFailing, "message": client.CauseMessagesFailing,
+		"call": client.CauseMessagesFailing, "reminder": client.CauseRemindersFailing,
+	} {
+		t.Run(work, func(t *testing.T) {
+			playCrashes(t, nil, func(a *crashingApp) {
+				a.start("done", "unlucky "+work)
+				a.settle()
+				a.requireFailures()
+				a.requireFinding(cause, "")
+				a.finish = true
+				a.w.RunFor(time.Minute)
+				addTo(a.w, a.w.Node(1), a.kind, "done", 0, 0)
+				a.resolve(false)
+				awaitSum(a.w, a.w.Node(1), a.kind, "done", 1)
+				a.start("done", "unlucky "+work) // an equal input is no suspect any more
+				awaitSum(a.w, a.w.Node(1), a.kind, "done", 2)
+				a.requireFailures()
+			})
+		})
+	}
+}
+
+func TestScenarioCrashingActivityFailsOnceItIsDropped(t *testing.T) {
 	playCrashes(t, nil, func(a *crashingApp) {
 		for range 5 {
 			mustCommand(a.w, a.w.Node(1), a.kind, "bystander", "innocent")
@@ -152,7 +213,13 @@ func TestScenarioCrashingActivityFails(t *testing.T) {
 		a.settle()
 		a.finish = true
 		awaitSum(a.w, a.w.Node(1), a.kind, "bystander", 5)
-		a.requireFailures("victim crashed")
+		a.deaths = 0
+		a.resolve(false) // too early
+		a.settle()
+		a.requireFailures()
+		a.resolve(true)
+		a.w.RunFor(time.Second)
+		a.requireFailures("victim dropped")
 	})
 }
 

@@ -76,7 +76,7 @@ func turn(id int) Piece    { return Piece{Sort: Turn, Kind: "k", Key: fmt.Sprint
 // deathsOf returns how many processes die in a life before the piece that it returns is set aside.
 func (m *machine) deathsOf(limit int, life func() Verdict) int {
 	for deaths := range limit {
-		if life() == SetAside {
+		if life() != Proceed {
 			return deaths
 		}
 		m.restart()
@@ -147,6 +147,31 @@ func TestDeathsUntilSetAside(t *testing.T) {
 	}
 }
 
+func TestOnlyADeathAtTheStartOfATurnIsProof(t *testing.T) {
+	outOfMemory := func(m *machine, _ *Run) { m.memory = 1 << 30; m.pass(2 * time.Second); m.memory = 0 }
+	for name, c := range map[string]struct {
+		piece Piece
+		then  func(*machine, *Run)
+		want  Verdict
+	}{
+		"a turn":                   {turn(1), func(*machine, *Run) {}, SetAside},
+		"a turn that has returned": {turn(1), func(_ *machine, run *Run) { run.Return() }, Suspected},
+		"a slow turn":              {turn(1), outOfMemory, Suspected},
+		"an attempt that sleeps":   {attempt(1), outOfMemory, Suspected},
+	} {
+		m := newMachine()
+		for range 6 {
+			run, _ := m.begin(c.piece)
+			c.then(m, run)
+			m.restart()
+		}
+		m.restart() // the verdict comes from the file
+		if _, got := m.begin(c.piece); got != c.want {
+			t.Errorf("%s gets the verdict %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestOutlivingAcquits(t *testing.T) {
 	m := newMachine()
 	m.deathsOf(5, func() Verdict { _, verdict := m.begin(attempt(1)); return verdict })
@@ -179,7 +204,7 @@ func TestGuiltyAttemptIsFoundAmongMany(t *testing.T) {
 						continue
 					}
 					_, verdict := m.Begin(attempt(id))
-					if waiting[id] = verdict == Wait; verdict == SetAside {
+					if waiting[id] = verdict == Wait; verdict == Suspected {
 						if id != guilty {
 							t.Fatalf("attempt %d is set aside", id)
 						}

@@ -11,6 +11,9 @@
 //  4. A death during a trial is blamed on the suspect, unless other work may have caused it. After three
 //     such deaths in the cluster, the piece is set aside.
 //
+// That is proof only if each death came in the first moment of a turn or a command. Anything that runs for longer, or
+// has returned, may just have been there when other code ended the process. It is [Suspected], and must not fail for good.
+//
 // A piece is acquitted when it is done, or has run for much longer than it had at any death.
 //
 // Each node counts only its own deaths, and announces its counts to the others, which add them up. Nothing

@@ -55,14 +55,19 @@ type Guard struct {
 	known     map[uint64]record // the sum of own and peers
 	acquitted []acquittal
 	changed   bool // since the last call of Announcement
-	// refused has the turns that were set aside, and until when. That moves on while clients keep sending one.
-	refused map[uint64]time.Duration
+	// refused has the turns that were set aside.
+	refused map[uint64]refusal
 
 	court     court
 	suspect   sighting
 	setAside  sighting
 	suspects  actors.Gauge
 	setAsides actors.Counter
+}
+
+type refusal struct {
+	verdict Verdict
+	until   time.Duration // moves on while clients keep sending the input
 }
 
 type ownRecord struct {
@@ -110,7 +115,7 @@ type Config struct {
 func Open(cfg Config) *Guard {
 	g := &Guard{
 		env: cfg.Env, log: cfg.Log, paused: cfg.Paused,
-		own: map[uint64]ownRecord{}, peers: map[uint64]*peer{}, refused: map[uint64]time.Duration{},
+		own: map[uint64]ownRecord{}, peers: map[uint64]*peer{}, refused: map[uint64]refusal{},
 		court:     court{lastAttempt: longAgo, lastOrdinary: longAgo},
 		suspects:  cfg.Metrics.Gauge("rivven_app_suspects", "Pieces of work that were open when processes died twice or more, and are not acquitted."),
 		setAsides: cfg.Metrics.Counter("rivven_app_set_aside_total", "Times that work was not run, because it keeps ending its process."),
@@ -233,7 +238,7 @@ func (g *Guard) Tick() Status {
 
 // expire forgets what is older than its time.
 func (g *Guard) expire(now time.Duration) {
-	maps.DeleteFunc(g.refused, func(_ uint64, until time.Duration) bool { return now >= until })
+	maps.DeleteFunc(g.refused, func(_ uint64, r refusal) bool { return now >= r.until })
 	for len(g.acquitted) > 0 && now >= g.acquitted[0].until {
 		g.acquitted, g.changed = g.acquitted[1:], true
 	}
@@ -299,5 +304,6 @@ func (g *Guard) forget(id uint64) (announced bool) {
 		g.suspects.Set(float64(g.court.suspects))
 	}
 	delete(g.known, id)
+	delete(g.refused, id)
 	return announced
 }

@@ -47,6 +47,12 @@ const (
 	flagCalm     // see Run.isCalm
 )
 
+// Flags of a record. Release 0.4 reads either as recordCrowded, which only makes its trials stricter.
+const (
+	recordCrowded = 1 << iota
+	recordDoubtful
+)
+
 type slot [slotBytes]byte
 
 // noted is a run as the file has it.
@@ -82,7 +88,10 @@ func (r record) slot(id uint64) (s slot) {
 func (r record) appendTo(b []byte) []byte {
 	b = append(b, r.deaths, r.blamed, 0)
 	if r.crowded {
-		b[len(b)-1] = 1
+		b[len(b)-1] |= recordCrowded
+	}
+	if r.doubtful {
+		b[len(b)-1] |= recordDoubtful
 	}
 	b = binary.BigEndian.AppendUint16(b, uint16(min((r.age+ageUnit-1)/ageUnit, math.MaxUint16))) //nolint:gosec // bounded
 	return binary.BigEndian.AppendUint16(b, r.company)
@@ -90,7 +99,7 @@ func (r record) appendTo(b []byte) []byte {
 
 func recordFrom(b []byte) record {
 	return record{
-		deaths: b[0], blamed: min(b[0], b[1]), crowded: b[2] != 0,
+		deaths: b[0], blamed: min(b[0], b[1]), crowded: b[2]&recordCrowded != 0, doubtful: b[2]&recordDoubtful != 0,
 		age: time.Duration(binary.BigEndian.Uint16(b[3:])) * ageUnit, company: binary.BigEndian.Uint16(b[5:]),
 	}
 }
@@ -151,9 +160,11 @@ func (m *remains) count() {
 		r := m.records[n.id]
 		r.deaths, r.company = addCounts(r.deaths, 1), uint16(min(company, math.MaxUint16)) //nolint:gosec // bounded
 		r.crowded = r.crowded || crowded && n.is(flagTrial)
-		r.age = max(r.age, time.Duration(max(int32(m.aliveMs-n.beganMs), 0))*time.Millisecond+TickEvery) //nolint:gosec // it may have begun after the last tick
+		age := time.Duration(max(int32(m.aliveMs-n.beganMs), 0)) * time.Millisecond //nolint:gosec // it may have begun after the last tick
+		r.age = max(r.age, age+TickEvery)
 		if n.id == culprit {
 			r.blamed = addCounts(r.blamed, 1)
+			r.doubtful = r.doubtful || n.is(flagReturned) || age >= TickEvery
 		}
 		m.records[n.id] = r
 	}

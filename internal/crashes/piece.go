@@ -27,6 +27,9 @@ type Piece struct {
 	Key     string
 	Type    string
 	Content []byte
+	// Failures counts the committed failures of the input. Setting it aside is one, so an operator's retry is a new
+	// piece on every node, whatever they remember.
+	Failures uint32
 }
 
 // ID returns a hash of the piece, which is never 0.
@@ -38,7 +41,13 @@ func (p Piece) ID() uint64 {
 		_, _ = h.WriteString("\x00")
 	}
 	_, _ = h.Write(p.Content)
-	return h.Sum64() | 1
+	return (h.Sum64() + 2*uint64(p.Failures)) | 1
+}
+
+// original returns the piece as it was before its first failure.
+func (p Piece) original() Piece {
+	p.Failures = 0
+	return p
 }
 
 // Description names a piece for people.
@@ -68,8 +77,10 @@ type record struct {
 	blamed uint8
 	// crowded says that a death in its trial couldn't be blamed, because other turns were running.
 	crowded bool
-	age     time.Duration // the longest time for which it had run at a death
-	company uint16        // how many attempts may have caused the last death
+	// doubtful says that a death was blamed on it that other code may have caused.
+	doubtful bool
+	age      time.Duration // the longest time for which it had run at a death
+	company  uint16        // how many attempts may have caused the last death
 }
 
 // plus adds the record of another node.
@@ -79,8 +90,20 @@ func (r record) plus(o record) record {
 	}
 	return record{
 		deaths: addCounts(r.deaths, o.deaths), blamed: addCounts(r.blamed, o.blamed),
-		crowded: r.crowded || o.crowded, age: max(r.age, o.age), company: min(r.company, o.company),
+		crowded: r.crowded || o.crowded, doubtful: r.doubtful || o.doubtful,
+		age: max(r.age, o.age), company: min(r.company, o.company),
 	}
+}
+
+// verdict says what the blamed deaths mean for a piece.
+func (r record) verdict(sort Sort) Verdict {
+	switch {
+	case r.blamed < SetAsideAfter:
+		return Proceed
+	case r.doubtful || sort == Attempt:
+		return Suspected
+	}
+	return SetAside
 }
 
 func addCounts(a, b uint8) uint8 { return a + min(b, 255-a) }

@@ -1,6 +1,7 @@
 package crashes
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	SetAside
 	// Paused says that nothing runs in this process.
 	Paused
+	// Suspected is SetAside for a piece that may be innocent. It must be kept for an operator to retry.
+	Suspected
 )
 
 const (
@@ -44,6 +47,8 @@ type Run struct {
 	offset int64 // 0 once it is closed
 	began  time.Duration
 	record record
+	// original is the id of the same input without its failures if that was refused, and otherwise 0.
+	original uint64
 
 	// Of a trial.
 	description Description
@@ -106,10 +111,11 @@ func (g *Guard) Begin(p Piece) (*Run, Verdict) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now, r := g.env.Boot(), g.known[id]
-	if r.blamed >= SetAsideAfter || now < g.refused[id] {
-		g.refuse(p, id, now)
-		return nil, SetAside
+	if verdict := g.verdict(id, p.Sort); verdict != Proceed {
+		g.refuse(p, id, verdict, now)
+		return nil, verdict
 	}
+	original := g.refusedOriginal(p)
 	trial := r.isSuspect(p.Sort)
 	if trial {
 		g.suspect = sighting{p.describe(), now + claimFor}
@@ -124,10 +130,10 @@ func (g *Guard) Begin(p Piece) (*Run, Verdict) {
 		}
 	case g.watches(now):
 		g.watchLeft--
-	case r.deaths == 0 && len(g.court.trials) == 0:
+	case r.deaths == 0 && original == 0 && len(g.court.trials) == 0:
 		return nil, Proceed
 	}
-	run := &Run{guard: g, noted: noted{id: id, sort: p.Sort, beganMs: milliseconds(now)}, offset: g.notes.take(), began: now, record: r}
+	run := &Run{guard: g, noted: noted{id: id, sort: p.Sort, beganMs: milliseconds(now)}, offset: g.notes.take(), began: now, record: r, original: original}
 	if p.Sort == Attempt && r.deaths > 0 {
 		g.court.watched = append(g.court.watched, run)
 	}
@@ -140,6 +146,22 @@ func (g *Guard) Begin(p Piece) (*Run, Verdict) {
 	return run, Proceed
 }
 
+func (g *Guard) verdict(id uint64, sort Sort) Verdict {
+	return cmp.Or(g.known[id].verdict(sort), g.refused[id].verdict)
+}
+
+// refusedOriginal returns Run.original. A retry that succeeds must clear that piece too, because an equal input may
+// come again, as that of a repeating reminder does.
+func (g *Guard) refusedOriginal(p Piece) uint64 {
+	if p.Failures == 0 {
+		return 0
+	}
+	if id := p.original().ID(); g.verdict(id, p.Sort) != Proceed {
+		return id
+	}
+	return 0
+}
+
 func (g *Guard) beginTrial(run *Run, now time.Duration) {
 	run.flags, run.description, run.memory = flagTrial, g.suspect.Description, g.notes.memory()
 	if len(g.court.trials) == 0 { // of those that are tried together, the log names the first
@@ -150,15 +172,15 @@ func (g *Guard) beginTrial(run *Run, now time.Duration) {
 	g.publish(now)
 }
 
-func (g *Guard) refuse(p Piece, id uint64, now time.Duration) {
+func (g *Guard) refuse(p Piece, id uint64, verdict Verdict, now time.Duration) {
 	g.setAsides.Add(1)
 	g.setAside = sighting{p.describe(), now + reportFor}
 	_, again := g.refused[id]
 	if p.Sort == Turn && (again || len(g.refused) < maxRefused) {
-		g.refused[id] = now + alertFor
+		g.refused[id] = refusal{verdict, now + alertFor}
 	}
 	if !again {
-		g.log.Error("setting work aside, because it keeps ending its process", zap.String("work", g.setAside.What), zap.String("key", p.Key))
+		g.log.Error("setting work aside, because processes keep dying while it runs", zap.String("work", g.setAside.What), zap.String("key", p.Key))
 	}
 }
 
@@ -228,11 +250,14 @@ func (r *Run) Close() {
 // Acquit closes a run that the process has survived, and clears its piece of suspicion. It may follow Close.
 func (r *Run) Acquit() {
 	r.Close()
-	if r == nil || r.record.deaths == 0 {
+	if r == nil || r.record.deaths == 0 && r.original == 0 {
 		return
 	}
 	g := r.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.acquit(r.id, g.env.Boot())
+	if r.original != 0 {
+		g.acquit(r.original, g.env.Boot())
+	}
 }

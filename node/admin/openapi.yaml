@@ -2860,7 +2860,7 @@ components:
       properties:
         id: {type: string, description: "It stays the same through attempts, retries and splits. That of an activity is the one that its function gets."}
         place: {$ref: "#/components/schemas/Place"}
-        state: {type: string, enum: [queued, scheduled, running, waiting_for_room, paused, unanswered], description: A dead letter has none.}
+        state: {type: string, enum: [queued, scheduled, running, waiting_for_room, paused, set_aside, unanswered], description: A dead letter has none.}
         node: {type: integer, description: "That runs the attempt, if the leader knows it."}
         key: {type: string, description: Empty for the dead letter that reports a gap after a repair.}
         message: {$ref: "#/components/schemas/Payload"}

@@ -79,6 +79,7 @@ type WorkState = inspectwire.WorkState
 const (
 	WorkQueued         WorkState = "queued"           // for its turn, for a free slot, or for its receiver
 	WorkScheduled      WorkState = "scheduled"        // for the time in Due
+	WorkSetAside       WorkState = "set_aside"        // for an operator, because processes kept dying while it ran
 	WorkRunning        WorkState = "running"          // an activity has an attempt
 	WorkWaitingForRoom WorkState = "waiting_for_room" // the queues have no room for what its turn adds
 	WorkPaused         WorkState = "paused"           // until its key is resumed

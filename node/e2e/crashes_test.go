@@ -85,7 +85,7 @@ func crashUntilSetAside(t *testing.T, how string) {
 	n.System().Root.Send(fragile.PID("victim"), &ringactor.Call{Message: wrapperspb.String(how), Timeout: patience})
 
 	crashes, status := 0, c.clientOf(apps...)
-	c.until("the activity fails, and the status has only that", patience, func(ctx context.Context) error {
+	c.until("the activity is dropped, and the status has only that", patience, func(ctx context.Context) error {
 		for _, m := range apps {
 			select {
 			case <-m.ended:
@@ -96,8 +96,11 @@ func crashUntilSetAside(t *testing.T, how string) {
 			default:
 			}
 		}
-		if reason, err := ask(ctx, "victim", "", 200*time.Millisecond); reason != "crashed" {
-			return errors.Join(err, fmt.Errorf("the reason is %q after %d crashes", reason, crashes))
+		soon, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		_, notDropped := status.Durable("fragile").DropStuck(soon, client.PendingFilter{Place: "activities"})
+		if reason, err := ask(ctx, "victim", "", 200*time.Millisecond); reason != "dropped" {
+			return errors.Join(notDropped, err, fmt.Errorf("the reason is %q after %d crashes", reason, crashes))
 		}
 		s, err := status.Status(ctx)
 		if err == nil && slices.ContainsFunc(s.Diagnosis.Findings, func(f client.Finding) bool { return f.Cause != client.CauseAppCrashes }) {

@@ -348,7 +348,7 @@ func (a *applier) admit(e consensus.Entry) (*crashes.Run, error) {
 		return nil, nil
 	}
 	run, verdict := a.crashes.Begin(crashes.Piece{Sort: crashes.Command, Kind: a.group, Type: "entry " + strconv.FormatUint(e.Index, 10)})
-	if verdict == crashes.SetAside {
+	if verdict == crashes.SetAside || verdict == crashes.Suspected {
 		return nil, fmt.Errorf("%w: Apply keeps ending the process", consensus.ErrHalt)
 	}
 	return run, nil

@@ -114,9 +114,9 @@ func (x *activities) scan(ctx actor.Context, applied *store.Tx) {
 	x.scanned = last
 }
 
-// schedule adds a record to its lane, if it is an activity whose key is not paused.
+// schedule adds a record to its lane, if it is an activity that is neither set aside nor paused.
 func (x *activities) schedule(it *messages.Pending) {
-	if it.GetPlace() == messages.Activities && !pauses.Holds(x.replica.State().Tx(), it.GetKey()) {
+	if it.GetPlace() == messages.Activities && !it.IsSetAside() && !pauses.Holds(x.replica.State().Tx(), it.GetKey()) {
 		x.laneOf(it).later.Push(&scheduled{tenant: it.GetTenant(), key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
 	}
 }
@@ -125,7 +125,7 @@ func (x *activities) laneOf(it *messages.Pending) *lane {
 	name := it.GetMessage().GetTypeUrl()
 	if x.lanes[name] == nil {
 		a := x.p.Settings.Activity(it.GetMessage())
-		x.lanes[name] = &lane{limit: a.Concurrency, tenants: map[string]*laneTenant{}}
+		x.lanes[name] = &lane{limit: a.Concurrency, reserved: a.Reserved, tenants: map[string]*laneTenant{}}
 		if a.Limit != nil {
 			x.lanes[name].queue = x.cluster.Attempts.Permits.Of(*a.Limit).NewQueue(x.onPermits)
 		}
@@ -284,7 +284,7 @@ func (x *activities) longestQueued(nowMs int64) (found queuedWork) {
 	for _, name := range slices.Sorted(maps.Keys(x.lanes)) {
 		l := x.lanes[name]
 		limit := l.waitsFor()
-		if l.running < l.limit && limit == "" {
+		if !l.isCrowded() && limit == "" {
 			continue
 		}
 		for number, dueMs := range messages.Scheduled(applied, name) {

@@ -19,9 +19,10 @@ func (x *activities) admit(ctx actor.Context, l *lane, it *messages.Pending) (ru
 	}
 	run, verdict := x.crashes.Begin(crashes.Piece{
 		Sort: crashes.Attempt, Kind: x.p.Group.Kind, Key: it.GetKey(), Type: string(it.GetMessage().MessageName()), Content: []byte(it.GetId()),
+		Failures: it.GetFailures(),
 	})
 	switch verdict {
-	case crashes.SetAside:
+	case crashes.Suspected:
 		x.setAside(l, it)
 	case crashes.Wait:
 		x.held.add(x.shared, it.GetNumber(), crashes.AskAgain)
@@ -30,10 +31,10 @@ func (x *activities) admit(ctx actor.Context, l *lane, it *messages.Pending) (ru
 	return run, verdict == crashes.Proceed
 }
 
-// setAside ends an activity with a Failure. Until that is committed, it looks like an attempt under a lease that has returned.
+// setAside leaves an activity to an operator. Until that is committed, it looks like an attempt under a lease that has returned.
 func (x *activities) setAside(l *lane, it *messages.Pending) {
 	a := &attempt{activity: it, lane: l, ended: true, returned: true, leaseEnd: x.env.Boot() + attempts.Lease}
 	x.open[it.GetNumber()] = a
 	l.count(it, 1)
-	x.queueOutcome(a, turn.Outcome{Failed: failedCrashed, Final: true})
+	x.queueOutcome(a, turn.Outcome{Failed: failedSuspected, SetAside: true})
 }

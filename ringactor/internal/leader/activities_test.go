@@ -53,16 +53,34 @@ func TestAKeyWithManyActivitiesDoesNotStarveAnother(t *testing.T) {
 		running++
 		defer func() { running-- }()
 		most = max(most, running)
-		if key == "hanging" {
+		if key != "quick" {
 			return live.Sleep(ctx, nil, time.Hour)
 		}
 		return live.Sleep(ctx, nil, 10*ms)
 	})
 	w.start("hanging", 64)
 	w.start("quick", 100)
-	w.RunFor(time.Minute + time.Second) // the first attempts time out
-	if w.results["quick"] != 100 || most != 16 || running != 16 {
-		t.Errorf("%d of 100 quick activities have ended; %d run, and at most %d did, want 16", w.results["quick"], running, most)
+	w.RunFor(2 * time.Second)
+	if w.results["quick"] != 100 {
+		t.Errorf("%d of 100 quick activities have ended", w.results["quick"])
+	}
+	for key := range 30 {
+		w.start(fmt.Sprint("hanging", key), 2)
+	}
+	if most != 16 || running != 16 {
+		t.Errorf("%d run, and at most %d did, want 16", running, most)
+	}
+}
+
+func TestAReservedPlaceGoesToAnIdleKeyOfABusyTenant(t *testing.T) {
+	l := &lane{limit: 4, reserved: 1, tenants: map[string]*laneTenant{}}
+	l.count(&messages.Pending{Tenant: "small", Key: "a"}, 1)
+	l.count(&messages.Pending{Tenant: "large", Key: "b"}, 2)
+	l.later.Push(&scheduled{tenant: "small", key: "a", number: 1})
+	l.later.Push(&scheduled{tenant: "large", key: "c", number: 2})
+	l.promote(0)
+	if first, second := l.next(), l.next(); first == nil || first.key != "c" || second != nil {
+		t.Errorf("%+v and %+v start, want only the activity of key c", first, second)
 	}
 }
 
@@ -117,8 +135,8 @@ func TestAnActivityThatIsSetAsideFreesItsPlaceAtOnce(t *testing.T) {
 		w.actor.activities.setAside(w.actor.activities.laneOf(it), it)
 	}
 	w.start("good", 1)
-	if w.results["bad"] != 1 || w.results["good"] != 1 {
-		t.Errorf("the keys have the results %v, want one each", w.results)
+	if w.results["bad"] != 0 || w.results["good"] != 1 {
+		t.Errorf("the keys have the results %v, want one for the good key alone", w.results)
 	}
 }
 

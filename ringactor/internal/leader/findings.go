@@ -143,7 +143,7 @@ func findLasting(tx *store.Tx) (found lastingWork) {
 	}
 	examined := 0
 	for it := range messages.Kept(tx, 0) {
-		switch lasts := it.GetFailures() >= lastingFailures; {
+		switch lasts := it.GetFailures() >= lastingFailures || it.IsSetAside(); {
 		case it.GetPlace() == messages.Inbox && strings.HasPrefix(it.GetError(), settings.Uncompensated):
 			found.uncompensated++
 		case lasts && it.GetPlace() == messages.Inbox:

@@ -10,16 +10,18 @@ import (
 
 // lane decides in which order the activities of one type start. A free place goes to the tenant that has
 // the fewest attempts running, and there to the key that has the fewest. Those with equally many take
-// turns. So neither a tenant's backlog nor a key's delays another one by more than one attempt.
+// turns. So neither a tenant's backlog nor a key's delays another one by more than one attempt. That attempt
+// may hang, so the last few places can be reserved for keys that have none running.
 //
 // The lane holds only hints: the state says whether an activity is still there, and still due.
 type lane struct {
-	limit   int
-	running int // functions that have not returned
-	tenants map[string]*laneTenant
-	ready   priority.Queue[*laneTenant] // those with activities that are due, and with a permit if they need one
-	later   priority.Queue[*scheduled]  // the activities that were not due yet
-	turns   uint64
+	limit    int
+	reserved int // of these places, only for keys that have no attempt running
+	running  int // functions that have not returned
+	tenants  map[string]*laneTenant
+	ready    priority.Queue[*laneTenant] // those with activities that are due, and with a permit if they need one
+	later    priority.Queue[*scheduled]  // the activities that were not due yet
+	turns    uint64
 
 	// queue is nil unless the activities are under a limit. They take no place while they wait for it.
 	queue   *limits.Queue
@@ -120,12 +122,31 @@ func (l *lane) place(t *laneTenant) {
 	}
 }
 
-// next removes the activity that is to start now. It returns nil if none is due, or there is no room.
-func (l *lane) next() *scheduled {
+// isCrowded reports whether all places are taken, apart from reserved ones.
+func (l *lane) isCrowded() bool { return l.running >= l.limit-l.reserved }
+
+// nextTenant returns the tenant that gets the next place, or nil.
+func (l *lane) nextTenant() (next *laneTenant) {
 	if l.running >= l.limit || l.ready.Len() == 0 {
 		return nil
 	}
-	t := l.ready.First()
+	if first := l.ready.First(); !l.isCrowded() || first.running == 0 {
+		return first
+	}
+	for _, t := range l.ready.All() { // each has an attempt running, so they are few
+		if t.ready.First().running == 0 && (next == nil || t.Before(next)) {
+			next = t
+		}
+	}
+	return next
+}
+
+// next removes the activity that is to start now. It returns nil if none is due, or there is no room.
+func (l *lane) next() *scheduled {
+	t := l.nextTenant()
+	if t == nil {
+		return nil
+	}
 	k := t.ready.First()
 	s := k.due[0]
 	k.due[0], k.due = nil, k.due[1:]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/crashes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
@@ -22,10 +23,11 @@ const trialLingers = 250 * time.Millisecond
 var (
 	errTrialWaits = errors.New("a suspect turn waits for its trial")
 
-	failedCrashed = protocol.NewFailed(partition.CodePanicked, messages.ReasonCrashed, "this input was set aside, because it keeps ending the process that runs it")
-	failedBlocked = protocol.NewFailed(partition.CodePanicked, messages.ReasonBlocked, "this input was set aside, because the handler never returns from it")
-	failedPaused  = protocol.Failedf(partition.CodeUnavailable, "the app's code is paused on the leader's node, so this had no effect")
-	failedPutOff  = protocol.Failedf(partition.CodeUnavailable, "an earlier call of the handler has not returned yet, so this had no effect")
+	failedCrashed   = protocol.NewFailed(partition.CodePanicked, messages.ReasonCrashed, "this input was set aside, because it keeps ending the process that runs it")
+	failedSuspected = protocol.NewFailed(partition.CodePanicked, messages.ReasonCrashed, "this input was set aside for an operator, because processes kept dying while it ran")
+	failedBlocked   = protocol.NewFailed(partition.CodePanicked, messages.ReasonBlocked, "this input was set aside, because the handler never returns from it")
+	failedPaused    = protocol.Failedf(partition.CodeUnavailable, "the app's code is paused on the leader's node, so this had no effect")
+	failedPutOff    = protocol.Failedf(partition.CodeUnavailable, "an earlier call of the handler has not returned yet, so this had no effect")
 )
 
 // screen keeps the handler from the inputs that have ended processes or have blocked it, and tells the node's
@@ -69,8 +71,13 @@ func (s *screen) admit(r *turn.Request) *partition.Failed {
 	case crashes.Wait:
 		return failedPutOff
 	}
-	s.running, verdict = s.crashes.Begin(piece)
+	counted := piece
+	counted.Failures = r.Pending.GetFailures() + r.Delivered.GetFailures()
+	s.running, verdict = s.crashes.Begin(counted)
 	switch verdict {
+	case crashes.Suspected:
+		r.Final = r.Message.MessageIs(&indexes.Indexed{}) // the build of an index marks the key, and goes on with the others
+		return failedSuspected
 	case crashes.SetAside:
 		r.Final = true
 		return failedCrashed

@@ -190,6 +190,13 @@ func (x *Pending) Moved(to Place) *Pending {
 // FailedAttempts returns the number of failures that count towards the limit of an activity.
 func (x *Pending) FailedAttempts() int { return max(int(x.GetFailures())-int(x.GetMisfits()), 0) }
 
+// SetAsideMs is the due time of work that waits for an operator. It is stored. No clock reaches it, so every release
+// leaves such work alone, and it fits a time.Duration.
+const SetAsideMs = 150 * 365 * 24 * 3_600_000
+
+// IsSetAside reports whether a message or an activity waits for an operator to retry or drop it.
+func (x *Pending) IsSetAside() bool { return x.GetDueMs() == SetAsideMs }
+
 // Rescheduled returns a copy of a record that is due at another time.
 func (x *Pending) Rescheduled(dueMs int64) *Pending {
 	it := x.Moved(x.GetPlace())

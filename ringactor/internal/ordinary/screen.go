@@ -21,8 +21,8 @@ func (s *server) admitSingleton(ctx actor.Context, k *key) bool {
 	switch verdict {
 	case crashes.Wait:
 		s.getToken(ctx, crashes.AskAgain)
-	case crashes.SetAside:
-		s.dropWaiting(k, "the singleton was set aside, because it keeps ending its process")
+	case crashes.Suspected:
+		s.dropWaiting(k, "the singleton was set aside, because processes keep dying while it runs")
 		s.getToken(ctx, setAsidePause)
 	}
 	return verdict == crashes.Proceed
@@ -55,8 +55,8 @@ func (a *activation) admit(m *message) *partition.Failed {
 	switch verdict {
 	case crashes.Proceed:
 		return nil
-	case crashes.SetAside:
-		return failed(partition.CodePanicked, "this message was set aside, because it keeps ending the process that handles it")
+	case crashes.SetAside, crashes.Suspected:
+		return failed(partition.CodePanicked, "this message was set aside, because processes keep dying while they handle it")
 	}
 	return busy("the node is trying other work that may have ended its process")
 }

@@ -35,6 +35,7 @@ const (
 	DefaultActivityTimeout     = time.Minute
 	DefaultActivityConcurrency = 16
 	MaxActivityConcurrency     = 4096
+	reservedByDefault          = 4
 )
 
 // RetryPause follows a failed attempt of a message, and by default that of an activity.
@@ -89,6 +90,7 @@ type Activity struct {
 	Run         func(ctx context.Context, id string, message proto.Message) (proto.Message, error)
 	Timeout     time.Duration
 	Concurrency int
+	Reserved    int // the part of Concurrency that is only for keys without a running attempt
 	Attempts    int // 0: no limit
 	Backoff     backoff.Policy
 	Limit       *limits.Limit // nil if it is under none
@@ -124,7 +126,9 @@ func (s *Settings) Activity(message *anypb.Any) Activity {
 	if found.Limit != nil {
 		found.Concurrency = cmp.Or(found.Concurrency, MaxActivityConcurrency)
 	}
-	found.Concurrency = cmp.Or(found.Concurrency, DefaultActivityConcurrency)
+	if found.Concurrency == 0 { // an app that names a number may count on one key reaching it
+		found.Concurrency, found.Reserved = DefaultActivityConcurrency, reservedByDefault
+	}
 	found.Backoff = cmp.Or(found.Backoff, RetryPause)
 	return found
 }

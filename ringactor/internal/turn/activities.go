@@ -21,10 +21,11 @@ import (
 
 // Outcome is how an attempt of an activity has ended.
 type Outcome struct {
-	Result *anypb.Any
-	Failed *partition.Failed
-	Final  bool   // another attempt would end in the same way
-	Stack  string // if it has panicked
+	Result   *anypb.Any
+	Failed   *partition.Failed
+	Final    bool   // another attempt would end in the same way
+	Stack    string // if it has panicked
+	SetAside bool   // there was no attempt, and the next one is up to an operator
 }
 
 // RunActivity makes one attempt, and blocks for it. It runs all code of the application, and turns
@@ -91,6 +92,9 @@ func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) boo
 		message = failureOf(it.GetMessage(), o.Failed.GetReason(), o.Failed.GetMessage())
 	case it.GetFailures() != attempted.GetFailures():
 		return true // this failure is counted already
+	case o.SetAside:
+		b.Change(entry.Put(leftToOperator(it, o.Failed, b.level)))
+		return true
 	case o.Failed.GetReason() == protocol.ReasonMisfit:
 		b.Change(entry.Put(b.afterMisfit(it, o.Failed.GetMessage())))
 		return true

@@ -174,7 +174,7 @@ func (b *Batch) conclude(key string, origin *transactions.Origin, h *transaction
 		}
 	}
 	if due := origin.GetReminder(); due != nil && failed != nil {
-		b.remindAgain(due)
+		b.remindAgain(due, failed)
 		b.Handled = append(b.Handled, Handled{&Request{Key: key, Message: due.GetMessage(), Delivered: due}, failed})
 	}
 	if claim := origin.GetClaim(); claim != nil && failed.GetReason() == claims.Reason(claim.GetIndex()) {

@@ -26,7 +26,7 @@ type Failure struct {
 	//	no_such_kind   the kind doesn't exist; if it was deleted, it may have received the message
 	//	attempts       the activity has used up its attempts, which may have had effects
 	//	bad_result     the activity has succeeded, but its result is too large or can't be encoded
-	//	crashed        the activity or the receiver's handler kept ending its process; an activity may have had effects
+	//	crashed        the receiver's handler kept ending its process
 	//	blocked        the receiver's handler never returns from the message
 	//	dropped        an operator has dropped it; an activity may have had effects
 	//	purged         an operator has purged the receiver's work before it answered

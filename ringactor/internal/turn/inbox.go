@@ -192,6 +192,9 @@ func (b *Batch) afterAttempt(turn *Request, answer *anypb.Any, failed *partition
 	if failed == nil || turn.Final {
 		return nil
 	}
+	if isSuspected(failed) {
+		return leftToOperator(it, failed, b.level)
+	}
 	return b.afterFailure(it, failed.GetMessage(), settings.RetryPause, 0)
 }
 

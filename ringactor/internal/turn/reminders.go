@@ -69,14 +69,17 @@ func (b *Batch) deliverReminder(r *Request, waiting *reminders.Reminder) *partit
 	if failed == nil || b.setsAside(r, failed) {
 		return nil
 	}
-	b.remindAgain(waiting)
+	b.remindAgain(waiting, failed)
 	return failed
 }
 
-func (b *Batch) remindAgain(failed *reminders.Reminder) {
+func (b *Batch) remindAgain(failed *reminders.Reminder, why *partition.Failed) {
 	delay := reminderPause.At(int(failed.GetFailures()))
 	again := b.newReminder(failed.GetKey(), failed.GetMessage(), b.Entry.TimeMs+delay.Milliseconds(), true)
 	again.Failures = failed.GetFailures() + 1
+	if isSuspected(why) {
+		again.Id.DueMs = messages.SetAsideMs
+	}
 	b.inherit(again, failed)
 	b.addReminder(again)
 }

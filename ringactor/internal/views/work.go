@@ -14,6 +14,7 @@ const (
 	stateRunning    = "running"
 	stateNeedsRoom  = "waiting_for_room"
 	statePaused     = "paused"
+	stateSetAside   = "set_aside"
 	stateUnanswered = "unanswered"
 )
 
@@ -57,6 +58,8 @@ func (v *Partition) describeWork(p Waiting, out *protocol.PendingView) *protocol
 	}
 	switch {
 	case it.GetPlace() == messages.DeadLetters:
+	case it.IsSetAside(), p.Reminder.GetId().GetRelative() && p.Reminder.GetId().GetDueMs() == messages.SetAsideMs:
+		out.State, out.DueMs = stateSetAside, nil
 	case running:
 		out.State, out.DueMs = stateRunning, nil
 	case it.GetPlace() != messages.Outbox && pauses.Holds(v.tx(), out.GetKey()):
