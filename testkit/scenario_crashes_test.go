@@ -76,6 +76,9 @@ func (a *crashingApp) durable(id int) ringactor.Kind {
 	}, ringactor.Activity(func(ctx context.Context, _ string, m *wrapperspb.BytesValue) (proto.Message, error) {
 		switch string(m.GetValue()) {
 		case "activity":
+			if err := testkit.Sleep(ctx, 50*time.Millisecond); err != nil { // an operator's retry gets its answer first
+				return nil, err
+			}
 			a.die(id, testkit.KeepPageCache)
 		case "unlucky activity":
 			if !a.finish {
