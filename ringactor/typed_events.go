@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
 // TypedEvent is a sort of event that the keys of a [Typed] kind publish. See [DefineEvent].
@@ -30,19 +31,26 @@ func (e *TypedEvent[E]) Expose() *TypedEvent[E] {
 	return e
 }
 
-// Message returns an event as a message, for [Attempt.Emit].
+// Message returns an event as a message, which is how [Event] and Turn.Published hold it.
 func (e *TypedEvent[E]) Message(event E) proto.Message { return e.t.Of(plain.For[E]().Encode(&event)) }
 
 // Publish is Turn.Publish for an event, with the value that it has now.
 func (e *TypedEvent[E]) Publish(t *Turn, event E) { t.Publish(e.Message(event)) }
 
+// Emit publishes an event from inside an activity, and waits until that is committed. ctx is the context of the
+// activity's function; with any other context, Emit publishes nothing. It fails with [ErrInvalid] if the value
+// can't be stored, and otherwise as [Attempt.Emit] does.
+func (e *TypedEvent[E]) Emit(ctx context.Context, event E) error {
+	text, err := plain.For[E]().Encode(&event)
+	if err != nil {
+		return protocol.Invalid("the event can't be encoded: %v", err)
+	}
+	return ActivityOf(ctx).Emit(ctx, e.t.Of(text, nil))
+}
+
 // Of returns the value in a message, such as that of an [Event]. It returns false for any other message.
 func (e *TypedEvent[E]) Of(message proto.Message) (event E, ok bool) {
-	if _, ok := e.t.TextOf(message); !ok {
-		return event, false
-	}
-	event, err := decodePlain[E](e.t, message)
-	return event, err == nil
+	return valueIn[E](e.t, message)
 }
 
 // Published is an [Event] with its plain Value.

@@ -42,12 +42,26 @@ func (s *Signature[In, Out]) Message(in In) proto.Message {
 // Result returns the result in a message that a handler of [Durable] or an actor has received. It returns
 // false if the message is something else.
 func (s *Signature[In, Out]) Result(message proto.Message) (out Out, ok bool) {
-	text, ok := s.out.TextOf(message)
+	return valueIn[Out](s.out, message)
+}
+
+// Input returns the input in a message. Give it the Message of a [Failure] to learn which call or activity has
+// failed. It returns false if the message is something else.
+func (s *Signature[In, Out]) Input(message proto.Message) (in In, ok bool) {
+	return valueIn[In](s.in, message)
+}
+
+// valueIn decodes a message of type t. It returns false if the message has another type, or doesn't fit T.
+func valueIn[T any](t *plain.Type, message proto.Message) (none T, _ bool) {
+	text, ok := t.TextOf(message)
 	if !ok {
-		return out, false
+		return none, false
 	}
-	out, err := plain.For[Out]().Decode(text)
-	return out, err == nil
+	value, err := plain.For[T]().Decode(text)
+	if err != nil {
+		return none, false
+	}
+	return value, true
 }
 
 func (s *Signature[In, Out]) result(out Out) proto.Message {
@@ -156,7 +170,9 @@ func (m *Method[S, In, Out]) Reply(t *Turn, token string, out Out) { t.Reply(tok
 // TypedActivity is an [Activity] over plain Go values. See [DefineActivity].
 type TypedActivity[In, Out any] struct {
 	Signature[In, Out]
-	name string
+	name     string
+	progress *plain.Type // nil without DefineProgress
+	fault    error
 }
 
 // DefineActivity names an activity. Handlers and workflows start it through the result, and nodes get its
@@ -167,13 +183,13 @@ type TypedActivity[In, Out any] struct {
 //	kind := orders.With(charge.Implement(payments.Charge))
 func DefineActivity[In, Out any](name string) *TypedActivity[In, Out] {
 	in, out := plain.NewType(plain.Name(name), plain.For[In]()), plain.NewType(plain.Name(name, "Result"), plain.For[Out]())
-	return &TypedActivity[In, Out]{Signature[In, Out]{in: in, out: out}, name}
+	return &TypedActivity[In, Out]{Signature: Signature[In, Out]{in: in, out: out}, name: name}
 }
 
 // Implement returns the option that gives a kind the activity's function. [Activity] describes how it runs.
 // It replaces an earlier function for the same name. A node refuses to start if that has other types.
 func (a *TypedActivity[In, Out]) Implement(run func(ctx context.Context, id string, in In) (Out, error), options ...ActivityOption) KindOption {
-	activity := settings.Activity{Message: a.in, In: a.in.Form, Out: a.out.Form}
+	activity := settings.Activity{Message: a.in, In: a.in.Form, Out: a.out.Form, Progress: func() *plain.Type { return a.progress }}
 	if run != nil {
 		activity.Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error) {
 			in, err := decodePlain[In](a.in, message)
@@ -195,7 +211,7 @@ func (a *TypedActivity[In, Out]) check(k *Kind) error {
 	if k.hasMethod != nil && k.hasMethod(a.out) { // as every workflow has one named Result
 		return fmt.Errorf("the activity %s is named like its kind, so its results would be taken for the kind's message Result: rename the activity", a.name)
 	}
-	return errors.Join(checkIdentifier(a.name), a.in.Form.Check(), a.out.Form.Check())
+	return errors.Join(checkIdentifier(a.name), a.in.Form.Check(), a.out.Form.Check(), a.fault)
 }
 
 // Run is Turn.RunWith for the activity. The kind takes the result with [OnResult].

@@ -87,6 +87,9 @@ func (k Kind) describe() schema.Kind {
 			name := string(a.Message.Descriptor().FullName())
 			addType(&d, name, a.In.Fields())
 			addType(&d, name+".Result", a.Out.Fields())
+			if t := a.Progress(); t != nil {
+				addType(&d, string(t.FullName()), t.Form.Fields())
+			}
 		} else if a.Message != nil {
 			addMessage(&d, a.Message.Descriptor())
 		}

@@ -95,6 +95,9 @@ type Activity struct {
 	Backoff     backoff.Policy
 	Limit       *limits.Limit // nil if it is under none
 	In, Out     plain.Form    // nil unless it takes plain Go values
+	// Progress is set together with In. It is a function because DefineProgress may be called after Implement,
+	// and returns nil if the activity saves no typed progress.
+	Progress func() *plain.Type
 }
 
 func (a Activity) hasNameOf(other Activity) bool {
