@@ -94,7 +94,7 @@ func tutorialScript(t *testing.T, served string) (string, []string) {
 		return b.language != "nginx" && b.section != "From Go" && b.section != "In your own server"
 	})
 	add("workflows.md", func(b readmeBlock) bool { return b.section == "An order" })
-	add("protobuf.md", all)
+	add("protobuf.md", func(b readmeBlock) bool { return b.section != "The API" })
 	return script, want
 }
 

@@ -1,15 +1,11 @@
 package page
 
-import (
-	"google.golang.org/protobuf/proto"
+import "github.com/hupe1980/rivven-cluster/ringactor"
 
-	"github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs/pb"
-	"github.com/hupe1980/rivven-cluster/ringactor"
-)
+type Stock struct{ Left int }
 
-func _(stock *pb.Stock, message proto.Message) (proto.Message, error) {
-	switch m := message.(type) {
-	// insert: case *pb.Reserve:
-	}
-	return nil, nil
-}
+var stock = ringactor.Define[Stock]("stock")
+
+// insert: var reserve
+
+func init() { validate(stock.Kind) }

@@ -3,26 +3,23 @@ package page
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs/pb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-// insert: var accounts
+// insert: type Account
 
-func init() { validate(accounts) }
+func init() { validate(accounts.Kind) }
 
 func _() {
-	// insert: &pb.Withdraw{
-	use(account, err)
+	// insert: "ann", 300)
+	use(balance, err)
 }
 
-func _(withdraw *pb.Withdraw, id string) {
+func _(id string) {
 	// insert: WithRequestID(
-	use(account, err)
+	use(balance, err)
 }
 
-func _(t *ringactor.Turn) {
+func _(t *ringactor.Turn, expire *ringactor.Method[Account, struct{}, struct{}]) {
 	// insert: t.Remind(
 }

@@ -1,17 +1,32 @@
 package page
 
 import (
+	"fmt"
+
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs/pb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-func _(orders ringactor.Kind, cursor ringactor.Cursor) {
-	// insert: ringactor.Watch(
-	// insert: ringactor.Scan[
+type Paid struct{ Cents int }
+
+var orders = ringactor.Define[int]("order")
+
+// insert: var paid
+
+func init() { validate(orders.Kind) }
+
+func _(t *ringactor.Turn) {
+	// insert: paid.Publish(
 }
 
-func _(ctx actor.Context, orders ringactor.Kind, cursor ringactor.Cursor) {
+func _(cursor ringactor.Cursor) error {
+	// insert: paid.Watch(ctx, n, "o-1")
+	// insert: ringactor.Watch(
+	// insert: orders.Scan(
+	return nil
+}
+
+func _(ctx actor.Context, cursor ringactor.Cursor) {
 	// insert: ringactor.NextEvents{
 }

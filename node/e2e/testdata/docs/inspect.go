@@ -3,14 +3,11 @@ package page
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs/pb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-func handleOrder(*ringactor.Turn, *pb.Order, proto.Message) (proto.Message, error) { return nil, nil }
+type Order struct{ Cents int }
 
 // insert: var orders
 
-func init() { validate(orders) }
+func init() { validate(orders.Kind) }

@@ -1,14 +1,18 @@
 package page
 
-import (
-	"github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs/pb"
-	"github.com/hupe1980/rivven-cluster/ringactor"
+import "github.com/hupe1980/rivven-cluster/ringactor"
+
+type (
+	Room struct{ Count uint64 }
+	Line struct{ Text string }
 )
 
-type Said = pb.Said
+var rooms = ringactor.Define[Room]("room")
 
 // insert: var lines
 
-func _(t *ringactor.Turn, room *pb.Room, m *Said) {
+func init() { validate(rooms.Kind) }
+
+func _(t *ringactor.Turn, room *Room, text string) {
 	// insert: lines.Put(
 }

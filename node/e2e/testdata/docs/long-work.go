@@ -6,18 +6,13 @@ import (
 	"iter"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs/pb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-var drafts = ringactor.Durable("draft", handleDraft)
-
 var complete func(ctx context.Context, prompt, soFar string) iter.Seq[string]
 
-// insert: func handleDraft(
-// insert: func generate(
+// insert: type Draft
+// insert: var words
 // insert: var llm
 
 func init() {
@@ -27,9 +22,9 @@ func init() {
 
 func _(id string) {
 	// insert: context.WithTimeout(
-	use(draft, err)
+	use(text, err)
 }
 
-func _(t *ringactor.Turn, user string) {
+func _(t *ringactor.Turn, prompt, user string) {
 	// insert: ringactor.Tenant(
 }

@@ -4,21 +4,36 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/hupe1980/rivven-cluster/node/e2e/testdata/docs/pb"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
-type payments struct{}
+type (
+	Order struct {
+		Cents            int
+		Problem, Receipt string
+	}
+	Place struct {
+		Product string
+		Cents   int
+	}
+	Charge   struct{ Cents int }
+	Receipt  struct{ ID string }
+	Payments struct{}
+)
 
-var orders = ringactor.Durable("order", handleOrder)
+var reserve = ringactor.Declare[int, int](ringactor.Define[int]("stock"), "Reserve")
 
-// insert: func handleOrder(
-// insert: func (p *payments) charge(
+func handleCheck(t *ringactor.Turn, _ *Order, m struct{}) (struct{}, error) {
+	t.After(time.Hour, check.Message(m))
+	return m, nil
+}
+
+// insert: var orders
+// insert: var check
+// insert: func (p *Payments) Charge(
 
 func init() {
-	p := &payments{}
+	payments := &Payments{}
 	// insert: orders.With(
 	validate(kind)
 }
