@@ -135,7 +135,7 @@ var (
 	HandlerBlocked = declare(Type{
 		Cause: "handler_blocked", ExitCode: 31,
 		Summary: "the handler of a durable kind doesn't return",
-		Link:    "durable-actors.md#handlers-that-fail",
+		Link:    "crashes.md#a-handler-that-blocks",
 		List:    &List{Title: "Pending work", View: "pending"},
 		Alert: &Alert{
 			Name: "RivvenHandlerBlocked", For: time.Minute, Critical: true,

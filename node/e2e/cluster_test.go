@@ -148,7 +148,7 @@ func writeFile(t testing.TB, path string, b []byte) {
 	}
 }
 
-// yaml returns the member's configuration: the keys of the specification's example, with faster gossip and a short grace period.
+// yaml returns the member's configuration: the keys of seedYAML, with faster gossip and a short grace period.
 func (m *member) yaml() string {
 	peers := m.peers
 	if peers == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 
-// seedYAML is the example configuration of the original specification. Only the id, the bind address and the names of the others
+// seedYAML is a configuration that must keep working unchanged. Only the id, the bind address and the names of the others
 // differ between the nodes.
 const seedYAML = `cluster:
   node_id: %[1]d
@@ -37,7 +37,7 @@ const seedYAML = `cluster:
     replication_factor: 3
 `
 
-// TestSeedYAMLRuns starts three nodes with the example of the original specification. Certificates and data are in the default places,
+// TestSeedYAMLRuns starts three nodes with seedYAML. Certificates and data are in the default places,
 // and the names are in a hosts file.
 func TestSeedYAMLRuns(t *testing.T) {
 	if runtime.GOOS != "linux" {
