@@ -397,7 +397,9 @@ type Step struct {
 	// Of the next record in the table of that stage.
 	Position []byte `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// The highest number of a message at the first step.
-	Last          uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	Last uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	// Set by the caller: the purge no longer waits for locked keys, and leaves their work alone.
+	LeavesLocked  bool `protobuf:"varint,4,opt,name=leaves_locked,json=leavesLocked,proto3" json:"leaves_locked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -451,6 +453,13 @@ func (x *Step) GetLast() uint64 {
 		return x.Last
 	}
 	return 0
+}
+
+func (x *Step) GetLeavesLocked() bool {
+	if x != nil {
+		return x.LeavesLocked
+	}
+	return false
 }
 
 // ListKeys asks for the next keys that have a state, items or reminders. The answer is KeyList.
@@ -2384,11 +2393,12 @@ const file_ringactor_internal_protocol_inspect_proto_rawDesc = "" +
 	"\amodulus\x18\b \x01(\rR\amodulus\x121\n" +
 	"\x05later\x18\t \x03(\v2\x1b.rivven.effects.v1.BookmarkR\x05later\x12+\n" +
 	"\x04step\x18\n" +
-	" \x01(\v2\x17.rivven.effects.v1.StepR\x04step\"L\n" +
+	" \x01(\v2\x17.rivven.effects.v1.StepR\x04step\"q\n" +
 	"\x04Step\x12\x14\n" +
 	"\x05stage\x18\x01 \x01(\rR\x05stage\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\fR\bposition\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\x04R\x04last\"N\n" +
+	"\x04last\x18\x03 \x01(\x04R\x04last\x12#\n" +
+	"\rleaves_locked\x18\x04 \x01(\bR\fleavesLocked\"N\n" +
 	"\bListKeys\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +

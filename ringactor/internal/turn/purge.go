@@ -39,6 +39,7 @@ func (b *Batch) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) 
 	p := &purge{step: b.newStep(r), key: key, at: &protocol.Step{Last: epochs.Last.Get(b.tx)}, removed: make([]uint32, len(messages.AllPlaceNames))}
 	if from != nil {
 		p.at.Stage, p.at.Position, p.at.Last = from.GetStage(), from.GetPosition(), from.GetLast()
+		p.at.LeavesLocked = from.GetLeavesLocked()
 	}
 	// Both halves of a split have the outbox, so a partition may have messages of a key that it doesn't own.
 	if locked, err := p.hasLocks(); locked {
@@ -95,7 +96,10 @@ func (p *purge) prefix() string {
 }
 
 // covers reports whether a key of this kind is being purged. The report of a gap has no key, and stays.
-func (p *purge) covers(key string) bool { return key != "" && (p.key == "" || p.key == key) }
+func (p *purge) covers(key string) bool {
+	isLeft := p.at.GetLeavesLocked() && transactions.IsLocked(p.b.tx, key)
+	return key != "" && (p.key == "" || p.key == key) && !isLeft
+}
 
 func (p *purge) takes(key string) bool { return p.covers(key) && p.b.base.Share.Owns(key) }
 
