@@ -72,6 +72,8 @@ type Purged struct {
 	Removed map[Place]uint64 `json:"removed"`
 	// Unreached has the kinds whose outboxes did not answer or deliver. Their messages may still arrive.
 	Unreached []string `json:"unreached"`
+	// Locked lists keys that have kept their work because transactions have locked them, up to 10 for each partition.
+	Locked []string `json:"locked,omitempty"`
 	// Paused says that the keys are still paused, because an operator had paused them before.
 	Paused bool `json:"paused"`
 }

@@ -2799,6 +2799,7 @@ components:
       properties:
         removed: {type: object, description: The number in each Place that had any., additionalProperties: {type: integer}}
         unreached: {type: array, items: {type: string}, description: Kinds whose outboxes did not answer or deliver. Their messages may still arrive.}
+        locked: {type: array, items: {type: string}, description: Keys that have kept their work because transactions have locked them. At most 10 for each partition.}
         paused: {type: boolean, description: On the last page it means that an operator had paused the keys before.}
         next: {$ref: "#/components/schemas/Next"}
     History:

@@ -71,7 +71,8 @@ type Purged = inspectwire.Purged
 // Failure, and deferred requests are rejected, both with the reason "purged".
 //
 // The keys are paused meanwhile. After an error they stay so, until the purge is repeated or they are
-// resumed. The result then says what was removed before the error.
+// resumed. The result then says what was removed before the error. Without an error, the purge is complete
+// only if the result lists nothing as Locked or Unreached.
 func (d Durable) Purge(ctx context.Context, o PurgeOptions) (Purged, error) {
 	return d.purge(ctx, wholeKind(), o)
 }
@@ -96,6 +97,7 @@ func (d Durable) purge(ctx context.Context, query url.Values, o PurgeOptions) (P
 			total.Removed[place] += count
 		}
 		total.Unreached, total.Paused = slices.Compact(append(total.Unreached, page.Unreached...)), page.Paused
+		total.Locked = append(total.Locked, page.Locked...)
 		if o.Progress != nil {
 			o.Progress(total)
 		}

@@ -24,10 +24,14 @@ import (
 
 const (
 	purgePoll = 20 * time.Millisecond
-	// purgePatience is for how long a purge waits for an outbox that doesn't move.
+	// purgePatience is for how long a purge waits for a lock, or for an outbox that doesn't move.
 	purgePatience = 3 * time.Second
 	// purgePageWait is after how much waiting a page ends.
 	purgePageWait = time.Second
+	// purgeStageLeaving is the Step.Stage in which a partition has removed all work, and only waits for its outbox.
+	purgeStageLeaving = 5
+	// purgeLockedKeys is how many of a partition's locked keys a purge names.
+	purgeLockedKeys = 10
 )
 
 // Purge is the purge of a key or a kind.
@@ -72,7 +76,7 @@ func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
 		return nil, err
 	}
 	// A page that has something to report ends before an error, which the next one meets again.
-	if err := p.takeSteps(ctx); len(p.out.Removed)+len(p.out.Unreached) == 0 && err != nil {
+	if err := p.takeSteps(ctx); len(p.out.Removed)+len(p.out.Unreached)+len(p.out.Locked) == 0 && err != nil {
 		return nil, err
 	}
 	if p.cursor.Phase != protocol.PurgeCursor_PHASE_DONE {
@@ -141,13 +145,39 @@ func (p *purge) remove(ctx context.Context) error {
 		if !hasKeys() {
 			k.Patience = purgePatience
 		}
-		return reach.Change[*protocol.Stepped](ctx, k, from.Partition, &protocol.Purge{Key: p.key, KeepReminders: p.keepReminders, From: from.GetStep()})
+		answer, err := reach.Change[*protocol.Stepped](ctx, k, from.Partition, &protocol.Purge{Key: p.key, KeepReminders: p.keepReminders, From: from.GetStep()})
+		if next := answer.GetNext(); next != nil { // an older leader drops the field
+			next.LeavesLocked = from.GetStep().GetLeavesLocked()
+		}
+		return answer, err
 	})
 	if err != nil && (hasKeys() || ctx.Err() != nil || reach.IsSplit(err)) {
 		return err
 	}
+	if stalled && hasKeys() && at.GetStep().GetStage() < purgeStageLeaving {
+		p.waited = purgePageWait
+		return p.leaveLocked(ctx, at)
+	}
 	if stalled || err != nil {
 		p.cursor.At, p.waited = p.kind.advance(at, nil), purgePageWait
+	}
+	return nil
+}
+
+// leaveLocked lets a partition go on without the keys whose transactions don't end. They are only reported
+// in the second pass, which removes the work of those that have been unlocked since the first.
+func (p *purge) leaveLocked(ctx context.Context, at *protocol.Bookmark) error {
+	list, err := reach.Read[*protocol.LockList](ctx, p.kind.reach, at.GetPartition(), &protocol.ListLocks{Key: p.key, Limit: purgeLockedKeys})
+	if err != nil {
+		return err
+	}
+	if len(list.GetLocks()) == 0 || at.GetStep().GetLeavesLocked() {
+		return failf(partition.CodeUnavailable, `partition %d has removed nothing for %v: see whether it has locked keys with "rivven-node kinds locks %s"`,
+			at.GetPartition(), purgePatience, p.kind.reach.Name)
+	}
+	at.Step.LeavesLocked = true
+	if p.cursor.GetPhase() == protocol.PurgeCursor_PHASE_REMOVING_ARRIVALS {
+		p.out.Locked = append(p.out.Locked, listOf(list.GetLocks(), (*protocol.LockView).GetKey)...)
 	}
 	return nil
 }

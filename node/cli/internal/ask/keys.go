@@ -142,19 +142,21 @@ func (a kindCommands) stats(o *command.Connection) *cobra.Command {
 		Use: "stats NAME", Short: "Show the size, rates, latencies and hottest keys of a durable kind", Args: cobra.ExactArgs(1),
 		Long: `Show what a durable kind holds, and what its leaders have done in the last 30 to
 65 seconds. A latency is the time from a request's arrival at the leader to its
-answer. The hottest keys need the permission to read states.`,
+answer. The hottest keys need the permission to read states.
+
+If partitions don't answer, it shows the figures of the others and exits with 5.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			stats, err := c.Durable(args[0]).Stats(ctx)
 			if err != nil {
 				return err
 			}
-			out := kindStats{KindStats: stats}
+			out, lacks := kindStats{KindStats: stats}, lacksPartitions(args[0], stats.Unanswered)
 			if hot, err := c.Durable(args[0]).HotKeys(ctx); err == nil {
-				out.HotKeys = hot.Keys
+				out.HotKeys, lacks = hot.Keys, cmp.Or(lacks, lacksPartitions(args[0], hot.Unanswered))
 			} else if !errors.Is(err, client.CodeForbidden) {
 				return err
 			}
-			return a.Print(out, func(b *bytes.Buffer) {
+			return a.printPartial(out, lacks, func(b *bytes.Buffer) {
 				a.writeStats(b, out)
 				writePaused(b, args[0], &stats.Paused)
 			})
@@ -163,9 +165,6 @@ answer. The hottest keys need the permission to read states.`,
 }
 
 func (a kindCommands) writeStats(b *bytes.Buffer, s kindStats) {
-	if len(s.Unanswered) > 0 {
-		fmt.Fprintf(b, "the figures lack the partitions %v, which did not answer\n\n", s.Unanswered)
-	}
 	t := command.Table{Header: []string{"KEYS", "ITEMS", "BYTES", "REMINDERS", "OUTBOX", "INBOX", "ACTIVITIES", "DEAD-LETTERS"}}
 	t.Row(s.Keys, s.Items, s.Bytes, s.Pending[client.PlaceReminders], s.Pending[client.PlaceOutbox], s.Pending[client.PlaceInbox],
 		s.Pending[client.PlaceActivities], s.Pending[client.PlaceDeadLetters])

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,7 +33,11 @@ func (a limitCommands) list(o *command.Connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.Print(list, func(b *bytes.Buffer) { a.table(b, list.Limits...) })
+			var lacks error
+			if i := slices.IndexFunc(list.Limits, func(l client.Limit) bool { return l.Usage == nil }); i >= 0 {
+				lacks = unavailable("the result lacks the use of the limit %q: try again", list.Limits[i].Name)
+			}
+			return a.printPartial(list, lacks, func(b *bytes.Buffer) { a.table(b, list.Limits...) })
 		}),
 	}
 }

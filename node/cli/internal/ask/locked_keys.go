@@ -18,7 +18,9 @@ func (a kindCommands) lockedKeys(o *command.Connection) *cobra.Command {
 	c := &cobra.Command{
 		Use: "locks NAME", Short: "List the keys of a durable kind that transactions have locked", Args: cobra.ExactArgs(1),
 		Long: `List the keys of a durable kind that wait for the decision of a transaction. That
-normally takes milliseconds. "-o json" has the whole states.`,
+normally takes milliseconds. "-o json" has the whole states.
+
+If partitions don't answer, it lists the locks of the others and exits with 5.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
 			p := newPager[client.KeyLock](limit)
 			unanswered := []uint32{}
@@ -33,10 +35,7 @@ normally takes milliseconds. "-o json" has the whole states.`,
 			}
 			slices.Sort(unanswered)
 			all := client.KeyLocks{Locks: p.rows, More: p.more, Unanswered: slices.Compact(unanswered)}
-			return a.Print(all, func(b *bytes.Buffer) {
-				if len(all.Unanswered) > 0 {
-					fmt.Fprintf(b, "the list lacks the partitions %v, which did not answer\n", all.Unanswered)
-				}
+			return a.printPartial(all, lacksPartitions(args[0], all.Unanswered), func(b *bytes.Buffer) {
 				switch a.writeLocks(b, args[0], all.Locks...); {
 				case all.More:
 					b.WriteString("more keys are locked: use --limit 0 for all\n")

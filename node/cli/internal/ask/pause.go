@@ -89,13 +89,17 @@ func (a kindCommands) paused(o *command.Connection) *cobra.Command {
 				p.add(page.Pauses, page.More)
 			}
 			all := client.Pauses{Pauses: p.rows}
-			return a.Print(all, func(b *bytes.Buffer) {
+			stats, lacks := c.Durable(args[0]).Stats(ctx) // they say whether the whole kind is paused
+			if lacks == nil {
+				lacks = lacksPartitions(args[0], stats.Unanswered)
+			}
+			return a.printPartial(all, lacks, func(b *bytes.Buffer) {
 				t := command.Table{Header: []string{"KEY", "SINCE", "BY"}}
 				for _, p := range all.Pauses {
 					t.Row(p.Key, p.Since.Format(time.RFC3339), pausedBy(p))
 				}
 				t.Write(b, a.Color)
-				if stats, err := c.Durable(args[0]).Stats(ctx); err == nil {
+				if stats != nil {
 					stats.Paused.Keys = 0 // they are in the table
 					writePaused(b, args[0], &stats.Paused)
 				}
@@ -156,7 +160,10 @@ requests, and the messages that are on their way to it. States and items stay.
 
 The purged keys are not told. Other keys that have called them receive a
 Failure, and deferred requests are rejected. The keys are paused while the
-command runs, and stay so if it is interrupted.`,
+command runs, and stay so if it is interrupted.
+
+It exits with 5 if it had to leave work: that of keys which transactions have
+locked, or messages from kinds that don't answer.`,
 		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
 			if all != (len(args) == 1) {
 				return command.Usage("give either a key, or --all for the whole kind")
@@ -176,7 +183,7 @@ command runs, and stay so if it is interrupted.`,
 			} else if err != nil {
 				return err
 			}
-			return a.Print(purged, func(b *bytes.Buffer) { writePurged(b, subjectOf(args), purged) })
+			return a.printPartial(purged, leftByPurge(args[0], purged), func(b *bytes.Buffer) { writePurged(b, subjectOf(args), purged) })
 		}),
 	}
 	c.Flags().BoolVar(&all, "all", false, "purge all keys of the kind")
@@ -202,8 +209,26 @@ func removedBy(p client.Purged) string {
 	return fmt.Sprintf("%d removed (%s)", totalOf(p), strings.Join(parts, ", "))
 }
 
+// leftByPurge returns nil if the purge is complete.
+func leftByPurge(kind string, p client.Purged) error {
+	switch {
+	case len(p.Locked) > 0:
+		return unavailable(`the purge is incomplete: repeat it when "rivven-node kinds locks %s" no longer lists these keys`, kind)
+	case len(p.Unreached) > 0:
+		return unavailable(`the purge is incomplete: see "rivven-node status", and repeat it when all kinds deliver their messages`)
+	}
+	return nil
+}
+
 func writePurged(b *bytes.Buffer, subject string, p client.Purged) {
-	fmt.Fprintf(b, "%s is purged: %s\n", subject, removedBy(p))
+	state := "purged"
+	if len(p.Locked)+len(p.Unreached) > 0 {
+		state = "partly purged"
+	}
+	fmt.Fprintf(b, "%s is %s: %s\n", subject, state, removedBy(p))
+	for _, key := range p.Locked {
+		fmt.Fprintf(b, "key %q keeps its work, because a transaction has locked it\n", key)
+	}
 	for _, kind := range p.Unreached {
 		fmt.Fprintf(b, "messages from kind %s may still arrive, because a partition of it doesn't answer or deliver\n", command.Escape(kind))
 	}

@@ -190,7 +190,11 @@ func (a kindCommands) resolving(o *command.Connection, r resolution, c *cobra.Co
 		case err != nil:
 			return err
 		}
-		return a.Print(map[string]int{r.past: count}, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
+		var left error
+		if len(args) == 1 {
+			left = r.findLeft(ctx, c.Durable(args[0]), filter, count)
+		}
+		return a.printPartial(map[string]int{r.past: count}, left, func(b *bytes.Buffer) { b.WriteString(summary + "\n") })
 	})
 	filterFlags(c, &filter)
 	c.Flags().BoolVar(&all, "all", false, "all that is stuck in the kind")
@@ -207,4 +211,28 @@ func (r resolution) apply(ctx context.Context, kind client.Durable, ids []string
 		}
 	}
 	return len(ids), nil
+}
+
+// findLeft fails if the filter selects stuck work that the command has passed over. If the command had an effect,
+// only the outbox counts, because other work may have failed since then.
+func (r resolution) findLeft(ctx context.Context, kind client.Durable, filter client.PendingFilter, count int) error {
+	if count > 0 {
+		if filter.Place != "" {
+			return nil
+		}
+		filter.Place = client.PlaceOutbox
+	}
+	options := client.PendingOptions{Filter: filter, Stuck: true, Limit: 1}
+	for more := true; more; more = options.After != "" {
+		page, err := kind.Pending(ctx, options)
+		if err != nil {
+			return fmt.Errorf("look for what is still stuck: %w", err)
+		}
+		if len(page.Pending) > 0 {
+			it := page.Pending[0]
+			return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("some stuck work was not %s, such as %s in %s: give its id to see why", r.past, it.ID, it.Place)}
+		}
+		options.After = page.Next
+	}
+	return nil
 }
