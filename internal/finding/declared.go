@@ -88,7 +88,7 @@ var (
 	MoveStuck = declare(Type{
 		Cause: "move_stuck", ExitCode: 25,
 		Summary: "a move of replicas makes no progress",
-		Detail:  "It has been waiting for a minute, or for 30 minutes if its leader's node is sending snapshots.",
+		Detail:  "This is reported after a minute, or after 30 minutes if its leader's node is sending snapshots. A copy that advances may take any time.",
 		Link:    "repair.md#grow-and-shrink",
 		Alert: &Alert{
 			Name: "RivvenMoveStuck", For: 10 * time.Minute,

@@ -28,6 +28,7 @@ type leaderState struct {
 	seen   map[uint64]time.Duration // when a member was first checked
 	avoid  map[uint64]time.Duration // until when, by replica
 	copies bool                     // a new replica copies the state
+	copied map[uint64]copyProgress  // by learner
 	// reached is the version whose replicas were the members at the last check. It is reported at the next one, when the others know it too: until then they may need the votes
 	// of the removed replicas if this node fails.
 	reached uint64
@@ -55,6 +56,11 @@ func (h *host) lead(ctx actor.Context, r *replica, st *consensus.Status) {
 	}
 	if r.waits = p.reason; p.settled {
 		r.waits = ""
+	}
+	// A group that waits for its turn is not stuck. If the copies before it are, they say so themselves.
+	advanced := r.leader.noteProgress(st)
+	if advanced || p.reason == waitsForCopySlot {
+		r.waitsSince = now
 	}
 	if p.transfer == nil && h.leaveAfterFailure(ctx, r, s) {
 		return

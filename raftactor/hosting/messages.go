@@ -25,7 +25,7 @@ type Group struct {
 	Version, SettledVersion uint64
 	// Waits says what the replica or its group waits for, "" if for nothing.
 	Waits string
-	// Waited is the time since it last waited for nothing.
+	// Waited is the time since it last made progress, or waited for nothing.
 	Waited time.Duration
 }
 

@@ -32,6 +32,8 @@ type situation struct {
 	busy bool
 }
 
+const waitsForCopySlot = "other groups copy their state first"
+
 // plan is the next step towards the wanted replicas. At most one of its fields is set, except for reason.
 type plan struct {
 	transfer *consensus.Peer     // hand over leadership to it
@@ -126,7 +128,7 @@ func (s situation) addMissing() (plan, bool) {
 			continue
 		}
 		if s.busy {
-			return plan{reason: "other groups copy their state first"}, true
+			return plan{reason: waitsForCopySlot}, true
 		}
 		return plan{add: r.Peer, reason: "its replica is wanted"}, true
 	}

@@ -48,7 +48,7 @@ type replica struct {
 
 	status     *consensus.Status // of the last check
 	waits      string            // for what
-	waitsSince time.Duration     // when it last waited for nothing
+	waitsSince time.Duration     // when it last made progress, or waited for nothing
 	leader     leaderState
 	backoff    balanceBackoff
 	failure    *failure // nil if there was none

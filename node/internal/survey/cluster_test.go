@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Each of the three signals alone is enough to replace one disk after the other.
@@ -141,6 +142,33 @@ func TestStuckMove(t *testing.T) {
 		c.finds(1, client.CauseMoveStuck, "store/0", "node 3")
 		c.noSnapshot = false
 		c.wait(1)
+	})
+}
+
+// The copies take minutes, and most groups wait for their turn.
+func TestSlowMoveIsNotStuck(t *testing.T) {
+	await.Long(t)
+	s := testkit.Scenario{Nodes: 3}
+	s.Limits.Snapshots.ChunkBytes, s.Limits.Snapshots.WindowChunks = 4<<10, 1
+	simulateIn(t, s, 12, func(c cluster) {
+		value := make([]byte, 32<<10)
+		for _, name := range c.replicas() {
+			for i := range 64 {
+				ask[consensus.Proposed](c, 1, name, consensus.NewPropose(&metadata.SetConfig{Key: fmt.Sprint(i), Value: value}))
+			}
+		}
+		slow := c.Net().Model()
+		slow.Latency = testkit.Dist{Min: 30 * time.Millisecond, Max: 30 * time.Millisecond}
+		c.Net().SetModel(slow)
+		c.replaceDisk(3)
+		c.RunFor(time.Minute)
+		c.Require("the move takes over a minute", c.view(1).Redundancy().Missing != "", "it has ended")
+		for end := c.Now() + 20*time.Minute; c.Failure() == nil && c.view(1).Redundancy().Missing != ""; c.RunFor(50 * time.Millisecond) {
+			for _, f := range c.diagnosis(1).Findings {
+				c.Require("a slow move is not stuck", f.Cause != client.CauseMoveStuck, "%v", f)
+			}
+			c.Require("a slow move ends", c.Now() < end, "")
+		}
 	})
 }
 

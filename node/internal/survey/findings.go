@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// stuckAfter is how long a move may wait. While the node of its leader sends a snapshot, which
-	// may be large and which other moves wait for, that is stuckCopyAfter.
+	// stuckAfter is how long a move may make no progress. While the node of its leader sends a snapshot,
+	// whose progress is only known in percent and which may wait for others, that is stuckCopyAfter.
 	stuckAfter     = time.Minute
 	stuckCopyAfter = 30 * time.Minute
 )

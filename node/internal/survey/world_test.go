@@ -51,17 +51,24 @@ func simulate(t *testing.T, nodes int, partitions uint32, script func(cluster)) 
 
 func simulateWith(t *testing.T, nodes int, partitions uint32, configure func(int, *node.Config), script func(cluster)) {
 	t.Helper()
+	simulateIn(t, testkit.Scenario{Nodes: nodes, Configure: configure}, partitions, script)
+}
+
+func simulateIn(t *testing.T, s testkit.Scenario, partitions uint32, script func(cluster)) {
+	t.Helper()
 	f := &faults{}
 	kind := ringactor.Kind{Name: "store", Type: metadata.KindMachine, Partitions: partitions, ReplicationFactor: 3, Open: func(partition.Group) ringactor.Replica {
 		return ringactor.Replica{Machine: func() consensus.Machine { return machine{metadata.New(), f} }}
 	}}
-	testkit.Run(t, testkit.Scenario{Nodes: nodes, Configure: configure, For: time.Millisecond, Kinds: []ringactor.Kind{kind}, Setup: func(w *testkit.World) {
+	s.For, s.Kinds = time.Millisecond, []ringactor.Kind{kind}
+	s.Setup = func(w *testkit.World) {
 		*f = faults{}
 		c := cluster{w, f}
 		w.AwaitLeader(10 * time.Second)
 		c.wait(1)
 		script(c)
-	}})
+	}
+	testkit.Run(t, s)
 }
 
 func ask[T any](c cluster, id int, name string, request any) *T {
