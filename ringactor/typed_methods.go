@@ -46,8 +46,11 @@ func (s *Signature[In, Out]) Result(message proto.Message) (out Out, ok bool) {
 }
 
 // Input returns the input in a message. Give it the Message of a [Failure] to learn which call or activity has
-// failed. It returns false if the message is something else.
+// failed. It returns false if the message is something else, or if the failure no longer carries the input.
 func (s *Signature[In, Out]) Input(message proto.Message) (in In, ok bool) {
+	if text, _ := s.in.TextOf(message); len(text) == 0 {
+		return in, false
+	}
 	return valueIn[In](s.in, message)
 }
 

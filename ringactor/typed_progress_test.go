@@ -103,6 +103,17 @@ func TestAFailureGivesItsInputBack(t *testing.T) {
 	}
 }
 
+// The failure of a call to a deleted kind may carry only the type of its message.
+func TestAMissingInputDiffersFromZero(t *testing.T) {
+	zero := charge.Message(bill{})
+	if _, ok := charge.Input(zero); !ok {
+		t.Error("a zero input counts as missing")
+	}
+	if _, ok := charge.Input(zero.ProtoReflect().New().Interface()); ok {
+		t.Error("a missing input counts as zero")
+	}
+}
+
 // kindWithProgress defines the progress last, because Go may initialize a program's variables in that order.
 func kindWithProgress[P any](times int) ringactor.Kind {
 	upload := ringactor.DefineActivity[int, int]("Upload")
