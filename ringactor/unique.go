@@ -22,7 +22,7 @@ import (
 type UniqueIndex struct {
 	kind, name string
 	program    *settings.Settings
-	declared   *settings.Unique
+	declared   *claims.Unique
 }
 
 // Unique lets no two keys of a kind of [Define] or [Durable] have the same value, whichever partitions they are in.
@@ -49,7 +49,7 @@ func Unique[S any](k AnyKind, name string, value func(state *S) string, options 
 		}
 	}
 	decode, fits := kind.decoder.(func([]byte) (*S, error))
-	u := &settings.Unique{Name: name, Version: def.Version, Value: func(stored []byte) (string, error) {
+	u := &claims.Unique{Name: name, Version: def.Version, Value: func(stored []byte) (string, error) {
 		state, err := decode(stored)
 		if err != nil {
 			return "", err
@@ -72,7 +72,7 @@ func Unique[S any](k AnyKind, name string, value func(state *S) string, options 
 // in the background. You can delete the option once operators no longer see the index.
 func RemovedUnique(name string) KindOption {
 	return func(k *Kind) {
-		k.settings.Uniques = &settings.Uniques{All: append(slices.Clip(k.settings.Uniques.List()), &settings.Unique{Name: name})}
+		k.settings.Uniques = &claims.Uniques{All: append(slices.Clip(k.settings.Uniques.List()), &claims.Unique{Name: name})}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
 // A free value proves nothing unless all keys have claimed theirs with the same function. So a partition whose leader
@@ -55,6 +56,14 @@ func (x *Declaration) IsClosed() bool { return x.GetStage() != Open && x.GetStag
 // Waits reports whether the next stage depends on the other partitions.
 func (x *Declaration) Waits() bool {
 	return x.GetStage() == Closed || x.GetStage() == Released || x.GetStage() == Claimed
+}
+
+// Waiting returns the declarations whose next stage depends on the other partitions.
+func Waiting(tx *store.Tx) []*Declaration {
+	if Declarations.Len(tx) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Collect(Declared(tx)), func(d *Declaration) bool { return !d.Waits() })
 }
 
 // For returns the declaration with which a leader of an edition replaces x, or nil if x stays. x may be nil.

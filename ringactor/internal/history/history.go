@@ -88,6 +88,16 @@ func Until(tx *store.Tx, elapsedMs int64) iter.Seq[string] {
 	}
 }
 
+// OldestMs returns the elapsed time of the oldest record.
+func OldestMs(tx *store.Tx) (elapsedMs int64, exists bool) {
+	if Table.Len(tx) > 0 {
+		for timeMs := range byTime.Rows(tx).Times("") {
+			return timeMs, true
+		}
+	}
+	return 0, false
+}
+
 // ExcerptOf returns what a record keeps of a message, which may be nil.
 func ExcerptOf(message *anypb.Any) *Excerpt {
 	if message == nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
@@ -83,7 +83,7 @@ func (x *activities) start(ctx actor.Context, applied *store.Tx, nowMs int64) {
 			}
 			// If it is open or has got another time, it is scheduled again once that is committed.
 			it := messages.Get(applied, s.number)
-			if it != nil && it.GetDueMs() == s.dueMs && x.open[s.number] == nil && x.head.Share.Owns(s.key) {
+			if it != nil && it.GetDueMs() == s.dueMs && x.open[s.number] == nil && x.mayStart(s.key) {
 				x.startAttempt(ctx, l, it, awaited.For(applied, it), nowMs)
 			}
 		}
@@ -114,11 +114,16 @@ func (x *activities) scan(ctx actor.Context, applied *store.Tx) {
 	x.scanned = last
 }
 
-// schedule adds a record to its lane, if it is an activity that is neither set aside nor paused.
+// schedule adds a record to its lane, if it is an activity that may start.
 func (x *activities) schedule(it *messages.Pending) {
-	if it.GetPlace() == messages.Activities && !it.IsSetAside() && !pauses.Holds(x.replica.State().Tx(), it.GetKey()) {
+	if it.GetPlace() == messages.Activities && !it.IsSetAside() && x.mayStart(it.GetKey()) {
 		x.laneOf(it).later.Push(&scheduled{tenant: it.GetTenant(), key: it.GetKey(), number: it.GetNumber(), dueMs: it.GetDueMs()})
 	}
+}
+
+// mayStart goes by the pauses that are committed, because all activities are read again when those change.
+func (x *activities) mayStart(key string) bool {
+	return x.p.Gate(x.replica.State().Tx(), x.head.Share).Admits(key, gate.Attempt)
 }
 
 func (x *activities) laneOf(it *messages.Pending) *lane {
@@ -202,8 +207,8 @@ func (x *activities) endAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
 func (x *activities) queueOutcome(a *attempt, o turn.Outcome) {
 	number := a.activity.GetNumber()
 	x.waiting.queueJob(a.activity.GetKey(), func(b *turn.Batch, r *turn.Request) {
-		if !b.Conclude(r, a.activity, o) && a.running != nil {
-			b.NoteLateReturn(r.Key, a.running.LateReport(o))
+		if !b.Work.Conclude(r, a.activity, o) && a.running != nil {
+			b.Work.NoteLateReturn(r.Key, a.running.LateReport(o))
 		}
 	}, func() {
 		if x.open[number] == a {
@@ -291,7 +296,7 @@ func (x *activities) longestQueued(nowMs int64) (found queuedWork) {
 			if dueMs >= beforeMs {
 				break
 			}
-			if x.open[number] == nil && !pauses.Holds(applied, messages.Get(applied, number).GetKey()) {
+			if x.open[number] == nil && x.mayStart(messages.Get(applied, number).GetKey()) {
 				found, beforeMs = queuedWork{(&anypb.Any{TypeUrl: name}).MessageName(), l.limit, limit}, dueMs
 			}
 		}

@@ -32,7 +32,7 @@ func (d *deadlines) queueDue(ctx actor.Context, nowMs int64) {
 		if !d.queued[position] {
 			d.queued[position] = true
 			d.waiting.queueJob(awaited.KeyAt(position),
-				func(b *turn.Batch, r *turn.Request) { b.Expire(r, position) },
+				func(b *turn.Batch, r *turn.Request) { b.Work.Expire(r, position) },
 				func() { delete(d.queued, position) })
 		}
 	}

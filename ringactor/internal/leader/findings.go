@@ -38,9 +38,8 @@ const activityPatience = 5 * time.Minute
 // findings tells operators of work that fails or is stuck: in the status, in metrics and in the log.
 type findings struct {
 	*shared
-	uniques *uniques
-	load    *load
-	inbox   *inbox
+	load  *load
+	inbox *inbox
 
 	panicLog, reminderLog, messageLog, activityLog logLimit
 	// reminderErrors has the last errors of reminders, which the state doesn't.

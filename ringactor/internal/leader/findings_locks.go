@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 // longLock is for how long a transaction may keep a key locked before that is reported.
@@ -90,7 +91,7 @@ func (f *findings) missingUniqueProblem(tx *store.Tx) actors.Problem {
 			p.NextStep = fmt.Sprintf(`deploy a program that has the index, or remove it with "rivven-node indexes drop %s %s"`, f.p.Group.Kind, d.GetIndex())
 			break
 		}
-		if (d.GetStage() == claims.Closed || d.IsClosed() && f.uniques.fill.Blocked) && f.env.Now().UnixMilli()-d.GetSinceMs() > longClosed.Milliseconds() {
+		if (d.GetStage() == claims.Closed || d.IsClosed() && turn.ProgressOf[turn.FillClaims](&f.p.Jobs).Blocked) && f.env.Now().UnixMilli()-d.GetSinceMs() > longClosed.Milliseconds() {
 			p.Message = fmt.Sprintf("the unique index %q refuses new values, because other partitions or stored states have another version than the leader's program", d.GetIndex())
 			p.NextStep = "give all nodes the same program, which must be able to read all states"
 		}

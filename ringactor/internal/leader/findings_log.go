@@ -48,10 +48,21 @@ func (l *logLimit) add(now time.Duration) int {
 	return count
 }
 
-func (f *findings) notePanic(r *turn.Request, failed *partition.Failed) {
+func (f *findings) notePanic(h turn.Handled) {
 	f.metrics.panics.Add(1)
 	if count := f.panicLog.add(f.env.Boot()); count > 0 {
-		f.log.Error("the handler panicked", zap.String("key", r.Key), zap.String("fault", failed.GetMessage()), zap.Int("count", count), zap.String("stack", r.Stack))
+		f.log.Error("the handler panicked", zap.String("key", h.Key), zap.String("fault", h.Failed.GetMessage()), zap.Int("count", count), zap.String("stack", h.Stack))
+	}
+}
+
+func (f *findings) noteReminder(h turn.Handled) {
+	f.metrics.reminders.Add(1)
+	f.load.countReminder(h.Key)
+	if h.Stack != "" {
+		f.notePanic(h)
+	}
+	if h.Failed != nil && !h.Final {
+		f.noteFailedReminder(h.Request, h.Failed)
 	}
 }
 
@@ -73,10 +84,8 @@ func (f *findings) noteFailedReminder(r *turn.Request, failed *partition.Failed)
 }
 
 func (f *findings) noteMessage(ctx actor.Context, h turn.Handled) {
-	if h.Delivered != nil { // a reminder that has waited for a lock or a decision
-		if h.Failed != nil {
-			f.noteFailedReminder(h.Request, h.Failed)
-		}
+	if h.Delivered != nil {
+		f.noteReminder(h)
 		return
 	}
 	f.metrics.messages.count(h.Failed, h.Final)
@@ -88,7 +97,7 @@ func (f *findings) noteMessage(ctx actor.Context, h turn.Handled) {
 	switch {
 	case h.Failed == nil || h.Final:
 	case h.Failed.GetCode() == partition.CodePanicked:
-		f.notePanic(h.Request, h.Failed)
+		f.notePanic(h)
 	default:
 		if count := f.messageLog.add(f.env.Boot()); count > 0 {
 			f.log.Warn("the handler failed on a message, delivering it again later", zap.String("key", h.Key),

@@ -44,7 +44,7 @@ func (x *inbox) queueDue(ctx actor.Context, nowMs int64) {
 		if len(x.queued) >= x.p.Low.Int(lowered.RetriesAtOnce, retriesAtOnce) {
 			return
 		}
-		x.queue(number, (*turn.Batch).RetryInbox)
+		x.queue(number, retryMessage)
 	}
 }
 
@@ -62,9 +62,9 @@ func (x *inbox) queueForRoom(ctx actor.Context, nowMs int64) {
 		case left == 0:
 			return
 		case hopeless:
-			x.queue(number, (*turn.Batch).GiveUpWaiting)
+			x.queue(number, giveUpMessage)
 		case x.room.judge().AdmitsAll():
-			x.queue(number, (*turn.Batch).RetryInbox)
+			x.queue(number, retryMessage)
 		default:
 			x.wakeIn(ctx, roomCheckEvery)
 			return
@@ -72,6 +72,10 @@ func (x *inbox) queueForRoom(ctx actor.Context, nowMs int64) {
 		left--
 	}
 }
+
+func retryMessage(b *turn.Batch, r *turn.Request, number uint64) { b.Inbox.RetryInbox(r, number) }
+
+func giveUpMessage(b *turn.Batch, r *turn.Request, number uint64) { b.Inbox.GiveUpWaiting(r, number) }
 
 func (x *inbox) queue(number uint64, job func(*turn.Batch, *turn.Request, uint64)) {
 	if x.queued[number] {

@@ -8,7 +8,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
@@ -16,7 +15,8 @@ import (
 // because an open request stalls the router's stream to the whole partition. At a lock that is older none waits here.
 const lockPatience = 150 * time.Millisecond
 
-// locks lets all that waits for a locked key take turns. Requests of routers wait in memory, in their order. One job
+// locks lets all that waits for a key that is locked or is catching up take turns.
+// Requests of routers wait in memory, in their order. One job
 // waits among them on behalf of the messages, prepares and reminders in the state, so neither sort starves the other.
 type locks struct {
 	*shared
@@ -25,16 +25,21 @@ type locks struct {
 	waking  map[string]bool // the keys whose job has not run yet
 	scanned bool            // each key with waiters in the head has a job
 	until   time.Duration   // when the patience with the first request ends, 0 if none waits
-	asking  bool            // a job for the questions of old locks waits or is in flight
 }
 
 // setsAside takes the next request out of the queue if it has to wait for its key.
 func (l *locks) setsAside(ctx actor.Context, b *batch, r *request, now time.Duration) bool {
-	if !b.IsLocked(r.Key) || !r.wakes && (!turn.NeedsKey(&r.Request) || r.patienceEnded) {
-		return false
-	}
+	isLocked := b.Gate().IsLocked(r.Key)
 	isRequest := func(other *request) bool { return !other.wakes }
-	if !r.wakes && !slices.ContainsFunc(l.waiting.aside[r.Key], isRequest) && b.LockedFor(r.Key) > lockPatience {
+	switch {
+	case !isLocked && (r.wakes || !b.Waiters.IsCatchingUp(r.Key)):
+		return false
+	case r.wakes:
+	case !turn.NeedsKey(&r.Request) || r.patienceEnded:
+		return false
+	case !isLocked:
+		l.wake(r.Key)
+	case !slices.ContainsFunc(l.waiting.aside[r.Key], isRequest) && b.Waiters.LockedFor(r.Key) > lockPatience:
 		return false
 	}
 	l.waiting.setAside()
@@ -57,11 +62,11 @@ func (r *request) patienceEnd() time.Duration {
 
 // notice follows up on the keys that a batch has unlocked, or for which something has begun to wait.
 func (l *locks) notice(b *batch) {
-	for _, key := range b.TakeTouched() {
-		if !b.IsLocked(key) {
+	for _, key := range b.Waiters.TakeTouched() {
+		if !b.Gate().IsLocked(key) {
 			l.waiting.restore(key)
 		}
-		if b.HasWaiters(key) {
+		if b.Waiters.HasWaiters(key) {
 			l.wake(key)
 		}
 	}
@@ -74,7 +79,7 @@ func (l *locks) wake(key string) {
 	l.waking[key] = true
 	l.waiting.queueJob(key, func(b *turn.Batch, r *turn.Request) {
 		delete(l.waking, key)
-		b.Wake(r)
+		b.Waiters.Wake(r)
 	}, func() {}).wakes = true
 }
 
@@ -122,20 +127,6 @@ func (l *locks) review() {
 		l.waiting.restore(key)
 	}
 	l.scanned = false
-	if !l.asking {
-		l.askAfter("")
-	}
-}
-
-func (l *locks) askAfter(key string) {
-	if !l.isOpen() || transactions.Locks.Len(l.head.Tx()) == 0 {
-		return
-	}
-	queueStep(l.waiting, &l.asking, func(b *turn.Batch, r *turn.Request) string { return b.AskAboutLocks(r, key) }, func(next string) {
-		if next != "" {
-			l.askAfter(next)
-		}
-	})
 }
 
 // forget is called when the head is discarded, which may have had other locks than the next one.
@@ -144,7 +135,4 @@ func (l *locks) forget() {
 	l.scanned, l.until = false, 0
 }
 
-func (l *locks) endTerm() {
-	clear(l.waking)
-	l.asking = false
-}
+func (l *locks) endTerm() { clear(l.waking) }

@@ -4,6 +4,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
 // pauseBounds are in seconds.
@@ -116,4 +117,12 @@ func outcomeName(failed *partition.Failed, final bool) string {
 		return "refused"
 	}
 	return "failed"
+}
+
+func (m *instruments) countDerived(d turn.Derived) {
+	if d != (turn.Derived{}) {
+		m.indexQueries.Add(d.Queries)
+		m.keysIndexed.Add(d.Refreshed)
+		m.keysExpired.Add(d.Expired)
+	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
@@ -37,13 +36,12 @@ type pipeline struct {
 	splits     *splits
 	activities *activities
 	room       *room
-	release    *release
 	load       *load
 	findings   *findings
 	watcher    *watcher
 	screen     *screen
 	locks      *locks
-	uniques    *uniques
+	stages     *stages
 
 	reads       reads
 	gathering   gathering
@@ -177,7 +175,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice && !p.screen.endsBatch() {
 		key := p.waiting.first
 		r, before := key.first, now
-		if len(b.requests) > 0 && (r.Alone || b.requests[0].Alone) || !b.Takes(&r.Request) {
+		if len(b.requests) > 0 && (r.Alone || b.requests[0].Alone) || !b.Split.Takes(&r.Request) {
 			break
 		}
 		if r.Refusal == nil && key.expired(now) {
@@ -221,17 +219,6 @@ func (b *batch) keyOf(r *request) string {
 	return r.Key
 }
 
-// trace returns the first trace among those of its requests. The others have no spans for the
-// replication of their common entry.
-func (b *batch) trace() actors.TraceContext {
-	for _, r := range b.requests {
-		if r.Trace != "" {
-			return r.Trace
-		}
-	}
-	return ""
-}
-
 // propose replicates the entry of a batch. Its answers leave once this node has applied the entry.
 func (p *pipeline) propose(ctx actor.Context, b *batch) {
 	for b.Entry.Id == 0 || b.Entry.Id == b.Entry.Base {
@@ -253,7 +240,7 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 	p.inFlight = append(p.inFlight, b)
 	p.metrics.entries.Add(1)
 	resets := p.resets
-	p.ask(ctx, p.group, actors.WithTrace(b.trace(), consensus.NewPropose(b.Entry)), proposeTimeout, func(res any, err error) {
+	p.ask(ctx, p.group, actors.WithTrace(b.Trace, consensus.NewPropose(b.Entry)), proposeTimeout, func(res any, err error) {
 		if resets != p.resets {
 			return
 		}
@@ -287,7 +274,7 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 		}
 		if done.PausesChanged {
 			p.activities.forget()
-			p.release.beginAgain()
+			p.p.Jobs.NotePauses()
 		}
 		p.answer(ctx, done)
 	}
@@ -303,18 +290,18 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 // answer tells all who wait for a batch: the server's own parts, the routers, and the operators.
 func (p *pipeline) answer(ctx actor.Context, b *batch) {
 	p.screen.answered(b)
-	for i, r := range b.requests {
-		if failed := b.replies[i].GetFailed(); r.Stack != "" && failed.GetCode() == partition.CodePanicked {
-			p.findings.notePanic(&r.Request, failed)
-		}
+	for _, h := range b.Panicked {
+		p.findings.notePanic(h)
+	}
+	for _, r := range b.requests {
 		if r.done != nil {
-			r.done(b.replies[i])
+			r.done()
 		}
 	}
 	for _, number := range b.Released {
 		p.activities.release(number)
 	}
-	p.metrics.countDerived(b.Derived)
+	p.metrics.countDerived(b.Derived())
 	p.routers.answer(ctx, b)
 	if b.Decided != (turn.Decided{}) {
 		p.metrics.committed.Add(b.Decided.Committed)
@@ -351,22 +338,4 @@ func (p *pipeline) unanswered() []*request {
 
 func (p *pipeline) forgetInFlight() {
 	p.reads, p.gathering, p.filling, p.holdsInFlight = reads{}, gathering{}, nil, 0
-}
-
-// runner is the turn.Runner of all batches.
-type runner struct {
-	*pipeline
-	turn.Attempts
-	turn.Queues
-}
-
-func (p *pipeline) RandomNumber() uint64      { return p.random.Uint64() }
-func (p *pipeline) NewActivityID() string     { return p.env.NewID().String() }
-func (p *pipeline) BeginTurn(r *turn.Request) { p.watcher.begin(r) }
-func (p *pipeline) TimeIsUp() bool {
-	return p.env.Boot()-p.fillBegan >= timeSlice || p.screen.endsBatch()
-}
-func (p *pipeline) DescribeLoad(stats *protocol.Stats) { p.load.describe(stats, p.env.Boot()) }
-func (p *pipeline) ErrorOf(r *reminders.Reminder) string {
-	return p.findings.reminderErrors[errorKeyOf(r)]
 }

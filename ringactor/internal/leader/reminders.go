@@ -8,9 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
@@ -21,10 +19,8 @@ const remindersAtOnce = 256
 // reminderTimer queues the reminders that are due, as requests of the server itself.
 type reminderTimer struct {
 	*shared
-	waiting  *waiting
-	clock    *clock
-	load     *load
-	findings *findings
+	waiting *waiting
+	clock   *clock
 
 	alarm  actors.Alarm // for the next reminder
 	queued int          // reminders that wait or are in flight
@@ -72,22 +68,11 @@ func (t *reminderTimer) queueDue(ctx actor.Context) {
 	})
 	for _, due := range ready[:min(len(ready), atOnce)] {
 		r := &request{Request: turn.Request{Key: due.GetKey(), Message: due.GetMessage(), Reminder: due.GetId()}}
-		r.done = func(reply *protocol.Reply) { t.delivered(&r.Request, reply.GetFailed()) }
+		r.done = func() { t.queued-- }
 		t.queued++
 		t.waiting.enqueue(r)
 	}
 	t.waiting.fetch(ctx)
-}
-
-func (t *reminderTimer) delivered(r *turn.Request, failed *partition.Failed) {
-	t.queued--
-	t.metrics.reminders.Add(1)
-	if r.Delivered != nil { // otherwise it was cancelled while it waited
-		t.load.countReminder(r.Key)
-	}
-	if failed != nil {
-		t.findings.noteFailedReminder(r, failed)
-	}
 }
 
 func (t *reminderTimer) endTerm() { t.queued = 0 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/crashes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
@@ -26,7 +26,6 @@ var (
 	failedCrashed   = protocol.NewFailed(partition.CodePanicked, messages.ReasonCrashed, "this input was set aside, because it keeps ending the process that runs it")
 	failedSuspected = protocol.NewFailed(partition.CodePanicked, messages.ReasonCrashed, "this input was set aside for an operator, because processes kept dying while it ran")
 	failedBlocked   = protocol.NewFailed(partition.CodePanicked, messages.ReasonBlocked, "this input was set aside, because the handler never returns from it")
-	failedPaused    = protocol.Failedf(partition.CodeUnavailable, "the app's code is paused on the leader's node, so this had no effect")
 	failedPutOff    = protocol.Failedf(partition.CodeUnavailable, "an earlier call of the handler has not returned yet, so this had no effect")
 )
 
@@ -57,42 +56,53 @@ func turnPiece(kind, key string, message *anypb.Any) crashes.Piece {
 }
 
 // admit implements turn.Partition.Screen.
-func (s *screen) admit(r *turn.Request) *partition.Failed {
-	s.returned()
+func (s *screen) admit(r *turn.Request) turn.Verdict {
+	s.excuse()
+	if !r.IsStep {
+		s.returned()
+	}
 	if !s.crashes.ScreensTurns() && !s.cluster.blocked.any.Load() {
-		return nil
+		return turn.Verdict{}
 	}
 	piece := turnPiece(s.p.Group.Kind, r.Key, r.Message)
 	verdict, patience := s.cluster.blocked.judge(piece, s.env.Boot())
 	switch verdict {
 	case crashes.SetAside:
-		r.Final = true
-		return failedBlocked
+		return turn.Verdict{Condition: gate.SetAside, Why: failedBlocked}
 	case crashes.Wait:
-		return failedPutOff
+		return turn.Verdict{Condition: gate.PutOff, Why: failedPutOff}
 	}
-	counted := piece
-	counted.Failures = r.Pending.GetFailures() + r.Delivered.GetFailures()
-	s.running, verdict = s.crashes.Begin(counted)
-	switch verdict {
-	case crashes.Suspected:
-		r.Final = r.Message.MessageIs(&indexes.Indexed{}) // the build of an index marks the key, and goes on with the others
-		return failedSuspected
-	case crashes.SetAside:
-		r.Final = true
-		return failedCrashed
-	case crashes.Paused:
-		return failedPaused
-	case crashes.Wait:
-		s.mustWait = true
-		return failedPaused // nobody sees it
+	// A call that blocks is known exactly. A crash isn't, and a step can't be tried without the others.
+	if !r.IsStep {
+		if v := s.beginRun(r, piece); !v.IsOpen() {
+			return v
+		}
 	}
 	if s.cluster.blocked.any.Load() {
 		s.blocking = piece.ID()
 		s.watcher.dog.patience.Store(int64(patience))
 	}
+	return turn.Verdict{}
+}
+
+// beginRun tells the node's guard of a turn, unless the guard stops it.
+func (s *screen) beginRun(r *turn.Request, piece crashes.Piece) turn.Verdict {
+	piece.Failures = r.Pending.GetFailures() + r.Delivered.GetFailures()
+	var verdict crashes.Verdict
+	s.running, verdict = s.crashes.Begin(piece)
+	switch verdict {
+	case crashes.SetAside:
+		return turn.Verdict{Condition: gate.SetAside, Why: failedCrashed}
+	case crashes.Suspected:
+		return turn.Verdict{Condition: gate.Suspected, Why: failedSuspected}
+	case crashes.Paused:
+		return turn.Verdict{Condition: gate.AppPaused}
+	case crashes.Wait:
+		s.mustWait = true
+		return turn.Verdict{Condition: gate.PutOff, Why: failedPutOff} // nobody sees it
+	}
 	s.keep(s.running)
-	return nil
+	return turn.Verdict{}
 }
 
 func (s *screen) keep(run *crashes.Run) {
@@ -115,6 +125,11 @@ func (s *screen) returned() {
 		s.running.Return()
 		s.running, s.trialUntil = nil, s.env.Boot()+trialLingers
 	}
+	s.excuse()
+}
+
+// excuse notes that the app's code has returned in time from its last input.
+func (s *screen) excuse() {
 	if s.blocking != 0 {
 		s.cluster.blocked.excuse(s.blocking)
 		s.watcher.dog.patience.Store(0)

@@ -61,16 +61,14 @@ type server struct {
 	deadlines  deadlines
 	activities activities
 	expiry     expiry
-	release    release
-	history    historyExpiry
-	deriving   deriving
+	jobs       jobs
 	splits     splits
 	load       load
 	findings   findings
 	watcher    watcher
 	screen     screen
 	locks      locks
-	uniques    uniques
+	stages     stages
 }
 
 // Timers. They aren't empty, so that each has an address of its own.
@@ -91,11 +89,11 @@ func New(cfg Config) actor.Actor {
 	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
 		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
-		activities: &s.activities, room: &s.room, release: &s.release, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
-		locks: &s.locks, uniques: &s.uniques,
+		activities: &s.activities, room: &s.room, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
+		locks: &s.locks, stages: &s.stages,
 	}
 	s.clock = clock{shared: c}
-	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock, load: &s.load, findings: &s.findings}
+	s.reminders = reminderTimer{shared: c, waiting: &s.waiting, clock: &s.clock}
 	s.courier = courier{shared: c, clock: &s.clock, room: &s.room}
 	s.inbox = inbox{shared: c, waiting: &s.waiting, room: &s.room, queued: map[uint64]bool{}}
 	s.room = room{shared: c}
@@ -105,17 +103,16 @@ func New(cfg Config) actor.Actor {
 		open: map[uint64]*attempt{}, own: map[*attempts.Running]*attempt{}, lanes: map[string]*lane{},
 	}
 	s.expiry = expiry{shared: c, clock: &s.clock, routers: &s.routers}
-	s.release = release{shared: c, waiting: &s.waiting}
-	s.history = historyExpiry{shared: c, waiting: &s.waiting, clock: &s.clock}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
-	s.deriving = deriving{shared: c, waiting: &s.waiting, clock: &s.clock, splits: &s.splits}
+	s.jobs = jobs{shared: c, waiting: &s.waiting, clock: &s.clock, splits: &s.splits}
 	s.locks = locks{shared: c, waiting: &s.waiting, waking: map[string]bool{}}
-	s.uniques = uniques{shared: c, waiting: &s.waiting}
+	s.stages = stages{shared: c}
+	s.p.Jobs.Add(turn.Job{Needs: turn.NeedsLeader, Start: sweep{splits: &s.splits}})
 	s.load = load{shared: c}
-	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox, uniques: &s.uniques}
+	s.findings = findings{shared: c, load: &s.load, inbox: &s.inbox}
 	s.watcher = watcher{shared: c}
 	s.screen = screen{shared: c, watcher: &s.watcher}
-	s.p.Handler, s.p.Screen, s.p.Watch = s.watcher.wrapHandler(s.p.Handler), s.screen.admit, s.watcher.watch
+	s.p.Handler, s.p.Screen, s.p.Watch = s.watcher.wrapHandler(s.p.Handler), s.screen.admit, s.watcher.enterApp
 	return s
 }
 
@@ -218,6 +215,7 @@ func (s *server) start(ctx actor.Context) {
 	s.env, s.log = sys.Env(), sys.Log().Named("durable").With(zap.String("group", s.name))
 	s.metrics = newInstruments(sys.Metrics(), s.p.Group.Kind)
 	s.random, s.crashes = &lockedRandom{source: s.env.Rand("durable/" + s.name)}, crashes.Of(ctx.ActorSystem())
+	s.p.AppPaused = s.crashes.Paused()
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
 	s.p.Runner, s.p.Low = runner{&s.pipeline, &s.activities, &s.room}, lowered.Of(ctx.ActorSystem())
@@ -234,9 +232,7 @@ func (s *server) start(ctx actor.Context) {
 func (s *server) renew(ctx actor.Context) {
 	s.subscribe(ctx)
 	s.expiry.findUnusedSessions()
-	s.history.tend()
 	s.locks.review()
-	s.uniques.review()
 	s.routers.askers.age()
 	s.clock.recheck(ctx)
 	if s.serving {
@@ -281,8 +277,8 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 	s.pipeline.readsConfirmed(ctx)
 	s.reminders.setAlarm(ctx) // reminders that were cancelled while they waited are among the reads
 	s.pipeline.confirmReads(ctx)
-	// So are jobs whose record has ended, and the steps of a sweep that find nothing.
-	if s.head.HasEffects() || s.head.Share.GetSweeps() || s.deriving.isNeeded() {
+	// So are jobs whose record has ended, and steps that find nothing.
+	if s.head.HasEffects() || s.jobs.stepped {
 		s.advance(ctx)
 	}
 }
@@ -291,9 +287,8 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 func (s *server) advance(ctx actor.Context) {
 	s.reminders.setAlarm(ctx)
 	s.expiry.tend()
-	s.release.tend(ctx)
 	s.locks.tend(ctx)
-	s.uniques.tend(ctx)
+	s.stages.tend(ctx)
 	// A child's records count once the entry is applied with which it has got its keys.
 	applied := s.replica.State()
 	if s.head.HasEffects() && s.isOpen() && !applied.Share.Rests() && applied.Share.GetModulus() == s.head.Share.GetModulus() {
@@ -309,10 +304,8 @@ func (s *server) advance(ctx actor.Context) {
 		s.courier.tend(ctx)
 		s.expiry.checkEvents(nowMs)
 	}
-	if !s.p.Settings.StandIn { // it would remove the indexes
-		s.deriving.tend(ctx)
-	}
 	s.splits.tend(ctx)
+	s.jobs.tend(ctx)
 	s.waiting.later.release(ctx, &s.shared, s.waiting.unpark)
 	s.pipeline.flush(ctx)
 }

@@ -84,7 +84,10 @@ func (s *shared) isOpen() bool {
 }
 
 // runsApp reports whether reminders, activities and waiting messages may run.
-func (s *shared) runsApp() bool { return !s.p.Settings.StandIn && !s.crashes.Paused() }
+func (s *shared) runsApp() bool {
+	g := s.p.Gate(s.head.Tx(), s.head.Share)
+	return !g.StandIn && !g.AppPaused
+}
 
 // wakeUp is the timer that calls advance.
 type wakeUp struct{ _ byte }

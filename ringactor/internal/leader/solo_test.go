@@ -32,12 +32,20 @@ type options struct {
 	Settings              settings.Settings
 	IDRetention           time.Duration
 	MaxOpen, MaxOpenBytes int
+	Jobs                  []turn.Job
+}
+
+func (o options) partition() turn.Partition {
+	p := turn.Partition{Group: testGroup, Handler: o.Handler, Settings: o.Settings.WithDefaults(), IDRetention: cmp.Or(o.IDRetention, requestids.Retention)}
+	for _, job := range o.Jobs {
+		p.Jobs.Add(job)
+	}
+	return p
 }
 
 func (o options) props(r *replica.Replica) *actor.Props {
-	p := turn.Partition{Group: testGroup, Handler: o.Handler, Settings: o.Settings.WithDefaults(), IDRetention: cmp.Or(o.IDRetention, requestids.Retention)}
 	return actor.PropsFromProducer(func() actor.Actor {
-		return New(Config{Partition: p, Replica: r, Cluster: &Cluster{}, MaxOpen: o.MaxOpen, MaxOpenBytes: o.MaxOpenBytes})
+		return New(Config{Partition: o.partition(), Replica: r, Cluster: &Cluster{}, MaxOpen: o.MaxOpen, MaxOpenBytes: o.MaxOpenBytes})
 	}, actors.Named(actors.DurablePrefix+testGroup.Name()))
 }
 

@@ -59,10 +59,6 @@ type splitTerm struct {
 	pausedAt time.Duration // 0 unless requests wait for the end of a split
 	reportAt time.Duration // the earliest time at which the manager is asked again
 
-	sweeping bool // a job is queued or in flight
-	swept    split.Sweep
-	sweepAt  time.Duration // the earliest time of the next step
-
 	restsUntil time.Duration // see servingFor
 }
 
@@ -118,8 +114,8 @@ func (s *splits) nextShare() *keymap.Share {
 // out. A sweep rewrites every page of the state, however much it removes, so one sweep after several
 // splits costs much less than one after each. The price is room on the disk.
 func (s *splits) mayCopyFirst() bool {
-	bytes := s.head.Bytes()
-	return s.replica.Level.Load() >= entry.LevelCopyFirst && s.swept.CanWait(s.head.Share) && s.replica.HasRoomToSpare() &&
+	bytes, swept := s.head.Bytes(), turn.ProgressOf[sweep](&s.p.Jobs).at
+	return s.replica.Level.Load() >= entry.LevelCopyFirst && swept.CanWait(s.head.Share) && s.replica.HasRoomToSpare() &&
 		bytes <= maxUnswept*(bytes-s.replica.GivenAway())
 }
 
@@ -133,7 +129,7 @@ func (s *splits) copyAdvances() bool {
 func (s *splits) proposeShare(ctx actor.Context, next *keymap.Share) {
 	old, child := s.head.Share, s.course().Child
 	b := s.pipeline.newBatch()
-	moved := b.Reshare(next)
+	moved := b.Split.Reshare(next)
 	s.filler = nil
 	s.pipeline.propose(ctx, b)
 	switch {
@@ -184,10 +180,6 @@ func (s *splits) tend(ctx actor.Context) {
 	case c.Phase == split.Copying && now() < s.beginAt:
 		s.wakeIn(ctx, s.beginAt-now())
 	}
-	share := s.head.Share
-	if share.GetSweeps() && !s.sweeping && !s.copyAdvances() && (s.isOpen() || c.Phase == split.Filling && share.GetFilledBy() != 0) {
-		s.queueSweep(ctx)
-	}
 }
 
 // afterRest returns when the next step may begin after one that has ended now.
@@ -212,18 +204,25 @@ func (s *splits) reportEnding(ctx actor.Context, c split.Course) {
 	})
 }
 
-func (s *splits) queueSweep(ctx actor.Context) {
-	began := s.env.Boot()
-	if began < s.sweepAt {
-		s.wakeIn(ctx, s.sweepAt-began)
-		return
+// sweep is the job that removes the records of keys that the partition doesn't have.
+type sweep struct {
+	splits *splits
+	at     split.Sweep
+}
+
+func (w sweep) Due(survey *turn.Survey) time.Duration {
+	s, share := w.splits, survey.Share
+	if share.GetSweeps() && !s.copyAdvances() && (s.isOpen() || s.course().Phase == split.Filling && share.GetFilledBy() != 0) {
+		return 0
 	}
-	queueStep(s.waiting, &s.sweeping, func(b *turn.Batch, _ *turn.Request) split.Sweep { return b.Sweep(s.swept) }, func(next split.Sweep) {
-		rest := sweepRest
-		if s.head.Share.GetFilledBy() != 0 || !s.replica.HasRoomToSpare() || s.course().Child != 0 && s.filler == nil {
-			rest = hurriedSweepRest
-		}
-		s.swept, s.sweepAt = next, s.afterRest(began, rest)
-		s.stall.progressAt = s.env.Boot()
-	})
+	return turn.Never
+}
+
+func (w sweep) Step(b *turn.Batch, _ *turn.Request) (turn.Progress, turn.Rest) {
+	s := w.splits
+	w.at, s.stall.progressAt = b.Split.Sweep(w.at), s.env.Boot()
+	if s.head.Share.GetFilledBy() != 0 || !s.replica.HasRoomToSpare() || s.course().Child != 0 && s.filler == nil {
+		return w, turn.Rest{Yield: hurriedSweepRest}
+	}
+	return w, turn.Rest{Yield: sweepRest}
 }

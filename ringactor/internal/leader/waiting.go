@@ -6,7 +6,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/internal/fetch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
 )
 
@@ -21,7 +20,7 @@ type request struct {
 	turn.Request
 	router *router // nil for a reminder or a job
 	// done is called instead of an answer to a router, once the batch is committed.
-	done func(*protocol.Reply)
+	done func()
 
 	order   uint64 // of arrival
 	size    int
@@ -75,20 +74,9 @@ func (w *waiting) begin(ctx actor.Context) {
 // may run more than once.
 func (w *waiting) queueJob(key string, run func(*turn.Batch, *turn.Request), done func()) *request {
 	w.order++
-	r := &request{Request: turn.Request{Key: key, Job: run}, done: func(*protocol.Reply) { done() }, order: w.order}
+	r := &request{Request: turn.Request{Key: key, Job: run}, done: done, order: w.order}
 	w.push(r)
 	return r
-}
-
-// queueStep queues the next step of background work that belongs to no key, and has one job at a time.
-// queued is true while that job waits or is in flight. done gets the result of the run that has taken effect.
-func queueStep[T any](w *waiting, queued *bool, step func(*turn.Batch, *turn.Request) T, done func(T)) {
-	var result T
-	*queued = true
-	w.queueJob("", func(b *turn.Batch, r *turn.Request) { result = step(b, r) }, func() {
-		*queued = false
-		done(result)
-	})
 }
 
 // fetch starts the reads of the keys that were parked since the last call.

@@ -204,13 +204,12 @@ func handlerFrames(stack string) string {
 	base := func(path string) string { return path[strings.LastIndexByte(path, '/')+1:] }
 	var frames []string
 	lines := strings.Split(stack, "\n") // a heading, then a function and its file for each call
-	for i := 1; i+1 < len(lines) && !strings.Contains(lines[i], "turn.(*Batch)"); i += 2 {
+	for i := 1; i+1 < len(lines) && !strings.HasPrefix(lines[i], enterAppName+"("); i += 2 {
 		function := base(lines[i][:max(strings.LastIndexByte(lines[i], '('), 0)])
 		file, _, _ := strings.Cut(base(lines[i+1]), " ")
-		if !strings.Contains(function, "wrapHandler") {
-			frames = append(frames, function+" ("+file+")")
-		}
+		frames = append(frames, function+" ("+file+")")
 	}
 	slices.Reverse(frames)
+	frames = frames[min(1, len(frames)):] // the closure that enterApp was given
 	return strings.Join(frames, " > ")
 }

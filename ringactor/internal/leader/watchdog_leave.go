@@ -3,6 +3,7 @@ package leader
 import (
 	"errors"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
 	"sync"
 	"time"
@@ -40,11 +41,20 @@ func (*handlerReturned) IgnoreDeadLetterLogging() {}
 
 // wrapHandler returns a handler whose calls can be left behind.
 func (w *watcher) wrapHandler(handler turn.Handler) turn.Handler {
-	return func(t *turn.Turn, state []byte, message proto.Message) ([]byte, proto.Message, error) {
-		defer w.enter().exit()
-		return handler(t, state, message)
+	return func(t *turn.Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error) {
+		w.enterApp(func() { next, answer, err = handler(t, state, message) })
+		return next, answer, err
 	}
 }
+
+// enterApp makes a call of the app's code that can be left behind. It implements turn.Partition.Watch.
+func (w *watcher) enterApp(call func()) {
+	defer w.enter().exit()
+	call()
+}
+
+// enterAppName is what stacks call that function. All frames inside of it are the app's.
+var enterAppName = runtime.FuncForPC(reflect.ValueOf((*watcher).enterApp).Pointer()).Name()
 
 // appCall is a call of the app's code that can be left behind.
 type appCall struct {

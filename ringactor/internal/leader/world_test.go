@@ -29,6 +29,7 @@ var testGroup = partition.Group{Kind: "sum", KindID: 1, Partition: 0}
 type cluster struct {
 	*sim.World
 	t       testing.TB
+	options options
 	random  *rand.Rand
 	nodes   []*testNode
 	term    uint64
@@ -73,7 +74,11 @@ type testNode struct {
 }
 
 func newCluster(t testing.TB, seed uint64) *cluster {
-	c := &cluster{World: sim.New(sim.Config{Seed: seed}), t: t, answers: map[int64]bool{}}
+	return newClusterWith(t, seed, options{Handler: add})
+}
+
+func newClusterWith(t testing.TB, seed uint64, o options) *cluster {
+	c := &cluster{World: sim.New(sim.Config{Seed: seed}), t: t, options: o, answers: map[int64]bool{}}
 	c.random = c.SeededRand("faults")
 	for i := range 3 {
 		c.nodes = append(c.nodes, &testNode{Host: c.NewHost(), c: c, id: uint64(i + 1)})
@@ -109,7 +114,7 @@ func (n *testNode) start() {
 		return pid
 	}
 	n.group = spawn(actor.PropsFromFunc(n.serveGroup, actors.Named(actors.RaftName(testGroup.Name()))))
-	spawn(options{Handler: add}.props(n.replica))
+	spawn(n.c.options.props(n.replica))
 	spawn(actor.PropsFromProducer(func() actor.Actor { return &testRouter{n: n, target: n.id} }, actors.Named("router")))
 	n.learn()
 	n.c.After(time.Duration(n.c.random.IntN(20))*ms, func() { n.apply(life) })

@@ -31,6 +31,7 @@ const (
 	ReasonDropped    = "dropped"
 	ReasonPurged     = "purged"
 	ReasonBadResult  = "bad_result"
+	ReasonTooLarge   = "too_large"
 	ReasonTimeout    = "timeout"
 	ReasonCancelled  = "cancelled"
 	ReasonCrashed    = "crashed"

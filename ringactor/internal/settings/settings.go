@@ -17,6 +17,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/schema"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
@@ -52,7 +53,7 @@ type Settings struct {
 	EventTime   time.Duration
 	EventBytes  int
 	History     History
-	Uniques     *Uniques
+	Uniques     *claims.Uniques
 	// Indexes is nil unless the kind is durable.
 	Indexes *indexes.Declared
 	// ExpireAfter is how long after its last change a key is deleted, 0 for never.
@@ -168,7 +169,7 @@ func (s *Settings) Limits() (all []limits.Limit) {
 
 // Validate returns all faults at once.
 func (s *Settings) Validate() error {
-	faults := []error{s.History.validate(), s.Indexes.Validate(), s.Uniques.validate()}
+	faults := []error{s.History.validate(), s.Indexes.Validate(), s.Uniques.Validate()}
 	for _, def := range s.Indexes.List() {
 		if s.Uniques.Named(def.Name).IsActive() { // operators name both in the same commands
 			faults = append(faults, fmt.Errorf("an index and a unique index have the same name, %q: rename one of them", def.Name))
@@ -213,4 +214,9 @@ func (s *Settings) Validate() error {
 // Retention returns for how long and up to what size events are kept.
 func (s *Settings) Retention() events.Retention {
 	return events.Retention{Time: s.EventTime, Bytes: int64(s.EventBytes)}
+}
+
+// EditionOf returns the edition of an index in this program. valuesID is the id of the hidden kind.
+func (s *Settings) EditionOf(u *claims.Unique, valuesID uint64) claims.Edition {
+	return claims.Edition{Version: u.Version, StateVersion: s.Indexes.StateVersion(), ValuesID: valuesID}
 }

@@ -79,13 +79,13 @@ func isRefusal(err error) bool {
 
 // Conclude records the outcome of an attempt. The entry that removes the activity also has the
 // turn for its result, so that takes effect once. It returns false if the activity is no longer there.
-func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) bool {
-	it := messages.Get(b.tx, attempted.GetNumber())
-	if it.GetPlace() != messages.Activities || !b.base.Share.Owns(it.GetKey()) {
+func (ow openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) bool {
+	it := messages.Get(ow.tx, attempted.GetNumber())
+	if it.GetPlace() != messages.Activities || !ow.base.Share.Owns(it.GetKey()) {
 		return false // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
 	}
 	message := orEmpty(o.Result)
-	activity := b.p.Settings.Activity(it.GetMessage())
+	activity := ow.p.Settings.Activity(it.GetMessage())
 	switch attempts := activity.Attempts; {
 	case o.Failed == nil:
 	case o.Final:
@@ -93,31 +93,31 @@ func (b *Batch) Conclude(r *Request, attempted *messages.Pending, o Outcome) boo
 	case it.GetFailures() != attempted.GetFailures():
 		return true // this failure is counted already
 	case o.SetAside:
-		b.Change(entry.Put(leftToOperator(it, o.Failed, b.level)))
+		ow.Change(entry.Put(leftToOperator(it, o.Failed, ow.level)))
 		return true
 	case o.Failed.GetReason() == protocol.ReasonMisfit:
-		b.Change(entry.Put(b.afterMisfit(it, o.Failed.GetMessage())))
+		ow.Change(entry.Put(ow.afterMisfit(it, o.Failed.GetMessage())))
 		return true
 	case attempts > 0 && it.FailedAttempts()+1 >= attempts:
 		message = failureOf(it.GetMessage(), messages.ReasonAttempts, fmt.Sprintf("the last of %d attempts failed: %s", attempts, o.Failed.GetMessage()))
 	default:
-		b.Change(entry.Put(b.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, b.p.Runner.RandomNumber())))
+		ow.Change(entry.Put(ow.Inbox.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, ow.p.Runner.RandomNumber())))
 		return true
 	}
 	var others Running
 	if o.Failed != nil {
-		others.StraysLeft = b.p.Runner.Running(it).StraysLeft
+		others.StraysLeft = ow.p.Runner.Running(it).StraysLeft
 	}
-	b.endActivity(r, it, message, others)
+	ow.endActivity(r, it, message, others)
 	return true
 }
 
 // afterMisfit returns an activity that waits for another program. Operators see it fail, but it keeps its attempts.
-func (b *Batch) afterMisfit(it *messages.Pending, why string) *messages.Pending {
-	next := it.Rescheduled(b.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
+func (ow openWork) afterMisfit(it *messages.Pending, why string) *messages.Pending {
+	next := it.Rescheduled(ow.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
 	next.Error = protocol.Encodable(why, maxErrorText)
-	if b.level < entry.LevelPrograms { // nothing can be counted, so the pause can't grow
-		next.DueMs = b.nowMs() + misfitPause.Milliseconds()
+	if ow.level < entry.LevelPrograms { // nothing can be counted, so the pause can't grow
+		next.DueMs = ow.nowMs() + misfitPause.Milliseconds()
 		return next
 	}
 	next.Failures++
@@ -128,20 +128,20 @@ func (b *Batch) afterMisfit(it *messages.Pending, why string) *messages.Pending 
 const misfitPause = 10 * time.Second
 
 // endActivity removes an activity, and gives its key a message in its place.
-func (b *Batch) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
-	b.removeActivity(it, running)
-	b.allowance.growth -= it.Memory()
-	b.receiveOwn(r, resultOf(it, message))
+func (ow openWork) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
+	ow.removeActivity(it, running)
+	ow.allowance.growth -= it.Memory()
+	ow.Inbox.receiveOwn(r, resultOf(it, message))
 }
 
 // removeActivity removes an activity. running says which of its attempts may go on.
-func (b *Batch) removeActivity(it *messages.Pending, running Running) {
-	b.Change(entry.Remove(it.GetNumber()))
-	if awaited.Table.Len(b.tx) > 0 {
-		b.stopAwaiting(awaited.PositionFor(it))
+func (ow openWork) removeActivity(it *messages.Pending, running Running) {
+	ow.Change(entry.Remove(it.GetNumber()))
+	if awaited.Table.Len(ow.tx) > 0 {
+		ow.stopAwaiting(awaited.PositionFor(it))
 	}
-	b.linger(it, running)
-	b.Released = append(b.Released, it.GetNumber())
+	ow.linger(it, running)
+	ow.Released = append(ow.Released, it.GetNumber())
 }
 
 // resultOf returns the message with which an activity ends.

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
@@ -116,78 +117,78 @@ type Running struct {
 }
 
 // activityOf returns the activity that an attempt is of, nil if that has ended or moved.
-func (b *Batch) activityOf(id *protocol.AttemptID) *messages.Pending {
-	if it := messages.Get(b.tx, id.GetActivity()); it.GetPlace() == messages.Activities && b.base.Share.Owns(it.GetKey()) {
+func (ow openWork) activityOf(id *protocol.AttemptID) *messages.Pending {
+	if it := messages.Get(ow.tx, id.GetActivity()); it.GetPlace() == messages.Activities && ow.base.Share.Owns(it.GetKey()) {
 		return it
 	}
 	return nil
 }
 
 // claim refuses an attempt whose failure, or that of a later one, has been counted.
-func (b *Batch) claim(it *messages.Pending, id *protocol.AttemptID) bool {
-	return it.GetFailures() == id.GetFailures() && b.p.Runner.Claim(it, id.GetAttempt())
+func (ow openWork) claim(it *messages.Pending, id *protocol.AttemptID) bool {
+	return it.GetFailures() == id.GetFailures() && ow.p.Runner.Claim(it, id.GetAttempt())
 }
 
-func (b *Batch) takeHandover(m *protocol.Handover) {
+func (ow openWork) takeHandover(m *protocol.Handover) {
 	for _, id := range m.GetAttempts() {
-		if it := b.activityOf(id); it != nil {
-			b.claim(it, id)
+		if it := ow.activityOf(id); it != nil {
+			ow.claim(it, id)
 		}
 	}
-	b.p.Runner.HandedOver(m)
+	ow.p.Runner.HandedOver(m)
 }
 
 // takeReport evaluates a protocol.Report.
-func (b *Batch) takeReport(r *Request) *partition.Failed {
+func (ow openWork) takeReport(r *Request) *partition.Failed {
+	if failed := ow.refusal(r.Key, gate.Report); failed != nil {
+		return failed
+	}
 	var m protocol.Report
 	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {
 		return protocol.Failedf(partition.CodeInvalid, "the report of an attempt is malformed: %v", err)
 	}
 	if m.GetLate() != nil {
-		b.NoteLateReturn(r.Key, &m)
+		ow.NoteLateReturn(r.Key, &m)
 		return nil
 	}
-	it := b.activityOf(m.GetOf())
+	it := ow.activityOf(m.GetOf())
 	if it == nil || it.GetKey() != r.Key || it.GetId() != m.GetActivityId() {
 		return protocol.Superseded
 	}
 	ending := m.GetEnding()
 	// A result is good whichever attempt has got it.
-	if succeeded := ending != nil && ending.GetFailed() == nil; !succeeded && !b.claim(it, m.GetOf()) {
+	if succeeded := ending != nil && ending.GetFailed() == nil; !succeeded && !ow.claim(it, m.GetOf()) {
 		return protocol.Superseded
 	}
-	b.p.Runner.Reported(it.GetNumber(), r.Caller.Node, ending != nil)
+	ow.p.Runner.Reported(it.GetNumber(), r.Caller.Node, ending != nil)
 	switch {
 	case ending != nil:
-		b.Conclude(r, it, Outcome{Result: ending.GetResult(), Failed: ending.GetFailed(), Final: ending.GetFinal()})
-		b.Released = append(b.Released, it.GetNumber())
+		ow.Conclude(r, it, Outcome{Result: ending.GetResult(), Failed: ending.GetFailed(), Final: ending.GetFinal()})
+		ow.Released = append(ow.Released, it.GetNumber())
 	case m.GetAbandoned():
-		b.Released = append(b.Released, it.GetNumber())
+		ow.Released = append(ow.Released, it.GetNumber())
 	case m.GetEvent() != nil || m.GetProgress() != nil:
-		return b.addOutput(it, &m)
+		return ow.addOutput(it, &m)
 	}
 	return nil
 }
 
 // addOutput stores the event or the progress in a report.
-func (b *Batch) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
-	a := awaited.For(b.tx, it)
+func (ow openWork) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
+	a := awaited.For(ow.tx, it)
 	switch {
-	case !b.hasWork():
+	case !ow.hasWork():
 		return needsLevelWork("the events and the progress of activities")
-	case a.IsOverdue(b.nowMs()): // nothing follows a cancellation
+	case a.IsOverdue(ow.nowMs()): // nothing follows a cancellation
 		return protocol.Superseded
 	}
-	var e changes
+	e := changes{byRuntime: true}
 	if m.GetEvent() != nil {
-		e.events = []*events.Event{{Key: it.GetKey(), Message: m.GetEvent(), TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs()}}
+		e.events = []*events.Event{{Key: it.GetKey(), Message: m.GetEvent(), TimeMs: ow.Entry.TimeMs, ElapsedMs: ow.nowMs()}}
 	} else {
 		a = cmp.Or(a, &awaited.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs()})
 		a.Progress = m.GetProgress()
-		awaited.Table.Put(b.fork(&e), a)
+		awaited.Table.Put(ow.fork(&e), a)
 	}
-	if err := b.store(it.GetKey(), e); err != nil {
-		return protocol.FailedFrom(it.GetKey(), err)
-	}
-	return nil
+	return ow.write(&Request{Key: it.GetKey()}, &e).failed
 }

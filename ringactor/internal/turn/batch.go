@@ -4,15 +4,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
@@ -36,9 +40,12 @@ type Partition struct {
 	Directory func() keymap.Directory
 	// Decoding is the footprint of the imported records that the node is decoding, in bytes.
 	Decoding *atomic.Int64
-	// Screen, if set, is asked before each turn. A failure takes the place of the handler's. It has the code
-	// Panicked and sets Request.Final if the input must never run.
-	Screen func(*Request) *partition.Failed
+	// AppPaused says that the node runs none of the app's code.
+	AppPaused bool
+	// Jobs has the background work.
+	Jobs Schedule
+	// Screen, if set, is asked right before the app's code gets an input.
+	Screen func(*Request) Verdict
 	// Watch, if set, runs code of the app other than the handler, so that it can be left behind if it blocks.
 	Watch  func(call func())
 	Runner Runner
@@ -53,14 +60,16 @@ type Runner interface {
 	Queues
 	RandomNumber() uint64
 	NewActivityID() string
-	// BeginTurn is called before each turn of a request that has several.
+	// BeginTurn names the input that the app's code gets next.
 	BeginTurn(r *Request)
-	// TimeIsUp reports whether such a request should leave its other turns for a later batch.
+	// TimeIsUp reports whether a request with several turns should leave its other turns for a later batch.
 	TimeIsUp() bool
 	// Reported tells on which node the present attempt of an activity runs, and whether it has returned.
 	Reported(activity, node uint64, returned bool)
 	// SendsRemoved reports whether a delivery is in flight with a message that has left the outbox.
 	SendsRemoved() bool
+	// AllHaveReached reports whether all partitions of the kind are known to have reached the stage of a unique index.
+	AllHaveReached(d *claims.Declaration) bool
 }
 
 // Start is what a batch begins with.
@@ -88,10 +97,13 @@ type Start struct {
 type Batch struct {
 	// Entry lacks its id and its term.
 	Entry *entry.Entry
-	// Handled has the turns for messages, and Published counts the events. The leader reports both once
-	// the entry is committed.
-	Handled   []Handled
-	Published int
+	// Trace is the first among those of its inputs. The others have no spans for the replication of the entry.
+	Trace actors.TraceContext
+
+	// Handled lists the turns for messages and reminders, Panicked the requests on which the app's code has panicked,
+	// and Published counts the events. The leader reports these once the entry is committed.
+	Handled, Panicked []Handled
+	Published         int
 	// Retried has the numbers of the records that an operator has made due.
 	Retried []uint64
 	// Released has those of the activities whose present attempt, if they have one, no longer counts.
@@ -100,8 +112,21 @@ type Batch struct {
 	Replied []string
 	// PausesChanged says that an operator has paused or resumed something.
 	PausesChanged bool
-	Derived       Derived
 	Decided       Decided
+
+	// The parts. Those with exported names have methods that a runner calls.
+	Inbox     inbox
+	Outbox    outbox
+	Work      openWork
+	Waiters   waiters
+	Split     splitter
+	timers    timers
+	deferrals deferrals
+	chain     chain
+	expiry    expiry
+	operator  operator
+	importer  importer
+	indexes   indexes.Keeper
 
 	p         *Partition
 	base      replica.State
@@ -118,9 +143,7 @@ type Batch struct {
 	stored map[*passive]bool         // answers without an effect that the entry adds to sessions
 	epoch  *epochs.Epoch             // nil until it is needed
 
-	derives  *indexes.Catalog // see catalog
-	touched  []string         // see TakeTouched
-	declared bool             // see declareUniques
+	derived Derived
 }
 
 // NewBatch returns a batch without requests.
@@ -133,8 +156,15 @@ func NewBatch(p *Partition, start Start) *Batch {
 	}
 	b.tx = b.base.Tx().Fork()
 	b.tx.Observe(b)
+	b.Inbox, b.Outbox, b.Work, b.Waiters, b.Split = inbox{b}, outbox{b}, openWork{b}, waiters{Batch: b}, splitter{b}
+	b.timers, b.deferrals, b.chain, b.expiry, b.operator, b.importer = timers{b}, deferrals{b}, chain{b}, expiry{b}, operator{b}, importer{b}
+	b.indexes = b.survey().indexes()
+	b.indexes.Host = host{b}
 	return b
 }
+
+// Tx returns the state after the changes so far. What a job writes to its plain tables becomes part of the entry.
+func (b *Batch) Tx() *store.Tx { return b.tx }
 
 // Full reports whether the batch is to get no further request.
 func (b *Batch) Full() bool {
@@ -235,4 +265,35 @@ func (b *Batch) beginEpoch() {
 		b.epoch.Floor++
 	}
 	b.Change(entry.Begin(b.epoch))
+}
+
+// clockMs returns the time on the clock of relative reminders, on which the time counts while the
+// cluster is down.
+func (b *Batch) clockMs() int64 { return b.nowMs() + b.Entry.Clock.GetMissedMs() }
+
+// add gives a pending record a number, and adds it.
+func (b *Batch) add(it *messages.Pending) {
+	it.Number = b.nextNumber()
+	b.Change(entry.Put(it))
+}
+
+// move is messages.Pending.Moved for a message that operators go on knowing under the same id.
+func (b *Batch) move(it *messages.Pending, to messages.Place) *messages.Pending {
+	moved := it.Moved(to)
+	if b.hasWork() {
+		moved.FirstNumber = it.Origin()
+	}
+	return moved
+}
+
+func (b *Batch) hasLevelRuns() bool { return b.level >= entry.LevelRuns }
+
+// hasRuns reports whether the keys are the runs of a workflow, and all nodes know the rules for those.
+func (b *Batch) hasRuns() bool { return b.hasLevelRuns() && b.p.Settings.Workflow.Is() }
+
+// hasWork reports whether the entry may have what entry.LevelWork adds.
+func (b *Batch) hasWork() bool { return b.level >= entry.LevelWork && b.Entry.Clock != nil }
+
+func needsLevelWork(what string) *partition.Failed {
+	return protocol.Failedf(partition.CodeUnavailable, "%s need feature level %d: upgrade or remove all older nodes", what, entry.LevelWork)
 }

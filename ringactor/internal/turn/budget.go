@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
 // deleteAllowance is what the messages and events of a turn that deletes its key or items may add
@@ -57,10 +58,10 @@ func (b *Batch) reminderGrowth(r *Request, e changes) (growth int64) {
 	for _, added := range e.added {
 		growth += reminders.Memory(added)
 	}
-	if r.Reminder != nil {
+	if r.Delivered != nil {
 		growth -= reminders.Memory(r.Delivered)
 	}
-	for _, id := range b.replacedBy(r.Key, e) {
+	for _, id := range b.timers.replacedBy(r.Key, e) {
 		growth -= reminders.Memory(reminders.Get(b.tx, id))
 	}
 	return growth
@@ -84,4 +85,14 @@ func (e *changes) effectGrowth() (growth int64) {
 		growth += event.Memory()
 	}
 	return growth
+}
+
+// spend calls write unless the node is at its budget, and counts what that adds to tx.
+func (a *allowance) spend(tx *store.Tx, write func()) {
+	if a.budget != nil && a.budget.Admit(uint64(max(a.growth, 0))) != nil {
+		return
+	}
+	before := tx.Bytes()
+	write()
+	a.growth += tx.Bytes() - before
 }

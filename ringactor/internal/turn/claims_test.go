@@ -27,13 +27,14 @@ func newUniqueShelf(t *testing.T) shelf {
 	l := NewLocal(time.UnixMilli(1000), []Partition{newShelf(t).Partition, values})
 	s := shelf{l, l.kinds[testGroup.Kind], t}
 	s.deployUnique(entry.LevelWork, 1, 1, strings.Clone)
+	s.advance(0)
 	s.offer("a", "Ann")
 	return s
 }
 
 func (s shelf) deployUnique(level, version, stateVersion uint32, value func(string) string) {
-	u := &settings.Unique{Name: "text", Version: version, Value: func(state []byte) (string, error) { return value(textOf(state)), nil }}
-	s.level, s.Settings.Indexes, s.Settings.Uniques = level, &indexes.Declared{Migrated: stateVersion - 1}, &settings.Uniques{All: []*settings.Unique{u}}
+	u := &claims.Unique{Name: "text", Version: version, Value: func(state []byte) (string, error) { return value(textOf(state)), nil }}
+	s.level, s.Settings.Indexes, s.Settings.Uniques = level, &indexes.Declared{Migrated: stateVersion - 1}, &claims.Uniques{All: []*claims.Unique{u}}
 }
 
 // offer returns the text of the failure, if the turn fails before its transaction begins.
@@ -44,14 +45,7 @@ func (s shelf) offer(key, text string) string {
 
 // refill ends all stages, and compares the values that have an owner then.
 func (s shelf) refill(want ...string) {
-	for range 10 {
-		s.commit(s.localKind, func(b *Batch) {
-			if d := claims.Declarations.Get(b.tx, "text"); d.Waits() {
-				b.AdvanceUniques([]*claims.Declaration{d})
-			}
-		})
-		s.advance(time.Millisecond)
-	}
+	s.advance(time.Second)
 	var got []string
 	for key := range keystates.From(s.kinds[claims.Kind].state.Tx(), "") {
 		a, _ := claims.ParseAddress(key)
@@ -92,10 +86,18 @@ func TestAKeyExpiresWhileItsUniqueIndexIsClosed(t *testing.T) {
 	s := newUniqueShelf(t)
 	s.deployUnique(entry.LevelPrograms, 2, 1, strings.ToLower)
 	s.deploy(time.Minute)
-	s.commit(s.localKind, s.tendIndexes)
+	alone := s.Runner
+	s.Runner = waitsForOthers{alone}
+	s.tendIndexes()
 	s.advance(time.Hour)
 	if d := claims.Declarations.Get(s.state.Tx(), "text"); !d.IsClosed() || s.keys() != "" {
 		t.Errorf("the keys %q are left under %v", s.keys(), d)
 	}
+	s.Runner = alone
 	s.refill()
 }
+
+// waitsForOthers leads a partition whose siblings never reach its stage.
+type waitsForOthers struct{ Runner }
+
+func (waitsForOthers) AllHaveReached(*claims.Declaration) bool { return false }

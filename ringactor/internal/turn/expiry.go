@@ -1,117 +1,122 @@
 package turn
 
 import (
+	"math"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
-// putOffMs is after how long a leader looks again at the keys that could not expire.
-const putOffMs = 1000
+// expiry deletes the keys whose time is up. Package indexes knows when that is, and this part knows what comes first.
+//
+// A delay must not change what happens to a key. So after an outage, a pause or a lock, the reminders and messages
+// that came in time have their turns before anything else does, and may renew the key. And a key that is still
+// owed something doesn't expire at all, because the outcome would bring it back with an empty state.
+type expiry struct{ *Batch }
 
-// Expiring is how far a leader has got through the keys whose time has come. It passes those that can't
-// expire yet, so they hold up no others and cost no write. The zero value is the beginning.
-type Expiring struct {
-	after   *indexes.Stamp // nil unless a key was put off
-	againMs int64          // when to begin again
+// unfinished is the work that stands between a key whose time is up and its deletion. At most one field is set.
+type unfinished struct {
+	waiter // is ready for its turn
+	// lasts says that an activity or a call is open, or that the handler keeps failing on something. The key
+	// lives on as usual until that has ended.
+	lasts bool
 }
 
-// ExpiryMs returns when [Batch.ExpireKeys] next has work in a state, or indexes.Never.
-func ExpiryMs(s *settings.Settings, tx *store.Tx, at Expiring) int64 {
-	if s.ExpireAfter == 0 || pauses.Holds(tx, "") {
-		return indexes.Never
+// expireBefore deletes the key of an input if its time was up before the input came.
+func (ex expiry) expireBefore(r *Request) Verdict {
+	overdueMs := ex.overdueMs(r.Key)
+	if overdueMs < 0 || ex.cameInTime(r.Pending, overdueMs) || r.Delivered != nil && ex.lateMs(r.Delivered.GetId()) >= overdueMs {
+		return Verdict{}
 	}
-	next := int64(indexes.Never)
-	if at.after != nil {
-		next = at.againMs
+	switch work := ex.unfinishedOf(r.Key, overdueMs); {
+	case work.lasts:
+		return Verdict{}
+	case work.exists():
+		ex.Waiters.touch(r.Key)
+		return Verdict{Condition: gate.CatchingUp}
 	}
-	for stamp := range indexes.Oldest(tx, at.after) {
-		return min(next, stamp.GetTimeMs()+s.ExpireAfter.Milliseconds())
-	}
-	return next
+	return ex.expire(r.Key)
 }
 
-// ExpireKeys deletes the next keys whose time has come, and returns where to go on.
-func (b *Batch) ExpireKeys(r *Request, at Expiring) Expiring {
-	step := b.newStep(r)
-	for stamp := range indexes.Oldest(b.tx, at.after) {
-		if b.overdueMs(stamp) < 0 {
-			break
-		}
-		if !step.goesOn() {
-			return at
-		}
-		if !b.expireKey(stamp) && at.after == nil {
-			at = Expiring{stamp, b.clockMs() + putOffMs}
-		}
-		if at.after != nil {
-			at.after = stamp
-		}
+// overdueMs returns for how long a key's time has been up. It is negative unless the key may expire now.
+func (ex expiry) overdueMs(key string) int64 {
+	if ex.p.Settings.ExpireAfter == 0 || ex.Entry.Clock == nil || !ex.Gate().Admits(key, gate.Expiry) {
+		return -1
 	}
-	if b.clockMs() >= at.againMs {
-		return Expiring{}
-	}
-	return at
+	return ex.indexes.OverdueMs(key)
 }
 
-// expireIfDue comes before a turn, so that no handler sees a key whose time has come, however far the
-// leader's own walk has got.
-func (b *Batch) expireIfDue(key string) {
-	if b.p.Settings.ExpireAfter == 0 || b.Entry.Clock == nil {
-		return
+// firstOverdue returns what must have its turn before anything else may see a key.
+func (ex expiry) firstOverdue(key string) waiter {
+	if overdueMs := ex.overdueMs(key); overdueMs >= 0 {
+		return ex.unfinishedOf(key, overdueMs).waiter
 	}
-	if stamp := indexes.Stamps.Get(b.tx, key); stamp != nil && b.overdueMs(stamp) >= 0 {
-		b.expireKey(stamp)
-	}
+	return waiter{}
 }
 
-func (b *Batch) overdueMs(stamp *indexes.Stamp) int64 {
-	return b.clockMs() - stamp.GetTimeMs() - b.p.Settings.ExpireAfter.Milliseconds()
-}
-
-// expireKey deletes a key whose time has come. It reports false if that has to wait.
-func (b *Batch) expireKey(stamp *indexes.Stamp) bool {
-	key := stamp.GetKey()
-	if b.base.Share.Owns(key) && b.isUsed(key) {
-		if pauses.Holds(b.tx, key) || b.hasEarlierReminder(key, b.overdueMs(stamp)) || !b.expire(key) {
-			return false
+func (ex expiry) unfinishedOf(key string, overdueMs int64) unfinished {
+	for range awaited.Of(ex.tx, key) {
+		return unfinished{lasts: true}
+	}
+	for it := range messages.KeptFor(ex.tx, key) {
+		switch {
+		case it.GetPlace() == messages.Activities:
+			return unfinished{lasts: true}
+		case !ex.cameInTime(it, overdueMs):
+		case it.GetFailures() > 0 || it.GetNeedsRoom() || it.GetWaits():
+			return unfinished{lasts: true}
+		default:
+			return unfinished{waiter: waiter{message: it}}
 		}
 	}
-	indexes.Stamps.Delete(b.tx, key)
-	return true
+	var work unfinished
+	for id := range reminders.OfKey(ex.tx, key, nil) {
+		r := reminders.Get(ex.tx, id)
+		if r.GetFailures() > 0 {
+			return unfinished{lasts: true}
+		}
+		if lateMs := ex.lateMs(unheld(r).GetId()); lateMs >= overdueMs {
+			work.reminder, overdueMs = r, lateMs+1
+		}
+	}
+	return work
 }
 
-// expire reports whether it has deleted a key. One with unique values is deleted when the transaction that releases them commits.
-func (b *Batch) expire(key string) bool {
-	e, err := b.deletion(key)
-	if err != nil {
+// cameInTime reports whether a message, which may be nil, is to see its key as it was. The outcome of the key's own
+// work always is.
+func (ex expiry) cameInTime(it *messages.Pending, overdueMs int64) bool {
+	if it.GetPlace() != messages.Inbox || isWaitingPrepare(it) {
 		return false
 	}
-	e.byRuntime = true
-	r := &Request{Key: key}
-	if _, failed := b.finishTurn(r, &e); failed != nil {
-		return false
-	}
-	b.Derived.Expired++
-	return !r.undecided
+	return it.IsAnswer() || !it.IsFromKey() || it.GetSinceMs() < ex.Entry.TimeMs-overdueMs
 }
 
-// hasEarlierReminder reports whether a key has a reminder that has been due for longer. After an outage or
-// a pause that one comes first, as it would have without: its turn may change the key.
-func (b *Batch) hasEarlierReminder(key string, overdueMs int64) bool {
-	for id := range reminders.OfKey(b.tx, key, nil) {
-		nowMs, dueMs := b.Entry.Clock.GetWallMs(), id.GetDueMs()
-		if id.GetRelative() {
-			nowMs = b.clockMs()
+// lateMs returns for how long a reminder has been due.
+func (ex expiry) lateMs(id *reminders.ReminderID) int64 {
+	nowMs := ex.Entry.Clock.GetWallMs()
+	if id.GetRelative() {
+		nowMs = ex.clockMs()
+	}
+	return nowMs - max(id.GetDueMs(), math.MinInt64/2)
+}
+
+// expire deletes a key. One with unique values is locked until the transaction that releases them has committed.
+func (ex expiry) expire(key string) Verdict {
+	if ex.isUsed(key) {
+		res := ex.deleteKey(&Request{Key: key})
+		if res.failed != nil {
+			return Verdict{gate.PutOff, protocol.Failedf(partition.CodeUnavailable, "key %.100q has expired, but can't be deleted yet: %s", key, res.failed.GetMessage())}
 		}
-		if dueMs == reminders.HeldMs {
-			dueMs = reminders.Get(b.tx, id).GetHeldDueMs()
-		}
-		if dueMs <= nowMs-overdueMs {
-			return true
+		ex.derived.Expired++
+		if res.undecided {
+			return Verdict{Condition: gate.Locked}
 		}
 	}
-	return false
+	indexes.Stamps.Delete(ex.tx, key)
+	return Verdict{}
 }

@@ -117,7 +117,7 @@ func (s sums) take(m *messages.Deliver, numbers ...uint64) (position uint64) {
 	for _, n := range numbers {
 		m.Messages = append(m.Messages, &messages.Pending{Number: n, Place: messages.Outbox, Key: "from", OtherKey: "k", Message: consensus.Pack(wrapperspb.Int64(int64(n)))})
 	}
-	s.commit(s.localKind, func(b *Batch) { position = b.deliver(&Request{}, m).GetNumber() })
+	s.commit(s.localKind, func(b *Batch) { position = b.Inbox.deliver(&Request{}, m).GetNumber() })
 	return position
 }
 

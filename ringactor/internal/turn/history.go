@@ -7,8 +7,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
 // noteTurn keeps the history of a key after a turn that has been added to the entry.
@@ -22,12 +20,7 @@ func (b *Batch) noteTurn(key string, deleted, wrote bool, describe func() *histo
 		return
 	}
 	// A history never keeps a turn from taking effect. At the budget it has a gap instead.
-	if a := b.allowance; a.budget != nil && a.budget.Admit(uint64(max(a.growth, 0))) != nil {
-		return
-	}
-	before := b.tx.Bytes()
-	history.Add(b.tx, describe(), keep)
-	b.allowance.growth += b.tx.Bytes() - before
+	b.allowance.spend(b.tx, func() { history.Add(b.tx, describe(), keep) })
 }
 
 func (b *Batch) clearHistory(key string) {
@@ -42,9 +35,9 @@ func (b *Batch) describeTurn(r *Request, e *changes) *history.PastTurn {
 		ChangedState: !bytes.Equal(e.before, e.after), ChangedItems: len(e.draft.Changes()) > 0,
 	}
 	switch it := r.Pending; {
-	case r.isStep:
+	case r.IsStep:
 		x.Trigger = "transaction"
-	case r.Reminder != nil:
+	case r.Delivered != nil:
 		x.Trigger, x.Name = "reminder", r.Delivered.GetName()
 	case it == nil:
 		x.Trigger = "request"
@@ -55,7 +48,7 @@ func (b *Batch) describeTurn(r *Request, e *changes) *history.PastTurn {
 	default:
 		x.Trigger, x.Name = "activity", it.GetName()
 	}
-	if !e.deferred && (r.Caller != nil || r.isStep || r.Pending.GetCall()) {
+	if !e.deferred && r.hasCaller() {
 		x.Answer = history.ExcerptOf(e.answer)
 	}
 	describeEffects(x, e)
@@ -90,24 +83,4 @@ func describeEffects(x *history.PastTurn, e *changes) {
 	for _, event := range e.events {
 		add("publish", event.GetMessage(), "", nil)
 	}
-}
-
-// HasOldHistory reports whether [Batch.ExpireHistory] would remove anything from a state.
-func HasOldHistory(tx *store.Tx, keep settings.History, nowMs int64) bool {
-	for range history.Until(tx, keep.ExpiredUntil(nowMs)) {
-		return true
-	}
-	return false
-}
-
-// ExpireHistory removes the next records that have had their time, and reports whether there are more.
-func (b *Batch) ExpireHistory(r *Request) (more bool) {
-	step := b.newStep(r)
-	for position := range history.Until(b.tx, b.p.Settings.History.ExpiredUntil(b.nowMs())) {
-		if !step.goesOn() {
-			return true
-		}
-		history.Table.Delete(b.tx, position)
-	}
-	return false
 }

@@ -11,15 +11,15 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/views"
 )
@@ -28,65 +28,103 @@ import (
 // large as its JSON.
 const maxImportedAtOnce = maxTurnBytes / 2
 
-func (b *Batch) importKeys(m *protocol.ImportKeys) *protocol.ImportedKeys {
+// importer turns the records of an import into changes of their keys.
+type importer struct{ *Batch }
+
+func (im importer) importKeys(m *protocol.ImportKeys) *protocol.ImportedKeys {
 	switch {
 	case !m.GetCheck():
-		return importEach(m, b.decoder(m, false), b.store)
+		return importEach(m, im.decoder(m, false), im.store)
 	case !m.GetThenStore():
-		return importEach(m, b.decoder(m, true), b.checkImported)
+		return importEach(m, im.decoder(m, true), im.checkImported)
 	}
-	return b.checkAndStore(m)
+	return im.checkAndStore(m)
+}
+
+// importKey imports the one record of a request to its key.
+func (im importer) importKey(r *Request, m *protocol.ImportKeys) result {
+	v := im.enter(r, gate.Edit)
+	if !v.IsOpen() {
+		return im.stopped(r.Key, v)
+	}
+	var imported *changes
+	answer := consensus.Pack(importEach(m, im.decoder(m, false), func(_ string, e changes) error {
+		imported = &e
+		return nil
+	}))
+	if imported == nil {
+		return result{answer: answer}
+	}
+	imported.answer = answer
+	return im.writeImported(r, imported)
+}
+
+// store writes one of the records of a request to the whole partition.
+func (im importer) store(key string, e changes) error {
+	return im.writeImported(&Request{Key: key, OfRuntime: true}, &e).err()
+}
+
+func (im importer) writeImported(r *Request, e *changes) result {
+	if err := im.screenEdit(r.Key, e.after); err != nil {
+		return failure(r.Key, err)
+	}
+	e.byRuntime = true
+	return im.write(r, e)
 }
 
 // checkAndStore stores the records if all are valid and fit into one entry. So they are sent to the
 // leader only once, and most are decoded only once.
-func (b *Batch) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
+func (im importer) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
 	// The changes of a record that has only a state don't depend on the records before it, so they can
 	// be kept. Reminders and items take their numbers from the batch.
-	kept, size, decode := make([]*changes, len(m.GetRecords())), 0, b.decoder(m, true)
+	kept, size, decode := make([]*changes, len(m.GetRecords())), 0, im.decoder(m, true)
 	checked := importEach(m, func(i int) (changes, error) {
 		e, err := decode(i)
 		size += len(m.Records[i].GetKey()) + entry.RecordBytes + len(e.after) + e.draft.Written()
 		for _, r := range e.added {
 			size += r.SizeVT()
 		}
-		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && !b.IsLocked(m.Records[i].GetKey()) && size <= maxImportedAtOnce {
+		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && im.indexes.OverdueMs(m.Records[i].GetKey()) < 0 && im.Gate().Admits(m.Records[i].GetKey(), gate.Edit) && size <= maxImportedAtOnce {
 			kept[i] = &changes{before: e.before, after: e.after, cancelled: e.cancelled} // its fork will be outdated
 		}
 		return e, err
-	}, b.checkImported)
+	}, im.checkImported)
 	if int(checked.GetDone()) < len(kept) || size > maxImportedAtOnce {
 		return checked
 	}
-	decode = b.decoder(m, false)
+	decode = im.decoder(m, false)
 	stored := importEach(m, func(i int) (changes, error) {
 		if kept[i] != nil {
 			return *kept[i], nil
 		}
 		return decode(i)
-	}, b.store)
+	}, im.store)
 	stored.Stored = true
 	return stored
 }
 
 // decoder returns a function that returns the changes of one of the records.
-func (b *Batch) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes, error) {
+func (im importer) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes, error) {
 	return func(i int) (changes, error) {
 		record := m.Records[i]
-		if failed := b.refuseLocked(record.GetKey()); failed != nil && !check {
-			return changes{}, failed.AsError()
+		v := im.enter(&Request{Key: record.GetKey()}, gate.Edit)
+		if !v.IsOpen() && !check {
+			return changes{}, im.stopped(record.GetKey(), v).err()
 		}
-		e, err := b.decodeRecord(record, check)
-		e.cancelled = !record.GetContinues() && b.isUsed(record.GetKey())
+		e, err := im.decodeRecord(record, check)
+		e.cancelled = !record.GetContinues() && im.isUsed(record.GetKey())
 		return e, err
 	}
 }
 
-func (b *Batch) checkImported(key string, e changes) error {
-	if _, err := b.entriesOf(e.after); err != nil {
+func (im importer) checkImported(key string, e changes) error {
+	if err := im.screenEdit(key, e.after); err != nil {
 		return err
 	}
-	return b.checkLimits(&Request{Key: key}, e)
+	if err := im.indexes.Check(e.after); err != nil {
+		return err
+	}
+	return im.checkLimits(&Request{Key: key}, e)
 }
 
 // importEach gives take the changes of each record that is not skipped, up to the first failure.
@@ -115,13 +153,13 @@ func importEach(m *protocol.ImportKeys, decode func(i int) (changes, error), tak
 }
 
 // changesOf returns the turn that gives a key what a record has.
-func (b *Batch) changesOf(record *protocol.KeyRecord) (e changes, err error) {
+func (im importer) changesOf(record *protocol.KeyRecord) (e changes, err error) {
 	key := record.GetKey()
 	if key == "" || len(key) > protocol.MaxKey || !utf8.ValidString(key) {
 		return e, protocol.Invalid("the key has %d bytes, want 1 to %d bytes of UTF-8", len(key), protocol.MaxKey)
 	}
-	e.before = keystates.Get(b.tx, key)
-	if e.after, err = views.ParseState(&b.p.Settings, record.GetState()); err != nil {
+	e.before = keystates.Get(im.tx, key)
+	if e.after, err = views.ParseState(&im.p.Settings, record.GetState()); err != nil {
 		return e, err
 	}
 	if len(e.after) > protocol.MaxState {
@@ -132,7 +170,7 @@ func (b *Batch) changesOf(record *protocol.KeyRecord) (e changes, err error) {
 	}
 	named := map[string]bool{}
 	for i, r := range record.GetReminders() {
-		added, err := b.reminderOf(key, r)
+		added, err := im.reminderOf(key, r)
 		if err == nil && named[r.GetName()] {
 			err = protocol.Invalid("an earlier one has the name %q too", r.GetName())
 		}
@@ -148,12 +186,12 @@ func (b *Batch) changesOf(record *protocol.KeyRecord) (e changes, err error) {
 	return e, nil
 }
 
-func (b *Batch) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.Reminder, error) {
+func (im importer) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.Reminder, error) {
 	const maxEveryMs = math.MaxInt64 / int64(time.Millisecond)
 	switch every, cron := r.GetEveryMs(), r.GetCron(); {
 	case len(r.GetName()) > reminders.MaxName || !utf8.ValidString(r.GetName()):
 		return nil, protocol.Invalid("the name has %d bytes, allowed are %d bytes of UTF-8", len(r.GetName()), reminders.MaxName)
-	case r.GetName() != "" && b.Entry.Clock == nil:
+	case r.GetName() != "" && im.Entry.Clock == nil:
 		return nil, &partition.Error{Code: partition.CodeUnavailable, Message: "names need feature level 3: upgrade or remove all older nodes"}
 	case every < 0 || every > maxEveryMs:
 		return nil, protocol.Invalid("every_ms is %d, want 1 to %d", every, maxEveryMs)
@@ -162,44 +200,22 @@ func (b *Batch) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.R
 	case (every > 0 || cron != "") && r.GetName() == "":
 		return nil, protocol.Invalid("it repeats, and so needs a name")
 	case cron != "":
-		if _, err := reminders.NextCron(cron, time.UnixMilli(b.Entry.TimeMs)); err != nil {
+		if _, err := reminders.NextCron(cron, time.UnixMilli(im.Entry.TimeMs)); err != nil {
 			return nil, protocol.Invalid("%v", err)
 		}
 	}
-	message, err := views.ParseMessage(&b.p.Settings, r.GetMessage())
+	message, err := views.ParseMessage(&im.p.Settings, r.GetMessage())
 	if err != nil {
 		return nil, err
 	}
-	added := b.newReminder(key, message, r.GetDueMs(), r.GetRelative())
+	added := im.timers.newReminder(key, message, r.GetDueMs(), r.GetRelative())
 	added.Name, added.EveryMs, added.Cron = r.GetName(), r.GetEveryMs(), r.GetCron()
 	return added, nil
 }
 
-// store changes the state, items and reminders of a key for an operator, within the limits of a turn.
-func (b *Batch) store(key string, e changes) error {
-	r := &Request{Key: key}
-	if err := b.claimValues(key, &e); err != nil {
-		return err
-	}
-	if len(e.claims) > 0 {
-		return errClaims
-	}
-	if err := b.derive(key, &e, true); err != nil {
-		return err
-	}
-	if err := b.checkLimits(r, e); err != nil {
-		return err
-	}
-	if err := b.admit(r, e); err != nil {
-		return err
-	}
-	b.addTurn(key, e)
-	return nil
-}
-
 // importItems returns the draft that gives a key the items of a record.
-func (b *Batch) importItems(fork *store.Tx, record *protocol.KeyRecord, check bool) (*items.Draft, error) {
-	draft := b.newDraft(fork, record.GetKey())
+func (im importer) importItems(fork *store.Tx, record *protocol.KeyRecord, check bool) (*items.Draft, error) {
+	draft := im.newDraft(fork, record.GetKey())
 	// A check has not stored the record that this one continues, which replaces all items.
 	if !record.GetContinues() || check {
 		if err := draft.Try(draft.ClearAll); err != nil {
@@ -212,21 +228,21 @@ func (b *Batch) importItems(fork *store.Tx, record *protocol.KeyRecord, check bo
 			return nil, protocol.Invalid("the collection %.100q occurs twice", c.GetName())
 		}
 		seen[c.GetName()] = true
-		if err := draft.Try(func() { b.importCollection(draft, c) }); err != nil {
+		if err := draft.Try(func() { im.importCollection(draft, c) }); err != nil {
 			return nil, err
 		}
 	}
-	return draft, b.checkWrites(fork, draft)
+	return draft, im.checkWrites(fork, draft)
 }
 
-func (b *Batch) importCollection(draft *items.Draft, c *protocol.CollectionView) {
+func (im importer) importCollection(draft *items.Draft, c *protocol.CollectionView) {
 	fail := func(format string, args ...any) { draft.Fail(partition.CodeInvalid, c.GetName(), format, args...) }
 	if !protoreflect.FullName(c.GetType()).IsValid() {
 		fail("their type is %.200q, want a full name such as chat.Said", c.GetType())
 	}
-	current := b.p.Settings.Renames.CurrentName(c.GetType())
-	spec, known := items.Spec{Name: c.GetName(), Type: string(current), Numbered: c.GetNumbered()}, views.ItemType(&b.p.Settings, c)
-	all := b.p.Settings.Plain.Collections
+	current := im.p.Settings.Renames.CurrentName(c.GetType())
+	spec, known := items.Spec{Name: c.GetName(), Type: string(current), Numbered: c.GetNumbered()}, views.ItemType(&im.p.Settings, c)
+	all := im.p.Settings.Plain.Collections
 	if declared, ok := all[spec.Name]; ok && (current != plain.Item.FullName() || declared.IsNumbered != spec.Numbered) {
 		fail(`the kind reads them with "type": %q and "numbered": %t`, plain.Item.FullName(), declared.IsNumbered)
 	} else if !ok && slices.ContainsFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return strings.EqualFold(name, spec.Name) }) {
@@ -247,35 +263,4 @@ func (b *Batch) importCollection(draft *items.Draft, c *protocol.CollectionView)
 		seen[name] = true
 		draft.Put(spec, name, value)
 	}
-}
-
-// isUsed reports whether a key has a state, items or reminders after the changes so far.
-func (b *Batch) isUsed(key string) bool {
-	return len(keystates.Get(b.tx, key)) > 0 || len(items.Of(b.tx, key)) > 0 || key != "" && reminders.NextKey(b.tx, key) == key
-}
-
-func (b *Batch) deleteKey(key string) error {
-	e, err := b.deletion(key)
-	if err != nil {
-		return err
-	}
-	return b.store(key, e)
-}
-
-// deletion returns the turn that removes all that a key has.
-func (b *Batch) deletion(key string) (e changes, _ error) {
-	if failed := b.refuseLocked(key); failed != nil {
-		return e, failed.AsError()
-	}
-	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 && !history.Has(b.tx, key) {
-		return e, &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("key %.100q has no state, items or reminders", key)}
-	}
-	e = changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork()}
-	e.draft = b.newDraft(e.tx, key)
-	if err := e.draft.Try(e.draft.ClearAll); err != nil {
-		return e, err
-	}
-	b.rejectAll(&e, key, nil)
-	history.Clear(e.tx, key)
-	return e, nil
 }

@@ -13,8 +13,8 @@ import (
 
 // decodeRecord returns the turn that imports a record, unless decoding it would take too much
 // memory, by itself or together with what the node's other partitions are importing.
-func (b *Batch) decodeRecord(record *protocol.KeyRecord, check bool) (e changes, err error) {
-	switch size, decoding := int64(b.footprintOf(record)), b.p.Decoding; {
+func (im importer) decodeRecord(record *protocol.KeyRecord, check bool) (e changes, err error) {
+	switch size, decoding := int64(im.footprintOf(record)), im.p.Decoding; {
 	case size > footprint.Max:
 		return e, protocol.TooLarge("decoding it would take more than %d MiB: it has too many values, or too many levels of messages or of Any", footprint.Max>>20)
 	case size > footprint.Small:
@@ -23,16 +23,16 @@ func (b *Batch) decodeRecord(record *protocol.KeyRecord, check bool) (e changes,
 			return e, &partition.Error{Code: partition.CodeBusy, Message: "the leader is decoding too many large lines at once: try again"}
 		}
 	}
-	if e, err = b.changesOf(record); err != nil {
+	if e, err = im.changesOf(record); err != nil {
 		return e, err
 	}
-	e.tx = b.tx.Fork()
-	e.draft, err = b.importItems(e.tx, record, check)
+	e.tx = im.tx.Fork()
+	e.draft, err = im.importItems(e.tx, record, check)
 	return e, err
 }
 
 // footprintOf sums the payloads of a record. Those of unknown types aren't decoded.
-func (b *Batch) footprintOf(record *protocol.KeyRecord) (total int) {
+func (im importer) footprintOf(record *protocol.KeyRecord) (total int) {
 	add := func(p *protocol.Payload, t protoreflect.MessageType) {
 		switch typed, isPlain := t.(*plain.Type); {
 		case p == nil || t == nil || total > footprint.Max:
@@ -44,12 +44,12 @@ func (b *Batch) footprintOf(record *protocol.KeyRecord) (total int) {
 			total += footprint.OfJSON(t.Descriptor(), p.GetJson(), protowire.DefaultRecursionLimit)
 		}
 	}
-	add(record.GetState(), b.p.Settings.State)
+	add(record.GetState(), im.p.Settings.State)
 	for _, r := range record.GetReminders() {
-		add(r.GetMessage(), views.MessageType(&b.p.Settings, r.GetMessage().GetType()))
+		add(r.GetMessage(), views.MessageType(&im.p.Settings, r.GetMessage().GetType()))
 	}
 	for _, c := range record.GetCollections() {
-		t := views.ItemType(&b.p.Settings, c)
+		t := views.ItemType(&im.p.Settings, c)
 		for _, it := range c.GetItems() {
 			add(it.GetValue(), t)
 		}

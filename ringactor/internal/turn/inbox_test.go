@@ -2,6 +2,7 @@ package turn
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -138,16 +139,32 @@ func TestLossOfASenderIsReportedOnceAcrossItsSplits(t *testing.T) {
 func TestAnswerRemovesItsCallFromTheOutbox(t *testing.T) {
 	caller, callee := newSums(t, Partition{}), newSums(t, Partition{})
 	call := &messages.Pending{Place: messages.Outbox, Key: "a", OtherKind: "callee", OtherKey: "b", Call: true, Message: consensus.Pack(wrapperspb.Int64(1))}
-	caller.commit(caller.localKind, func(b *Batch) { b.post(call) })
+	caller.commit(caller.localKind, func(b *Batch) { b.Outbox.post(call) })
 	deliver := func(from, to sums, kind string) {
 		m := &messages.Deliver{Kind: kind, KindId: 1, Modulus: 1, Epoch: epochs.Present(from.state.Tx())}
 		for it := range messages.Outgoing(from.state.Tx(), 0) {
 			m.Messages = append(m.Messages, it)
 		}
-		to.commit(to.localKind, func(b *Batch) { b.deliver(&Request{}, m) })
+		to.commit(to.localKind, func(b *Batch) { b.Inbox.deliver(&Request{}, m) })
 	}
 	deliver(caller, callee, "caller")
 	if deliver(callee, caller, "callee"); keystates.Get(caller.state.Tx(), "a") == nil || messages.Get(caller.state.Tx(), call.GetNumber()) != nil {
 		t.Errorf("the caller has the state %q, and %v in its outbox", keystates.Get(caller.state.Tx(), "a"), messages.Get(caller.state.Tx(), call.GetNumber()))
+	}
+}
+
+func TestAnAnswerThatIsTooLargeLeavesNothingStuck(t *testing.T) {
+	for _, test := range []struct{ commands, failures []string }{
+		{[]string{"call other huge"}, []string{"too_large"}},
+		{[]string{"call other defer", "send other reply-huge"}, []string{"bad_result"}},
+		{[]string{"send other huge", "in 0s huge"}, nil}, // nobody waits for those answers
+	} {
+		c := newCarts(t)
+		for _, command := range test.commands {
+			c.ask("k", command)
+		}
+		if stuck := c.Stuck(); !slices.Equal(c.failures, test.failures) || len(stuck) > 0 {
+			t.Errorf("%q: the failures are %q, want %q; stuck are %q", test.commands, c.failures, test.failures, stuck)
+		}
 	}
 }

@@ -69,7 +69,17 @@ func (s shelf) deploy(expireAfter time.Duration, versions ...uint32) {
 			}
 		}})
 	}
-	s.Settings.Indexes, s.Settings.ExpireAfter, s.upkeep, s.expiring = declared, expireAfter, Upkeep{}, Expiring{}
+	s.Settings.Indexes, s.Settings.ExpireAfter = declared, expireAfter
+	s.Jobs.Reset()
+}
+
+// tendIndexes takes one step of that job, if one is due.
+func (s shelf) tendIndexes() {
+	for task, wait := range s.planned(s.localKind) {
+		if _, ok := task.at.(tendIndexes); ok && wait <= 0 {
+			s.step(s.localKind, task)
+		}
+	}
 }
 
 // put returns the text that the handler has seen.
@@ -146,7 +156,7 @@ func TestAnIndexThatAnswersEqualsAScan(t *testing.T) {
 			"deploy": func(t *rapid.T) {
 				s.deploy(rapid.SampledFrom([]time.Duration{0, time.Hour}).Draw(t, "expiry"), rapid.SliceOfDistinct(rapid.Uint32Range(1, 3), rapid.ID).Draw(t, "indexes")...)
 			},
-			"step":    func(*rapid.T) { s.commit(s.localKind, s.tendIndexes) },
+			"step":    func(*rapid.T) { s.tendIndexes() },
 			"rebuild": func(*rapid.T) { _, _ = s.Serve(testGroup.Kind, &protocol.RebuildIndex{Name: "1"}) },
 			"time":    func(*rapid.T) { s.nowMs += (40 * time.Minute).Milliseconds() },
 			"": func(t *rapid.T) {
@@ -157,7 +167,7 @@ func TestAnIndexThatAnswersEqualsAScan(t *testing.T) {
 				}
 			},
 		})
-		s.commit(s.localKind, s.tendIndexes)
+		s.tendIndexes()
 		s.advance(0)
 		for _, def := range s.Settings.Indexes.List() {
 			if got, reason := s.query(def.Version); reason != "" || !slices.Equal(got, s.scan(def.Version)) {
@@ -174,7 +184,7 @@ func TestAnIndexThatAnswersEqualsAScan(t *testing.T) {
 func TestAnIndexThatNoProgramHasStaysForAnHour(t *testing.T) {
 	s := newShelf(t)
 	s.deploy(0, 1)
-	s.commit(s.localKind, s.tendIndexes)
+	s.tendIndexes()
 	s.put("A", "x")
 	for range 2 { // the hour begins again
 		s.deploy(0)
@@ -195,7 +205,7 @@ func TestAnIndexThatNoProgramHasStaysForAnHour(t *testing.T) {
 func TestAnImportIsIndexedOrRefused(t *testing.T) {
 	s := newShelf(t)
 	s.deploy(0, 1)
-	s.commit(s.localKind, s.tendIndexes)
+	s.tendIndexes()
 	if got := s.importAll(true, "A", "x", "B", "!"); got.GetStored() || !strings.Contains(got.GetText(), `index "1"`) || s.keys() != "" {
 		t.Errorf("the import says %v, and has stored %q", got, s.keys())
 	}
@@ -212,11 +222,11 @@ func TestAnImportIsIndexedOrRefused(t *testing.T) {
 func TestChangesThatMustNotFailAreMarked(t *testing.T) {
 	s := newShelf(t)
 	s.deploy(0, 1)
-	s.commit(s.localKind, s.tendIndexes)
+	s.tendIndexes()
 	s.commit(s.localKind, func(b *Batch) {
 		state, _ := proto.Marshal(wrapperspb.String("!"))
 		e := changes{after: state}
-		fixture.Must(t, b.derive("A", &e, false))
+		fixture.Must(t, b.derive("A", &e, true))
 		b.addTurn("A", e)
 	})
 	s.advance(0)
@@ -229,18 +239,19 @@ func TestAFillWaitsAtTheBudget(t *testing.T) {
 	s := newShelf(t)
 	s.put("A", "x")
 	s.deploy(time.Hour, 1)
+	var rest Rest
 	s.commit(s.localKind, func(b *Batch) {
 		b.allowance.budget = noRoomAtAll{}
-		s.tendIndexes(b)
+		_, rest = tendIndexes{}.Step(b, &Request{})
 	})
-	if _, reason := s.query(1); !s.upkeep.Blocked || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.state.Tx())+indexes.Stamps.Len(s.state.Tx()) > 0 {
-		t.Errorf("the index answers %q after %+v", reason, s.upkeep)
+	if _, reason := s.query(1); rest.Pause == 0 || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.state.Tx())+indexes.Stamps.Len(s.state.Tx()) > 0 {
+		t.Errorf("the index answers %q after %+v", reason, rest)
 	}
 	s.advance(0)
 	s.nowMs += time.Hour.Milliseconds()
 	s.commit(s.localKind, func(b *Batch) {
 		b.allowance.budget = noRoomAtAll{}
-		b.ExpireKeys(&Request{}, Expiring{})
+		expireKeys{}.Step(b, &Request{})
 	})
 	if got, reason := s.query(1); reason != "" || len(got) > 0 || s.keys() != "" {
 		t.Errorf("at the budget %q and %v have not expired: %s", s.keys(), got, reason)
@@ -263,7 +274,7 @@ func TestExpiryFollowsItsSetting(t *testing.T) {
 	s.put("B", "x")
 	expect(24*time.Hour, "AB")
 	s.deploy(30 * time.Minute)
-	s.commit(s.localKind, s.tendIndexes)
+	s.tendIndexes()
 	expect(10*time.Minute, "AB")
 	s.deploy(0) // a rollback keeps the stamps right
 	s.put("B", "y")
@@ -279,7 +290,7 @@ func TestExpiryFollowsItsSetting(t *testing.T) {
 func TestATurnNeverSeesAKeyWhoseTimeHasCome(t *testing.T) {
 	s := newShelf(t)
 	s.deploy(time.Hour)
-	s.commit(s.localKind, s.tendIndexes)
+	s.tendIndexes()
 	for key, reminder := range map[string]string{"A": "read", "B": "50m", "C": "70m"} {
 		s.put(key, "x")
 		s.put(key, reminder)
@@ -289,9 +300,9 @@ func TestATurnNeverSeesAKeyWhoseTimeHasCome(t *testing.T) {
 		t.Errorf("the handler has seen %q", seen)
 	}
 	for r := range reminders.OfKey(s.state.Tx(), "C", nil) {
-		s.commit(s.localKind, func(b *Batch) { b.remind(&Request{Key: "C", Reminder: r}) })
+		s.commit(s.localKind, func(b *Batch) { b.timers.remind(&Request{Key: "C", Reminder: r}) })
 	}
-	s.commit(s.localKind, func(b *Batch) { b.ExpireKeys(&Request{}, Expiring{}) })
+	s.commit(s.localKind, func(b *Batch) { expireKeys{}.Step(b, &Request{}) })
 	if s.advance(0); s.keys() != "B" || s.put("B", "read") != "reminded" {
 		t.Errorf("the keys are %q, want only the one whose reminder was due before its time", s.keys())
 	}
@@ -300,7 +311,7 @@ func TestATurnNeverSeesAKeyWhoseTimeHasCome(t *testing.T) {
 func TestKeysThatArePutOffHoldUpNoOthers(t *testing.T) {
 	s := newShelf(t)
 	s.deploy(time.Hour)
-	s.commit(s.localKind, s.tendIndexes)
+	s.tendIndexes()
 	setPauses := func(paused bool) {
 		for i := range recordsPerStep + 1 {
 			_, err := s.Serve(testGroup.Kind, &protocol.SetPause{Key: fmt.Sprint(i), Paused: paused})

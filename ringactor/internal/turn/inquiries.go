@@ -39,58 +39,58 @@ func (p *Partition) NeedsInquiry(a *awaited.Awaited, directory keymap.Directory)
 }
 
 // putCall stores the record of a call that is about to be sent or inquired after.
-func (b *Batch) putCall(a *awaited.Awaited) {
-	if b.hasLevelRuns() {
-		a.Route = b.p.routeOf(a, b.p.Directory())
+func (ow openWork) putCall(a *awaited.Awaited) {
+	if ow.hasLevelRuns() {
+		a.Route = ow.p.routeOf(a, ow.p.Directory())
 	}
-	awaited.Table.Put(b.tx, a)
+	awaited.Table.Put(ow.tx, a)
 }
 
 // Inquire sends an inquiry after the call with a record at a position, unless it has ended.
-func (b *Batch) Inquire(position string) {
-	if a := awaited.Table.Get(b.tx, position); a != nil && b.base.Share.Owns(a.GetKey()) {
-		b.inquire(a)
+func (ow openWork) Inquire(position string) {
+	if a := awaited.Table.Get(ow.tx, position); a != nil && ow.base.Share.Owns(a.GetKey()) {
+		ow.inquire(a)
 	}
 }
 
-func (b *Batch) inquire(a *awaited.Awaited) {
-	b.putCall(a)
-	b.post(&messages.Pending{
-		Place: messages.Outbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), SinceMs: b.Entry.TimeMs,
+func (ow openWork) inquire(a *awaited.Awaited) {
+	ow.putCall(a)
+	ow.Outbox.post(&messages.Pending{
+		Place: messages.Outbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), SinceMs: ow.Entry.TimeMs,
 		Message: consensus.Pack(&messages.Inquiry{Name: a.GetName(), Awaited: a.GetId()}),
 	})
 }
 
 // answerInquiry needs no turn, so neither a pause nor a lock holds it up.
-func (b *Batch) answerInquiry(it *messages.Pending) {
+func (ow openWork) answerInquiry(it *messages.Pending) {
 	var m messages.Inquiry
 	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil || m.GetAwaited() == 0 {
 		return
 	}
 	isOpen := false
-	for open := range replies.Of(b.tx, it.GetKey()) {
+	for open := range replies.Of(ow.tx, it.GetKey()) {
 		isOpen = isOpen || open.GetRequest().GetAwaited() == m.GetAwaited() && open.GetRequest().Pair() == it.Pair()
 	}
-	reply := b.answerTo(it, consensus.Pack(&messages.InquiryReply{Open: isOpen}))
+	reply := ow.Outbox.answerTo(it, consensus.Pack(&messages.InquiryReply{Open: isOpen}))
 	reply.Name, reply.Awaited = m.GetName(), m.GetAwaited()
-	b.post(reply)
+	ow.Outbox.post(reply)
 }
 
-func (b *Batch) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages.Pending) {
+func (ow openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages.Pending) {
 	var m messages.InquiryReply
 	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil {
 		return
 	}
 	if !m.GetOpen() {
-		b.stopAwaiting(a.Position())
-		b.receiveOwn(r, b.inPlaceOfAnswer(a, messages.ReasonLost, "a repair or an operator has removed the call or its answer, so it may or may not have taken effect"))
+		ow.stopAwaiting(a.Position())
+		ow.Inbox.receiveOwn(r, ow.inPlaceOfAnswer(a, messages.ReasonLost, "a repair or an operator has removed the call or its answer, so it may or may not have taken effect"))
 		return
 	}
 	if a.Lingers() {
 		a.Lingering.Handled = true
-		awaited.Table.Put(b.tx, a)
+		awaited.Table.Put(ow.tx, a)
 	}
-	if b.hasRuns() {
-		b.receiveOwn(r, b.messageFor(a, late(nil)))
+	if ow.hasRuns() {
+		ow.Inbox.receiveOwn(r, ow.messageFor(a, late(nil)))
 	}
 }

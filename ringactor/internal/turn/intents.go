@@ -10,7 +10,7 @@ import (
 
 // intentOf returns what a turn changes, in a form that can be stored and applied later. That stays right while
 // the key is locked, because nothing else can change its state, its items or its reminders.
-func (b *Batch) intentOf(r *Request, e *changes) *transactions.Intent {
+func (ch chain) intentOf(r *Request, e *changes) *transactions.Intent {
 	x := &transactions.Intent{
 		Deleted: e.deleted, Answer: e.answer, Items: e.draft.Changes(), Records: e.tx.Changes()[:e.ownRecords],
 		Reminders: e.added, CancelsReminders: e.cancelled, CancelledNames: e.names,
@@ -22,43 +22,40 @@ func (b *Batch) intentOf(r *Request, e *changes) *transactions.Intent {
 	for _, it := range e.pending {
 		x.Work = append(x.Work, &transactions.Work{Pending: it.Pending, Awaited: it.awaited})
 	}
-	if b.p.Settings.History.Turns > 0 && !e.byRuntime {
-		x.Past = b.describeTurn(r, e)
+	if ch.p.Settings.History.Turns > 0 && !e.byRuntime {
+		x.Past = ch.describeTurn(r, e)
 	}
 	return x
 }
 
 // commitStep applies the intent of a step. That can't fail: the turn was admitted when it was prepared.
-func (b *Batch) commitStep(s *transactions.Step, x *transactions.Intent) {
+func (ch chain) commitStep(s *transactions.Step, x *transactions.Intent) {
 	key := s.GetKey()
 	e := changes{
-		before: keystates.Get(b.tx, key), after: x.State, deleted: x.GetDeleted(),
+		before: keystates.Get(ch.tx, key), after: x.State, deleted: x.GetDeleted(),
 		added: x.GetReminders(), cancelled: x.GetCancelsReminders(), names: x.GetCancelledNames(),
 		events: x.GetEvents(), answers: x.GetAnswers(), ids: x.GetIds(), replied: x.GetReplied(),
+		onlyClaims: x.GetOnlyClaims(), byRuntime: x.GetPast() == nil,
 	}
 	if x.State == nil {
 		e.after = e.before
 	}
 	for _, c := range x.GetRecords() {
-		b.fork(&e).Apply(c)
+		ch.fork(&e).Apply(c)
 	}
 	if len(x.GetItems()) > 0 {
-		e.draft = b.newDraft(b.fork(&e), key)
+		e.draft = ch.newDraft(ch.fork(&e), key)
 		e.draft.Repeat(x.GetItems())
 	}
 	for _, w := range x.GetWork() {
 		e.pending = append(e.pending, newWork{w.GetPending(), w.GetAwaited()})
 	}
 	for _, event := range e.events { // they expire in their order
-		event.TimeMs, event.ElapsedMs = b.Entry.TimeMs, b.nowMs()
+		event.TimeMs, event.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 	}
-	if !x.GetOnlyClaims() && b.derive(key, &e, true) != nil { // the program may not be that of the prepare
-		_ = b.derive(key, &e, false)
-	}
-	edits := b.edits
-	b.addTurn(key, e)
-	b.noteTurn(key, e.deleted, b.edits != edits && x.GetPast() != nil, func() *history.PastTurn {
-		x.Past.TimeMs, x.Past.ElapsedMs = b.Entry.TimeMs, b.nowMs()
+	_ = ch.derive(key, &e, true) // again, because the program may not be that of the prepare
+	ch.apply(key, &e, func() *history.PastTurn {
+		x.Past.TimeMs, x.Past.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 		return x.GetPast()
 	})
 	s.Answer = x.GetAnswer()

@@ -50,7 +50,7 @@ func newItemBatch(s replica.State) *itemBatch {
 
 func (b *itemBatch) turn(key string, do func(*Turn)) *partition.Failed {
 	b.do = do
-	_, failed := b.call(&Request{Key: key, Message: consensus.Pack(one), ID: []byte("id")})
+	failed := b.call(&Request{Key: key, Message: consensus.Pack(one), ID: []byte("id")}, Verdict{}).failed
 	return failed
 }
 
@@ -215,7 +215,7 @@ func TestExportAndImportCarryAllItems(t *testing.T) {
 	for _, check := range []bool{true, false} {
 		for _, record := range exported {
 			b := newItemBatch(*copied.State())
-			out := b.importKeys(&protocol.ImportKeys{Records: []*protocol.KeyRecord{record}, Existing: protocol.ImportKeys_EXISTING_OVERWRITE, Check: check})
+			out := b.importer.importKeys(&protocol.ImportKeys{Records: []*protocol.KeyRecord{record}, Existing: protocol.ImportKeys_EXISTING_OVERWRITE, Check: check})
 			if out.GetDone() != 1 || b.Changes() == check || record.SizeVT() > protocol.MaxRuntimeMessage {
 				t.Fatalf("a record of %d bytes: %v", record.SizeVT(), out)
 			}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
@@ -16,41 +15,36 @@ import (
 // as any key does, but the record of the work lingers. The run gets a messages.Late when the call has had its
 // turn, and when the attempts have returned or are past their timeout.
 
-func (b *Batch) hasLevelRuns() bool { return b.level >= entry.LevelRuns }
-
-// hasRuns reports whether the keys are the runs of a workflow, and all nodes know the rules for those.
-func (b *Batch) hasRuns() bool { return b.hasLevelRuns() && b.p.Settings.Workflow.Is() }
-
 func late(outcome *anypb.Any) *anypb.Any { return consensus.Pack(&messages.Late{Outcome: outcome}) }
 
 func isLate(it *messages.Pending) bool { return it.GetMessage().MessageIs((*messages.Late)(nil)) }
 
 // giveUpCall stops waiting for the answer to a call. A call that already lingers is forgotten.
-func (b *Batch) giveUpCall(a *awaited.Awaited) {
-	if !b.hasRuns() || a.Lingers() {
-		b.stopAwaiting(a.Position())
+func (ow openWork) giveUpCall(a *awaited.Awaited) {
+	if !ow.hasRuns() || a.Lingers() {
+		ow.stopAwaiting(a.Position())
 		return
 	}
 	a.Lingering, a.DeadlineMs, a.Message = &awaited.Lingering{}, 0, &anypb.Any{TypeUrl: a.GetMessage().GetTypeUrl()}
-	b.inquire(a)
+	ow.inquire(a)
 }
 
 // linger leaves a record of an activity that has been removed, if attempts may go on.
-func (b *Batch) linger(it *messages.Pending, running Running) {
+func (ow openWork) linger(it *messages.Pending, running Running) {
 	left := max(running.Left, running.StraysLeft)
-	if left <= 0 || !b.hasRuns() {
+	if left <= 0 || !ow.hasRuns() {
 		return
 	}
 	l := &awaited.Lingering{Attempt: running.Attempt}
 	if running.StraysLeft > 0 {
-		l.StraysMs = b.deadlineIn(running.StraysLeft)
+		l.StraysMs = ow.deadlineIn(running.StraysLeft)
 	}
-	awaited.Table.Put(b.tx, &awaited.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs(), DeadlineMs: b.deadlineIn(left), Lingering: l})
+	awaited.Table.Put(ow.tx, &awaited.Awaited{Key: it.GetKey(), Name: it.GetName(), Id: it.GetNumber(), SinceMs: it.GetSinceMs(), DeadlineMs: ow.deadlineIn(left), Lingering: l})
 }
 
 // NoteLateReturn takes the result of [Attempt.LateReport]. It does nothing unless the activity lingers.
-func (b *Batch) NoteLateReturn(key string, m *protocol.Report) {
-	a := awaited.For(b.tx, &messages.Pending{Place: messages.Activities, Key: key, Name: m.GetLate().GetName(), Number: m.GetOf().GetActivity()})
+func (ow openWork) NoteLateReturn(key string, m *protocol.Report) {
+	a := awaited.For(ow.tx, &messages.Pending{Place: messages.Activities, Key: key, Name: m.GetLate().GetName(), Number: m.GetOf().GetActivity()})
 	if !a.Lingers() || a.IsCall() {
 		return
 	}
@@ -60,25 +54,25 @@ func (b *Batch) NoteLateReturn(key string, m *protocol.Report) {
 	if a.GetLingering().GetAttempt() == m.GetOf().GetAttempt() {
 		a.DeadlineMs = max(a.GetLingering().GetStraysMs(), 1)
 	}
-	awaited.Table.Put(b.tx, a)
+	awaited.Table.Put(ow.tx, a)
 }
 
 // wakeRun gives a run a turn after an operator has removed some of its work, so that it can report that.
-func (b *Batch) wakeRun(key string) {
-	if !b.hasRuns() || key == "" {
+func (ow openWork) wakeRun(key string) {
+	if !ow.hasRuns() || key == "" {
 		return
 	}
 	it := &messages.Pending{
-		Place: messages.Inbox, Key: key, OtherKind: b.p.Group.Kind, OtherKey: key, SinceMs: b.Entry.TimeMs,
-		Message: settings.Named(b.p.Settings.Workflow.Resume, []byte("{}")),
+		Place: messages.Inbox, Key: key, OtherKind: ow.p.Group.Kind, OtherKey: key, SinceMs: ow.Entry.TimeMs,
+		Message: settings.Named(ow.p.Settings.Workflow.Resume, []byte("{}")),
 	}
-	if messages.FirstInInbox(b.tx, it) == nil {
-		b.enqueue(it)
+	if messages.FirstInInbox(ow.tx, it) == nil {
+		ow.Inbox.enqueue(it)
 	}
 }
 
-func (b *Batch) isResume(it *messages.Pending) bool {
-	return b.hasRuns() && it.GetMessage().MessageName() == b.p.Settings.Workflow.Resume
+func (ow openWork) isResume(it *messages.Pending) bool {
+	return ow.hasRuns() && it.GetMessage().MessageName() == ow.p.Settings.Workflow.Resume
 }
 
 // isOutcome reports whether a message to a key is the outcome of named work.

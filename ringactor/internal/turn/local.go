@@ -3,6 +3,7 @@ package turn
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -16,9 +17,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
@@ -27,7 +28,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
 )
 
 // maxLocalSteps ends a [Local] whose keys never come to rest.
@@ -39,10 +39,11 @@ const LocalKindID = 1
 // Local runs kinds on the caller's goroutine, with one partition each and without replicas. It
 // evaluates the same batches as a server. ringactor.Harness is its API.
 type Local struct {
-	kinds  map[string]*localKind
-	nowMs  int64
-	number uint64 // of the last request
-	level  uint32 // the feature level
+	kinds     map[string]*localKind
+	nowMs     int64
+	startedMs int64
+	number    uint64 // of the last request
+	level     uint32 // the feature level
 	// running is the activity that is being run. One that calls back must not start further ones.
 	running localAttempt
 	windows map[string]*limits.Window // by the name of the limit
@@ -55,24 +56,22 @@ type localKind struct {
 	state  replica.State
 	caller Caller
 
-	upkeep   Upkeep
-	expiring Expiring
-	release  Release
+	waking []string // keys that have waiters
 }
 
 // NewLocal returns kinds without keys, whose clock is at a time. It reads Group.Kind, Handler,
 // IDRetention and Settings of each partition.
 func NewLocal(now time.Time, kinds []Partition) *Local {
-	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
+	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli(), startedMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
 	runner := localRunner{l, rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
 	ReportTo(l, Test{Fail: func(string) {}, Remark: func(string) {}})
 	for _, p := range kinds {
 		p.Test = &l.test
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
-		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}, release: Release{Done: true}}
-		if k := l.kinds[p.Group.Kind]; UpkeepMs(&k.Settings, k.state.Tx(), k.upkeep, l.level, l.nowMs) == l.nowMs {
-			l.commit(k, k.tendIndexes)
-		}
+		l.kinds[p.Group.Kind] = &localKind{Partition: p, caller: Caller{Node: 1, Incarnation: 1}}
+	}
+	for _, p := range kinds {
+		l.beginTerm(l.kinds[p.Group.Kind])
 	}
 	return l
 }
@@ -85,7 +84,33 @@ func ReportTo(l *Local, test Test) {
 	}}
 }
 
-func (k *localKind) tendIndexes(b *Batch) { k.upkeep = b.TendIndexes(&Request{}, k.upkeep) }
+// beginTerm starts the jobs of a kind, and takes one step of each that is due.
+func (l *Local) beginTerm(k *localKind) {
+	k.Jobs.Reset()
+	for task, wait := range l.planned(k) {
+		if wait <= 0 {
+			l.step(k, task)
+		}
+	}
+}
+
+func (l *Local) planned(k *localKind) iter.Seq2[*Task, time.Duration] {
+	return k.Jobs.Planned(&Survey{Partition: &k.Partition, Tx: k.state.Tx(), Share: k.state.Share, Last: k.state.Last, Level: l.level, ElapsedMs: l.nowMs}, l.uptime())
+}
+
+func (l *Local) uptime() time.Duration { return time.Duration(l.nowMs-l.startedMs) * time.Millisecond }
+
+// step takes the next step of a job. As on a leader, one that changes nothing has no entry.
+func (l *Local) step(k *localKind, task *Task) {
+	b := l.newBatch(k)
+	b.Run(&Request{Job: func(b *Batch, r *Request) {
+		next, rest := task.Begin().Step(b, r)
+		task.End(next, l.uptime()+rest.Pause)
+	}})
+	if b.Changes() {
+		l.apply(k, b)
+	}
+}
 
 type localDirectory struct{ l *Local }
 
@@ -134,6 +159,9 @@ func (localRunner) Reported(_, _ uint64, _ bool) {}
 func (localRunner) SendsRemoved() bool           { return false }
 func (localRunner) ClaimsExamined() uint64       { return 0 }
 
+// AllHaveReached is true because there is no other partition.
+func (localRunner) AllHaveReached(*claims.Declaration) bool { return true }
+
 // BacklogOf leaves out the inbox, because a Local doesn't tell senders of it.
 func (localRunner) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog {
 	if place == messages.Inbox {
@@ -160,26 +188,36 @@ func Stall(l *Local, d time.Duration) { l.nowMs += d.Milliseconds() }
 // SetLevel sets the feature level of the following turns, as if the cluster had older nodes.
 func SetLevel(l *Local, level uint32) { l.level = level }
 
-// Deploy gives a kind another program, as if its leader had changed, and takes the first step for its indexes.
+// Deploy gives a kind another program, as if its leader had changed, and takes the first step of its jobs.
 func Deploy(l *Local, kind string, handler Handler, s settings.Settings) {
 	k := l.kinds[kind]
-	k.Handler, k.Settings, k.upkeep = handler, s.WithDefaults(), Upkeep{}
-	l.commit(k, k.tendIndexes)
+	k.Handler, k.Settings = handler, s.WithDefaults()
+	l.beginTerm(k)
 }
 
 // commit evaluates one batch of a kind, and applies its entry.
 func (l *Local) commit(k *localKind, fill func(*Batch)) {
+	b := l.newBatch(k)
+	b.Run(&Request{Job: func(b *Batch, _ *Request) { fill(b) }})
+	l.apply(k, b)
+}
+
+func (l *Local) newBatch(k *localKind) *Batch {
 	b := NewBatch(&k.Partition, Start{State: k.state, TimeMs: l.nowMs, Clock: &entry.Clock{ElapsedMs: l.nowMs, WallMs: l.nowMs}, Level: l.level})
 	b.Entry.Id = k.state.Last + 1
 	b.DropOldEvents()
-	if NeedsClaims(b.tx, &k.Partition, l.level) { // there are no keys yet, so one step is enough
-		b.declareUniques()
-		b.FillClaims(&Request{}, ClaimFill{})
+	return b
+}
+
+func (l *Local) apply(k *localKind, b *Batch) {
+	for _, key := range b.Waiters.TakeTouched() {
+		if !b.Gate().IsLocked(key) && b.Waiters.HasWaiters(key) {
+			k.waking = append(k.waking, key)
+		}
 	}
-	fill(b)
 	k.state, _ = b.After() // it was made for this state
 	if b.PausesChanged {
-		k.release = Release{}
+		k.Jobs.NotePauses()
 	}
 	if k == l.running.kind && slices.Contains(b.Released, l.running.activity.GetNumber()) {
 		l.running.cancel()
@@ -198,6 +236,9 @@ func (l *Local) Request(kind, key string, message *anypb.Any, id []byte) *protoc
 	}
 	if len(id) > 0 {
 		l.commit(k, func(*Batch) {}) // it forgets the ids that are too old
+	}
+	for k.Settings.ExpireAfter > 0 && l.newBatch(k).Waiters.IsCatchingUp(key) {
+		l.commit(k, func(b *Batch) { b.Waiters.Wake(&Request{Key: key}) })
 	}
 	l.number++
 	k.caller.Answered = l.number - 1
@@ -242,19 +283,17 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			}
 			break
 		}
-		for key := range messages.LockedOutKeys(tx) {
-			if !transactions.IsLocked(tx, key) {
-				offer(k, l.nowMs, func(b *Batch) { b.Wake(&Request{Key: key}) })
-			}
-		}
-		if !k.release.Done {
-			offer(k, l.nowMs, func(b *Batch) { k.release = b.Release(&Request{}, k.release) })
+		if len(k.waking) > 0 {
+			offer(k, l.nowMs, func(b *Batch) {
+				b.Waiters.Wake(&Request{Key: k.waking[0]})
+				k.waking = k.waking[1:]
+			})
 		}
 		if it := messages.FirstScheduled(tx, messages.InboxLane); it != nil {
-			offer(k, it.GetDueMs(), func(b *Batch) { b.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })
+			offer(k, it.GetDueMs(), func(b *Batch) { b.Inbox.RetryInbox(&Request{Key: it.GetKey()}, it.GetNumber()) })
 		}
 		for deadlineMs, position := range awaited.Deadlines(tx) {
-			offer(k, deadlineMs, func(b *Batch) { b.Expire(&Request{}, position) })
+			offer(k, deadlineMs, func(b *Batch) { b.Work.Expire(&Request{}, position) })
 			break
 		}
 		for lane := range messages.ActivityLanes(tx) {
@@ -264,12 +303,13 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 		}
 		for _, relative := range [...]bool{false, true} {
 			if r := reminders.Next(tx, relative); r != nil {
-				offer(k, r.GetId().GetDueMs(), func(b *Batch) { b.remind(&Request{Key: r.GetKey(), Reminder: r.GetId()}) })
+				offer(k, r.GetId().GetDueMs(), func(b *Batch) { b.timers.remind(&Request{Key: r.GetKey(), Reminder: r.GetId()}) })
 			}
 		}
-		if indexes.HasCatalog(tx) {
-			offer(k, UpkeepMs(&k.Settings, tx, k.upkeep, l.level, l.nowMs), k.tendIndexes)
-			offer(k, ExpiryMs(&k.Settings, tx, k.expiring), func(b *Batch) { k.expiring = b.ExpireKeys(&Request{}, k.expiring) })
+		for task, wait := range l.planned(k) {
+			if due := l.nowMs + (wait + time.Millisecond - 1).Milliseconds(); due < atMs {
+				atMs, step = due, func() { l.step(k, task) }
+			}
 		}
 	}
 	return atMs, step
@@ -283,11 +323,11 @@ func (l *Local) canSend(from *localKind, it *messages.Pending) bool {
 func (l *Local) send(from *localKind, it *messages.Pending) {
 	to := l.kinds[it.GetOtherKind()]
 	if to == nil {
-		l.commit(from, func(b *Batch) { b.GiveUp(it.GetOtherKind(), localDirectory{l}) })
+		l.commit(from, func(b *Batch) { b.Outbox.GiveUp(it.GetOtherKind(), localDirectory{l}) })
 		return
 	}
 	delivery := &messages.Deliver{Kind: from.Group.Kind, Epoch: epochs.Present(from.state.Tx()), Messages: []*messages.Pending{it}}
-	l.commit(to, func(b *Batch) { b.deliver(&Request{}, delivery) })
+	l.commit(to, func(b *Batch) { b.Inbox.deliver(&Request{}, delivery) })
 	l.commit(from, func(b *Batch) { b.Change(entry.Remove(it.GetNumber())) })
 }
 

@@ -45,8 +45,8 @@ func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pend
 	l.countStart(k, it)
 	outcome := l.attempt(ctx, k, it)
 	l.commit(k, func(b *Batch) {
-		b.NoteLateReturn(it.GetKey(), (&Attempt{Activity: it}).LateReport(outcome))
-		b.Conclude(&Request{}, it, outcome)
+		b.Work.NoteLateReturn(it.GetKey(), (&Attempt{Activity: it}).LateReport(outcome))
+		b.Work.Conclude(&Request{}, it, outcome)
 	})
 }
 

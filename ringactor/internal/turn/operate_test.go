@@ -26,7 +26,7 @@ func TestPausedKeysAreLimitedAndListed(t *testing.T) {
 	s := newSums(t, Partition{})
 	s.commit(s.localKind, func(b *Batch) {
 		for i := range pauses.Max {
-			_, err := b.setPause(&protocol.SetPause{Key: fmt.Sprintf("%05d", i), Paused: true})
+			_, err := b.operator.setPause(&protocol.SetPause{Key: fmt.Sprintf("%05d", i), Paused: true})
 			fixture.Must(t, err)
 		}
 	})
@@ -47,10 +47,10 @@ func TestPausedKeysAreLimitedAndListed(t *testing.T) {
 func TestOlderNodesGetNoPauseAndNoHistory(t *testing.T) {
 	s := newSums(t, Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
 	b := NewBatch(&s.Partition, Start{Clock: &entry.Clock{}, Level: entry.LevelClock})
-	if _, err := b.setPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
+	if _, err := b.operator.setPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
 		t.Errorf("a pause: %v", err)
 	}
-	if _, failed := b.call(&Request{Key: "k", Message: consensus.Pack(one)}); failed != nil || len(b.Entry.Keys) != 1 || len(b.Entry.Records) > 0 {
+	if failed := b.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || len(b.Entry.Keys) != 1 || len(b.Entry.Records) > 0 {
 		t.Errorf("%v with the entry %v", failed, b.Entry)
 	}
 }
@@ -58,11 +58,11 @@ func TestOlderNodesGetNoPauseAndNoHistory(t *testing.T) {
 func TestAMessageOfAPausedKeyIsNotGivenUpForLackOfRoom(t *testing.T) {
 	s := newSums(t, Partition{})
 	it := &messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "from", Message: consensus.Pack(one), NeedsRoom: true}
-	s.commit(s.localKind, func(b *Batch) { b.enqueue(it) })
+	s.commit(s.localKind, func(b *Batch) { b.Inbox.enqueue(it) })
 	serve[*protocol.PauseSet](s, &protocol.SetPause{Key: "k", Paused: true})
-	s.commit(s.localKind, func(b *Batch) { b.GiveUpWaiting(&Request{Key: "k"}, it.GetNumber()) })
+	s.commit(s.localKind, func(b *Batch) { b.Inbox.GiveUpWaiting(&Request{Key: "k"}, it.GetNumber()) })
 	serve[*protocol.PauseSet](s, &protocol.SetPause{Key: "k"})
-	s.commit(s.localKind, func(b *Batch) { b.Release(&Request{}, Release{}) })
+	s.commit(s.localKind, func(b *Batch) { release{}.Step(b, &Request{}) })
 	fixture.Must(t, s.Advance(t.Context(), 0))
 	s.expect(1)
 }
@@ -77,13 +77,13 @@ func TestTheStepsOfAPurgeFitIntoEntries(t *testing.T) {
 	large := consensus.Pack(wrapperspb.String(strings.Repeat("x", protocol.MaxMessage-16)))
 	for range calls {
 		s.commit(s.localKind, func(b *Batch) {
-			b.enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "from", Message: large, Call: true, CallNumber: 1})
+			b.Inbox.enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "from", Message: large, Call: true, CallNumber: 1})
 		})
 	}
 	var removed uint32
 	for request := (&protocol.Purge{Key: "k"}); request != nil; {
 		s.commit(s.localKind, func(b *Batch) {
-			stepped, err := b.purge(&Request{}, request)
+			stepped, err := b.operator.purge(&Request{}, request)
 			if size := proto.Size(b.Entry); err != nil || size > maxTurnBytes {
 				t.Fatalf("an entry of %d bytes: %v", size, err)
 			}
@@ -102,12 +102,12 @@ func TestAPurgeRemovesTheCopyThatASplitHasLeftInAnOutbox(t *testing.T) {
 	s := newSums(t, Partition{})
 	s.commit(s.localKind, func(b *Batch) {
 		for _, key := range []string{"k", "spared"} {
-			b.post(&messages.Pending{Place: messages.Outbox, Key: key, OtherKind: "other", OtherKey: "to", Message: consensus.Pack(one)})
+			b.Outbox.post(&messages.Pending{Place: messages.Outbox, Key: key, OtherKind: "other", OtherKey: "to", Message: consensus.Pack(one)})
 		}
-		b.setShare(&keymap.Share{Modulus: 2, Partition: 1 - keymap.PartitionOf("k", 2)})
+		b.Split.setShare(&keymap.Share{Modulus: 2, Partition: 1 - keymap.PartitionOf("k", 2)})
 	})
 	s.commit(s.localKind, func(b *Batch) {
-		if stepped, err := b.purge(&Request{}, &protocol.Purge{Key: "k"}); err != nil || stepped.GetRemoved()[0] != 0 {
+		if stepped, err := b.operator.purge(&Request{}, &protocol.Purge{Key: "k"}); err != nil || stepped.GetRemoved()[0] != 0 {
 			t.Errorf("%v, %v: the key's own partition counts it", stepped, err)
 		}
 	})
@@ -128,10 +128,10 @@ func TestAHistoryNeverKeepsATurnOrADeletionFromWorking(t *testing.T) {
 	s.take(&messages.Deliver{}, 1, 2)
 	s.commit(s.localKind, func(b *Batch) {
 		b.allowance.budget = fullBudget{}
-		if _, failed := b.call(&Request{Key: "k", Message: consensus.Pack(one)}); failed != nil || history.Table.Len(b.tx) != 2 {
+		if failed := b.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || history.Table.Len(b.tx) != 2 {
 			t.Errorf("at the budget: %v with %d turns", failed, history.Table.Len(b.tx))
 		}
-		if err := b.deleteKey("k"); err != nil || history.Table.Len(b.tx) != 0 {
+		if err := b.deleteKey(&Request{Key: "k"}).err(); err != nil || history.Table.Len(b.tx) != 0 {
 			t.Errorf("after the deletion: %v with %d turns", err, history.Table.Len(b.tx))
 		}
 	})

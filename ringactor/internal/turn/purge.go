@@ -30,13 +30,13 @@ type purge struct {
 	removed []uint32
 }
 
-func (b *Batch) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) {
+func (op operator) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) {
 	key, from := m.GetKey(), m.GetFrom()
-	owns := b.base.Share.Owns(key)
-	if owns && !pauses.Holds(b.tx, key) {
+	owns := op.base.Share.Owns(key)
+	if owns && !pauses.Holds(op.tx, key) {
 		return nil, &partition.Error{Code: partition.CodeRefused, Message: "somebody has resumed what was being purged, so the purge has stopped"}
 	}
-	p := &purge{step: b.newStep(r), key: key, at: &protocol.Step{Last: epochs.Last.Get(b.tx)}, removed: make([]uint32, len(messages.AllPlaceNames))}
+	p := &purge{step: op.newStep(r), key: key, at: &protocol.Step{Last: epochs.Last.Get(op.tx)}, removed: make([]uint32, len(messages.AllPlaceNames))}
 	if from != nil {
 		p.at.Stage, p.at.Position, p.at.Last = from.GetStage(), from.GetPosition(), from.GetLast()
 		p.at.LeavesLocked = from.GetLeavesLocked()
@@ -65,7 +65,7 @@ func (b *Batch) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) 
 func (p *purge) hasLocks() (bool, error) {
 	for lock := range transactions.LocksAfter(p.b.tx, "") {
 		if p.takes(lock.GetKey()) && lock.GetInDoubt() {
-			return true, p.b.undecided()
+			return true, p.b.operator.undecided()
 		}
 		if p.takes(lock.GetKey()) {
 			return true, nil
@@ -115,7 +115,7 @@ func (p *purge) spares(it *messages.Pending) bool {
 	if it.GetPlace() == messages.DeadLetters {
 		return false
 	}
-	return isInquiry(it) || isInquiryReply(it) || p.b.isResume(it) || p.b.hasRuns() && isOutcome(it)
+	return isInquiry(it) || isInquiryReply(it) || p.b.Work.isResume(it) || p.b.hasRuns() && isOutcome(it)
 }
 
 // removeOutgoing spares the answers and the decisions that other keys are waiting for.
@@ -138,13 +138,13 @@ func (p *purge) removeKept(it *messages.Pending) bool {
 		return false
 	}
 	if p.takes(it.GetKey()) && !p.spares(it) {
-		p.b.remove(it)
-		p.b.wakeRun(it.GetKey())
+		p.b.operator.remove(it)
+		p.b.Work.wakeRun(it.GetKey())
 		if isWaitingPrepare(it) {
-			p.b.abortWaiting(it, messages.ReasonPurged, purgedText)
+			p.b.chain.abortWaiting(it, messages.ReasonPurged, purgedText)
 		}
 		if it.GetCall() && !p.coversOther(it) {
-			p.b.answerCall(it, p.b.refusalOf(it, messages.ReasonPurged, purgedText))
+			p.b.Outbox.answerCall(it, p.b.refusalOf(it, messages.ReasonPurged, purgedText))
 		}
 		p.count(it.GetPlace().Name())
 	}
@@ -153,8 +153,8 @@ func (p *purge) removeKept(it *messages.Pending) bool {
 
 func (p *purge) removeReminder(r *reminders.Reminder) bool {
 	if p.takes(r.GetKey()) {
-		p.b.removeReminders(r.GetId())
-		p.b.wakeRun(r.GetKey())
+		p.b.timers.removeReminders(r.GetId())
+		p.b.Work.wakeRun(r.GetKey())
 		p.count(messages.PlaceReminders)
 	}
 	return true
@@ -163,8 +163,8 @@ func (p *purge) removeReminder(r *reminders.Reminder) bool {
 // removeAwaited makes sure that the answer to a call is dropped if it still comes.
 func (p *purge) removeAwaited(a *awaited.Awaited) bool {
 	if p.takes(a.GetKey()) && a.IsCall() && !a.Lingers() {
-		p.b.giveUpCall(a)
-		p.b.wakeRun(a.GetKey())
+		p.b.Work.giveUpCall(a)
+		p.b.Work.wakeRun(a.GetKey())
 		p.count(messages.PlaceCalls)
 	}
 	return true
@@ -172,7 +172,7 @@ func (p *purge) removeAwaited(a *awaited.Awaited) bool {
 
 func (p *purge) rejectOpen(open *replies.OpenRequest) bool {
 	if p.takes(open.GetKey()) {
-		p.b.reject(open, messages.ReasonPurged, purgedText)
+		p.b.operator.reject(open, messages.ReasonPurged, purgedText)
 		p.count(messages.PlaceDeferred)
 	}
 	return true
@@ -185,27 +185,4 @@ func (p *purge) hasLeft() bool {
 		return false
 	}
 	return views.HaveLeft(p.b.tx, p.at, func(it *messages.Pending) bool { return p.covers(it.GetKey()) })
-}
-
-// reject ends a deferred request for an operator.
-func (b *Batch) reject(open *replies.OpenRequest, reason, text string) {
-	b.endRequest(open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
-}
-
-// dropOpen rejects a deferred request, or gives the key of an unanswered call a Failure.
-func (b *Batch) dropOpen(ref *protocol.Ref) error {
-	position := string(ref.GetPosition())
-	if open := replies.Table.Get(b.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && b.base.Share.Owns(open.GetKey()) {
-		if b.IsLocked(open.GetKey()) {
-			return b.undecided()
-		}
-		b.reject(open, messages.ReasonDropped, droppedText)
-		return nil
-	}
-	if a := awaited.Table.Get(b.tx, position); ref.GetList() == protocol.Ref_LIST_CALLS && a.IsCall() && b.base.Share.Owns(a.GetKey()) {
-		b.enqueue(b.inPlaceOfAnswer(a, messages.ReasonDropped, droppedText+", but the call may still take effect"))
-		b.giveUpCall(a)
-		return nil
-	}
-	return &partition.Error{Code: partition.CodeNotFound, Message: "it has been answered in the meantime"}
 }

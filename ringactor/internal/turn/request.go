@@ -1,18 +1,22 @@
 package turn
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sessions"
 )
 
-// Request is one request of a router, a reminder that is due, a job, or the turn for a message.
+// Request is one request of a router, a reminder that is due, a job, or the input of a turn that one of these
+// leads to. Its evaluation doesn't change it.
 type Request struct {
 	Key     string
 	Message *anypb.Any
@@ -26,26 +30,20 @@ type Request struct {
 	Modulus   uint32 // see protocol.Request
 
 	// Each of the others has one of these.
-	Reminder *reminders.ReminderID
-	Job      func(*Batch, *Request) // work of the leader itself
-	Pending  *messages.Pending
+	Reminder  *reminders.ReminderID  // is due
+	Job       func(*Batch, *Request) // work of the leader itself
+	Pending   *messages.Pending      // has its turn
+	Delivered *reminders.Reminder    // has its turn
+	IsStep    bool                   // it is one key's share of a transaction or an import
 
 	// Alone gives it an entry of its own, because a shared one was too large.
 	Alone bool
 	// Refusal is the answer in place of the handler's, unless the request has already taken effect.
 	Refusal *partition.Failed
-
-	// The evaluation sets these.
-	Delivered *reminders.Reminder // what Reminder names; nil if that is gone
-	Stack     string              // of the handler, if it has panicked
-	Final     bool                // the turn has failed, and its message is not to be tried again
-
-	unpacked  proto.Message // the Message that serve has left to operate
-	deferred  bool          // the turn has taken effect, and a later one answers
-	needsRoom bool          // it has failed because the queues are full
-	undecided bool          // it has begun a transaction, whose decision is its outcome
-	isStep    bool          // of a transaction
 }
+
+// hasCaller reports whether anybody waits for the answer of a request's turn.
+func (r *Request) hasCaller() bool { return r.Caller != nil || r.IsStep || r.Pending.GetCall() }
 
 // Caller is one process of a router, as a leader knows it during its term.
 type Caller struct {
@@ -74,16 +72,23 @@ func (b *Batch) Run(r *Request) *protocol.Reply {
 // evaluate lets each request of a router take effect at most once: the entry with its effects also
 // stores its answer, and a request that comes again gets that answer.
 func (b *Batch) evaluate(r *Request) *protocol.Reply {
-	b.declareUniques()
+	b.Trace = cmp.Or(b.Trace, r.Trace)
+	if b.requests == 0 && !b.filling && b.hasWork() && b.p.hasUniques(b.tx) {
+		b.uniques().Declare()
+	}
 	if r.Reminder != nil {
-		return b.remind(r)
+		b.timers.remind(r)
+		return nil
 	}
 	if r.Job != nil {
 		r.Job(b, r)
 		return nil
 	}
-	if r.OfRuntime && b.fits(r) {
-		if reply := b.serve(r); reply != nil {
+	var command proto.Message
+	if r.OfRuntime && b.Split.fits(r) {
+		var reply *protocol.Reply
+		reply, command = b.serve(r)
+		if reply != nil {
 			return reply
 		}
 	}
@@ -106,7 +111,7 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 		return earlier
 	}
 	edits := b.edits
-	reply := b.handle(r)
+	reply := b.handle(r, command)
 	if b.edits == edits {
 		r.Caller.Passives.keep(r.Key, reply)
 		return reply
@@ -116,15 +121,36 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 	return reply
 }
 
-// handle evaluates a request that has no answer yet.
-func (b *Batch) handle(r *Request) *protocol.Reply {
+// handle evaluates a request that has no answer yet. command is its message if it is an operator's.
+func (b *Batch) handle(r *Request, command proto.Message) *protocol.Reply {
 	if reply := b.checkID(r); reply != nil {
 		return reply
 	}
-	answer, failed := b.call(r)
-	reply := &protocol.Reply{Number: r.Number, Message: answer, Failed: failed}
-	if failed == nil && len(r.ID) > 0 && !r.deferred {
+	res := b.dispatch(r, command)
+	if res.stack != "" {
+		b.Panicked = append(b.Panicked, res.of(r))
+	}
+	reply := &protocol.Reply{Number: r.Number, Message: res.answer, Failed: res.failed}
+	if res.failed == nil && len(r.ID) > 0 && !res.deferred {
 		b.addID(r, reply)
 	}
 	return reply
+}
+
+// dispatch gives a router's request to the part that it is for.
+func (b *Batch) dispatch(r *Request, command proto.Message) result {
+	switch {
+	case r.Refusal != nil:
+		return result{failed: r.Refusal}
+	case r.OfRuntime:
+		return b.operator.operate(r, command)
+	case protocol.IsAwaitReply(r.Message):
+		answer, failed := b.deferrals.awaitReply(r)
+		return result{answer: answer, failed: failed}
+	case protocol.IsReport(r.Message):
+		return result{failed: b.Work.takeReport(r)}
+	case protocol.IsForKey(r.Message):
+		return b.operator.operateKey(r)
+	}
+	return b.call(r, b.enter(r, gate.Turn))
 }

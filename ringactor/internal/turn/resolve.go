@@ -14,97 +14,97 @@ import (
 
 // These are an operator's ways to retry or drop what is stuck.
 
-func (b *Batch) resolve(m *protocol.Resolve) error {
-	it := messages.Get(b.tx, m.GetNumber())
+func (op operator) resolve(m *protocol.Resolve) error {
+	it := messages.Get(op.tx, m.GetNumber())
 	switch {
-	case it == nil || !b.base.Share.Owns(it.GetKey()):
+	case it == nil || !op.base.Share.Owns(it.GetKey()):
 		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("the partition has nothing pending with the number %d: it may have ended", m.GetNumber())}
 	case it.GetPlace() == messages.Outbox:
 		return protocol.Invalid("message %d is on its way, and may have arrived: it is sent again until kind %q confirms it or is deleted", it.GetNumber(), it.GetOtherKind())
-	case m.GetDrop() && b.hasBegunTransaction(it):
-		return b.undecided()
+	case m.GetDrop() && op.chain.hasBegunTransaction(it):
+		return op.undecided()
 	case m.GetDrop() && isInquiry(it):
 		return protocol.Invalid("message %d only asks what has become of a call, and ends with the messages before it: retry or drop those", it.GetNumber())
 	case m.GetDrop():
-		b.drop(it)
+		op.drop(it)
 		return nil
 	}
-	return b.retry(it)
+	return op.retry(it)
 }
 
 const droppedText = "an operator has dropped it"
 
 // drop removes a pending record. A key that waits for it gets a Failure.
-func (b *Batch) drop(it *messages.Pending) {
+func (op operator) drop(it *messages.Pending) {
 	text := withLastError(droppedText, it)
-	b.remove(it)
+	op.remove(it)
 	switch {
 	case isWaitingPrepare(it):
-		b.abortWaiting(it, messages.ReasonDropped, droppedText)
+		op.chain.abortWaiting(it, messages.ReasonDropped, droppedText)
 	case it.GetPlace() == messages.Activities:
-		b.enqueue(resultOf(it, failureOf(it.GetMessage(), messages.ReasonDropped, text)))
+		op.Inbox.enqueue(resultOf(it, failureOf(it.GetMessage(), messages.ReasonDropped, text)))
 	case it.GetCall():
-		b.answerCall(it, b.refusalOf(it, messages.ReasonDropped, text))
-	case it.GetPlace() == messages.Inbox || !b.isResume(it): // as a dead letter, that very message has ended processes
-		b.wakeRun(it.GetKey())
+		op.Outbox.answerCall(it, op.refusalOf(it, messages.ReasonDropped, text))
+	case it.GetPlace() == messages.Inbox || !op.Work.isResume(it): // as a dead letter, that very message has ended processes
+		op.Work.wakeRun(it.GetKey())
 	}
 }
 
 // remove removes a pending record, and tells nobody.
-func (b *Batch) remove(it *messages.Pending) {
+func (op operator) remove(it *messages.Pending) {
 	switch it.GetPlace() {
 	case messages.Inbox:
-		b.dequeue(it)
+		op.Inbox.dequeue(it)
 	case messages.Activities:
-		b.removeActivity(it, b.p.Runner.Running(it))
+		op.Work.removeActivity(it, op.p.Runner.Running(it))
 	default:
-		b.Change(entry.Remove(it.GetNumber()))
+		op.Change(entry.Remove(it.GetNumber()))
 	}
 }
 
 // retry makes a pending record due at once. A dead letter goes after the messages between its keys.
-func (b *Batch) retry(it *messages.Pending) error {
+func (op operator) retry(it *messages.Pending) error {
 	switch {
 	case it.GetWaits():
-		return protocol.Invalid("message %d waits for message %d: retry or drop that one", it.GetNumber(), messages.FirstInInbox(b.tx, it).GetNumber())
+		return protocol.Invalid("message %d waits for message %d: retry or drop that one", it.GetNumber(), messages.FirstInInbox(op.tx, it).GetNumber())
 	case it.GetPlace() != messages.DeadLetters:
-		b.Change(entry.Put(it.Rescheduled(b.nowMs())))
-		b.Retried = append(b.Retried, it.GetNumber())
+		op.Change(entry.Put(it.Rescheduled(op.nowMs())))
+		op.Retried = append(op.Retried, it.GetNumber())
 	case it.GetKey() == "":
 		return protocol.Invalid("dead letter %d only reports a gap: drop it", it.GetNumber())
 	case it.GetOutgoing():
-		b.Change(entry.Remove(it.GetNumber()))
-		b.post(b.move(it, messages.Outbox))
-	case !b.room().inboxTakes() && messages.HasRoom(b.tx, messages.DeadLetters): // if both are full, one must move
+		op.Change(entry.Remove(it.GetNumber()))
+		op.Outbox.post(op.move(it, messages.Outbox))
+	case !op.room().inboxTakes() && messages.HasRoom(op.tx, messages.DeadLetters): // if both are full, one must move
 		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: "the partition's inbox is full: retry or drop its messages first"}
 	default:
-		b.Change(entry.Remove(it.GetNumber()))
-		b.enqueue(b.move(it, messages.Inbox))
+		op.Change(entry.Remove(it.GetNumber()))
+		op.Inbox.enqueue(op.move(it, messages.Inbox))
 	}
 	return nil
 }
 
-func (b *Batch) resolveSelected(r *Request, m *protocol.ResolvePending) (*protocol.ResolvedPending, error) {
+func (op operator) resolveSelected(r *Request, m *protocol.ResolvePending) (*protocol.ResolvedPending, error) {
 	from, asked := m.GetFrom(), m.GetSelection()
 	next := &protocol.Bookmark{LastPending: from.GetLastPending(), LastReminder: from.GetLastReminder()}
 	if from.GetAfter() == nil {
-		next.LastPending, next.LastReminder = epochs.Last.Get(b.base.Tx()), reminders.Last.Get(b.base.Tx())
+		next.LastPending, next.LastReminder = epochs.Last.Get(op.base.Tx()), reminders.Last.Get(op.base.Tx())
 	}
 	selection := &protocol.Selection{Key: asked.GetKey(), Place: asked.GetPlace(), Type: asked.GetType(), Stuck: true}
 	out := &protocol.ResolvedPending{}
 	var err error
 	var more bool
-	next.After, more = b.view().EachSelected(selection, from.GetAfter(), func(p views.Waiting) bool {
-		if p.Pending.GetNumber() > next.LastPending || p.Reminder.GetId().GetNumber() > next.LastReminder || !b.canResolve(p, m.GetDrop()) {
+	next.After, more = op.view().EachSelected(selection, from.GetAfter(), func(p views.Waiting) bool {
+		if p.Pending.GetNumber() > next.LastPending || p.Reminder.GetId().GetNumber() > next.LastReminder || !op.canResolve(p, m.GetDrop()) {
 			return true
 		}
-		if out.Count == views.MaxPageKeys || out.Count > 0 && b.leavesRest(r) {
+		if out.Count == views.MaxPageKeys || out.Count > 0 && op.leavesRest(r) {
 			return false
 		}
 		if p.Pending != nil {
-			err = b.resolve(&protocol.Resolve{Number: p.Pending.GetNumber(), Drop: m.GetDrop()})
+			err = op.resolve(&protocol.Resolve{Number: p.Pending.GetNumber(), Drop: m.GetDrop()})
 		} else {
-			err = b.resolveReminder(p.Ref(), m.GetDrop())
+			err = op.resolveReminder(p.Ref(), m.GetDrop())
 		}
 		if err == nil {
 			out.Count++
@@ -122,31 +122,31 @@ func (b *Batch) resolveSelected(r *Request, m *protocol.ResolvePending) (*protoc
 
 // canResolve reports whether something is still there, and is of a sort that can be retried or
 // dropped.
-func (b *Batch) canResolve(p views.Waiting, drop bool) bool {
+func (op operator) canResolve(p views.Waiting, drop bool) bool {
 	if p.Pending == nil {
-		return b.earlierReminder(p.Reminder.GetId()) != nil
+		return op.timers.earlierReminder(p.Reminder.GetId()) != nil
 	}
-	it := messages.Get(b.tx, p.Pending.GetNumber())
-	return it != nil && it.GetPlace() != messages.Outbox && (drop && !b.hasBegunTransaction(it) && !isInquiry(it) || !drop && !it.GetWaits() && it.GetKey() != "")
+	it := messages.Get(op.tx, p.Pending.GetNumber())
+	return it != nil && it.GetPlace() != messages.Outbox && (drop && !op.chain.hasBegunTransaction(it) && !isInquiry(it) || !drop && !it.GetWaits() && it.GetKey() != "")
 }
 
 // resolveReminder removes a reminder, or makes one that has failed due at once.
-func (b *Batch) resolveReminder(ref *protocol.Ref, drop bool) error {
-	r := b.earlierReminder(views.ReminderID(ref))
+func (op operator) resolveReminder(ref *protocol.Ref, drop bool) error {
+	r := op.timers.earlierReminder(views.ReminderID(ref))
 	switch {
-	case r == nil || !b.base.Share.Owns(r.GetKey()):
+	case r == nil || !op.base.Share.Owns(r.GetKey()):
 		return &partition.Error{Code: partition.CodeNotFound, Message: "there is no such reminder: it has ended, or has just had another attempt"}
 	case !drop && r.GetFailures() == 0:
 		return protocol.Invalid("the reminder has not failed, and waits for its time")
 	}
-	b.removeReminders(r.GetId())
+	op.timers.removeReminders(r.GetId())
 	if drop {
-		b.wakeRun(r.GetKey())
+		op.Work.wakeRun(r.GetKey())
 	} else {
-		again := b.newReminder(r.GetKey(), r.GetMessage(), b.Entry.TimeMs, true)
+		again := op.timers.newReminder(r.GetKey(), r.GetMessage(), op.Entry.TimeMs, true)
 		again.Failures = r.GetFailures()
-		b.inherit(again, r)
-		b.addReminder(again)
+		op.timers.inherit(again, r)
+		op.timers.addReminder(again)
 	}
 	return nil
 }

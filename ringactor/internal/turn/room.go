@@ -2,16 +2,12 @@ package turn
 
 import (
 	"fmt"
-	"maps"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
 
@@ -110,13 +106,12 @@ func (b *Batch) checkRoom(r *Request, e changes) error {
 	}
 	room := b.room()
 	switch {
-	case r.Caller != nil || r.isStep:
+	case r.Caller != nil || r.IsStep:
 		return b.checkRequest(r.Key, e, sent, started)
 	case r.Pending != nil && len(e.pending) == 1 && bytes <= r.Pending.SizeVT()+sizeSlack:
 		return nil
 	case room.IsFull() || r.Pending != nil && sent > fanOut && b.hasWork() && room.isDraining():
-		r.needsRoom = true
-		return noRoom("the queues of the partition's node are full")
+		return queuesFullError{noRoom("the queues of the partition's node are full")}
 	}
 	return nil
 }
@@ -144,39 +139,11 @@ func (b *Batch) checkRequest(key string, e changes, sent, started int) error {
 	return nil
 }
 
+// queuesFullError fails a turn whose input was accepted earlier, and so waits for room.
+type queuesFullError struct{ error }
+
+func (e queuesFullError) Unwrap() error { return e.error }
+
 func noRoom(format string, args ...any) error {
 	return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: fmt.Sprintf(format, args...) + ", the turn had no effect: try again later"}
-}
-
-// crowded returns the number of one message for each pair of keys in a delivery that fills the inbox.
-func (b *Batch) crowded(m *messages.Deliver) (numbers []uint64) {
-	if !messages.UsageOf(b.tx, messages.Inbox).Reaches(b.p.Settings.OutboxLimit) {
-		return nil
-	}
-	heavy := maps.Clone(b.p.Runner.BacklogOf(b.tx, messages.Inbox).Heavy)
-	for _, it := range m.GetMessages() {
-		if pair := (messages.Source{Key: it.GetOtherKey(), OtherKind: m.GetKind(), OtherKey: it.GetKey()}); heavy[pair] {
-			delete(heavy, pair)
-			numbers = append(numbers, it.GetNumber())
-		}
-	}
-	return numbers
-}
-
-// GiveUpWaiting ends a message that has waited for room for too long, as if its receiver had refused it.
-func (b *Batch) GiveUpWaiting(r *Request, number uint64) {
-	it := b.headOfPair(r, number)
-	if !it.GetNeedsRoom() {
-		return
-	}
-	if pauses.Holds(b.tx, it.GetKey()) {
-		b.Change(entry.Put(held(it)))
-		return
-	}
-	why := protocol.NewFailed(partition.CodeBusy, messages.ReasonOutboxFull, "the queues have stayed full, so the turn could not add its messages or activities")
-	if b.refuse(it, why) {
-		b.dequeue(it)
-	} else {
-		b.Change(entry.Put(b.afterFailure(it, why.GetMessage(), settings.RetryPause, 0)))
-	}
 }

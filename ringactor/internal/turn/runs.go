@@ -147,7 +147,7 @@ func AwaitAgain(t *Turn, name string, options ...Option) bool {
 	for a := range awaited.Named(TxOf(t), t.key, name) {
 		a.Lingering, a.DeadlineMs = nil, 0
 		if w := workWith(options); w.timed {
-			a.DeadlineMs = t.batch.deadlineIn(w.timeout)
+			a.DeadlineMs = t.batch.Work.deadlineIn(w.timeout)
 		}
 		awaited.Table.Put(TxOf(t), a)
 		return true

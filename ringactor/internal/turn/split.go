@@ -16,6 +16,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
 )
 
+// splitter writes the entries of a split: the shares, the records that fill a child, and the sweep.
+type splitter struct{ *Batch }
+
 // isFill reports whether a request is a split.Fill.
 func isFill(r *Request) bool {
 	return r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Fill"
@@ -29,47 +32,43 @@ func IsForFilling(r *Request) bool {
 }
 
 // Takes reports whether the batch may evaluate a request.
-func (b *Batch) Takes(r *Request) bool { return !b.filling || IsForFilling(r) }
+func (sp splitter) Takes(r *Request) bool { return !sp.filling || IsForFilling(r) }
 
 // fits reports whether the sender of a request of the runtime knows which keys the partition has.
-func (b *Batch) fits(r *Request) bool { return r.Modulus == b.base.Share.GetModulus() || isFill(r) }
-
-var wrongModulus = &partition.Failed{
-	Code: partition.CodeUnavailable, Reason: keymap.ReasonSplit, Message: "the partition was just split, and the request had no effect: try again",
-}
+func (sp splitter) fits(r *Request) bool { return r.Modulus == sp.base.Share.GetModulus() || isFill(r) }
 
 // takeFill adds the records of a Fill to a child if it is the next one.
-func (b *Batch) takeFill(r *Request, m *split.Fill) (*split.Filled, *partition.Failed) {
-	share := b.share()
+func (sp splitter) takeFill(r *Request, m *split.Fill) (*split.Filled, *partition.Failed) {
+	share := sp.share()
 	order := cmp.Or(cmp.Compare(m.GetSource(), share.GetFilledBy()), cmp.Compare(m.GetAttempt(), share.GetAttempt()))
-	if share.GetOrigin() != b.p.Origin {
+	if share.GetOrigin() != sp.p.Origin {
 		order = 1
 	}
-	answer := &split.Filled{GroupId: b.p.Group.KindID}
+	answer := &split.Filled{GroupId: sp.p.Group.KindID}
 	switch {
 	case r.Refusal != nil:
 		return nil, r.Refusal
-	case !b.filling || order < 0 || m.GetSource() == 0:
+	case !sp.filling || order < 0 || m.GetSource() == 0:
 		return nil, protocol.Failedf(partition.CodeInvalid, "the attempt to fill the partition has ended")
 	case order > 0 && m.GetPosition() == 1:
-		next := &keymap.Share{Partition: b.p.Group.Partition, Origin: b.p.Origin, FilledBy: m.GetSource(), Attempt: m.GetAttempt()}
-		next.Sweeps = share != nil || b.base.Bytes() > 0
+		next := &keymap.Share{Partition: sp.p.Group.Partition, Origin: sp.p.Origin, FilledBy: m.GetSource(), Attempt: m.GetAttempt()}
+		next.Sweeps = share != nil || sp.base.Bytes() > 0
 		if !next.Sweeps {
 			next.Position = 1
 		}
-		b.setShare(next)
+		sp.setShare(next)
 	case order > 0:
 		return answer, nil
 	case !share.GetSweeps() && m.GetPosition() == share.GetPosition()+1:
-		if failed := b.addFill(m); failed != nil {
+		if failed := sp.addFill(m); failed != nil {
 			return nil, failed
 		}
 	}
-	answer.Position = b.share().GetPosition()
+	answer.Position = sp.share().GetPosition()
 	return answer, nil
 }
 
-func (b *Batch) addFill(m *split.Fill) *partition.Failed {
+func (sp splitter) addFill(m *split.Fill) *partition.Failed {
 	parts := make([]*entry.Entry, len(m.GetParts()))
 	for i, encoded := range m.GetParts() {
 		parts[i] = &entry.Entry{}
@@ -86,70 +85,70 @@ func (b *Batch) addFill(m *split.Fill) *partition.Failed {
 			return protocol.FailedFrom("", err)
 		}
 	}
-	if budget := b.allowance.budget; budget != nil {
+	if budget := sp.allowance.budget; budget != nil {
 		if err := budget.Admit(0); err != nil { // the records count with the parent
 			return protocol.NewFailed(partition.CodeBusy, consensus.ReasonOverBudget, err.Error())
 		}
 	}
-	b.addParts(parts...)
-	b.Entry.Clock, b.Entry.TimeMs = clock.GetClock(), max(b.Entry.TimeMs, clock.GetTimeMs())
-	share := proto.CloneOf(b.share())
+	sp.addParts(parts...)
+	sp.Entry.Clock, sp.Entry.TimeMs = clock.GetClock(), max(sp.Entry.TimeMs, clock.GetTimeMs())
+	share := proto.CloneOf(sp.share())
 	share.Position++
 	// The child notes that it has all its records, so that a repair can tell it from one that lacks keys.
 	if slices.ContainsFunc(parts, split.EndsCopy) {
-		share.Modulus = b.p.Directory().Kind(b.p.Group.Kind).FirstModulus(share.Partition)
+		share.Modulus = sp.p.Directory().Kind(sp.p.Group.Kind).FirstModulus(share.Partition)
 	}
-	b.setShare(share)
+	sp.setShare(share)
 	return nil
 }
 
-func (b *Batch) setShare(share *keymap.Share) {
-	b.edited(0)
-	b.Entry.Share = share
+func (sp splitter) setShare(share *keymap.Share) {
+	sp.edited(0)
+	sp.Entry.Share = share
 }
 
 // share returns the share after the changes so far.
-func (b *Batch) share() *keymap.Share { return cmp.Or(b.Entry.Share, b.base.Share) }
+func (sp splitter) share() *keymap.Share { return cmp.Or(sp.Entry.Share, sp.base.Share) }
 
-func (b *Batch) addParts(parts ...*entry.Entry) {
+func (sp splitter) addParts(parts ...*entry.Entry) {
 	for _, part := range parts {
-		b.edited(part.SizeVT())
-		b.Entry.Parts = append(b.Entry.Parts, part)
+		sp.edited(part.SizeVT())
+		sp.Entry.Parts = append(sp.Entry.Parts, part)
 	}
 }
 
 // Reshare makes the batch one that changes only the share, and what follows from that. It reports
 // whether the partition has other keys then.
-func (b *Batch) Reshare(next *keymap.Share) (moved bool) {
-	old := b.base.Share
-	b.setShare(next)
+func (sp splitter) Reshare(next *keymap.Share) (moved bool) {
+	old := sp.base.Share
+	sp.setShare(next)
 	moved = next.GetModulus() != old.GetModulus() || old.GetFilledBy() != 0 || old != nil && old.GetPartition() != next.GetPartition()
-	if moved && epochs.Present(b.tx) != nil {
-		b.beginEpoch() // or both halves would give out the same numbers in one epoch
+	if moved && epochs.Present(sp.tx) != nil {
+		sp.beginEpoch() // or both halves would give out the same numbers in one epoch
 	}
 	// A repair may have made this child of an ancestor's state. The reports of gaps in that have no key,
 	// and belong to the ancestor.
-	g := b.p.Group
-	if _, isChild := b.p.Directory().Kind(g.Kind).Parent(g.Partition); isChild && old.GetPartition() != g.Partition {
-		for it := range messages.KeptFor(b.tx, "") {
-			b.Change(entry.Remove(it.GetNumber()))
+	g := sp.p.Group
+	if _, isChild := sp.p.Directory().Kind(g.Kind).Parent(g.Partition); isChild && old.GetPartition() != g.Partition {
+		for it := range messages.KeptFor(sp.tx, "") {
+			sp.Change(entry.Remove(it.GetNumber()))
 		}
 	}
 	return moved
 }
 
 // Sweep removes further records that are not of the share, and returns where to go on.
-func (b *Batch) Sweep(from split.Sweep) split.Sweep {
+func (sp splitter) Sweep(from split.Sweep) split.Sweep {
 	switch {
-	case !b.share().GetSweeps():
+	case !sp.share().GetSweeps():
 		return split.Sweep{}
-	case len(b.Entry.Parts) > 0: // they are not in the base
+	case len(sp.Entry.Parts) > 0: // they are not in the base
 		return from
 	}
-	parts, done := from.Step(b.base.Tx(), b.share(), b.p.Low)
-	b.addParts(parts...)
+	parts, done := from.Step(sp.base.Tx(), sp.share(), sp.p.Low)
+	sp.addParts(parts...)
 	if done != nil {
-		b.setShare(done)
+		sp.setShare(done)
 	}
 	return from
 }

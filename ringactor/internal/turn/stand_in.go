@@ -1,11 +1,8 @@
 package turn
 
 import (
-	"fmt"
-
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
@@ -13,13 +10,6 @@ import (
 
 // A stand-in leads a partition whose kind the program doesn't have. Deciding a transaction needs no handler: a new
 // prepare is refused in the log, and a commit applies the stored intent. All other work waits for the kind to return.
-
-// unserved is a stand-in's answer to what needs the kind's code or options.
-func (b *Batch) unserved(reason string) *partition.Failed {
-	g := b.p.Group
-	return protocol.NewFailed(partition.CodeUnavailable, reason, fmt.Sprintf(
-		"partition %d of kind %q has live replicas, but none of them runs the kind, so the request had no effect: deploy a program that has it", g.Partition, g.Kind))
-}
 
 // isForStandIn reports whether a stand-in takes a request of the runtime. It has to finish splits, because a sealed
 // partition takes no hops.

@@ -143,7 +143,7 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 	} {
 		b := newPlainBatch(s, store.LevelPlain)
 		b.allowance.budget, b.do = c.budget, c.do
-		_, failed := b.call(&Request{Key: "a", Message: consensus.Pack(one)})
+		failed := b.call(&Request{Key: "a", Message: consensus.Pack(one)}, Verdict{}).failed
 		if overBudget(&protocol.Reply{Failed: failed}) != c.refused || b.Changes() == c.refused {
 			t.Errorf("%s: got %v and the entry %v", name, failed, b.Entry)
 		}

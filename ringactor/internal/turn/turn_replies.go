@@ -29,13 +29,13 @@ func (t *Turn) Defer() string {
 	case t.deferred != nil:
 	case r == nil:
 		t.deferred = &replies.OpenRequest{Key: t.key, Id: []byte(t.key + "?"), Nonce: uint64(t.now.UnixNano())} //nolint:gosec // any number will do
-	case r.isStep:
+	case r.IsStep:
 		t.fail("a step of a transaction can't defer its answer")
 		return ""
 	case r.Caller == nil && !r.Pending.GetCall():
 		return ""
 	default:
-		t.deferred = t.batch.newOpenRequest(r)
+		t.deferred = t.batch.deferrals.newOpenRequest(r)
 	}
 	return t.deferred.Token()
 }

@@ -15,49 +15,49 @@ import (
 
 // Bind gives the outgoing messages to a kind that was unknown its id. They get new numbers, so they
 // are sent like new ones. It reports whether none is left.
-func (b *Batch) Bind(kind string, id uint64) bool {
-	for it := range messages.Outgoing(b.tx, 0) {
-		if b.Full() || !messages.HasUnbound(b.tx, kind) {
+func (out outbox) Bind(kind string, id uint64) bool {
+	for it := range messages.Outgoing(out.tx, 0) {
+		if out.Full() || !messages.HasUnbound(out.tx, kind) {
 			break
 		}
 		if it.GetKindId() == 0 && it.GetOtherKind() == kind {
-			bound := b.move(it, messages.Outbox)
+			bound := out.move(it, messages.Outbox)
 			bound.KindId = id
-			b.Change(entry.Remove(it.GetNumber()))
-			if b.base.Share.Owns(it.GetKey()) { // else the other half does
-				b.addOutgoing(bound)
-				b.noteBound(bound)
+			out.Change(entry.Remove(it.GetNumber()))
+			if out.base.Share.Owns(it.GetKey()) { // else the other half does
+				out.addOutgoing(bound)
+				out.noteBound(bound)
 			}
 		}
 	}
-	return !messages.HasUnbound(b.tx, kind)
+	return !messages.HasUnbound(out.tx, kind)
 }
 
 // noteBound tells the record of a call where that has gone.
-func (b *Batch) noteBound(it *messages.Pending) {
-	if a := awaited.For(b.tx, it); a != nil && it.GetCall() {
+func (out outbox) noteBound(it *messages.Pending) {
+	if a := awaited.For(out.tx, it); a != nil && it.GetCall() {
 		a.KindId, a.BoundNumber = it.GetKindId(), it.GetNumber()
-		b.putCall(a)
+		out.Work.putCall(a)
 	}
 }
 
 // FailOrphan ends the call with a record at a position, for which [awaited.Awaited.IsOrphan] was true.
-func (b *Batch) FailOrphan(position string) {
-	a := awaited.Table.Get(b.tx, position)
+func (out outbox) FailOrphan(position string) {
+	a := awaited.Table.Get(out.tx, position)
 	if a == nil { // its answer was on its way, or its deadline has passed
 		return
 	}
-	b.stopAwaiting(position)
-	if b.base.Share.Owns(a.GetKey()) { // else the other half of a split reports it
-		b.enqueue(b.inPlaceOfAnswer(a, messages.ReasonNoSuchKind, fmt.Sprintf("kind %q was deleted before it answered", a.GetOtherKind())))
+	out.Work.stopAwaiting(position)
+	if out.base.Share.Owns(a.GetKey()) { // else the other half of a split reports it
+		out.Inbox.enqueue(out.Work.inPlaceOfAnswer(a, messages.ReasonNoSuchKind, fmt.Sprintf("kind %q was deleted before it answered", a.GetOtherKind())))
 	}
 }
 
 // GiveUp ends the outgoing messages to a kind that doesn't exist. It reports whether none is left.
-func (b *Batch) GiveUp(kind string, directory keymap.Directory) bool {
+func (out outbox) GiveUp(kind string, directory keymap.Directory) bool {
 	text := fmt.Sprintf("there is no durable kind %q", kind)
-	for it := range messages.Outgoing(b.tx, 0) {
-		if it.GetOtherKind() == kind && (!directory.Absent(kind, it.GetKindId()) || !b.failOutgoing(it, text)) {
+	for it := range messages.Outgoing(out.tx, 0) {
+		if it.GetOtherKind() == kind && (!directory.Absent(kind, it.GetKindId()) || !out.failOutgoing(it, text)) {
 			return false
 		}
 	}
@@ -66,10 +66,10 @@ func (b *Batch) GiveUp(kind string, directory keymap.Directory) bool {
 
 // GiveUpDeleted ends the outgoing messages to a kind that was deleted before the one with this id was
 // created. It reports whether none is left.
-func (b *Batch) GiveUpDeleted(kind string, id uint64) bool {
+func (out outbox) GiveUpDeleted(kind string, id uint64) bool {
 	text := fmt.Sprintf("kind %q was deleted and created again", kind)
-	for it := range messages.Outgoing(b.tx, 0) {
-		if it.GetOtherKind() == kind && it.IsForDeleted(id) && !b.failOutgoing(it, text) {
+	for it := range messages.Outgoing(out.tx, 0) {
+		if it.GetOtherKind() == kind && it.IsForDeleted(id) && !out.failOutgoing(it, text) {
 			return false
 		}
 	}
@@ -78,40 +78,40 @@ func (b *Batch) GiveUpDeleted(kind string, id uint64) bool {
 
 // failOutgoing ends a message whose receiver doesn't exist, with a Failure or as a dead letter. It
 // returns false, and changes nothing, if there is no room for that.
-func (b *Batch) failOutgoing(it *messages.Pending, text string) bool {
-	if it.GetIsHop() && !b.Full() {
-		b.Change(entry.Remove(it.GetNumber()))
-		if b.base.Share.Owns(it.GetKey()) {
-			b.skipDeleted(it, text)
+func (out outbox) failOutgoing(it *messages.Pending, text string) bool {
+	if it.GetIsHop() && !out.Full() {
+		out.Change(entry.Remove(it.GetNumber()))
+		if out.base.Share.Owns(it.GetKey()) {
+			out.chain.skipDeleted(it, text)
 		}
 		return true
 	}
-	ended := b.move(it, messages.DeadLetters)
+	ended := out.move(it, messages.DeadLetters)
 	ended.Outgoing, ended.Error = true, messages.ReasonNoSuchKind+": "+text
 	if it.GetCall() {
 		ended = it.Moved(messages.Inbox)
 		failure := failureOf(it.GetMessage(), messages.ReasonNoSuchKind, text)
 		if it.GetKindId() == 0 { // it was never sent
-			failure = b.refusalOf(it, messages.ReasonNoSuchKind, text)
+			failure = out.refusalOf(it, messages.ReasonNoSuchKind, text)
 		}
-		ended.Message, ended.Call = outcomeFor(awaited.For(b.tx, it), failure), false
+		ended.Message, ended.Call = outcomeFor(awaited.For(out.tx, it), failure), false
 	}
-	own := b.base.Share.Owns(it.GetKey())
-	hasRoom := it.GetCall() || messages.HasRoom(b.tx, messages.DeadLetters) // a Failure takes the place of its call
-	if b.Full() || own && !hasRoom {
+	own := out.base.Share.Owns(it.GetKey())
+	hasRoom := it.GetCall() || messages.HasRoom(out.tx, messages.DeadLetters) // a Failure takes the place of its call
+	if out.Full() || own && !hasRoom {
 		return false
 	}
-	b.Change(entry.Remove(it.GetNumber()))
+	out.Change(entry.Remove(it.GetNumber()))
 	switch {
 	case !own: // the other half of a split reports it
 	case isInquiry(it) || isInquiryReply(it): // the call itself is reported
-	case it.GetCall() && it.GetAwaited() != 0 && awaited.For(b.tx, it) == nil: // its deadline has passed
+	case it.GetCall() && it.GetAwaited() != 0 && awaited.For(out.tx, it) == nil: // its deadline has passed
 	case it.GetCall():
-		b.stopAwaiting(awaited.PositionFor(it))
-		ended.Awaited = 0
-		b.enqueue(ended)
+		out.Work.stopAwaiting(awaited.PositionFor(it))
+		ended.CallNumber, ended.Awaited = it.GetAwaited(), 0
+		out.Inbox.enqueue(ended)
 	default:
-		b.add(ended)
+		out.add(ended)
 	}
 	return true
 }

@@ -1,4 +1,4 @@
-package settings
+package claims
 
 import (
 	"errors"
@@ -7,7 +7,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
 )
 
@@ -44,23 +43,19 @@ func (us *Uniques) Named(name string) *Unique {
 // IsActive reports whether the program computes values. u may be nil.
 func (u *Unique) IsActive() bool { return u != nil && u.Value != nil }
 
-// EditionOf returns the edition of an index in this program. valuesID is the id of the hidden kind.
-func (s *Settings) EditionOf(u *Unique, valuesID uint64) claims.Edition {
-	return claims.Edition{Version: u.Version, StateVersion: s.Indexes.StateVersion(), ValuesID: valuesID}
-}
-
 // Of returns the value of a state. It runs the application's code.
 func (u *Unique) Of(state []byte) (string, error) {
 	value, err := u.Value(state)
-	if err == nil && (len(value) > claims.MaxValue || !utf8.ValidString(value)) {
-		return "", protocol.Invalid("the value has %d bytes or is not UTF-8: want up to %d bytes of UTF-8", len(value), claims.MaxValue)
+	if err == nil && (len(value) > MaxValue || !utf8.ValidString(value)) {
+		return "", protocol.Invalid("the value has %d bytes or is not UTF-8: want up to %d bytes of UTF-8", len(value), MaxValue)
 	}
 	return value, err
 }
 
 var uniqueName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 
-func (us *Uniques) validate() error {
+// Validate returns what is wrong with the declarations.
+func (us *Uniques) Validate() error {
 	var faults []error
 	active := 0
 	for _, u := range us.List() {
@@ -75,8 +70,8 @@ func (us *Uniques) validate() error {
 			active++
 		}
 	}
-	if active > claims.MaxIndexes {
-		faults = append(faults, fmt.Errorf("%d unique indexes: want at most %d", active, claims.MaxIndexes))
+	if active > MaxIndexes {
+		faults = append(faults, fmt.Errorf("%d unique indexes: want at most %d", active, MaxIndexes))
 	}
 	return errors.Join(faults...)
 }
