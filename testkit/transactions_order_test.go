@@ -50,6 +50,9 @@ func checkSerial(operations []*marketOperation, logs map[purseKey][]int) error {
 			continue
 		}
 		for i, c := range op.changes {
+			if c.Kind == ticketKind { // each of its turns is in the log, and checkTicket checks what they have seen
+				continue
+			}
 			log, seen := logs[c.purseKey], op.seen[i].Log
 			if len(seen) > len(log) || !slices.Equal(seen, log[:len(seen)]) || c.Operation != 0 && slices.Index(seen, op.number) != len(seen)-1 {
 				return fmt.Errorf("operation %d has seen %v of %s, which ends with %v", op.number, seen, c.Key, log)

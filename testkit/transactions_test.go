@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -25,11 +24,16 @@ const (
 	txUnique  = "transactions: no unique value has two owners"
 	txIndexed = "transactions: each index equals a scan"
 	txSettle  = "transactions: all end, and no key stays locked"
+	txRemind  = "transactions: a step sets and cancels reminders only if it commits"
+	txPaused  = "transactions: a paused key has no turn and doesn't change"
+	txDeleted = "transactions: a deleted state doesn't return"
+	txKept    = "transactions: a key keeps its state until it is deleted or expires"
 )
 
 // TestTransactions runs transfers, reads and changes of unique names under the faults of TestSplits. They come as
 // transactions, as single requests, as messages and reminders, and as steps of workflows. Each account keeps the
-// list of its changes, and each answer has that list, so the order of all operations can be checked.
+// list of its changes, and each answer has that list, so the order of all operations can be checked. Meanwhile
+// keys are paused, deleted and expire, and nodes stall in the middle of a chain.
 func TestTransactions(t *testing.T) {
 	testkit.Run(t, testkit.Scenario{Vary: varyTransactions, Parallel: true})
 }
@@ -40,27 +44,31 @@ func varyTransactions(r *rand.Rand, s *testkit.Scenario) {
 	shorten(r, s)
 	s.Workload = testkit.Workload{Backups: time.Duration(r.IntN(3)) * time.Second, Restore: r.IntN(2) == 0}
 	s.Chaos.Split = s.For / time.Duration(2+r.IntN(4))
-	m := &market{period: s.For, count: 20 + r.IntN(40)}
+	m := &market{period: s.For, count: 20 + r.IntN(30)}
 	for i, name := range []string{"purse", "vault"} {
 		m.kinds[i] = m.definePurses(name, ringactor.Partitions(1+r.Uint32N(3)), ringactor.History(r.IntN(2)+1, time.Minute))
 	}
 	for i := range 2 + r.IntN(7) {
 		m.accounts = append(m.accounts, purseKey{Kind: i / 2 % 2, Key: fmt.Sprint("k", i)})
 	}
+	m.defineTickets(r)
 	m.flow = workflow.Define("transfer", func(w *workflow.Run, changes []purseChange) ([]purse, error) {
 		steps, results := m.stepsOf(changes)
 		_, err := workflow.Transact(w, steps...).Get()
 		return results(), err
 	})
-	s.Kinds = []ringactor.Kind{m.kinds[0].Kind, m.kinds[1].Kind, m.flow.Kind, receipts.Kind}
+	s.Kinds = []ringactor.Kind{m.kinds[0].Kind, m.kinds[1].Kind, m.kinds[ticketKind].Kind, m.flow.Kind, receipts.Kind}
+	m.varyStalls(r, s)
+	m.clocksAgree = s.Chaos.Jump == 0 && s.Chaos.Skew == 0
 	s.Setup = m.start
 }
 
 // purse is the state of an account.
 type purse struct {
-	Balance int
-	Name    string
-	Log     []int // the operations that have changed it
+	Balance  int
+	Name     string
+	Log      []int // the operations that have changed it
+	Reminded []int // those whose reminders have come
 }
 
 type purseKey struct {
@@ -74,6 +82,10 @@ type purseChange struct {
 	Operation int
 	Amount    int
 	Rename    *string
+	// Remind, unless it is 0, makes the turn set a reminder with that delay.
+	Remind time.Duration
+	// Look and Delete are for tickets. A look leaves a receipt and changes nothing.
+	Look, Delete bool
 	// Later makes the turn send the change to its own key, as a "message" or as a "reminder".
 	Later string
 	// Until ends a reminder, which would come again for as long as its name is taken. It is a time of the
@@ -87,26 +99,43 @@ type purses struct {
 	*ringactor.Typed[purse]
 	market    *market
 	change    *ringactor.Method[purse, purseChange, purse]
+	remind    *ringactor.Method[purse, purseChange, bool]
 	byBalance *ringactor.DeclaredIndex[purse]
 	byName    *ringactor.UniqueIndex
 	items     ringactor.TypedItems[uint64, int]
 }
 
-// Each change sends its number to the receipts of its account, and stores it as an item.
+// purseTurn is the receipt for a turn. It is a message, so it arrives only if the turn commits, and outlives its key.
+type purseTurn struct {
+	Operation     int
+	At            time.Duration // when the handler ran, by the time of the world
+	Before, After []int         // the key's log
+}
+
+// Each change sends a receipt to the key of the same name in this kind, and stores its number as an item.
 var (
-	receipts = ringactor.Define[[]int]("receipts")
-	receipt  = ringactor.Handle(receipts, "Add", func(_ *ringactor.Turn, all *[]int, operation int) ([]int, error) {
-		if operation != 0 {
-			*all = append(*all, operation)
+	receipts = ringactor.Define[[]purseTurn]("receipts")
+	receipt  = ringactor.Handle(receipts, "Add", func(_ *ringactor.Turn, all *[]purseTurn, turn purseTurn) ([]purseTurn, error) {
+		if turn.Operation == 0 {
+			return *all, nil
 		}
-		return *all, nil
+		*all = append(*all, turn)
+		return nil, nil
 	})
 )
+
+func operationsOf(turns []purseTurn) (numbers []int) {
+	for _, turn := range turns {
+		numbers = append(numbers, turn.Operation)
+	}
+	return numbers
+}
 
 func (m *market) definePurses(name string, options ...ringactor.KindOption) *purses {
 	p := &purses{Typed: ringactor.Define[purse](name, options...), market: m}
 	p.items = ringactor.DefineItems[uint64, int](p.Typed, "changes")
 	p.change = ringactor.Handle(p.Typed, "Change", p.handle)
+	p.remind = ringactor.Handle(p.Typed, "Remind", p.handleReminder)
 	ringactor.OnResult(p.Typed, p.change, func(*ringactor.Turn, *purse, purse, *ringactor.Failure) error { return nil })
 	p.byBalance = ringactor.Index(p, "balance", func(x *purse) ringactor.Tuple { return ringactor.Values(x.Balance, x.Name) })
 	p.byName = ringactor.Unique(p, "name", func(x *purse) string { return x.Name })
@@ -114,11 +143,11 @@ func (m *market) definePurses(name string, options ...ringactor.KindOption) *pur
 }
 
 func (p *purses) handle(t *ringactor.Turn, x *purse, c purseChange) (purse, error) {
+	p.checkWhole(t, x)
+	p.market.stalls.noteStep(c)
 	later := c.Later
 	c.Later = ""
 	switch {
-	case p.items.Len(t) != len(x.Log):
-		return purse{}, ringactor.Refuse("items", "%d items for %v", p.items.Len(t), x.Log)
 	case later == "message":
 		p.change.Call(t, t.Key(), c) // a violation would make a dead letter of a Send
 	case later == "reminder":
@@ -126,17 +155,37 @@ func (p *purses) handle(t *ringactor.Turn, x *purse, c purseChange) (purse, erro
 		t.After(50*time.Millisecond, p.change.Message(c))
 	case c.Until != 0 && p.market.Now() > c.Until:
 	case c.Operation != 0:
-		x.Balance, x.Log = x.Balance+c.Amount, append(x.Log, c.Operation)
-		if c.Rename != nil {
-			x.Name = *c.Rename
-		}
-		p.items.Put(t, uint64(c.Operation), c.Amount)
-		receipt.Send(t, t.Key(), c.Operation)
+		turn := purseTurn{Operation: c.Operation, At: p.market.Now(), Before: x.Log}
+		p.apply(t, x, c)
+		turn.After = x.Log
+		receipt.Send(t, t.Key(), turn)
 		if x.Balance < overdraft {
 			return purse{}, ringactor.Refuse("overdraft", "the balance would be %d", x.Balance)
 		}
 	}
 	return *x, nil
+}
+
+func (p *purses) apply(t *ringactor.Turn, x *purse, c purseChange) {
+	switch {
+	case c.Look:
+	case c.Delete:
+		*x = purse{}
+		t.Delete()
+	default:
+		p.setReminders(t, x, c)
+		x.Balance, x.Log = x.Balance+c.Amount, append(x.Log, c.Operation)
+		if c.Rename != nil {
+			x.Name = *c.Rename
+		}
+		p.items.Put(t, uint64(c.Operation), c.Amount)
+	}
+}
+
+// checkWhole notices a step whose key has lost its items between the turn and the commit.
+func (p *purses) checkWhole(t *ringactor.Turn, x *purse) {
+	items := p.items.Len(t)
+	p.market.Require(txAtomic, items == len(x.Log), "%s has %d items for the changes %v", t.Key(), items, x.Log)
 }
 
 // marketOperation is what a client has done and seen.
@@ -145,6 +194,7 @@ type marketOperation struct {
 	changes []purseChange
 	// began and ended count the events of all clients. ended is 0 unless it has succeeded.
 	began, ended int
+	beganAt      time.Duration
 	seen         []purse
 	uncertain    int // attempts that may have had an effect
 	done         bool
@@ -154,11 +204,18 @@ type marketOperation struct {
 type market struct {
 	*testkit.World
 	rand     *rand.Rand
-	kinds    [2]*purses
+	kinds    [3]*purses // two of accounts, and ticketKind
 	flow     *workflow.Workflow[[]purseChange, []purse]
 	accounts []purseKey
 	period   time.Duration
 	count    int
+
+	tickets     []purseKey
+	lifetime    time.Duration // of a ticket
+	clocksAgree bool
+	deletions   []*ticketDeletion
+	pauses      []*pursePause
+	stalls      chainStalls
 
 	clock      int
 	operations []*marketOperation
@@ -180,6 +237,8 @@ func (m *market) stepsOf(changes []purseChange) (steps []ringactor.Step, results
 		return all
 	}
 }
+
+func (m *market) allKeys() []purseKey { return slices.Concat(m.accounts, m.tickets) }
 
 func (m *market) readAll() (changes []purseChange) {
 	for _, a := range m.accounts {
@@ -205,7 +264,13 @@ func (m *market) draw(number int) (changes []purseChange) {
 		if m.rand.IntN(3) == 0 || sort == 3 {
 			c.Rename = &purseNames[m.rand.IntN(len(purseNames))]
 		}
+		c.Remind = m.drawReminder()
 		rest, changes = rest+c.Amount, append(changes, c)
+	}
+	if size > 1 && m.rand.IntN(3) > 0 {
+		changes = append(changes, m.drawTicket(number))
+	} else if sort > 2 && size == 1 && m.rand.IntN(3) == 0 {
+		changes[0] = m.drawTicket(number)
 	}
 	switch sort {
 	case 2:
@@ -220,16 +285,29 @@ func (m *market) start(w *testkit.World) {
 	m.World, m.rand = w, w.Rand("market")
 	w.LowerLimits(0)
 	for number := 1; number <= m.count; number++ {
-		op := &marketOperation{number: number, changes: m.draw(number)}
-		m.operations = append(m.operations, op)
-		burst := time.Second + m.period*time.Duration(m.rand.IntN(12))/12 // so that they meet
-		w.After(burst+time.Duration(m.rand.IntN(20))*time.Millisecond, func() { m.launch(op, m.rand.IntN(8)) })
+		m.plan(m.drawMoment(), m.draw(number)...)
 	}
+	m.planDeletions()
+	m.planPauses()
+	m.planRenewal()
+	m.stalls.start(w, m.period)
 	m.expectRest(txSettle)
 	w.On(testkit.Match{Kind: "restore"}, func(testkit.Event) {
 		m.restored = true
 		m.expectRest(txSettle + " after a restore")
 	})
+}
+
+// plan adds the operation with the next number.
+func (m *market) plan(at time.Duration, changes ...purseChange) {
+	op := &marketOperation{number: len(m.operations) + 1, changes: changes}
+	m.operations = append(m.operations, op)
+	m.After(at, func() { m.launch(op, m.rand.IntN(8)) })
+}
+
+// drawMoment returns a time within one of a few bursts, so that operations meet.
+func (m *market) drawMoment() time.Duration {
+	return time.Second + m.period*time.Duration(m.rand.IntN(12))/12 + time.Duration(m.rand.IntN(20))*time.Millisecond
 }
 
 // onAnyNode runs a task, which a crash of its node may take with it.
@@ -243,12 +321,12 @@ func (m *market) onAnyNode(task func(context.Context, *node.Node)) {
 // launch runs an operation: once if way is 0 or 1, otherwise with an id until it has an outcome, and as a workflow if way is 2.
 func (m *market) launch(op *marketOperation, way int) {
 	m.clock++
-	op.began = cmp.Or(op.began, m.clock)
+	op.began, op.beganAt = cmp.Or(op.began, m.clock), cmp.Or(op.beganAt, m.Now())
 	m.onAnyNode(func(ctx context.Context, n *node.Node) {
 		op.uncertain++
 		seen, err := m.attempt(ctx, n, op, way)
 		reason := ringactor.RefusalReason(err)
-		m.Require(txAtomic, reason != "items", "operation %d: %v", op.number, err)
+		m.Require(txAtomic, reason != "results_lost" && !errors.Is(err, ringactor.ErrInvalid), "operation %d doesn't get its own answers: %v", op.number, err)
 		m.Sometimes("transactions: a unique value is taken", reason == "duplicate_name")
 		if err != nil && (reason != "" || way != 2) && !errors.Is(err, ringactor.ErrUnknownOutcome) && ctx.Err() == nil {
 			op.uncertain--
@@ -257,6 +335,9 @@ func (m *market) launch(op *marketOperation, way int) {
 			m.clock++
 			op.ended, op.seen = m.clock, seen
 			m.checkView(op.changes, seen)
+			for _, c := range op.changes {
+				m.checkNotPaused(c.purseKey, op.number, op.beganAt, m.Now())
+			}
 		}
 		op.done = op.done || err == nil || reason != ""
 	})
@@ -291,123 +372,14 @@ func (m *market) attempt(ctx context.Context, n *node.Node, op *marketOperation,
 
 // checkView checks the states that one transaction has seen.
 func (m *market) checkView(changes []purseChange, seen []purse) {
-	total, owners := 0, map[purseKey]string{}
+	total, accounts, owners := 0, 0, map[purseKey]string{}
 	for i, x := range seen {
-		total += x.Balance
+		if changes[i].Kind != ticketKind {
+			total, accounts = total+x.Balance, accounts+1
+		}
 		name := purseKey{changes[i].Kind, x.Name}
 		m.Require(txUnique, x.Name == "" || owners[name] == "", "%s and %s have the name %q", owners[name], changes[i].Key, x.Name)
 		owners[name] = changes[i].Key
 	}
-	m.Require(txTotal, len(seen) < len(m.accounts) || total == 0, "the total is %d: %+v", total, seen)
-}
-
-// expectRest lets an auditor look at everything until it has come to rest.
-func (m *market) expectRest(name string) {
-	pending := errors.New("nobody has looked yet")
-	var next time.Duration
-	m.Eventually(name, 5*time.Minute, func(testkit.View) error {
-		if i := slices.IndexFunc(m.operations, func(op *marketOperation) bool { return !op.done }); i >= 0 {
-			return fmt.Errorf("operation %d has no outcome: %+v", i+1, m.operations[i].changes)
-		}
-		if pending != nil && m.Now() >= next {
-			next = m.Now() + 2*time.Second
-			m.onAnyNode(func(ctx context.Context, n *node.Node) {
-				if err := m.audit(ctx, n); pending != nil {
-					pending = err
-				}
-			})
-		}
-		return pending
-	})
-}
-
-// audit returns an error while work is still under way.
-func (m *market) audit(ctx context.Context, n *node.Node) error {
-	began := m.clock
-	read := func() ([]purse, error) {
-		steps, results := m.stepsOf(m.readAll())
-		err := ringactor.Transact(ctx, n, steps...)
-		return results(), err
-	}
-	final, err := read()
-	if err != nil {
-		return err
-	}
-	m.checkView(m.readAll(), final)
-	for i, a := range m.accounts {
-		if got, err := receipt.Request(ctx, n, a.Key, 0); err != nil || !slices.Equal(got, final[i].Log) {
-			return fmt.Errorf("%s has the receipts %v for %v: %w", a.Key, got, final[i].Log, err)
-		}
-	}
-	var indexed, unique []error
-	for kind := range m.kinds {
-		wrongEntries, wrongOwners, err := m.compareIndexes(ctx, n, kind, final)
-		if err != nil {
-			return err
-		}
-		indexed, unique = append(indexed, wrongEntries), append(unique, wrongOwners)
-	}
-	if again, err := read(); err != nil || !reflect.DeepEqual(again, final) {
-		return errors.Join(errors.New("the accounts still change"), err)
-	}
-	m.Require(txIndexed, errors.Join(indexed...) == nil, "%v", errors.Join(indexed...))
-	m.Require(txUnique, errors.Join(unique...) == nil, "%v", errors.Join(unique...))
-	logs := map[purseKey][]int{}
-	for i, a := range m.accounts {
-		logs[a] = final[i].Log
-	}
-	var operations []*marketOperation
-	for _, op := range m.operations {
-		operations = append(operations, new(*op))
-		if op.ended > began { // the logs may lack it
-			operations[len(operations)-1].ended = 0
-		}
-	}
-	err = checkAtomic(operations, logs, m.restored)
-	m.Require(txAtomic, err == nil, "%v", err)
-	if err == nil && !m.restored {
-		err = checkSerial(operations, logs)
-		m.Require(txSerial, err == nil, "%v", err)
-	}
-	return nil
-}
-
-// compareIndexes returns what is wrong with the index and with the unique values of a kind, or why it can't tell.
-func (m *market) compareIndexes(ctx context.Context, n *node.Node, kind int, final []purse) (wrongEntries, wrongOwners, _ error) {
-	p := m.kinds[kind]
-	var scanned, found []ringactor.State[purse]
-	for x, err := range p.Scan(ctx, n) {
-		if err != nil {
-			return nil, nil, err
-		}
-		scanned = append(scanned, x)
-	}
-	slices.SortStableFunc(scanned, func(a, b ringactor.State[purse]) int {
-		return cmp.Or(cmp.Compare(a.State.Balance, b.State.Balance), cmp.Compare(a.State.Name, b.State.Name))
-	})
-	for x, err := range p.byBalance.Find(ctx, n) {
-		if err != nil {
-			return nil, nil, err
-		}
-		found = append(found, ringactor.State[purse]{Key: x.Key, State: *x.State})
-	}
-	if !reflect.DeepEqual(scanned, found) {
-		wrongEntries = fmt.Errorf("%s has the states %+v, and its index %+v", p.Name, scanned, found)
-	}
-	for _, name := range purseNames[:len(purseNames)-1] {
-		want := ""
-		for i, a := range m.accounts {
-			if a.Kind == kind && final[i].Name == name {
-				want = a.Key
-			}
-		}
-		owner, err := p.byName.Lookup(ctx, n, name)
-		if err != nil {
-			return nil, nil, err
-		}
-		if owner != want {
-			wrongOwners = fmt.Errorf("the name %s of kind %s belongs to %q, but %q has it", name, p.Name, owner, want)
-		}
-	}
-	return wrongEntries, wrongOwners, nil
+	m.Require(txTotal, accounts < len(m.accounts) || total == 0, "the total is %d: %+v", total, seen)
 }
