@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"log/slog"
 	"reflect"
 	"sync/atomic"
 	"unsafe"
@@ -90,6 +91,15 @@ func hasSpawner(props *actor.Props) bool {
 func mailboxOfProcess(process *actor.ActorProcess) actor.Mailbox {
 	field := reflect.ValueOf(process).Elem().FieldByName("mailbox")
 	return *(*actor.Mailbox)(unsafe.Pointer(field.UnsafeAddr()))
+}
+
+// SetProtoactorLogger replaces the logger that protoactor itself writes to, and that actors get from their context. No
+// actor of the system may log at the same time.
+func SetProtoactorLogger(as *actor.ActorSystem, log *slog.Logger) {
+	if as.Logger() != log {
+		field := reflect.ValueOf(as).Elem().FieldByName("logger")
+		*(**slog.Logger)(unsafe.Pointer(field.UnsafeAddr())) = log
+	}
 }
 
 // forgetStopped makes the PID of a stopped actor drop the process that it has cached, as the next message to it would.

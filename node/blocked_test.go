@@ -65,6 +65,7 @@ func TestBlockedHandlers(t *testing.T) {
 	first := make(chan error, 1)
 	go func() { first <- request() }()
 	awaitFinding(true)
+	flushLog(n)
 	if log := out.String(); !strings.Contains(log, "key=user-1") || !strings.Contains(log, "waitInHandler") {
 		t.Errorf("the log lacks key or stack:\n%s", log)
 	}

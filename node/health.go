@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/node/admin"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/survey"
@@ -24,6 +25,8 @@ import (
 const (
 	healthTimeout = 2 * time.Second
 	catchUpTime   = 200 * time.Millisecond
+	// hangsForGood is after how long a restart is the best cure for a partition's server that hangs.
+	hangsForGood = 3 * serving.Patience
 )
 
 // health answers the health checks of a node.
@@ -45,6 +48,17 @@ func (h health) checkLive() error {
 	for _, loop := range h.livenessChecks() {
 		if _, err := live.Ask(ctx, h.node.system.ActorSystem, h.node.system.NewLocalPID(loop.name), loop.message); err != nil {
 			return fmt.Errorf("actor %s does not answer: %w", loop.name, err)
+		}
+	}
+	return h.checkServers(hangsForGood)
+}
+
+// checkServers fails if the server of a partition has been handling one message for a time.
+func (h health) checkServers(limit time.Duration) error {
+	system := h.node.system
+	for _, group := range serving.PulsesOf(system.ActorSystem).Hanging(limit, system.Env().Boot()) {
+		if _, runs := system.ProcessRegistry.GetLocal(actors.RaftName(group)); runs { // otherwise the node has given the server up
+			return fmt.Errorf("the server of group %s has been hanging for over %v", group, limit)
 		}
 	}
 	return nil
@@ -109,6 +123,9 @@ func (h health) readyConditions() []client.Condition {
 
 // missingReplicas says why the node's replicas don't let it be ready, or returns "".
 func (h health) missingReplicas(ctx context.Context) string {
+	if err := h.checkServers(serving.Patience); err != nil {
+		return err.Error()
+	}
 	system := h.node.system
 	res, err := live.Ask(ctx, system.ActorSystem, system.NewLocalPID(actors.NameHealth), &survey.GetReadiness{})
 	if readiness, ok := res.(*survey.Readiness); ok {

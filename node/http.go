@@ -24,6 +24,7 @@ import (
 // httpServers are the node's HTTP listeners: the admin API, and optionally a second one for health and metrics only.
 type httpServers struct {
 	server *admin.Server
+	audit  *access.Audit // may be nil
 	log    *zap.Logger
 }
 
@@ -59,7 +60,7 @@ func (r *root) startHTTPServers(actor.Context) error {
 	if err != nil {
 		return err
 	}
-	r.http = &httpServers{server: server, log: r.log}
+	r.http = &httpServers{server: server, audit: audit, log: r.log}
 	if devhost.Of(n.System()) != nil { // the command dev listens, and passes the requests on
 		r.publish(func(f *nodeState) { f.adminAddress = cfg.Bind })
 	} else if cfg.Bind != config.AdminOff {
@@ -131,6 +132,7 @@ func (d *httpServers) close() {
 	if err := d.server.Shutdown(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		d.log.Warn("http server did not close", zap.Error(err))
 	}
+	d.audit.Flush()
 }
 
 // adminTLS returns the TLS configuration of the admin API, which uses the node's certificate. It returns nil for a loopback address, where the

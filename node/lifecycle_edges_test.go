@@ -85,7 +85,8 @@ func TestConflictingMetricDoesNotEndTheProcess(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "rivven_build_info", Help: "Of the app."}))
 	core, logs := observer.New(zap.WarnLevel)
-	newFleet(t, 1).start(0, node.WithMetrics(registry, registry), node.WithLogger(zap.New(core)))
+	n := newFleet(t, 1).start(0, node.WithMetrics(registry, registry), node.WithLogger(zap.New(core)))
+	flushLog(n)
 	if logs.FilterMessage("metric not exported").Len() != 1 {
 		t.Errorf("the log has %v", logs.All())
 	}

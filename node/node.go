@@ -16,8 +16,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
+	"github.com/hupe1980/rivven-cluster/node/internal/spool"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
@@ -37,6 +39,7 @@ type Node struct {
 	done    chan struct{}
 	state   atomic.Pointer[nodeState]
 	ring    atomic.Pointer[memberRing]
+	spools  []*spool.Queue
 
 	reloaded  atomic.Pointer[Config] // the configuration since the last Reload; nil before
 	reloading sync.Mutex
@@ -162,10 +165,12 @@ func (n *Node) install(system *actor.ActorSystem) {
 	if n.opts.log != nil {
 		add = append(add, n.opts.log)
 	}
-	if n.opts.tracing != nil {
-		add = append(add, actors.WithTracer(newTracer(n.opts.tracing, n.cfg.ID)))
-	}
 	n.system = live.Install(system, add...)
+	system.Extensions.Register(serving.NewPulses())
+	n.spoolDiagnostics()
+	if n.opts.tracing != nil {
+		actors.WithTracer(newTracer(n.opts.tracing, n.cfg.ID))(n.system)
+	}
 	if n.opts.logLevel != nil {
 		recent := &bundlelog.Lines{}
 		actors.WithLogger(recent.Follow(n.system.Log()))(n.system)

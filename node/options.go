@@ -106,7 +106,8 @@ type Storage struct {
 	budgets    budgetLimits // the defaults for this machine; a storage of WithStorage has none
 }
 
-// WithLogger sets the logger; the default is the actor system's.
+// WithLogger sets the logger; the default is the actor system's. The node writes to both through queues, and drops
+// and counts lines if they can't keep up.
 func WithLogger(log *zap.Logger) Option {
 	return func(o *options) { o.log = actors.WithLogger(log) }
 }

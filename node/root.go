@@ -265,6 +265,7 @@ func (r *root) close() {
 			r.node.addErr(fmt.Errorf("node %d: close the log: %w", r.node.cfg.ID, err))
 		}
 	}
+	r.node.flushDiagnostics()
 	r.node.setErr(ErrStopped)
 	close(r.node.done)
 	select {

@@ -117,12 +117,14 @@ func TestAuditFileCanBeRotated(t *testing.T) {
 	}
 	now := time.Now()
 	audit.Write(Record{Time: now, Principal: "alice", Path: "/first"})
+	audit.Flush()
 	if err := os.Rename(file, file+".1"); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 * maxRefusals {
 		audit.WriteRefusal(Record{Time: now, Path: "/" + strings.Repeat("x", 9000), Result: "unauthorized"})
 	}
+	audit.Flush()
 	records := func(file string) (out []Record) {
 		b, err := os.ReadFile(file)
 		if err != nil {

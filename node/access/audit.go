@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/node/internal/spool"
 )
 
 // Stderr, as the path of an audit file, writes the records to the standard error.
@@ -41,6 +43,7 @@ type Audit struct {
 	path    string
 	log     *zap.Logger
 	metrics actors.Metrics
+	queue   spool.Queue
 
 	mu       sync.Mutex
 	failing  bool
@@ -55,6 +58,7 @@ func OpenAudit(path string, log *zap.Logger, metrics actors.Metrics) (*Audit, er
 	if err := a.append(nil); err != nil {
 		return nil, fmt.Errorf("audit file: %w", err)
 	}
+	a.queue.CountIn(a.lost("slow"))
 	return a, nil
 }
 
@@ -71,20 +75,32 @@ func (a *Audit) WriteRefusal(r Record) {
 	skip := a.refusals > maxRefusals
 	a.mu.Unlock()
 	if skip {
-		a.lost("rate")
+		a.lost("rate").Add(1)
 		return
 	}
 	a.Write(r)
 }
 
 // Write writes a record. If that fails, the log says so once, and the lost records are counted. A nil Audit writes nothing.
+// It doesn't wait for a file that is slow: up to 8 MiB of records are queued, and further ones are lost.
 func (a *Audit) Write(r Record) {
 	if a == nil {
 		return
 	}
 	r.Time = r.Time.UTC()
-	r.Path = r.Path[:min(len(r.Path), maxPathBytes)]
-	r.Detail = r.Detail[:min(len(r.Detail), maxDetailBytes)]
+	r.Path = strings.Clone(r.Path[:min(len(r.Path), maxPathBytes)]) // the queue must not keep the rest in memory
+	r.Detail = strings.Clone(r.Detail[:min(len(r.Detail), maxDetailBytes)])
+	a.queue.Write(len(r.Path)+len(r.Detail), func() { a.write(r) })
+}
+
+// Flush waits up to two seconds for the records that are queued.
+func (a *Audit) Flush() {
+	if a != nil {
+		a.queue.Flush()
+	}
+}
+
+func (a *Audit) write(r Record) {
 	line, err := json.Marshal(r)
 	if err == nil {
 		err = a.append(append(line, '\n'))
@@ -92,7 +108,7 @@ func (a *Audit) Write(r Record) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err != nil {
-		a.lost("write")
+		a.lost("write").Add(1)
 		if !a.failing {
 			a.log.Error("audit records are being lost", zap.String("file", a.path), zap.Error(err))
 		}
@@ -114,6 +130,6 @@ func (a *Audit) append(line []byte) error {
 	return err
 }
 
-func (a *Audit) lost(reason string) {
-	a.metrics.Counter("rivven_admin_audit_lost_total", "Records of the audit stream that were not written, by reason.", "reason", reason).Add(1)
+func (a *Audit) lost(reason string) actors.Counter {
+	return a.metrics.Counter("rivven_admin_audit_lost_total", "Records of the audit stream that were not written, by reason.", "reason", reason)
 }

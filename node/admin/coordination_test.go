@@ -213,8 +213,12 @@ func testTokensAreLimitedToPrefixes(t *testing.T, shop *shoptest.Shop) {
 		}
 	}
 
-	audit := string(must(os.ReadFile(shop.AuditFile))(t))
-	if !strings.Contains(audit, `"detail":"put \"jobs/1\""`) || strings.Contains(audit, "keepalive") {
+	var audit string
+	shop.Until("the audit stream has the transaction", func() bool {
+		audit = string(must(os.ReadFile(shop.AuditFile))(t))
+		return strings.Contains(audit, `"detail":"put \"jobs/1\""`)
+	})
+	if strings.Contains(audit, "keepalive") {
 		t.Errorf("the audit stream lacks the keys of a transaction, or has keep-alives:\n%s", audit)
 	}
 }

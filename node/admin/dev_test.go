@@ -88,6 +88,7 @@ func TestDevActionsAreGuardedAndAudited(t *testing.T) {
 		}
 	}
 	w.http.Close() // waits for the records
+	audit.Flush()
 	records, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -201,6 +201,7 @@ func TestCallsToKindsAreAudited(t *testing.T) {
 		r.do(t, w.url)
 	}
 	w.http.Close() // waits for the records
+	audit.Flush()
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

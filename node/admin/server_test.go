@@ -444,6 +444,7 @@ func TestRolesAndAudit(t *testing.T) {
 		}
 	}
 	w.http.Close() // waits for the handlers
+	audit.Flush()
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

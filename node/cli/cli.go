@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/run"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/spool"
 )
 
 // The exit codes.
@@ -80,7 +81,13 @@ func (a App) execute(ctx context.Context, args []string, stdout, stderr io.Write
 	if err == nil {
 		return ExitOK, nil
 	}
-	i.report(err)
+	if c.Name() == "run" { // the process must end even if nobody reads its log, or nothing would restart it
+		var last spool.Queue
+		last.Write(0, func() { i.report(err) })
+		last.Flush()
+	} else {
+		i.report(err)
+	}
 	stop()                                                             // A signal that has ended the context is now in the channel.
 	if len(interrupts) > 0 && c.Name() != "run" && c.Name() != "dev" { // Ctrl-C is the usual way to stop these two.
 		return exitCode(err), os.Interrupt

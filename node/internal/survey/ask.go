@@ -12,7 +12,8 @@ import (
 const (
 	// statusTimeout is how long a replica may take to answer.
 	statusTimeout = time.Second
-	// servingTimeout is how long the server of a partition may take. A slower one is busy with handlers.
+	// servingTimeout is how long the server of a partition may take. A slower one is busy with handlers,
+	// or hangs: its pulse says which.
 	servingTimeout = 200 * time.Millisecond
 	// window is the number of requests that a survey keeps open.
 	window = 64

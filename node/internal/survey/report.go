@@ -147,6 +147,10 @@ func findObstacle(ctx actor.Context, r *Replica, done func()) {
 		} else if errors.Is(err, actors.ErrDeadLetter) {
 			r.Obstacle = "it runs no server for the partition"
 		}
+		stalled := serving.PulsesOf(ctx.ActorSystem()).StalledFor(r.Group, actors.EnvOf(ctx).Boot())
+		if r.Obstacle == "" && stalled >= serving.Patience {
+			r.Obstacle = "it has made no progress for " + stalled.Truncate(time.Second).String()
+		}
 		done()
 	})
 }

@@ -289,6 +289,7 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 
 // answer tells all who wait for a batch: the server's own parts, the routers, and the operators.
 func (p *pipeline) answer(ctx actor.Context, b *batch) {
+	p.pulse.Progress()
 	p.screen.answered(b)
 	for _, h := range b.Panicked {
 		p.findings.notePanic(h)

@@ -121,6 +121,7 @@ func (s *server) Receive(ctx actor.Context) { s.guard(ctx, func() { s.dispatch(c
 // guard runs all that the server does for one message. If the state can't be read, the server begins
 // again as after an election: the replica has halted, or has a later state by then.
 func (s *server) guard(ctx actor.Context, f func()) {
+	s.pulse.Begin(actors.EnvOf(ctx).Boot())
 	s.resumeAfterWatchdog(ctx)
 	serving, began := s.serving, time.Duration(0)
 	if serving {
@@ -131,6 +132,7 @@ func (s *server) guard(ctx actor.Context, f func()) {
 	if serving { // not deferred, because a goroutine that was left behind would run it
 		s.load.busy.time += s.env.Boot() - began
 	}
+	s.pulse.End(s.hasWork())
 }
 
 func (s *server) afterFault(ctx actor.Context, err error) {
@@ -153,6 +155,7 @@ func (s *server) dispatch(ctx actor.Context) {
 	case *actor.Stopping, *actor.Restarting:
 		s.stepDown(ctx, s.term, nil)
 		s.room.count(&replica.State{})
+		serving.PulsesOf(ctx.ActorSystem()).Remove(s.name, &s.pulse)
 	case *renew:
 		if m == s.renewal {
 			s.renew(ctx)
@@ -225,6 +228,7 @@ func (s *server) start(ctx actor.Context) {
 	}
 	self := ctx.Self()
 	s.activities.onPermits = func() { sys.Root.Send(self, &permitsReady{}) }
+	serving.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
 	s.replica.Attach(s.env)
 	s.subscribe(ctx)
 }

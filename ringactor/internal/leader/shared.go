@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/crashes"
+	"github.com/hupe1980/rivven-cluster/internal/serving"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/split"
@@ -28,6 +29,7 @@ type shared struct {
 	replica *replica.Replica
 	cluster *Cluster
 	crashes *crashes.Guard // may be nil
+	pulse   serving.Pulse
 	env     actors.Env
 	log     *zap.Logger
 	metrics instruments

@@ -37,6 +37,7 @@ type server struct {
 	quietTo time.Duration // no warning is logged before it
 	metrics instruments
 	crashes *crashes.Guard // may be nil
+	pulse   serving.Pulse
 	group   *actor.PID
 	node    uint64 // 0 until the group has answered
 	renewal *renew
@@ -84,6 +85,8 @@ func newServer(h *Host, id partition.Group, sessions map[uint64]*session) *serve
 
 // Receive handles one message.
 func (s *server) Receive(ctx actor.Context) {
+	s.pulse.Begin(actors.EnvOf(ctx).Boot())
+	defer s.pulse.End(false) // requests wait only for their own actors
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		s.start(ctx)
@@ -152,11 +155,13 @@ func (s *server) start(ctx actor.Context) {
 	s.metrics = newInstruments(sys.Metrics(), s.id.Kind)
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.answers = newReturnAddress(ctx)
+	serving.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)
 	s.subscribe(ctx)
 }
 
 // stop answers all requests. protoactor stops the actors after it.
 func (s *server) stop(ctx actor.Context) {
+	serving.PulsesOf(ctx.ActorSystem()).Remove(s.name, &s.pulse)
 	s.collectAnswers(ctx)
 	s.endService()
 	s.endStreak(ctx.ActorSystem(), false)

@@ -259,6 +259,9 @@ func (c *cluster) stop() error {
 	all.Wait()
 	closeListeners(c.listeners)
 	stopTraces(c.traces)
+	if c.terminal != nil {
+		c.terminal.queue.Flush()
+	}
 	if c.client != nil {
 		c.client.Close()
 	}

@@ -14,12 +14,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
+	"github.com/hupe1980/rivven-cluster/node/internal/spool"
 )
 
 // nodeLog is the log of a node, whose level can change.
 type nodeLog struct {
 	*zap.Logger
 	level zap.AtomicLevel
+	queue *spool.Queue
 }
 
 // newLogger writes one line for each event. It adds no stack traces: the errors of a node have causes outside its code.
@@ -36,7 +38,7 @@ func newLogger(cfg config.Log, w io.Writer) (*nodeLog, error) {
 		encoder = zapcore.NewConsoleEncoder(encoding)
 	}
 	l := &nodeLog{level: zap.NewAtomicLevelAt(level)}
-	l.Logger = zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), l.level))
+	l.Logger, l.queue = spool.Zap(zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), l.level)))
 	return l, nil
 }
 

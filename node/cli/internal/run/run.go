@@ -76,6 +76,9 @@ func (a program) runNode(ctx context.Context, o runOptions) error {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // its default is to end the process, without draining
 	defer signal.Stop(hangups)
+	brokenPipes := make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE) // its default is to end the process when the reader of the log has gone
+	defer signal.Stop(brokenPipes)
 	cfg, err := config.Load(o.file)
 	if err != nil && o.file == "" {
 		return command.Usage("%w\nname a configuration file with --config, or set the variables, such as RIVVEN_NODE_ID", err)
@@ -90,6 +93,7 @@ func (a program) runNode(ctx context.Context, o runOptions) error {
 	if err != nil {
 		return command.Usage("%w", err)
 	}
+	defer log.queue.Flush()
 	traces, err := otlp.FromEnvironment(a.app.Name, os.Getenv, log.Logger)
 	if err != nil {
 		return command.Usage("%w", err)
