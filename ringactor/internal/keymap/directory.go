@@ -18,6 +18,8 @@ type Directory interface {
 	Partition(kind string, index uint32) Partition
 	// Index returns the log index that the metadata have reached.
 	Index() uint64
+	// Config returns a key of the configuration. The revision is 0 if there is no such key.
+	Config(key string) (value []byte, revision uint64)
 }
 
 // Partition is what the metadata say of a partition that is split off another one.
@@ -48,3 +50,4 @@ func (noDirectory) Deletions() uint64                  { return 0 }
 func (noDirectory) Regrouped() uint64                  { return 0 }
 func (noDirectory) Partition(string, uint32) Partition { return Partition{} }
 func (noDirectory) Index() uint64                      { return 0 }
+func (noDirectory) Config(string) ([]byte, uint64)     { return nil, 0 }

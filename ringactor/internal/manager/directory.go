@@ -104,3 +104,8 @@ func (d *directory) AbsentSince(name string) time.Duration { return max(d.vanish
 func (d *directory) Deletions() uint64 { return d.deletions }
 
 func (d *directory) Regrouped() uint64 { return d.regrouped }
+
+func (d *directory) Config(key string) (value []byte, revision uint64) {
+	entry := d.state.Config(key)
+	return entry.GetValue(), entry.GetRevision()
+}

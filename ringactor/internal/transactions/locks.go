@@ -3,6 +3,7 @@ package transactions
 import (
 	"iter"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/store"
 )
@@ -56,4 +57,18 @@ func Remember(tx *store.Tx, x *Outcome, limit int) {
 		oldest, _, _ := Outcomes.Rows(tx).From("")
 		Outcomes.Delete(tx, oldest)
 	}
+}
+
+// RememberFirst is for a decision that has reached the first key. Nobody asks that key for it, so the partition
+// only stores it if it has no other, for [MayPredate]. A turn that merely changes unique values doesn't count.
+func RememberFirst(tx *store.Tx, h *Hop) {
+	if Outcomes.Len(tx) == 0 && h.GetPhase() == Commit && len(h.GetSteps()) > 1 && h.Steps[1].GetKind() != claims.Kind {
+		Outcomes.Put(tx, &Outcome{Id: h.GetId(), Committed: true})
+	}
+}
+
+// MayPredate reports whether the partition may have taken part in a transaction that began before a Unix time.
+func MayPredate(tx *store.Tx, timeMs int64) bool {
+	oldest, _, found := Outcomes.Rows(tx).From("")
+	return found && (oldest < string(NewID(timeMs, 0)) || Outcomes.Len(tx) >= MaxOutcomes)
 }

@@ -150,6 +150,7 @@ func (ch chain) settle(lock *transactions.Lock, h *transactions.Hop) {
 	}
 	if h.GetAt() == 0 {
 		ch.Decided.count(h)
+		transactions.RememberFirst(ch.tx, h)
 		ch.conclude(key, lock.GetOrigin(), h)
 	}
 	ch.Waiters.touch(key)

@@ -131,6 +131,8 @@ func (localDirectory) Deletions() uint64 { return 0 }
 
 func (localDirectory) Regrouped() uint64 { return 0 }
 
+func (localDirectory) Config(string) ([]byte, uint64) { return nil, 0 }
+
 func (localDirectory) Index() uint64 { return 0 }
 
 type localRunner struct {
