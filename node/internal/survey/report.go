@@ -180,12 +180,19 @@ func replicaOf(group string, st *consensus.Status) *Replica {
 		r.VoterNodes = append(r.VoterNodes, p.GetNodeId())
 	}
 	for _, p := range st.GetProgress() {
-		r.Copying = r.Copying || p.GetSnapshotting()
+		r.Copying = r.Copying || p.GetSnapshotting() || awaitsSnapshot(p, st)
 		if id := p.GetPeer().GetReplica(); id != r.Id && isBehind(p, st) {
 			r.Behind = append(r.Behind, id)
 		}
 	}
 	return r
+}
+
+// awaitsSnapshot reports whether a new replica answers but has no state yet. Taking, checking and
+// installing a large snapshot take time too, and show no progress.
+func awaitsSnapshot(p *consensus.Progress, leader *consensus.Status) bool {
+	answers := p.GetSilentMs() >= 0 && p.GetSilentMs() <= maxSilence.Milliseconds()
+	return p.GetLearner() && p.GetMatch() == 0 && answers && leader.GetSnapshotError() == ""
 }
 
 func isBehind(p *consensus.Progress, leader *consensus.Status) bool {
