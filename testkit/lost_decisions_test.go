@@ -23,7 +23,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
 
-const decisionsSettle = "transactions: a repair leaves no key locked unnoticed"
+const (
+	decisionsSettle  = "transactions: a repair leaves no key locked unnoticed"
+	tearsAreReported = "transactions: the status reports that a repair may have torn some"
+)
 
 // TestLostDecisions repairs one of the three kinds in a chain of transactions from a backup that was taken under load.
 func TestLostDecisions(t *testing.T) {
@@ -43,6 +46,16 @@ const chainKeys = 4
 
 // playChain runs a script once the load has begun.
 func playChain(s *Scenario, script func(*chain)) {
+	playIdleChain(s, func(c *chain) {
+		c.try("all kinds serve", func() error {
+			return c.run(func(ctx context.Context, n *node.Node) error { return c.add(ctx, n, 0, 0) })
+		})
+		c.load()
+		script(c)
+	})
+}
+
+func playIdleChain(s *Scenario, script func(*chain)) {
 	c := &chain{}
 	for _, name := range []string{"a", "b", "c"} {
 		c.kinds = append(c.kinds, ringactor.Durable(name, func(_ *ringactor.Turn, sum *wrapperspb.Int64Value, m proto.Message) (proto.Message, error) {
@@ -55,10 +68,6 @@ func playChain(s *Scenario, script func(*chain)) {
 	s.Setup = func(w *World) {
 		c.World = w
 		w.AwaitLeader(20 * time.Second)
-		w.try("all kinds serve", func() error {
-			return c.run(func(ctx context.Context, n *node.Node) error { return c.add(ctx, n, 0, 0) })
-		})
-		c.load()
 		script(c)
 	}
 }
@@ -86,6 +95,7 @@ func VaryLostDecisions(r *rand.Rand, s *Scenario) {
 		}
 		c.repair(partition.Group{Kind: c.kinds[lost].Name}, saved)
 		c.check(lost)
+		c.Require(tearsAreReported, c.reports(client.CauseTransactionsTorn), "kind %d was repaired", lost)
 	})
 }
 
@@ -220,6 +230,29 @@ func TestLongLocksAreReported(t *testing.T) {
 			c.Node(4).Restart()
 			c.RunFor(30 * time.Second)
 			c.Require("transactions: the report ends with the lock", !c.reports(client.CauseKeysLocked), "")
+		})
+	}})
+}
+
+// TestTornTransactionIsReported repairs from a backup that is older than the only transaction, so that
+// only the partition of its first key knows of it.
+func TestTornTransactionIsReported(t *testing.T) {
+	t.Parallel()
+	Run(t, Scenario{Vary: func(_ *rand.Rand, s *Scenario) {
+		playIdleChain(s, func(c *chain) {
+			c.RunFor(20 * time.Second)
+			saved := &backup{cluster: c.Node(1).disk.ClusterID()}
+			err := saved.check(c.readBackup())
+			c.Require("backup: whole", err == nil, "%v", err)
+			err = c.run(func(ctx context.Context, n *node.Node) error {
+				on := ringactor.On[*wrapperspb.Int64Value]
+				return ringactor.Transact(ctx, n, on(c.kinds[0], "0", wrapperspb.Int64(-1)), on(c.kinds[1], "0", wrapperspb.Int64(1)))
+			})
+			c.Require("the transaction succeeds", err == nil, "%v", err)
+			c.repair(partition.Group{Kind: "c"}, saved)
+			c.Require("transactions: the repair of another kind tears none", !c.reports(client.CauseTransactionsTorn), "")
+			c.repair(partition.Group{Kind: "b"}, saved)
+			c.Require(tearsAreReported, c.reports(client.CauseTransactionsTorn), "")
 		})
 	}})
 }

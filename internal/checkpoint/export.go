@@ -102,13 +102,18 @@ func (k *keptSnapshot) Close() error {
 
 // Verify reads all that OpenSnapshot would, and returns the reference of what it has read.
 func Verify(files Snapshots, ref *logbase.SnapshotRef) (*logbase.SnapshotRef, error) {
+	return VerifyTo(files, ref, io.Discard)
+}
+
+// VerifyTo is like [Verify], but also writes what it reads of a checkpoint to progress.
+func VerifyTo(files Snapshots, ref *logbase.SnapshotRef, progress io.Writer) (*logbase.SnapshotRef, error) {
 	if s := Of(files); s != nil && ref.IsCheckpoint() {
 		p, err := s.pin(ref, false)
 		if err != nil {
 			return nil, err
 		}
 		defer p.end()
-		exported, err := p.writeSnapshot(io.Discard)
+		exported, err := p.writeSnapshot(progress)
 		if err != nil {
 			return nil, err
 		}

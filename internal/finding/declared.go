@@ -324,4 +324,24 @@ var (
 			Description: "A field was renamed or has another type, so the new program can't read what the old one stores.",
 		},
 	})
+	TransactionsTorn = declare(Type{
+		Cause: "transactions_torn", ExitCode: 50,
+		Summary: "a repair may have undone parts of transactions",
+		Detail:  "This is reported until you run `repair accept`.",
+		Link:    "repair.md#torn-transactions",
+		Alert: &Alert{
+			Name: "RivvenTransactionsTorn", For: 10 * time.Minute,
+			Description: "Totals that span several keys may be wrong.",
+		},
+	})
+	UniqueStale = declare(Type{
+		Cause: "unique_stale", ExitCode: 51,
+		Summary: "a unique index needs a rebuild after a repair",
+		Link:    "repair.md#unique-values",
+		List:    &List{Title: "Indexes", View: "index"},
+		Alert: &Alert{
+			Name: "RivvenUniqueStale", For: 10 * time.Minute,
+			Description: "Until then it may allow duplicates, and refuse values that are free.",
+		},
+	})
 )

@@ -28,10 +28,8 @@ func (in inspection) listDuplicates() (any, error) {
 	return in.kind.Duplicates(in.Context(), in.PathValue("index"), in.Get("after"), in.limit)
 }
 
-func checkUnique(repair bool) inspector {
-	return func(in inspection) (any, error) {
-		return in.kind.CheckUnique(in.Context(), in.PathValue("index"), repair, in.Get("after"))
-	}
+func (in inspection) verifyUnique() (any, error) {
+	return in.kind.CheckUnique(in.Context(), in.PathValue("index"), false, in.Get("after"))
 }
 
 func (in inspection) dropUnique() (any, error) {

@@ -1255,6 +1255,18 @@ paths:
         "403": {$ref: "#/components/responses/Error"}
         "409": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
+  /v1/repair/accept:
+    post:
+      summary: End the finding that earlier repairs may have torn transactions.
+      responses:
+        "204": {description: The finding ends within a few seconds.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
   /v1/repair/set-aside:
     delete:
       summary: Delete the copies that repairs have set aside.
@@ -2148,6 +2160,8 @@ components:
                   - unique_missing
                   - backup_failing
                   - programs_conflict
+                  - transactions_torn
+                  - unique_stale
                   # End of what is generated.
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               kinds: {type: array, items: {type: string}, description: The names of the affected kinds.}

@@ -90,6 +90,7 @@ func (s *Server) routeTable() []route {
 		{pattern: "DELETE /v1/limits/{name}/override", serve: limitHandlers{s}.resetLimit},
 		{pattern: "POST /v1/repair/plan", serve: repairHandlers{s}.planRepair, query: repairParameters, body: streamedBody, slow: true},
 		{pattern: "POST /v1/repair", serve: repairHandlers{s}.applyRepair, query: append(repairParameters, "confirm_stopped"), body: streamedBody, slow: true},
+		{pattern: "POST /v1/repair/accept", serve: repairHandlers{s}.acceptRepairs},
 		{pattern: "DELETE /v1/repair/set-aside", serve: repairHandlers{s}.deleteSetAside, query: []string{"lost"}, slow: true},
 		{pattern: "GET /v1/config", serve: configs.listConfig, query: pageParameters},
 		{pattern: "GET /v1/config/{key...}", serve: configs.getConfig, query: []string{"stale"}},

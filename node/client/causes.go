@@ -44,6 +44,8 @@ const (
 	CauseUniqueMissing      Cause = "unique_missing"       // 47: a leader's program lacks a unique index
 	CauseBackupFailing      Cause = "backup_failing"       // 48: backups on a schedule fail, or are overdue
 	CauseProgramsConflict   Cause = "programs_conflict"    // 49: the programs of the nodes don't fit together
+	CauseTransactionsTorn   Cause = "transactions_torn"    // 50: a repair may have undone parts of transactions
+	CauseUniqueStale        Cause = "unique_stale"         // 51: a unique index needs a rebuild after a repair
 
 	// End of what is generated.
 )

@@ -80,6 +80,11 @@ func (c *Client) ApplyRepair(ctx context.Context, o RepairOptions) (*Repair, err
 	return send[Repair](ctx, c, r)
 }
 
+// AcceptRepairs ends the finding [CauseTransactionsTorn] for all repairs and recoveries so far. It changes no key.
+func (c *Client) AcceptRepairs(ctx context.Context) error {
+	return c.do(ctx, call{method: http.MethodPost, path: "/v1/repair/accept", write: true}, nil)
+}
+
 // DeleteSetAside deletes the copies that repairs have set aside, and returns them. All nodes but
 // the lost ones must run.
 func (c *Client) DeleteSetAside(ctx context.Context, lost ...uint64) (*Repair, error) {

@@ -326,6 +326,24 @@ groups:
           description: A field was renamed or has another type, so the new program can't read what the old one stores.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenprogramsconflict
 
+      - alert: RivvenTransactionsTorn
+        expr: max by (job) (rivven_health_findings{cause="transactions_torn"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A repair may have undone parts of transactions
+          description: Totals that span several keys may be wrong.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivventransactionstorn
+
+      - alert: RivvenUniqueStale
+        expr: max by (job) (rivven_health_findings{cause="unique_stale"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A unique index needs a rebuild after a repair
+          description: Until then it may allow duplicates, and refuse values that are free.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuniquestale
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

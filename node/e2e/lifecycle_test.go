@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -179,6 +181,24 @@ func (l *lifecycle) loseTwoDisks() {
 		l.t.Fatal(err)
 	}
 	l.t.Logf("the repair has left %d gaps", gaps)
+	l.endFinding(client.CauseUniqueStale, "indexes", "rebuild", "counter", "large")
+	l.endFinding(client.CauseTransactionsTorn, "repair", "accept")
+}
+
+// endFinding waits for a finding, runs a command, and waits until the finding has gone.
+func (l *lifecycle) endFinding(cause client.Cause, command ...string) {
+	l.t.Helper()
+	awaitStatus := func(want bool) {
+		l.until(fmt.Sprintf("%s is reported: %t", cause, want), patience, func(context.Context) error {
+			if out, _ := l.try(l.members[0], "status"); strings.Contains(string(out), string(cause)) != want {
+				return fmt.Errorf("the status is:\n%s", out)
+			}
+			return nil
+		})
+	}
+	awaitStatus(true)
+	l.operate(command...)
+	awaitStatus(false)
 }
 
 // destroyAndRestore may lose the writes since the backup began. The restored node serves all keys

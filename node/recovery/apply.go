@@ -31,7 +31,7 @@ func (p *Plan) Apply(t Target) (*NewCluster, error) {
 	if cluster != nil || err != nil {
 		return cluster, err
 	}
-	s, err := openDataDirectory(t.DataDir, t.NodeID, t.Now)
+	s, err := Survivor{DataDir: t.DataDir, NodeID: t.NodeID, Now: t.Now, Progress: t.Progress}.open()
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +83,9 @@ func (p *Plan) stage(s *dataDirectory, t Target) (*staging, *NewCluster, error) 
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := l.noteRecovery(t.Now); err != nil {
+		return nil, nil, err
+	}
 	st, err := newStaging(t)
 	if err != nil {
 		return nil, nil, err
@@ -131,9 +134,12 @@ func (st *staging) copyGroups(all *survivors, kept []SelectedGroup, derived []De
 			return err
 		}
 	}
+	copied := 0
 	for _, p := range all.plans {
 		for _, g := range p.exported() {
 			if to := targets[replicaID{p.NodeID, g.Group}]; len(to) > 0 {
+				all.own.progress.beginGroup("copying", g.Group, copied, len(targets))
+				copied++
 				if err := all.readReplica(SelectedGroup{p.NodeID, g}, func(r replica) error { return st.copyReplica(g, r, to) }); err != nil {
 					return err
 				}

@@ -32,12 +32,17 @@ const exportMagic = "RVEXPO01"
 // recovery on another machine can use them ([MakePlanWith]). It does not change the node's state.
 // The plan says what was written: all its groups that have no problem.
 func Export(dir string, nodeID uint64, now time.Time, out io.Writer) (plan *Plan, err error) {
-	s, err := openDataDirectory(dir, nodeID, now)
+	return Survivor{DataDir: dir, NodeID: nodeID, Now: now}.Export(out)
+}
+
+// Export does the same as the function [Export], and reports its progress.
+func (from Survivor) Export(out io.Writer) (plan *Plan, err error) {
+	s, err := from.open()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if plan, err = s.plan(now); err != nil {
+	if plan, err = s.plan(from.Now); err != nil {
 		return nil, err
 	}
 	var text bytes.Buffer
@@ -50,7 +55,9 @@ func Export(dir string, nodeID uint64, now time.Time, out io.Writer) (plan *Plan
 	if _, err := protodelim.MarshalTo(packed, wrapperspb.Bytes(text.Bytes())); err != nil {
 		return nil, err
 	}
-	for _, g := range plan.exported() {
+	groups := plan.exported()
+	for i, g := range groups {
+		s.progress.beginGroup("exporting", g.Group, i, len(groups))
 		if err := s.readReplica(g, func(r replica) error { return writeReplica(packed, r) }); err != nil {
 			return nil, fmt.Errorf("export group %q: %w", g.Group, err)
 		}

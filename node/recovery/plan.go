@@ -83,12 +83,17 @@ func MakePlan(dir string, nodeID uint64, now time.Time) (plan *Plan, err error) 
 // MakePlanWith is [MakePlan] with the files that [Export] wrote on the other surviving nodes. The
 // plan takes each group from the node that has most of it. The files must stay until it is applied.
 func MakePlanWith(dir string, nodeID uint64, now time.Time, exports []string) (plan *Plan, err error) {
-	s, err := openDataDirectory(dir, nodeID, now)
+	return Survivor{DataDir: dir, NodeID: nodeID, Now: now}.MakePlan(exports)
+}
+
+// MakePlan does the same as [MakePlanWith], and reports its progress.
+func (from Survivor) MakePlan(exports []string) (plan *Plan, err error) {
+	s, err := from.open()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	plan, _, err = s.planWith(now, exports)
+	plan, _, err = s.planWith(from.Now, exports)
 	return plan, err
 }
 
@@ -124,6 +129,8 @@ type dataDirectory struct {
 	files *states.Files
 	// bases has the snapshot that the plan chose for each group. Choosing it reads the whole state.
 	bases map[string]*logstore.SnapshotRef
+
+	progress progressMeter
 }
 
 func (s *dataDirectory) close() error {
@@ -145,7 +152,7 @@ func openDataDirectory(dir string, nodeID uint64, now time.Time) (*dataDirectory
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	return &dataDirectory{store, files, map[string]*logstore.SnapshotRef{}}, nil
+	return &dataDirectory{store: store, files: files, bases: map[string]*logstore.SnapshotRef{}}, nil
 }
 
 func (s *dataDirectory) plan(now time.Time) (*Plan, error) {
@@ -156,7 +163,9 @@ func (s *dataDirectory) plan(now time.Time) (*Plan, error) {
 	p := &Plan{Format: planFormat, Created: now.UTC(), NodeID: id.NodeID, DirectoryID: id.DirectoryID.String(), ClusterID: id.ClusterID, Groups: []GroupPlan{}}
 	state := sha256.New()
 	_, _ = fmt.Fprintf(state, "%s %s", p.DirectoryID, p.ClusterID)
-	for _, group := range logstore.GroupsWithState(s.store) {
+	groups := logstore.GroupsWithState(s.store)
+	for i, group := range groups {
+		s.progress.beginGroup("checking", group, i, len(groups))
 		g := s.planGroup(group)
 		p.Groups = append(p.Groups, g)
 		g.ChangedVoters = nil // the plans of earlier versions stay valid
@@ -227,7 +236,7 @@ func (s *dataDirectory) baseSnapshot(group string, state logstore.GroupState) (*
 	if state.Snapshot.Size == 0 {
 		return state.Snapshot, ""
 	}
-	ref, err := checkpoint.Verify(s.files, state.Snapshot)
+	ref, err := checkpoint.VerifyTo(s.files, state.Snapshot, &s.progress)
 	if err == nil {
 		if term, _ := s.store.Term(group, ref.Index); term != ref.Term {
 			return nil, fmt.Sprintf("its state is at index %d, which its log lacks", ref.Index)

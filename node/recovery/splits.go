@@ -3,12 +3,14 @@ package recovery
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/repairnotes"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -80,7 +82,9 @@ func (l *layout) isLaterChild(k *metadata.Kind, id partition.Group) bool {
 
 // examine finds out which keys the replicas have.
 func (l *layout) examine(all *survivors) error {
-	for _, g := range l.candidates(all.plans) {
+	candidates := l.candidates(all.plans)
+	for i, g := range candidates {
+		all.own.progress.beginGroup("examining", g.Group, i, len(candidates))
 		id, _ := partition.ParseGroup(g.Group)
 		// A state that this version can't decode is copied as it is. Damage shows when it is copied.
 		spans := []*keyspace.Span{{}}
@@ -136,6 +140,16 @@ func (l *layout) choose() error {
 			}
 		}
 	}
+}
+
+// noteRecovery tells the new cluster that its durable partitions may be from different moments. A full
+// configuration must not prevent the recovery.
+func (l *layout) noteRecovery(now time.Time) error {
+	if len(l.chosen) == 0 || l.state.ConfigCount() >= metadata.MaxConfigKeys {
+		return nil
+	}
+	note := repairnotes.Recovered(now)
+	return l.add(&metadata.SetConfig{Key: note.Key, Value: note.Value})
 }
 
 func (l *layout) nextIndex() uint64 { return l.meta.LastIndex + uint64(len(l.added)) + 1 }

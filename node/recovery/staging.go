@@ -31,6 +31,8 @@ type Target struct {
 	// A partition of a kind needs a repair. The metadata can't be left out. Only
 	// [Plan.Apply] uses it.
 	WithoutGroups []string
+	// Progress is the same as in [Survivor]. Only [Plan.Apply] uses it.
+	Progress func(Progress)
 }
 
 func (t *Target) check() error {

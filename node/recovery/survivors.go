@@ -94,7 +94,7 @@ func (s *dataDirectory) readReplica(g GroupPlan, use func(replica) error) error 
 	if err != nil {
 		return err
 	}
-	r.snapshot, r.data = ref, data
+	r.snapshot, r.data = ref, io.TeeReader(data, &s.progress)
 	return errors.Join(use(r), data.Close())
 }
 
@@ -111,12 +111,13 @@ type survivors struct {
 func (s *dataDirectory) withSurvivors(own *Plan, paths []string, use func(*survivors) error) error {
 	all := &survivors{own: s, plans: []*Plan{own}, exports: map[uint64]*exportReader{}}
 	for _, path := range paths {
+		s.progress.begin("reading the exports")
 		f, err := os.Open(path) //nolint:gosec // a path of the operator's own
 		if err != nil {
 			return err
 		}
 		defer func() { _ = f.Close() }() // it was only read
-		if err := all.add(path, f); err != nil {
+		if err := all.add(path, io.TeeReader(f, &s.progress)); err != nil {
 			return err
 		}
 	}
@@ -124,6 +125,7 @@ func (s *dataDirectory) withSurvivors(own *Plan, paths []string, use func(*survi
 		return err
 	}
 	for _, f := range all.files {
+		s.progress.begin(fmt.Sprintf("checking the export of node %d", f.NodeID))
 		if err := all.exports[f.NodeID].verify(); err != nil {
 			return err
 		}

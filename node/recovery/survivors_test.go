@@ -114,6 +114,30 @@ func TestRecoveryTakesEachGroupFromItsBestSurvivor(t *testing.T) {
 	}
 }
 
+func TestRecoveryReportsItsProgress(t *testing.T) {
+	var steps string
+	var last recovery.Progress
+	report := func(p recovery.Progress) { steps, last = steps+p.Step+"\n", p }
+	expect := func(want ...string) {
+		t.Helper()
+		for _, step := range want {
+			if !strings.Contains(steps, step) || last.Bytes == 0 {
+				t.Errorf("want %q and some bytes, got %d bytes and:\n%s", step, last.Bytes, steps)
+			}
+		}
+		steps = ""
+	}
+	first, second := firstNode(t), secondNode(t)
+	must(recovery.Survivor{DataDir: second, NodeID: 2, Now: epoch, Progress: report}.Export(&bytes.Buffer{}))
+	expect("checking group cart.3.0", "exporting group meta (4 of 4)")
+	plan := must(recovery.Survivor{DataDir: first, NodeID: 1, Now: epoch, Progress: report}.MakePlan([]string{export(t, second, 2)}))
+	expect("checking group cart.2.3", "checking the export of node 2")
+	to := target(first)
+	to.Progress = report
+	must(plan.Apply(to))
+	expect("copying group cart.3.0 (1 of 4)", "copying group meta (4 of 4)")
+}
+
 func TestRecoveryRefusesWrongExports(t *testing.T) {
 	dir, file := firstNode(t), export(t, secondNode(t), 2)
 	if _, err := must(recovery.MakePlan(dir, 1, epoch)).Apply(target(dir)); err == nil || !strings.Contains(err.Error(), "metadata") {

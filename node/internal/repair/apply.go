@@ -8,11 +8,14 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/repairnotes"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
@@ -236,8 +239,8 @@ func (r *repairer) replace(ctx actor.Context, p *Plan, s *step, done func(error)
 			done(fmt.Errorf("node %d did not write the new group, nothing has changed: %w", on.Node, err))
 			return
 		}
-		actors.Ask(ctx, r.cfg.Meta, consensus.NewPropose(keyspace.Replace(kind, s.partition, s.groupID, replica)), askTimeout, func(res any, err error) {
-			if _, err = consensus.Reply[*consensus.Proposed](res, err); err == nil {
+		r.proposeReplacement(ctx, s, replica, func(err error) {
+			if err == nil {
 				r.repaired.Add(1)
 				r.log.Warn("partition repaired, its last writes may be lost",
 					zap.String("old_group", kind.Group(s.of.partition).Name()), zap.String("group", seed.GetGroup()), zap.Uint64("node_id", on.Node))
@@ -259,6 +262,35 @@ func (r *repairer) replace(ctx actor.Context, p *Plan, s *step, done func(error)
 	default:
 		actors.Ask(ctx, r.pidOf(ctx, node), seed, seedTimeout, func(res any, err error) { commit(Outcome(res, err)) })
 	}
+}
+
+// proposeReplacement names the new group in the metadata. If keys go back in time, the same entry notes that.
+func (r *repairer) proposeReplacement(ctx actor.Context, s *step, on *metadata.KindReplica, done func(error)) {
+	propose := func(command proto.Message, then func(error)) {
+		actors.Ask(ctx, r.cfg.Meta, consensus.NewPropose(command), askTimeout, func(res any, err error) {
+			_, err = consensus.Reply[*consensus.Proposed](res, err)
+			then(err)
+		})
+	}
+	replace := keyspace.Replace(s.of.kind, s.partition, s.groupID, on)
+	if s.of.kind.GetType() != metadata.KindDurable || s.partition.GetFilling() {
+		propose(replace, done)
+		return
+	}
+	note := repairnotes.Repaired(s.Kind, actors.EnvOf(ctx).Now())
+	commands := []*anypb.Any{consensus.Pack(replace), consensus.Pack(&metadata.SetConfig{Key: note.Key, Value: note.Value})}
+	propose(&metadata.Batch{Commands: commands}, func(refusal error) {
+		if !errors.Is(refusal, consensus.ErrRefused) {
+			done(refusal)
+			return
+		}
+		propose(replace, func(err error) { // a full configuration must not prevent a repair
+			if err == nil {
+				r.log.Warn("repair not noted, so check transactions and rebuild unique indexes", zap.String("kind", s.Kind), zap.Error(refusal))
+			}
+			done(err)
+		})
+	})
 }
 
 // fenceChild keeps the split of a lost child from finishing. Its parent may be sealed, and if the

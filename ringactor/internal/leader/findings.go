@@ -53,7 +53,7 @@ type findings struct {
 	oldestLock      string        // its transaction
 	oldestLockSince time.Duration // on Env.Boot
 
-	reported [12]bool           // for each finding, whether the status has it
+	reported [14]bool           // for each finding, whether the status has it
 	counted  [pendingPlaces]int // this partition's share of the gauges of pending records
 }
 
@@ -80,6 +80,8 @@ func (f *findings) review(ctx actor.Context) {
 		f.lockProblem(locked),
 		f.duplicateProblem(tx),
 		f.missingUniqueProblem(tx),
+		f.tornProblem(tx),
+		f.staleUniqueProblem(tx),
 		deadLetterProblem(kind, messages.UsageOf(tx, messages.DeadLetters).Count, found.gaps),
 	} {
 		problem.Group = f.name

@@ -26,7 +26,7 @@ type repairCommands struct {
 
 func (a program) repair() *cobra.Command {
 	r := &repairCommands{program: a}
-	c := command.Group("repair", "Repair partitions that have lost their quorum", r.plan(), r.apply(), r.purge())
+	c := command.Group("repair", "Repair partitions that have lost their quorum", r.plan(), r.apply(), r.accept(), r.purge())
 	c.Long = `Repair the partitions of kinds that have lost the majority of their replicas for
 good, while the cluster runs. Each continues from its most complete surviving
 replica, else from a backup, else without state. Acknowledged writes may be
@@ -141,13 +141,28 @@ func (r *repairCommands) report(result *client.Repair) error {
 		r.partitionTable(b, result.Partitions)
 		if len(result.Partitions) > left {
 			fmt.Fprintf(b, "\nPartitions repaired: %d. If nodes are still down, start them with empty disks, or\ndrain and remove them. Then run \"wait\", and save a backup.\n", len(result.Partitions)-left)
-			b.WriteString("If your app has unique indexes, also run \"indexes rebuild\" for each of them.\n")
+			b.WriteString("If your app has transactions or unique indexes, \"status\" says what they need.\n")
 		}
 	})
 	if err == nil && left > 0 {
 		return &client.Error{Code: client.CodeRefused, Message: fmt.Sprintf("%d of %d partitions are not repaired", left, len(result.Partitions))}
 	}
 	return err
+}
+
+func (r *repairCommands) accept() *cobra.Command {
+	return &cobra.Command{
+		Use: "accept", Short: "Confirm that you have dealt with transactions that repairs may have torn", Args: cobra.NoArgs,
+		Long: `A repair or a recovery can undo a transaction at some of its keys and leave it at
+the others, which "status" reports. Check and correct the totals that your app
+relies on, and then run this command to end the finding. It changes no key.`,
+		RunE: r.asking(func(ctx context.Context, c *client.Client) error {
+			if err := c.AcceptRepairs(ctx); err != nil {
+				return err
+			}
+			return r.PrintLine(struct{}{}, "the repairs so far are accepted")
+		}),
+	}
 }
 
 func (r *repairCommands) purge() *cobra.Command {

@@ -40,13 +40,22 @@ Acknowledged writes may be lost if none of the remaining nodes has them.`
 	return c
 }
 
+func (a recoverCommands) survivor(cfg config.Config) recovery.Survivor {
+	return recovery.Survivor{DataDir: cfg.DataDir, NodeID: cfg.ID, Now: time.Now(), Progress: a.progress()}
+}
+
+func (a recoverCommands) progress() func(recovery.Progress) {
+	report := a.Progress()
+	return func(p recovery.Progress) { report("%s, %.1f MiB read", p.Step, float64(p.Bytes)/(1<<20)) }
+}
+
 func (a recoverCommands) plan() *cobra.Command {
 	var file, out string
 	var compare, from []string
 	c := &cobra.Command{
 		Use: "plan --config CONFIG", Short: "Step 2: show what can be recovered from a stopped node and the exports of the others", Args: cobra.NoArgs,
 		RunE: withConfig(&file, func(cfg config.Config, _ []string) error {
-			plan, err := recovery.MakePlanWith(cfg.DataDir, cfg.ID, time.Now(), from)
+			plan, err := a.survivor(cfg).MakePlan(from)
 			if err != nil {
 				return err
 			}
@@ -170,7 +179,7 @@ func (a recoverCommands) apply() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			target.WithoutGroups = withoutGroups
+			target.WithoutGroups, target.Progress = withoutGroups, a.progress()
 			created, err := plan.Apply(target)
 			if errors.Is(err, recovery.ErrUnusable) {
 				return fmt.Errorf("%w (--without-groups GROUP)", err)

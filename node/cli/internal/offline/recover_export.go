@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +19,7 @@ func (a recoverCommands) export() *cobra.Command {
 		RunE: withConfig(&file, func(cfg config.Config, args []string) error {
 			var plan *recovery.Plan
 			if err := command.CreateFile(args[0], func(f *os.File) (err error) {
-				plan, err = recovery.Export(cfg.DataDir, cfg.ID, time.Now(), f)
+				plan, err = a.survivor(cfg).Export(f)
 				return err
 			}); err != nil {
 				return err
