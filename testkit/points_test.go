@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"math/rand/v2"
+	"raftactor/applier"
 	"reflect"
 	"slices"
 	"strings"
@@ -270,7 +271,7 @@ func (p *point) partOf(chain *points.Chain) (*node.BackupPart, error) {
 		data, err := io.ReadAll(p.reader.Snapshot(ctx, chain))
 		return &node.BackupPart{Snapshot: chain.Ref(), Data: data}, err
 	}
-	replayed, err := p.reader.Replay(ctx, chain, machine, nil)
+	replayed, err := points.Replay(ctx, p.reader, chain, machine, nil, applier.ReplayerOfSnapshot)
 	if err != nil {
 		return nil, err
 	}

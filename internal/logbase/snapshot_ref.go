@@ -40,6 +40,19 @@ func (r *SnapshotRef) AsCheckpoint(size uint64) *SnapshotRef {
 // MaxGroupName is the length limit of group names, in bytes.
 const MaxGroupName = 128
 
+// ValidGroup reports whether a name can be a group's: 1 to [MaxGroupName] letters, digits, '-', '_' or '.'.
+func ValidGroup(name string) bool {
+	if name == "" || len(name) > MaxGroupName || name == "." || name == ".." {
+		return false
+	}
+	for _, r := range []byte(name) {
+		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.') {
+			return false
+		}
+	}
+	return true
+}
+
 // Limits of a reference that is read from a file or received from a peer.
 const (
 	maxConfStateBytes = 64 << 10

@@ -7,9 +7,8 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 	"github.com/hupe1980/rivven-cluster/internal/packing"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
-	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
 
 // Stored format: a manifest is the magic, whose last two bytes are the version, and JSON in a frame of
@@ -84,9 +83,9 @@ func plainBytes(extents []Extent) (n int64) {
 }
 
 // Ref returns the reference of the chain's snapshot, without members.
-func (c *Chain) Ref() *logstore.SnapshotRef {
+func (c *Chain) Ref() *logbase.SnapshotRef {
 	s := c.Snapshot
-	return &logstore.SnapshotRef{Group: c.Group, Index: s.Index, Term: s.Term, Size: uint64(plainBytes(s.Extents)), Checksum: s.Checksum}
+	return &logbase.SnapshotRef{Group: c.Group, Index: s.Index, Term: s.Term, Size: uint64(plainBytes(s.Extents)), Checksum: s.Checksum}
 }
 
 // Bytes returns the size of the snapshot and the entries.
@@ -155,7 +154,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 func (m *Manifest) check() (err error) {
 	seen := map[string]bool{}
 	for i, c := range m.Chains {
-		if c == nil || !wire.ValidGroup(c.Group) || seen[c.Group] || (i == 0) != (c.Group == actors.GroupMeta) {
+		if c == nil || !logbase.ValidGroup(c.Group) || seen[c.Group] || (i == 0) != (c.Group == actors.GroupMeta) {
 			return fmt.Errorf("chain %d has no group, or the wrong one", i)
 		}
 		seen[c.Group] = true

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 
@@ -73,14 +74,4 @@ func DecodePeers(data []byte) ([]*consensus.Peer, error) {
 func ValidReplica(id uint64) bool { return id != 0 && id < math.MaxUint64-1 }
 
 // ValidGroup reports whether a name can be a group's: 1 to [logstore.MaxGroupName] letters, digits, '-', '_' or '.'.
-func ValidGroup(name string) bool {
-	if name == "" || len(name) > logstore.MaxGroupName || name == "." || name == ".." {
-		return false
-	}
-	for _, r := range []byte(name) {
-		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.') {
-			return false
-		}
-	}
-	return true
-}
+func ValidGroup(name string) bool { return logbase.ValidGroup(name) }

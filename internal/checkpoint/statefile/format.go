@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 
 	"github.com/hupe1980/rivven-cluster/internal/boltfile"
-	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/internal/logbase"
 )
 
 // Stored format. A file has two buckets. Each value begins with the CRC-32C of its key and its
@@ -86,7 +86,7 @@ func decodeHead(leaf boltfile.Page) (totals, []byte, error) {
 	}
 	data := leaf.Value(0)[checksumBytes:]
 	if len(data) < len(magic)+totalsBytes || string(data[:len(magic)]) != magic {
-		return totals{}, nil, fmt.Errorf("%w: the state file has format %.8q, this version reads %q", logstore.ErrNewerFormat, data, magic)
+		return totals{}, nil, fmt.Errorf("%w: the state file has format %.8q, this version reads %q", logbase.ErrNewerFormat, data, magic)
 	}
 	data, u64 := data[len(magic):], binary.LittleEndian.Uint64
 	return totals{u64(data), u64(data[8:]), u64(data[16:])}, data[totalsBytes:], nil
