@@ -86,7 +86,7 @@ linters:
           files: ["**/actors/*.go", "**/actors/internal/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
             - github.com/hupe1980/rivven-cluster/actors/internal/oneshot$
             - github.com/asynkron/protoactor-go/actor$
             - github.com/asynkron/protoactor-go/eventstream$
@@ -121,10 +121,10 @@ linters:
           files: ["**/raftactor/*.go", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/lowered$
-            - github.com/hupe1980/rivven-cluster/internal/retention$
-            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/process/lowered$
+            - github.com/hupe1980/rivven-cluster/internal/backups/retention$
+            - github.com/hupe1980/rivven-cluster/internal/disk/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -196,10 +196,10 @@ linters:
           files: ["**/raftactor/applier/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
-            - github.com/hupe1980/rivven-cluster/internal/crashes$
-            - github.com/hupe1980/rivven-cluster/internal/fetch$
-            - github.com/hupe1980/rivven-cluster/internal/stored$
+            - github.com/hupe1980/rivven-cluster/internal/disk/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/process/crashes$
+            - github.com/hupe1980/rivven-cluster/internal/disk/fetch$
+            - github.com/hupe1980/rivven-cluster/internal/disk/stored$
             - github.com/hupe1980/rivven-cluster/raftactor/internal/answers$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
@@ -215,9 +215,9 @@ linters:
           files: ["**/raftactor/hosting/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
-            - github.com/hupe1980/rivven-cluster/internal/serving$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/disk/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/status/serving$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/partition$
@@ -234,8 +234,8 @@ linters:
           files: ["**/raftactor/logstore/**", "!**/raftactor/logstore/storetest/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/boltfile$
-            - github.com/hupe1980/rivven-cluster/internal/filesystem$
+            - github.com/hupe1980/rivven-cluster/internal/disk/boltfile$
+            - github.com/hupe1980/rivven-cluster/internal/disk/filesystem$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -243,8 +243,8 @@ linters:
             - github.com/hupe1980/rivven-cluster/raftactor/logstore
             - github.com/hupe1980/rivven-cluster/raftactor/internal/budget$
             - github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots$
-            - github.com/hupe1980/rivven-cluster/internal/logbase$
-            - github.com/hupe1980/rivven-cluster/internal/snapshotpb$
+            - github.com/hupe1980/rivven-cluster/internal/disk/logbase$
+            - github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb$
             - github.com/asynkron/protoactor-go/actor$
             - github.com/asynkron/protoactor-go/eventstream$
             - github.com/asynkron/protoactor-go/extensions$
@@ -258,14 +258,14 @@ linters:
           files: ["**/raftactor/snapshots/**", "**/raftactor/internal/snapshots/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/lowered$
-            - github.com/hupe1980/rivven-cluster/internal/checkpoint$
+            - github.com/hupe1980/rivven-cluster/internal/process/lowered$
+            - github.com/hupe1980/rivven-cluster/internal/disk/checkpoint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore$
             - github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots$
-            - github.com/hupe1980/rivven-cluster/internal/filesystem$
-            - github.com/hupe1980/rivven-cluster/internal/logbase$
-            - github.com/hupe1980/rivven-cluster/internal/snapshotpb$
+            - github.com/hupe1980/rivven-cluster/internal/disk/filesystem$
+            - github.com/hupe1980/rivven-cluster/internal/disk/logbase$
+            - github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb$
             - github.com/asynkron/protoactor-go/actor$
             - go.uber.org/zap
             - go.etcd.io/raft/v3/raftpb$
@@ -292,19 +292,19 @@ linters:
           files: ["**/swimactor/swim/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/priority$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/priority$
         ringactor:
           list-mode: strict
-          files: ["**/ringactor/*.go", "**/ringactor/internal/manager/**", "!$test"]
+          files: ["**/ringactor/*.go", "**/ringactor/internal/placement/manager/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/finding$
-            - github.com/hupe1980/rivven-cluster/internal/crashes$
-            - github.com/hupe1980/rivven-cluster/internal/schema$
-            - github.com/hupe1980/rivven-cluster/internal/stopping$
+            - github.com/hupe1980/rivven-cluster/internal/text/jsonsplit$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/status/finding$
+            - github.com/hupe1980/rivven-cluster/internal/process/crashes$
+            - github.com/hupe1980/rivven-cluster/internal/status/schema$
+            - github.com/hupe1980/rivven-cluster/internal/web/stopping$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -318,15 +318,15 @@ linters:
             - github.com/planetscale/vtprotobuf
         gateway:
           list-mode: strict
-          files: ["**/ringactor/internal/gateway/**", "!$test"]
+          files: ["**/ringactor/internal/fronts/gateway/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
-            - github.com/hupe1980/rivven-cluster/internal/origin$
-            - github.com/hupe1980/rivven-cluster/internal/sse$
-            - github.com/hupe1980/rivven-cluster/internal/stopping$
-            - github.com/hupe1980/rivven-cluster/internal/urlpath$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/footprint$
+            - github.com/hupe1980/rivven-cluster/internal/text/jsonsplit$
+            - github.com/hupe1980/rivven-cluster/internal/web/origin$
+            - github.com/hupe1980/rivven-cluster/internal/web/sse$
+            - github.com/hupe1980/rivven-cluster/internal/web/stopping$
+            - github.com/hupe1980/rivven-cluster/internal/web/urlpath$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/partition$
             - google.golang.org/protobuf
@@ -341,22 +341,22 @@ linters:
           files: ["**/ringactor/router/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/clientsession$
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/priority$
-            - github.com/hupe1980/rivven-cluster/internal/lowered$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/clientsession$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/priority$
+            - github.com/hupe1980/rivven-cluster/internal/process/lowered$
             - github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/partition$
             - github.com/hupe1980/rivven-cluster/actors/live$
             - github.com/hupe1980/rivven-cluster/ringactor/durable$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/keymap$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/messages$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/protocol$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/ordinary$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/watch$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/serving/ordinary$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/pubsub$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch$
             - github.com/hupe1980/rivven-cluster/ringactor/metadata$
             - github.com/asynkron/protoactor-go/actor$
             - github.com/cespare/xxhash/v2$
@@ -370,8 +370,8 @@ linters:
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/partition$
             - github.com/hupe1980/rivven-cluster/ringactor/placement$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/records$
-            - github.com/hupe1980/rivven-cluster/ringactor/internal/tree$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records$
+            - github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree$
             - google.golang.org/protobuf
             - github.com/planetscale/vtprotobuf
         remote:
@@ -379,8 +379,8 @@ linters:
           files: ["**/remote/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/loopback$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/web/loopback$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/membership$
@@ -431,7 +431,7 @@ linters:
           files: ["**/remote/internal/session/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/remote/transport$
             - github.com/hupe1980/rivven-cluster/remote/internal/delivery$
@@ -467,10 +467,10 @@ linters:
           allow:
             - $gostd
             - github.com/hupe1980/rivven-cluster/actors$
-            - github.com/hupe1980/rivven-cluster/internal/bucket$
-            - github.com/hupe1980/rivven-cluster/internal/packing$
-            - github.com/hupe1980/rivven-cluster/internal/spelling$
-            - github.com/hupe1980/rivven-cluster/internal/loopback$
+            - github.com/hupe1980/rivven-cluster/internal/backups/bucket$
+            - github.com/hupe1980/rivven-cluster/internal/backups/packing$
+            - github.com/hupe1980/rivven-cluster/internal/text/spelling$
+            - github.com/hupe1980/rivven-cluster/internal/web/loopback$
             - github.com/hupe1980/rivven-cluster/node/internal/wholefile$
             - github.com/hupe1980/rivven-cluster/remote/certs$
             - github.com/hupe1980/rivven-cluster/ringactor/metadata$
@@ -482,11 +482,11 @@ linters:
           files: ["**/node/client/**", "**/node/coord/**", "**/node/internal/coordapi/**", "**/node/internal/coordwire/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/finding$
-            - github.com/hupe1980/rivven-cluster/internal/loopback$
-            - github.com/hupe1980/rivven-cluster/internal/inspectwire$
-            - github.com/hupe1980/rivven-cluster/internal/jsonsplit$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/status/finding$
+            - github.com/hupe1980/rivven-cluster/internal/web/loopback$
+            - github.com/hupe1980/rivven-cluster/internal/status/inspectwire$
+            - github.com/hupe1980/rivven-cluster/internal/text/jsonsplit$
             - github.com/hupe1980/rivven-cluster/node/coord$
             - github.com/hupe1980/rivven-cluster/node/internal/coordapi$
             - github.com/hupe1980/rivven-cluster/node/internal/coordwire$
@@ -497,9 +497,9 @@ linters:
             - $gostd
             - github.com/hupe1980/rivven-cluster/node/client$
             - github.com/hupe1980/rivven-cluster/node/internal/configkeys$
-            - github.com/hupe1980/rivven-cluster/internal/clientsession$
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
-            - github.com/hupe1980/rivven-cluster/internal/priority$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/clientsession$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/priority$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/actors/consensus$
             - github.com/hupe1980/rivven-cluster/actors/live$
@@ -553,7 +553,7 @@ linters:
           files: ["**/testkit/world/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/backoff$
+            - github.com/hupe1980/rivven-cluster/internal/pacing/backoff$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/asynkron/protoactor-go/actor$
             - github.com/cespare/xxhash/v2$
@@ -575,8 +575,8 @@ linters:
           files: ["**/testkit/disk/**", "!$test"]
           allow:
             - $gostd
-            - github.com/hupe1980/rivven-cluster/internal/checkpoint
-            - github.com/hupe1980/rivven-cluster/internal/stored$
+            - github.com/hupe1980/rivven-cluster/internal/disk/checkpoint
+            - github.com/hupe1980/rivven-cluster/internal/disk/stored$
             - github.com/hupe1980/rivven-cluster/actors$
             - github.com/hupe1980/rivven-cluster/raftactor/logstore$
             - github.com/hupe1980/rivven-cluster/raftactor/snapshots$

@@ -6,9 +6,9 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/bucket"
-	"github.com/hupe1980/rivven-cluster/internal/packing"
-	"github.com/hupe1980/rivven-cluster/internal/retention"
+	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
+	"github.com/hupe1980/rivven-cluster/internal/backups/retention"
 	"github.com/hupe1980/rivven-cluster/node/internal/backup"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/internal/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/node/diagnose"
 	"github.com/hupe1980/rivven-cluster/node/internal/bundlelog"
 	"github.com/hupe1980/rivven-cluster/node/internal/spool"

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 

@@ -6,10 +6,10 @@ import (
 	"iter"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/stopping"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
 )
 
 // Event is what a turn has given to Turn.Publish.

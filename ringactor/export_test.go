@@ -2,7 +2,7 @@ package ringactor
 
 import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // HandlerOf returns the handler of a durable kind, which takes and returns encoded states.

@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
 )
 
 // Tuple is the values of one entry of an index. Entries are in the order of their first values, then of

@@ -3,8 +3,8 @@ package ringactor
 import (
 	"context"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/inspect"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/inspect"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
 
 // Inspect opens a durable kind for the admin API. Apps don't need it, and its result may change in

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // ErrIndexNotReady means that an index can't answer completely: it is being filled, a leader's program lacks

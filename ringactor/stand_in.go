@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/manager"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/manager"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
 )
 
 // standInRetention is for how long the request id of a transaction is kept if a stand-in has ended it.

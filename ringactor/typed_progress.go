@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // TypedProgress lets an attempt of an activity continue where an earlier attempt stopped. See [DefineProgress].

@@ -10,10 +10,10 @@ import (
 	"strconv"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // A state above version 1 is stored as {"$version":2,"$state":…}. No field can have those names, but the

@@ -10,11 +10,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/reach"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

@@ -3,7 +3,7 @@ package testkit
 import (
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/crashes"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 )
 

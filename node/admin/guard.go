@@ -14,8 +14,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
-	"github.com/hupe1980/rivven-cluster/internal/loopback"
-	"github.com/hupe1980/rivven-cluster/internal/origin"
+	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
+	"github.com/hupe1980/rivven-cluster/internal/web/origin"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )

@@ -2119,7 +2119,7 @@ components:
               cause:
                 type: string
                 enum:
-                  # Generated from internal/finding.
+                  # Generated from internal/status/finding.
                   - lost_quorum
                   - replica_halted
                   - not_joined

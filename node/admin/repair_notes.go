@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/internal/repairnotes"
+	"github.com/hupe1980/rivven-cluster/internal/status/repairnotes"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/internal/urlpath"
+	"github.com/hupe1980/rivven-cluster/internal/web/urlpath"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/sse"
-	"github.com/hupe1980/rivven-cluster/internal/stopping"
+	"github.com/hupe1980/rivven-cluster/internal/web/sse"
+	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
 )
 
 // downloadGrace is for how long a stream that is not one of server-sent events may go on. It may be

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 const (

@@ -2,7 +2,7 @@ package client
 
 // The causes, with the exit code of "rivven-node status" for each.
 const (
-	// Generated from internal/finding.
+	// Generated from internal/status/finding.
 
 	CauseLostQuorum         Cause = "lost_quorum"          // 10: a majority of the voters is down: no writes
 	CauseReplicaHalted      Cause = "replica_halted"       // 11: a replica of a group has stopped

@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/loopback"
+	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
 

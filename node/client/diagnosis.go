@@ -1,6 +1,6 @@
 package client
 
-import "github.com/hupe1980/rivven-cluster/internal/finding"
+import "github.com/hupe1980/rivven-cluster/internal/status/finding"
 
 // Diagnosis says whether a cluster works, and what to do about each problem.
 type Diagnosis struct {

@@ -13,7 +13,7 @@
 //	support               Backup, DebugBundle, CheckPerformance, SetLogLevel
 //
 // Most answers about durable kinds and limits, such as [Pending], are aliases. Their fields are documented
-// in package [github.com/hupe1980/rivven-cluster/internal/inspectwire].
+// in package [github.com/hupe1980/rivven-cluster/internal/status/inspectwire].
 //
 // Guarantees:
 //

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 )
 
 // History is a page of the last turns of a key, the newest first.

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 )
 
 // Durable looks into one durable kind. All its reads but Stats need the permission to read states,

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 )
 
 // Collection describes the items that a key has under one name.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 )
 
 // Limits is the list of the limits that apps have declared for the whole cluster.

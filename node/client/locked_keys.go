@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 )
 
 // KeyLock says that a key has run its turn of a transaction, and waits for the decision.

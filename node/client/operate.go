@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/inspectwire"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 )
 
 // PauseSet is the outcome of pausing or resuming.

@@ -14,7 +14,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/bucket"
-	"github.com/hupe1980/rivven-cluster/internal/packing"
-	"github.com/hupe1980/rivven-cluster/internal/spelling"
+	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
+	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 )
 
 // Backup contains the settings of the backups that the cluster takes by itself. They should be the same

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/hupe1980/rivven-cluster/internal/loopback"
+	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 

@@ -126,7 +126,7 @@ groups:
           description: They work, but the next failure may cost their majority.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvengroupsunderreplicated
 
-      # Generated from internal/finding.
+      # Generated from internal/status/finding.
 
       - alert: RivvenHealthUnknown
         expr: max by (job) (rivven_health_findings{cause="unknown"}) > 0

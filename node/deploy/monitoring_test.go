@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/hupe1980/rivven-cluster/internal/finding"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 )
 
 // promtool runs Prometheus's tool, which parses queries with Prometheus's own parser.

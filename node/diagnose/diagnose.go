@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/finding"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )

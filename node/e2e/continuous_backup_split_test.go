@@ -21,8 +21,8 @@ func slowSplits(t *testing.T) string {
 	t.Helper()
 	dir, replaced := t.TempDir(), map[string]string{}
 	for _, edit := range []struct{ file, pattern, with string }{
-		{"split/walk.go", `stepRecords += \d+`, "stepRecords = 16"},
-		{"leader/split_fill.go", `s\.afterRest\(sentAt, copyRest\)`, "max(${0}, sentAt+30*time.Millisecond)"},
+		{"replication/split/walk.go", `stepRecords += \d+`, "stepRecords = 16"},
+		{"serving/leader/split_fill.go", `s\.afterRest\(sentAt, copyRest\)`, "max(${0}, sentAt+30*time.Millisecond)"},
 	} {
 		source, err := filepath.Abs("../../ringactor/internal/" + edit.file)
 		if err != nil {

@@ -73,10 +73,10 @@ var killPointsOf8d6ac20 = []killPoint{
 
 // At the first three points, counters are locked. The last key of their transaction has either not had its turn, or committed.
 var killPointsOfF12a168 = []killPoint{
-	{"locked-undecided", "ringactor/internal/turn/transactions.go", "func (b *Batch) receivePrepare(", "true", transacting},
-	{"locked-committed", "ringactor/internal/turn/decisions.go", "func (b *Batch) settle(", "true", transacting},
-	{"locked-value-claimed", "ringactor/internal/turn/decisions.go", "func (b *Batch) settle(", "true", claiming},
-	{"parent-sealed", "ringactor/internal/leader/splits.go", "func (s *splits) reportEnding(", "c.Phase == split.Finishing", splitting},
+	{"locked-undecided", "ringactor/internal/serving/turn/transactions.go", "func (b *Batch) receivePrepare(", "true", transacting},
+	{"locked-committed", "ringactor/internal/serving/turn/decisions.go", "func (b *Batch) settle(", "true", transacting},
+	{"locked-value-claimed", "ringactor/internal/serving/turn/decisions.go", "func (b *Batch) settle(", "true", claiming},
+	{"parent-sealed", "ringactor/internal/serving/leader/splits.go", "func (s *splits) reportEnding(", "c.Phase == split.Finishing", splitting},
 }
 
 // killEnvironment names the kill point at which a process ends.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/repairnotes"
+	"github.com/hupe1980/rivven-cluster/internal/status/repairnotes"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"

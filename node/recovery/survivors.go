@@ -15,7 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )

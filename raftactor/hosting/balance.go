@@ -7,7 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 // balanceAfter is the time between the two checks at which a group must be healthy before its preferred replica gets the leadership. It doubles with each transfer,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/serving"
+	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 )
 
 // A leader on whose node the application's code keeps failing gives the group to another node. Each

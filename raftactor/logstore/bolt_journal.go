@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/boltfile"
-	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/journal"
 )
 

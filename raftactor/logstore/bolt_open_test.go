@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 )
 
 // filledFile is a file of so many commits of so many small entries.

@@ -10,7 +10,7 @@ import (
 	"hash/crc32"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 )
 
 // The root of the file has a bucket "meta" and a bucket for each segment, named 's' and the segment's id in big endian. The keys of a segment

@@ -9,8 +9,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/hupe1980/rivven-cluster/internal/boltfile"
-	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 )
 
 const (

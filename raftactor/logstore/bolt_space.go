@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 )
 
 // onlyShrinks reports whether ops contain no entries.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 )
 
 // writeBackDelay is the time without a move after which all pending records are moved.

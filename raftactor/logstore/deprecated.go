@@ -4,7 +4,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots"
 )
 
@@ -49,7 +49,7 @@ const (
 var (
 	Reason_name                             = snapshotpb.Reason_name
 	Reason_value                            = snapshotpb.Reason_value
-	File_raftactor_logstore_snapshots_proto = snapshotpb.File_internal_snapshotpb_snapshot_proto
+	File_raftactor_logstore_snapshots_proto = snapshotpb.File_internal_disk_snapshotpb_snapshot_proto
 )
 
 // These types have moved to package raftactor/snapshots.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/hupe1980/rivven-cluster/internal/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 )
 
 // admits returns an error unless next differs from id only by a first cluster id and the initial configuration.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
 )
 
 // FuzzRecord feeds the decoder records whose checksum is right and whose content is anything.

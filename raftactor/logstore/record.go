@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // A record holds ops of any groups in the order in which they were written. A transaction writes one or more records. The checksum covers the

@@ -3,8 +3,8 @@ package logstore
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/budget"
 	"github.com/hupe1980/rivven-cluster/raftactor/internal/snapshots"
 )

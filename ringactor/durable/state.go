@@ -6,11 +6,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/keymap"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
 // ReasonStale is the reason of a refusal: the entry was evaluated on another state, or in another term.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
 
 // recordOverhead is the memory of a record beside its data: its message and its node in a tree.

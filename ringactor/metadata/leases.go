@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/tree"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
 // ownedKey finds what belongs to a lease: a key by its name, or a claim by its lock and number.

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"io"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
 
 // A snapshot has the format of package records. It has the records of all tables, each sorted by key, and a SnapshotEnd with counts and digest.

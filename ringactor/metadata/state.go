@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/tree"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
 // State is the metadata of a cluster at one log index. It is immutable, so a copy is cheap and any goroutine may read it. Callers must not change the records that it returns. The

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
 
 // tables lists the sorts of records in the order of a snapshot. Writing and reading a snapshot or an

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/priority"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 )
 
 // deadlines holds all requests that are not answered yet. One timer serves them.

@@ -13,11 +13,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 const (

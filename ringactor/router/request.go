@@ -13,9 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/clientsession"
-	"github.com/hupe1980/rivven-cluster/internal/priority"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 const (

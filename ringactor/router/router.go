@@ -12,10 +12,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
 

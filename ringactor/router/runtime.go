@@ -5,9 +5,9 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/pubsub"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/pubsub"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

@@ -5,11 +5,11 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/schema"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // DefaultRetention is for how long a run is kept after it has ended.

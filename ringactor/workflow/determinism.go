@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/program"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/internal/process/program"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // A replay that asks for another step is parked at once. One that only gives a step another input may be right,

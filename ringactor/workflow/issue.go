@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // issue stores a step and starts its work. A step that is taken again keeps its identity, unless it was refused.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // testdata/rules2.json is golden data with every field that came with the second rules.

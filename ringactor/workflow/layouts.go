@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // A run remembers the layouts of the types that its programs have had for each source of values. That tells a

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // Limits of a run.

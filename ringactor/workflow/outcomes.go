@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // news is what a message says of the work with a name.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/hupe1980/rivven-cluster/internal/schema"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // exportLine is what Replay needs of a line of "kinds export".

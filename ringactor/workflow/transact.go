@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/plain"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
 // Transact runs a transaction as one step, as ringactor.Transact describes it. Once Get has returned no error, each of

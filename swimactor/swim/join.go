@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 // Limits for seeds.

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/priority"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 )
 
 // network runs cores in virtual time on one goroutine, with seeded loss and faults.

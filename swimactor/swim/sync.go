@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 // syncPartBytes is the size above which a list of records is split into several

@@ -3,7 +3,7 @@ package swim
 import (
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/priority"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 )
 
 // timer fires once. Timers with declaresDeath set can lead to another member being declared

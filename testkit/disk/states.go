@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 )
 
 // stateCommit is one commit of a state file. It never changes.

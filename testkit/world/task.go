@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 )
 
 // Blocked is the invariant of a [Failure] whose code waits in a way that the world can't simulate.

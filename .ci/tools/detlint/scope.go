@@ -25,13 +25,13 @@ var exempt = []string{
 	"remote/internal/quictransport/**", "remote/certs/**", // behind the seam of transports
 	"raftactor/logstore/bolt*.go", "raftactor/internal/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
 	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
-	"internal/boltfile/**", "internal/filesystem/**", "internal/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
-	"internal/bucket/directory.go",                                                                                           // behind bucket.Bucket
+	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
+	"internal/backups/bucket/directory.go",                                                                                   // behind bucket.Bucket
 	"raftactor/logstore/storetest/**",                                                                                        // tests stores that do real I/O
-	"ringactor/internal/fixture/**",                                                                                          // keeps the states of tests in real files
+	"ringactor/internal/replication/fixture/**",                                                                              // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock
-	"ringactor/internal/gateway/**", "ringactor/internal/inspect/**", "internal/sse/**", "internal/origin/**", "internal/stopping/**", "internal/fanout/wait.go", // run on the goroutines of an HTTP server
-	"internal/program/build.go",                                                   // simulations don't use the build
+	"ringactor/internal/fronts/gateway/**", "ringactor/internal/fronts/inspect/**", "internal/web/sse/**", "internal/web/origin/**", "internal/web/stopping/**", "internal/pacing/fanout/wait.go", // run on the goroutines of an HTTP server
+	"internal/process/program/build.go",                                           // simulations don't use the build
 	"ringactor/typed_schema.go",                                                   // a helper for tests, which keeps a file
 	"testkit/await/**",                                                            // tests of goroutines wait with it
 	"testkit/world/bubble.go", "testkit/world/random.go", "testkit/disk/file*.go", // the door to goroutines of app actors; their wall clock is the bubble's
@@ -46,10 +46,10 @@ var allowed = map[string][]string{
 	"remote/remote.go": {"context.WithTimeout"},
 	"remote/spawn.go":  {"actor.RootContext.RequestFuture", "actor.Future.Result"},
 	// It compacts the JSON and cuts the heading off errors, which are the parts that vary.
-	"ringactor/internal/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
-	"ringactor/internal/plain/codec.go":    {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
+	"ringactor/internal/serving/views/payloads.go": {"protojson.Marshal", "protojson.Unmarshal"},
+	"ringactor/internal/values/plain/codec.go":     {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
 	// It sorts the keys at once.
-	"ringactor/internal/plain/maps.go": {"reflect.Value.MapKeys"},
+	"ringactor/internal/values/plain/maps.go": {"reflect.Value.MapKeys"},
 	// A field of protoactor's is read through its address, which goes nowhere.
 	"actors/spawn.go": {"reflect.Value.UnsafeAddr"},
 }

@@ -11,7 +11,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/finding"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 )
 
 //go:embed page

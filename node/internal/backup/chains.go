@@ -9,8 +9,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/points"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 )
 
 // snapshotRounds is how often new groups may appear while the snapshots of others are uploaded, before

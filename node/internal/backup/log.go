@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/hupe1980/rivven-cluster/internal/points"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 )
 

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/priority"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 

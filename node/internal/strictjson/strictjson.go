@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/hupe1980/rivven-cluster/internal/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 )
 
 // maxValues is several times what the largest valid text has: a transaction, or a keep-alive of

@@ -12,8 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/serving"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/raftactor/hosting"
 )
 

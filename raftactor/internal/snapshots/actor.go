@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // WireTypes returns the messages that the snapshot actor accepts from other nodes, all in class Bulk.

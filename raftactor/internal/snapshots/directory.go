@@ -17,9 +17,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/filesystem"
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // A snapshot file consists of

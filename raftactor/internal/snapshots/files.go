@@ -3,7 +3,7 @@ package snapshots
 import (
 	"io"
 
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
 
 // Reader reads snapshot files.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 // A peer that floods the actor with chunks of no transfer is answered each time and logged once a second.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
 
 // NewMemory returns snapshot files that are kept in memory, for tests and nodes without a disk. It is safe for concurrent use.

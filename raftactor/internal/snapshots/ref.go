@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"hash/crc64"
 
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
 
 // refKey identifies a snapshot: two files of one key hold the same state, though not necessarily the same bytes.

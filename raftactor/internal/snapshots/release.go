@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
 )
 
 // Release frees more space than [Prune]: it removes the group's intact snapshots that are older

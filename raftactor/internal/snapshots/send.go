@@ -13,9 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/logbase"
-	"github.com/hupe1980/rivven-cluster/internal/snapshotpb"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
+	"github.com/hupe1980/rivven-cluster/internal/disk/snapshotpb"
 )
 
 var chunkTable = crc32.MakeTable(crc32.Castagnoli)

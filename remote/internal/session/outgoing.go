@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/remote/internal/delivery"
 	"github.com/hupe1980/rivven-cluster/remote/internal/wire"
 	"github.com/hupe1980/rivven-cluster/remote/transport"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/sse"
+	"github.com/hupe1980/rivven-cluster/internal/web/sse"
 )
 
 // MaxStreams is the number of open streams.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hupe1980/rivven-cluster/internal/spelling"
+	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )

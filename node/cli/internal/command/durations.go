@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hupe1980/rivven-cluster/internal/spelling"
+	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 )
 
 // SpellDurations lets all flags of a command and its subcommands that take a duration take days, too.

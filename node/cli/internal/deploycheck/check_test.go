@@ -3,7 +3,7 @@ package deploycheck
 import (
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/schema"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 )
 
 func TestAKindThatWasRolledBackDoesNotBlockTheNextDeployment(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/hupe1980/rivven-cluster/internal/schema"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )

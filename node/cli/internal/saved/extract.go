@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/points"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/internal/keyspace"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hupe1980/rivven-cluster/internal/bucket"
-	"github.com/hupe1980/rivven-cluster/internal/packing"
-	"github.com/hupe1980/rivven-cluster/internal/points"
-	"github.com/hupe1980/rivven-cluster/internal/spelling"
+	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/s3"

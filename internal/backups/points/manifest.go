@@ -1,0 +1,174 @@
+package points
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
+	"github.com/hupe1980/rivven-cluster/internal/disk/logbase"
+)
+
+// Stored format: a manifest is the magic, whose last two bytes are the version, and JSON in a frame of
+// Zstandard, which has a checksum. An extent is packed by itself (package packing). It has a part of the
+// data of a snapshot, or whole entries, each a raftpb.Entry after its length as a varint.
+const manifestMagic = "RVPOIN01"
+
+// The errors of points that can't be read.
+var (
+	ErrMissing     = errors.New("an object of the backup is missing")
+	ErrDamaged     = errors.New("an object of the backup is damaged")
+	ErrNewerFormat = errors.New("the backup has a newer format")
+)
+
+// Manifest describes a point. It has no users' data and is not encrypted, so that nodes can read it.
+type Manifest struct {
+	// Name is that of its object, so that a copy under another name is refused.
+	Name        string `json:"name"`
+	ClusterID   string `json:"cluster_id"`
+	ClusterName string `json:"cluster_name"`
+	NodeID      uint64 `json:"node_id"`
+	// Voters is the number of voters of the metadata.
+	Voters int `json:"voters"`
+	// Recipients are the public keys for which all extents are encrypted.
+	Recipients []string `json:"recipients,omitempty"`
+	// SilentNodes did not say which groups they store.
+	SilentNodes []uint64 `json:"silent_nodes,omitempty"`
+	// Chains begins with the metadata. A partition comes after its parent.
+	Chains []*Chain `json:"chains"`
+}
+
+// Chain is a snapshot of a group, and every entry after it up to the point.
+type Chain struct {
+	Group    string   `json:"group"`
+	Snapshot Snapshot `json:"snapshot"`
+	Log      []Extent `json:"log,omitempty"`
+	// End is the last entry, or the snapshot if there is none.
+	End Position `json:"end"`
+	// Digest is that of the state at the end, 0 if it is unknown.
+	Digest uint64 `json:"digest,omitempty,string"`
+}
+
+// Snapshot is the beginning of a chain.
+type Snapshot struct {
+	Index    uint64   `json:"index"`
+	Term     uint64   `json:"term"`
+	Checksum uint64   `json:"checksum,string"` // CRC-64/ECMA of the data
+	Extents  []Extent `json:"extents,omitempty"`
+}
+
+// Position names a log entry.
+type Position struct {
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+	Sum   uint64 `json:"sum,omitempty,string"` // XXH64 of its data; 0 for a snapshot
+}
+
+// Extent is a range of an object.
+type Extent struct {
+	Object string `json:"object"`
+	Offset int64  `json:"offset"`
+	Length int64  `json:"length"`
+	Sum    uint64 `json:"sum,string"` // XXH64 of that range
+	Plain  int64  `json:"plain"`      // its bytes once it is unpacked
+}
+
+func plainBytes(extents []Extent) (n int64) {
+	for _, e := range extents {
+		n += e.Plain
+	}
+	return n
+}
+
+// Ref returns the reference of the chain's snapshot, without members.
+func (c *Chain) Ref() *logbase.SnapshotRef {
+	s := c.Snapshot
+	return &logbase.SnapshotRef{Group: c.Group, Index: s.Index, Term: s.Term, Size: uint64(plainBytes(s.Extents)), Checksum: s.Checksum}
+}
+
+// Bytes returns the size of the snapshot and the entries.
+func (c *Chain) Bytes() int64 { return plainBytes(c.Snapshot.Extents) + plainBytes(c.Log) }
+
+// A chain begins again when its entries are larger than its snapshot, or have so many extents that
+// their requests would take longer than their bytes.
+const (
+	logSlack          = 16 << 10
+	bytesPerLogExtent = 256 << 10
+	minLogExtents     = 32
+	maxLogExtents     = 1024
+)
+
+// Outgrown reports whether a new snapshot is better than so many further bytes of entries.
+func (c *Chain) Outgrown(further int64) bool {
+	size := plainBytes(c.Snapshot.Extents)
+	extents := int64(len(c.Log)) - plainBytes(c.Log)/ExtentBytes // full ones are worth their requests
+	return plainBytes(c.Log)+further > size+logSlack || extents >= min(max(size/bytesPerLogExtent, minLogExtents), maxLogExtents)
+}
+
+// extents calls visit with all extents of the point.
+func (m *Manifest) extents(visit func(Extent)) {
+	for _, c := range m.Chains {
+		for _, e := range c.Snapshot.Extents {
+			visit(e)
+		}
+		for _, e := range c.Log {
+			visit(e)
+		}
+	}
+}
+
+func (m *Manifest) encode() ([]byte, error) {
+	text, err := json.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	return packing.Recipients(nil).Pack([]byte(manifestMagic), text)
+}
+
+// decodeManifest returns errors that wrap ErrDamaged or ErrNewerFormat.
+func decodeManifest(data []byte) (*Manifest, error) {
+	const version = len(manifestMagic) - 2
+	packed, current := bytes.CutPrefix(data, []byte(manifestMagic))
+	switch {
+	case len(data) < len(manifestMagic) || string(data[:version]) != manifestMagic[:version]:
+		return nil, fmt.Errorf("%w: it does not start like a manifest", ErrDamaged)
+	case !current:
+		return nil, fmt.Errorf("%w, %q, and this version reads %q: use the version that wrote it", ErrNewerFormat, data[version:len(manifestMagic)], manifestMagic[version:])
+	}
+	m := &Manifest{}
+	text, err := packing.Keys(nil).Unpack(packed)
+	if err == nil {
+		err = json.Unmarshal(text, m)
+	}
+	if err == nil {
+		err = m.check()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return m, nil
+}
+
+func (m *Manifest) check() (err error) {
+	seen := map[string]bool{}
+	for i, c := range m.Chains {
+		if c == nil || !logbase.ValidGroup(c.Group) || seen[c.Group] || (i == 0) != (c.Group == actors.GroupMeta) {
+			return fmt.Errorf("chain %d has no group, or the wrong one", i)
+		}
+		seen[c.Group] = true
+		if s := c.Snapshot; s.Index == 0 || s.Term == 0 || c.End.Index < s.Index || c.End.Term < s.Term {
+			return fmt.Errorf("group %s goes from index %d in term %d to index %d in term %d", c.Group, s.Index, s.Term, c.End.Index, c.End.Term)
+		}
+	}
+	if len(m.Chains) == 0 {
+		return errors.New("it has no group")
+	}
+	m.extents(func(e Extent) {
+		if _, ok := ticketOf(e.Object); !ok || min(e.Offset, e.Length-1, e.Plain-1) < 0 || max(e.Offset, e.Length, e.Plain) > packing.MaxPlain {
+			err = fmt.Errorf("an extent has %d bytes at offset %d of object %.100q", e.Length, e.Offset, e.Object)
+		}
+	})
+	return err
+}

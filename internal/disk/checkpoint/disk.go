@@ -1,0 +1,69 @@
+package checkpoint
+
+import (
+	"errors"
+	"io"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+)
+
+// A Disk has at most one file for each group. It is the seam behind which all I/O lies, and safe for
+// concurrent use.
+type Disk interface {
+	// Open returns the file of a group, nil if it has none.
+	Open(group string) (File, error)
+	// Create begins a file without records. It isn't the group's until Publish.
+	Create(group string) (File, error)
+	// Remove removes the file of a group, which must not be open. It is no error if there is none.
+	Remove(group string) error
+	// Temp returns an empty file that ends with Close, or with the process.
+	Temp() (Temp, error)
+	// Free returns the bytes that may still be written, and false if that is unknown.
+	Free() (uint64, bool)
+}
+
+// A Temp is a temporary file.
+type Temp interface {
+	io.Writer
+	io.ReaderAt
+	io.ReadSeekCloser
+}
+
+// A File has the records of one group, and a head. Its methods are called one at a time.
+type File interface {
+	// Tree returns the records of the last commit. They can be read until the second Write after it
+	// begins.
+	Tree() stored.Tree
+	// Head returns the head of the last commit.
+	Head() []byte
+	// Write commits changes and a head, all or nothing. After Publish the commit is durable. After
+	// an error that wraps [ErrPostponed] nothing has changed; after any other the file must be closed.
+	Write(changes stored.Changes, head []byte) error
+	// Pin returns the present Tree, which stays readable until release is called, also after Close. It
+	// keeps what later commits replace in a file from create. If that fails, its reads fail with
+	// [ErrUnpinned]. release counts as a method of the File.
+	Pin(create func() (Temp, error)) (tree stored.Tree, release func())
+	// Publish makes the file durable, and then the group's file in place of any other.
+	Publish() error
+	// Scrub verifies about so many further bytes of records, and reports whether it has reached the
+	// end. Then it has also compared their number and sum with what was written, and begins again.
+	Scrub(bytes int) (done bool, err error)
+	// Size returns the sizes after the last commit.
+	Size() Size
+	// Close closes the file, and removes it unless it is the group's.
+	Close() error
+}
+
+// Size has the sizes of a file in bytes.
+type Size struct {
+	File    uint64 // on the disk
+	Used    uint64 // without the free pages
+	Records uint64 // that the records need in full pages
+	Written uint64 // by the last commit
+}
+
+// ErrPostponed is wrapped by the error of a write that may succeed later, because the disk is full.
+var ErrPostponed = errors.New("nothing was written")
+
+// ErrUnpinned is wrapped by the error of a read from a pinned Tree that could not be kept.
+var ErrUnpinned = errors.New("the checkpoint could not be kept while later ones were written")

@@ -1,0 +1,170 @@
+package statefile
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+)
+
+// file is a [checkpoint.File].
+type file struct {
+	disk   *Disk
+	group  string
+	number uint64 // 0 until it is published
+	path   string
+	data   *os.File // for reading
+
+	tree    *tree
+	head    []byte
+	totals  totals
+	written uint64 // bytes, by the last commit
+	synced  int64  // the size of an unpublished file at its last sync
+
+	db   *bbolt.DB // nil unless it is written
+	pins []*pin
+
+	scrubbedTo string // the first key that the scrub has not reached
+	scrubbed   totals // of the records before it
+}
+
+func (f *file) open() error {
+	if err := f.openData(); err != nil {
+		return err
+	}
+	return f.readCommit()
+}
+
+// openData opens the file for reading, without the system's readahead. Pages that follow each other
+// in the file rarely do so in the tree. And Linux caches what it reads ahead in large units, each of
+// which is dirty as a whole once a checkpoint writes one page of it.
+func (f *file) openData() (err error) {
+	if f.data, err = os.Open(f.path); err == nil {
+		filesystem.NoReadahead(f.data)
+	}
+	return err
+}
+
+func (f *file) readCommit() error {
+	info, err := f.data.Stat()
+	if err != nil {
+		return err
+	}
+	commit, err := boltfile.LastCommit(f.data, info.Size())
+	if err != nil {
+		return err
+	}
+	_, leaf, err := bucketRoot(f.data, commit, headBucket)
+	if err != nil {
+		return err
+	}
+	if f.totals, f.head, err = decodeHead(leaf); err != nil {
+		return err
+	}
+	if f.tree != nil {
+		changed := f.disk.cache.committed(f, f.tree.commit, commit)
+		f.written = (changed*boltfile.PageSize + uint64(commit.Bytes()-f.tree.commit.Bytes())) / 2
+	}
+	t, err := newTree(f, commit)
+	if err == nil {
+		f.tree = t
+	}
+	return err
+}
+
+func (f *file) Tree() stored.Tree { return f.tree }
+
+func (f *file) Head() []byte { return f.head }
+
+func (f *file) Size() checkpoint.Size {
+	c := f.tree.commit
+	return checkpoint.Size{File: uint64(c.Bytes()), Used: uint64(c.UsedBytes()), Records: f.totals.bytes + uint64(len(f.head)), Written: f.written}
+}
+
+func (f *file) prefetch(first, pages uint64) {
+	filesystem.Prefetch(f.data, int64(first)*boltfile.PageSize, int64(pages)*boltfile.PageSize)
+}
+
+// Publish keeps the file that it replaces, which may still be read. Close removes that one.
+func (f *file) Publish() error {
+	// Windows renames no open file.
+	err := f.data.Close()
+	if f.data = nil; err != nil {
+		return err
+	}
+	d := f.disk
+	if err := d.syncFile(f.path); err != nil {
+		return err
+	}
+	number := d.number(f.group) + 1
+	path := d.path(f.group, number)
+	if err := os.Rename(f.path, path); err != nil {
+		return err
+	}
+	f.path, f.number = path, number
+	d.setNumber(f.group, number)
+	if err := f.openData(); err != nil {
+		return err
+	}
+	for dir, i := d.dir, 0; i < 3 && err == nil; dir, i = filepath.Dir(dir), i+1 { // two may be new
+		err = d.syncDir(dir)
+	}
+	return err
+}
+
+func (f *file) Scrub(bytes int) (done bool, err error) {
+	done = true
+	err = f.tree.scan(f.scrubbedTo, func(k, v []byte) bool {
+		if bytes <= 0 {
+			f.scrubbedTo, done = string(k), false
+			return false
+		}
+		f.scrubbed = f.scrubbed.plus(ofRecord(k, v))
+		bytes -= elementBytes + len(k) + len(v)
+		return true
+	})
+	if err != nil || !done {
+		return false, err
+	}
+	found := f.scrubbed
+	f.scrubbedTo, f.scrubbed = "", totals{}
+	if found != f.totals {
+		return false, fmt.Errorf("the records add up to %+v, but %+v were written", found, f.totals)
+	}
+	return true, f.checkTop()
+}
+
+// checkTop reads again what only a start reads, and what is kept in memory since.
+func (f *file) checkTop() error {
+	again := &file{disk: f.disk, data: f.data}
+	if err := again.readCommit(); err != nil {
+		return err
+	}
+	if again.totals != f.totals || string(again.head) != string(f.head) {
+		return errors.New("the file has another head than was written")
+	}
+	return nil
+}
+
+func (f *file) Close() error {
+	for _, p := range f.pins {
+		p.saveAll()
+	}
+	f.pins = nil
+	err := f.closeDB()
+	if f.data != nil {
+		err = errors.Join(err, f.data.Close())
+	}
+	f.disk.cache.closed(f)
+	if f.number == 0 || f.number < f.disk.number(f.group) {
+		err = errors.Join(err, os.Remove(f.path))
+	}
+	return err
+}

@@ -1,0 +1,20 @@
+package origin_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+
+	"github.com/hupe1980/rivven-cluster/internal/web/origin"
+)
+
+func ExampleCheck() {
+	r := httptest.NewRequest(http.MethodPost, "http://shop.example/", http.NoBody)
+	r.Header.Set("Origin", "http://shop.example")
+	fmt.Println(origin.Check(r))
+	r.Header.Set("Sec-Fetch-Site", "cross-site")
+	fmt.Println(origin.Check(r))
+	// Output:
+	// <nil>
+	// the request comes from a page of another site
+}

@@ -1,0 +1,187 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hupe1980/rivven-cluster/internal/web/sse"
+	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
+)
+
+const (
+	// afterNow is the value of the parameter after that skips all earlier events.
+	afterNow = "now"
+
+	// resumeDelay is how long a resumed stream without events holds back its status, which is then
+	// 410 for a lost cursor. Only a status keeps a browser from resuming again and again.
+	resumeDelay = time.Second
+)
+
+// eventJSON is the data of a frame.
+type eventJSON struct {
+	Key      string          `json:"key"`
+	Sequence uint64          `json:"sequence,string"`
+	Time     time.Time       `json:"time"`
+	Type     string          `json:"type"`
+	Message  json.RawMessage `json:"message"`
+}
+
+// serveEvents streams the exposed events of a key, or of all keys if key is empty.
+func (h *handler) serveEvents(w http.ResponseWriter, r *http.Request, k Kind, key string) *failure {
+	query, f := accept(w, r, http.MethodGet, "after")
+	switch {
+	case f != nil:
+		return f
+	case len(k.Exposed.events) == 0:
+		return failf(codeNotFound, "kind %s exposes no events", k.Name)
+	case !h.limits.streams.take(1):
+		return failf(codeBusy, "this node has %d open streams already: try again, or ask another node", h.limits.streams.most)
+	}
+	defer h.limits.streams.release(1)
+
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(h.serverContext(r), cancel)()
+	if request := stopping.Of(ctx); request != nil {
+		request.EndsItself.Store(true)
+	}
+	s := &stream{out: sse.NewWriter(ctx, w), exposed: k.Exposed}
+	defer s.out.Close()
+
+	// A browser repeats the whole request with the header.
+	cursor := cmp.Or(r.Header.Get("Last-Event-ID"), query.Get("after"))
+	delay := time.Duration(0)
+	if cursor == afterNow {
+		var err error
+		if cursor, err = k.CurrentCursor(ctx); err != nil {
+			return failureOf(err)
+		}
+		s.unsent = func() string { return cursor }
+	} else if cursor != "" {
+		delay = resumeDelay
+	}
+	if r.Method == http.MethodHead {
+		s.out.Start()
+		return nil
+	}
+	f = s.run(ctx, follow(ctx, k, key, cursor), delay)
+	if f == nil || !s.out.Started() {
+		return f
+	}
+	s.send(sse.Frame{Event: "end", Data: string(f.encode())})
+	return nil
+}
+
+// serverContext returns a context that ends when the request's server shuts down. Shutdown waits
+// for requests and doesn't end their contexts.
+func (h *handler) serverContext(r *http.Request) context.Context {
+	server := serverOf(r)
+	if server == nil {
+		return context.Background()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.servers[server] == nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		server.RegisterOnShutdown(cancel)
+		h.servers[server] = ctx
+	}
+	return h.servers[server]
+}
+
+type watched struct {
+	event Event
+	err   error
+}
+
+// follow watches on a goroutine of its own, which ends with ctx.
+func follow(ctx context.Context, k Kind, key, cursor string) <-chan watched {
+	out := make(chan watched)
+	go func() {
+		defer close(out)
+		for e, err := range k.Watch(ctx, key, cursor) {
+			select {
+			case out <- watched{e, err}:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return out
+}
+
+// stream sends the exposed events of a watch.
+type stream struct {
+	out     *sse.Writer
+	exposed Exposed
+	// unsent returns the cursor if the client doesn't have it, because events were skipped.
+	unsent func() string
+}
+
+// run sends events, and returns why the stream ends, or nil if the client can't be told.
+func (s *stream) run(ctx context.Context, events <-chan watched, delay time.Duration) *failure {
+	ended := failf(codeShuttingDown, "the server has ended the stream: resume it, also at another node")
+	idle := time.NewTimer(delay)
+	defer idle.Stop()
+	for {
+		frame := sse.Frame{Comment: "keep-alive"}
+		select {
+		case <-ctx.Done():
+			return ended
+		case <-idle.C:
+		case next, open := <-events:
+			switch {
+			case !open || ctx.Err() != nil:
+				return ended
+			case next.err != nil:
+				return failureOf(next.err)
+			case next.event.Idle:
+				s.unsent = next.event.Cursor
+			case next.event.Message == nil || !s.exposed.hasEvent(next.event.Message.ProtoReflect().Type()):
+				s.unsent = next.event.Cursor
+				continue
+			default:
+				var f *failure
+				if frame, f = frameOf(next.event, s.exposed.event(next.event.Message.ProtoReflect().Type())); f != nil {
+					return f
+				}
+				s.unsent = nil
+			}
+		}
+		if !s.send(frame) {
+			return nil
+		}
+		idle.Reset(sse.KeepAliveInterval)
+	}
+}
+
+func frameOf(e Event, exposed protoreflect.MessageType) (sse.Frame, *failure) {
+	name := fullName(e.Message.ProtoReflect().Type())
+	data, err := encodeAs(exposed, e.Message)
+	if err == nil {
+		data, err = json.Marshal(eventJSON{Key: e.Key, Sequence: e.Sequence, Time: e.Time.UTC(), Type: name, Message: data})
+	}
+	if err != nil {
+		return sse.Frame{}, failf(codeInternal, "event %d of key %q, a %s, can't be written as JSON: %.300s; to skip it, resume after %s",
+			e.Sequence, e.Key, name, causeOf(err), e.Cursor())
+	}
+	return sse.Frame{ID: e.Cursor(), Data: string(data)}, nil
+}
+
+// send writes a frame, and reports whether the client has taken it in time. If events were skipped,
+// a frame without data comes first and moves the client's cursor past them. Otherwise that cursor
+// could be lost although the client has missed nothing.
+func (s *stream) send(frame sse.Frame) bool {
+	if s.unsent != nil {
+		position := sse.Frame{ID: s.unsent()}
+		if s.unsent = nil; s.out.Write(position) != nil {
+			return false
+		}
+	}
+	return s.out.Write(frame) == nil && s.out.Flush() == nil
+}

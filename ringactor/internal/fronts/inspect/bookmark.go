@@ -1,0 +1,79 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Pages go through the initial partitions in their order, each with all that were split off it. So
+// a split in between repeats nothing and skips nothing: both halves go on where the parent was.
+
+// cursorOf returns "" for nil, which is the end.
+func cursorOf(b *protocol.Bookmark) string {
+	if b == nil {
+		return ""
+	}
+	encoded, _ := b.MarshalVT() // it never fails
+	return base64.RawURLEncoding.EncodeToString(encoded)
+}
+
+func (k Kind) bookmarkOf(cursor string) (*protocol.Bookmark, error) {
+	b := &protocol.Bookmark{}
+	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
+	if err != nil || b.UnmarshalVT(encoded) != nil || !k.isValid(b) {
+		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
+	}
+	return b, nil
+}
+
+func (k Kind) isValid(b *protocol.Bookmark) bool {
+	for _, later := range b.GetLater() {
+		if len(later.GetLater()) > 0 || !k.isValid(later) {
+			return false
+		}
+	}
+	return b.GetPartition() < cmp.Or(b.GetModulus(), k.reach.Partitions) && checkText("", b.GetKey()) == nil
+}
+
+// askAt sends a request to the partition of a bookmark. It first adds the children to the bookmark
+// that were split off since it was made. request gets the bookmark without those.
+func askAt[T proto.Message](ctx context.Context, k *Kind, at *protocol.Bookmark, ask func(from *protocol.Bookmark) (T, error)) (T, error) {
+	return reach.Retry(ctx, &k.reach, func() (none T, _ error) {
+		modulus := k.reach.Modulus(at.Partition)
+		if !k.reach.Has(at.Partition) || modulus < at.Modulus {
+			return none, &partition.Error{Code: partition.CodeUnavailable, Reason: keymap.ReasonSplit, Message: "the page before has a split that this node doesn't know"}
+		}
+		from := proto.CloneOf(at)
+		from.Later = nil
+		for m := cmp.Or(at.Modulus, k.reach.Partitions); m < modulus; m *= 2 {
+			child := proto.CloneOf(from)
+			child.Partition, child.Modulus = at.Partition+m, 2*m
+			at.Later = append(at.Later, child)
+		}
+		at.Modulus = modulus
+		return ask(from)
+	})
+}
+
+// advance returns where the page after one begins. next is where its partition goes on, or nil.
+func (k Kind) advance(at, next *protocol.Bookmark) *protocol.Bookmark {
+	switch n := len(at.Later); {
+	case next != nil:
+		next.Partition, next.Modulus, next.Later = at.Partition, at.Modulus, at.Later
+		return next
+	case n > 0:
+		at.Later[n-1].Later = at.Later[:n-1]
+		return at.Later[n-1]
+	case at.Partition%k.reach.Partitions+1 < k.reach.Partitions:
+		return &protocol.Bookmark{Partition: at.Partition%k.reach.Partitions + 1}
+	}
+	return nil
+}

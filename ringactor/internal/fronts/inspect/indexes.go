@@ -1,0 +1,241 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// indexTally adds up what the partitions say of one version of an index.
+type indexTally struct {
+	inspectwire.Index
+
+	// These count partitions.
+	declared, filled, walking, removing int
+}
+
+// Indexes lists the indexes that a partition or the program of its leader has, by name and version.
+func (k Kind) Indexes(ctx context.Context) (*inspectwire.Indexes, error) {
+	out, _, err := k.sortedIndexes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out.Uniques, err = k.Uniques(ctx)
+	return out, err
+}
+
+// sortedIndexes leaves out the unique ones. It also returns the newest version of the state that a leader has.
+func (k Kind) sortedIndexes(ctx context.Context) (_ *inspectwire.Indexes, stateVersion uint32, _ error) {
+	lists, err := k.reach.Indexes(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	out := &inspectwire.Indexes{Indexes: []inspectwire.Index{}}
+	for _, list := range lists {
+		stateVersion = max(stateVersion, list.GetStateVersion())
+	}
+	var tallies []indexTally
+	for _, list := range lists {
+		out.ExpireAfterMs = max(out.ExpireAfterMs, list.GetExpireAfterMs())
+		for _, view := range list.GetIndexes() {
+			added := indexTally{Index: inspectwire.Index{Name: view.GetName(), Version: view.GetVersion()}}
+			i, found := slices.BinarySearchFunc(tallies, added, func(a, b indexTally) int {
+				return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
+			})
+			if !found {
+				tallies = slices.Insert(tallies, i, added)
+			}
+			view.Declared = view.GetDeclared() && cmp.Or(list.GetStateVersion(), stateVersion) == stateVersion
+			tallies[i].add(view)
+		}
+	}
+	for _, x := range tallies {
+		x.State, x.Percent = x.state(len(lists)), reach.Progress(lists, x.Name, x.Version)
+		out.Indexes = append(out.Indexes, x.Index)
+	}
+	return out, stateVersion, nil
+}
+
+func (x *indexTally) add(view *protocol.IndexView) {
+	if view.GetRemoving() {
+		x.removing++
+		return
+	}
+	x.StaleKeys, x.FailedKeys = x.StaleKeys+view.GetStale(), x.FailedKeys+view.GetFailed()
+	if view.GetDeclared() {
+		x.declared++
+	}
+	if view.GetFilled() {
+		x.filled++
+	}
+	if view.GetWalking() {
+		x.walking++
+	}
+}
+
+// state names what most needs to be known.
+func (x *indexTally) state(partitions int) inspectwire.IndexState {
+	switch {
+	case x.declared == 0 && x.removing > 0:
+		return inspectwire.IndexRemoving
+	case x.declared == 0:
+		return inspectwire.IndexUnused
+	case x.declared < partitions:
+		return inspectwire.IndexPartlyDeployed
+	case x.FailedKeys > 0:
+		return inspectwire.IndexFailing
+	case x.filled < partitions:
+		return inspectwire.IndexFilling
+	case x.StaleKeys > 0:
+		return inspectwire.IndexCatchingUp
+	case x.walking > 0:
+		return inspectwire.IndexRebuilding
+	}
+	return inspectwire.IndexReady
+}
+
+// isUndeclared reports whether the programs of all leaders lack an index.
+func isUndeclared(x inspectwire.Index) bool {
+	return x.State == inspectwire.IndexUnused || x.State == inspectwire.IndexRemoving
+}
+
+// IndexQuery is a query as an operator has typed it.
+type IndexQuery struct {
+	k          Kind
+	name       string
+	parameters url.Values
+	descending bool
+}
+
+// Query returns a query of the newest version of an index that a leader has. It reads the conditions and
+// "after" from the parameters.
+func (k Kind) Query(name string, parameters url.Values, descending bool) IndexQuery {
+	return IndexQuery{k, name, parameters, descending}
+}
+
+// newest returns the query for all entries of the index.
+func (q IndexQuery) newest(ctx context.Context) (whole reach.Query, _ error) {
+	all, stateVersion, err := q.k.sortedIndexes(ctx)
+	if err != nil {
+		return whole, err
+	}
+	whole = reach.Query{Kind: q.k.reach.Name, Index: q.name, Descending: q.descending}
+	var names []string
+	for _, x := range slices.DeleteFunc(all.Indexes, isUndeclared) {
+		if names = append(names, x.Name); x.Name == q.name {
+			whole.Version, whole.StateVersion = x.Version, stateVersion
+		}
+	}
+	if whole.Version == 0 && q.k.checkUnique(ctx, q.name) == nil {
+		return whole, invalid(`the index %q is unique, and so has no order: find the key of a value with "rivven-node indexes lookup"`, q.name)
+	}
+	if whole.Version == 0 {
+		return whole, &partition.Error{Code: partition.CodeNotFound, Reason: protocol.ReasonIndexUnknown,
+			Message: fmt.Sprintf("kind %s has no index %.100q; its indexes: %s", whole.Kind, q.name, cmp.Or(strings.Join(slices.Compact(names), ", "), "none"))}
+	}
+	return whole, nil
+}
+
+// open returns the whole query, and what follows its cursor.
+func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ *bounds, err error) {
+	if whole, err = q.newest(ctx); err != nil {
+		return whole, rest, nil, err
+	}
+	b, cursor := q.newBounds(ctx, whole)
+	if whole.Span, err = b.span(q.parameters); err != nil {
+		return whole, rest, nil, q.k.reach.WithProgress(ctx, whole, err)
+	}
+	rest, err = whole.Continue(cursor)
+	return whole, rest, b, err
+}
+
+// Entries returns the next entries.
+func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspectwire.IndexEntries, error) {
+	whole, rest, b, err := q.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hits, last, err := q.k.reach.Querier(ctx).Page(rest, protocol.QueryIndex_WANT_JSON, int(pageLimit(limit)), pageBytes)
+	if err != nil {
+		return nil, q.k.reach.WithProgress(ctx, whole, err)
+	}
+	return &inspectwire.IndexEntries{Entries: listOf(hits, entryOf), Next: b.cursor(whole.Cursor(last))}, nil
+}
+
+func entryOf(hit *reach.Hit) inspectwire.IndexEntry {
+	position := string(hit.GetPosition())
+	return inspectwire.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.ShownAt(position), State: payloadOf(hit.GetShown())}
+}
+
+// IndexCount is the number of entries of a query.
+type IndexCount struct {
+	Count uint64 `json:"count"`
+}
+
+// Count counts all entries.
+func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
+	whole, _, _, err := q.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	count, err := q.k.reach.Querier(ctx).Count(whole)
+	if err != nil {
+		return nil, q.k.reach.WithProgress(ctx, whole, err)
+	}
+	return &IndexCount{count}, nil
+}
+
+// VerifyIndex lets the leaders compare the entries of the next keys with their states.
+func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspectwire.IndexVerified, error) {
+	at, err := k.bookmarkOf(cursor)
+	if err = cmp.Or(err, checkText("index", name)); err != nil {
+		return nil, err
+	}
+	out := &inspectwire.IndexVerified{Faults: []inspectwire.IndexFault{}}
+	for asked := 0; at != nil && asked < pageRequests && len(out.Faults) < defaultLimit; asked++ {
+		step, err := askAt(ctx, &k, at, func(from *protocol.Bookmark) (*protocol.IndexVerified, error) {
+			return reach.Read[*protocol.IndexVerified](ctx, k.reach, from.GetPartition(), &protocol.VerifyIndex{Name: name, After: from.GetKey()})
+		})
+		if err != nil {
+			return nil, reach.WithoutIndexes(err)
+		}
+		out.Keys += step.GetKeys()
+		for _, fault := range step.GetFaults() {
+			out.Faults = append(out.Faults, inspectwire.IndexFault{Key: fault.GetKey(), Problem: fault.GetProblem()})
+		}
+		var next *protocol.Bookmark
+		if step.GetLast() != "" {
+			next = &protocol.Bookmark{Key: step.GetLast()}
+		}
+		at = k.advance(at, next)
+	}
+	out.Next = cursorOf(at)
+	return out, nil
+}
+
+// RebuildIndex makes all partitions begin to compute the entries of an index again. It can be repeated.
+func (k Kind) RebuildIndex(ctx context.Context, name string) error {
+	if err := checkText("index", name); err != nil {
+		return err
+	}
+	return k.reach.RebuildIndex(ctx, name)
+}
+
+// expiryOf returns when a key expires unless it changes, nil if it doesn't.
+func (k Kind) expiryOf(ctx context.Context, key string) (*time.Time, error) {
+	list, err := readAt[*protocol.IndexList](ctx, &k, key, &protocol.ListIndexes{Key: key})
+	if list.GetKeyExpiresMs() == 0 {
+		return nil, err
+	}
+	return new(timeOf(list.GetKeyExpiresMs())), nil
+}

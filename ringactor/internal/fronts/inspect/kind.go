@@ -1,0 +1,188 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const (
+	defaultLimit = 100
+	maxLimit     = 1000
+	// A page that goes through the partitions ends after so many bytes, or requests.
+	pageBytes    = 1 << 20
+	pageRequests = 64
+	// atOnce is how many partitions are asked at the same time.
+	atOnce = 32
+)
+
+// Kind is a durable kind as one node reaches it.
+type Kind struct{ reach reach.Kind }
+
+// Open looks a kind up.
+func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error) {
+	k, err := reach.Open(ctx, as, name)
+	return Kind{k}, err
+}
+
+// payloadOf returns nil for the state of a key that has none.
+func payloadOf(p *protocol.Payload) *inspectwire.Payload {
+	if p == nil || len(p.GetJson()) == 0 && p.Binary == nil {
+		return nil
+	}
+	return &inspectwire.Payload{Type: p.GetType(), Value: p.GetJson(), Base64: p.Binary}
+}
+
+// messageOf is payloadOf for a message, of which only the type may be known.
+func messageOf(p *protocol.Payload) *inspectwire.Payload {
+	if p == nil {
+		return nil
+	}
+	return cmp.Or(payloadOf(p), &inspectwire.Payload{Type: p.GetType()})
+}
+
+// Keys returns in order the next keys that have a state, items or reminders.
+func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*inspectwire.Keys, error) {
+	if err := cmp.Or(checkText("prefix", prefix), checkText("after", after)); err != nil {
+		return nil, err
+	}
+	limit = pageLimit(limit)
+	lists, err := readAll[*protocol.KeyList](ctx, &k, func(partitions int) proto.Message {
+		return &protocol.ListKeys{Prefix: prefix, After: after, Limit: min(2*limit/uint32(partitions)+8, limit)}
+	})
+	if err != nil {
+		return nil, err
+	}
+	keys, more := merge(lists, (*protocol.KeyList).GetKeys, limit)
+	sizeOf := func(key *protocol.KeySize) inspectwire.KeySize {
+		return inspectwire.KeySize{Key: key.GetKey(), Bytes: int(key.GetBytes()), Items: key.GetItems()}
+	}
+	return &inspectwire.Keys{Keys: listOf(keys, sizeOf), More: more}, nil
+}
+
+// readAll reads from all partitions. request is told how many there are.
+func readAll[T proto.Message](ctx context.Context, k *Kind, request func(partitions int) proto.Message) ([]T, error) {
+	return reach.Retry(ctx, &k.reach, func() ([]T, error) {
+		m := request(len(k.reach.All()))
+		answers, faults := askEach(k.reach.All(), func(index uint32) (T, error) { return reach.Read[T](ctx, k.reach, index, m) })
+		return answers, cmp.Or(faults...)
+	})
+}
+
+// merge makes one page in the order of the keys out of a page of each partition.
+func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists []L, entriesOf func(L) []E, limit uint32) (all []E, more bool) {
+	known := "" // after this key, some may be missing
+	for _, list := range lists {
+		entries := entriesOf(list)
+		all = append(all, entries...)
+		if n := len(entries); list.GetMore() && n > 0 && (!more || entries[n-1].GetKey() < known) {
+			more, known = true, entries[n-1].GetKey()
+		}
+	}
+	all = slices.DeleteFunc(all, func(e E) bool { return more && e.GetKey() > known })
+	slices.SortFunc(all, func(a, b E) int { return strings.Compare(a.GetKey(), b.GetKey()) })
+	if len(all) > int(limit) {
+		return all[:limit], true
+	}
+	return all, more
+}
+
+// Key describes a key. It fails with partition.ErrNotFound if that has nothing.
+func (k Kind) Key(ctx context.Context, key string) (*inspectwire.Key, error) {
+	if err := checkText("key", key); err != nil {
+		return nil, err
+	}
+	state, err := readAt[*protocol.Payload](ctx, &k, key, &protocol.ShowState{Key: key})
+	if err != nil {
+		return nil, err
+	}
+	list, err := readAt[*protocol.CollectionList](ctx, &k, key, &protocol.ShowCollections{Key: key})
+	if err != nil {
+		return nil, err
+	}
+	pending, err := k.Select(key, "", "").Pending(ctx, false, "", 0)
+	if err != nil {
+		return nil, err
+	}
+	out := &inspectwire.Key{
+		Key: key, Partition: k.reach.Of(key), State: payloadOf(state),
+		Collections: listOf(list.GetCollections(), collectionOf), Pending: pending.Pending, Next: pending.Next,
+	}
+	if err := k.addWork(ctx, out); err != nil {
+		return nil, err
+	}
+	if out.State == nil && len(out.Collections)+len(out.Pending) == 0 && out.Next == "" && hasNoWork(out) {
+		return nil, failf(partition.CodeNotFound, "key %.100q of kind %s has no state, items, reminders, messages or activities", key, k.reach.Name)
+	}
+	return out, nil
+}
+
+// Delete removes the state, the items and the reminders of a key.
+func (k Kind) Delete(ctx context.Context, key string) error {
+	if err := checkText("key", key); err != nil {
+		return err
+	}
+	err := k.change(ctx, func() uint32 { return k.reach.Of(key) }, &protocol.DeleteKey{Key: key})
+	if needsKey(err) {
+		_, err = reach.AskKey[proto.Message](ctx, k.reach, key, &protocol.ForKey{Change: &protocol.ForKey_Delete{Delete: &protocol.DeleteKey{}}})
+	}
+	return err
+}
+
+// readAt reads from the partition of a key.
+func readAt[T proto.Message](ctx context.Context, k *Kind, key string, request proto.Message) (T, error) {
+	return reach.Retry(ctx, &k.reach, func() (T, error) { return reach.Read[T](ctx, k.reach, k.reach.Of(key), request) })
+}
+
+// askEach calls ask for the partitions, several at once, and returns the answer and the error of each.
+func askEach[T any](partitions []uint32, ask func(index uint32) (T, error)) ([]T, []error) {
+	answers := make([]T, len(partitions))
+	return answers, fanout.Wait(len(partitions), atOnce, func(i int) (err error) {
+		answers[i], err = ask(partitions[i])
+		return err
+	})
+}
+
+// listOf converts what the partitions have sent. The result is never nil, so its JSON is an array.
+func listOf[V, T any](views []V, convert func(V) T) []T {
+	list := make([]T, len(views))
+	for i, view := range views {
+		list[i] = convert(view)
+	}
+	return list
+}
+
+func pageLimit(asked uint32) uint32 { return min(cmp.Or(asked, defaultLimit), maxLimit) }
+
+func checkText(name, text string) error {
+	if len(text) > durable.MaxKey || !utf8.ValidString(text) {
+		return invalid("%s has %d bytes or is not UTF-8, allowed are %d bytes of UTF-8", name, len(text), durable.MaxKey)
+	}
+	return nil
+}
+
+// timeOf converts Unix milliseconds. It keeps them within the years that RFC 3339 has.
+func timeOf(ms int64) time.Time {
+	const first, last = -62167219200000, 253402300799999
+	return time.UnixMilli(min(max(ms, first), last)).UTC()
+}
+
+func invalid(format string, args ...any) error { return failf(partition.CodeInvalid, format, args...) }
+
+func failf(code partition.Code, format string, args ...any) error {
+	return &partition.Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}

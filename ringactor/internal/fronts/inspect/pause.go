@@ -1,0 +1,79 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// SetPause pauses or resumes a key, or with "" the whole kind. After an error some of the kind's
+// partitions may have changed, and it can be repeated.
+func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*inspectwire.PauseSet, error) {
+	return k.setPause(ctx, &protocol.SetPause{Key: key, Paused: paused})
+}
+
+// setPause needs no care for splits but to begin again after one: a child gets the pause of its parent.
+func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspectwire.PauseSet, error) {
+	if err := checkText("key", m.GetKey()); err != nil {
+		return nil, err
+	}
+	out := &inspectwire.PauseSet{}
+	_, err := reach.Retry(ctx, &k.reach, func() (*inspectwire.PauseSet, error) {
+		partitions := k.reach.All()
+		if m.GetKey() != "" {
+			partitions = []uint32{k.reach.Of(m.GetKey())}
+		}
+		answers, faults := askEach(partitions, func(index uint32) (*protocol.PauseSet, error) {
+			return reach.Change[*protocol.PauseSet](ctx, k.reach, index, m)
+		})
+		for _, answer := range answers {
+			out.Changed, out.Paused = out.Changed || answer.GetChanged(), answer.GetPaused()
+		}
+		return out, cmp.Or(faults...)
+	})
+	switch {
+	case err == nil:
+		return out, nil
+	case out.Changed:
+		return nil, failf(partition.CodeUnknownOutcome, "only some partitions of kind %s have taken the change, so repeat it: %v", k.reach.Name, err)
+	}
+	return nil, err
+}
+
+func pauseOf(v *protocol.PauseView) inspectwire.Pause {
+	return inspectwire.Pause{Key: v.GetKey(), Since: timeOf(v.GetSinceMs()), ForPurge: v.GetForPurge()}
+}
+
+// Pauses returns in order the next keys that are paused one by one.
+func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*inspectwire.Pauses, error) {
+	if err := checkText("after", after); err != nil {
+		return nil, err
+	}
+	limit = pageLimit(limit)
+	lists, err := readAll[*protocol.PauseList](ctx, &k, func(int) proto.Message { return &protocol.ListPauses{After: after, Limit: limit} })
+	if err != nil {
+		return nil, err
+	}
+	views, more := merge(lists, (*protocol.PauseList).GetPauses, limit)
+	return &inspectwire.Pauses{Pauses: listOf(views, pauseOf), More: more}, nil
+}
+
+func pausedOf(all []*protocol.Stats) (out inspectwire.KindPaused) {
+	for _, p := range all {
+		out.Keys += p.GetPausedKeys()
+		if p == nil || p.PausedSinceMs == nil {
+			continue
+		}
+		out.Partitions++
+		if since := timeOf(p.GetPausedSinceMs()); out.Since == nil || since.Before(*out.Since) {
+			out.Since = &since
+		}
+	}
+	return out
+}

@@ -1,0 +1,122 @@
+package reach
+
+import (
+	"context"
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const (
+	// scanBytes is about what a scan has in memory, unless single states are larger.
+	scanBytes = 4 << 20
+	// firstPageBytes is small because many scans only want a few keys. Each further page is twice as
+	// large, up to the partition's part of scanBytes.
+	firstPageBytes = 64 << 10
+)
+
+// A PageReader asks a partition for a page, and returns a function that waits for the answer.
+type PageReader func(partition uint32, m *protocol.ReadKeys) (wait func() (*protocol.KeyPage, error))
+
+// Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
+func (k Kind) Scan(ctx context.Context, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
+	return func(yield func(*protocol.KeyState, error) bool) {
+		k, after := k, after
+		_, err := Retry(ctx, &k, func() (struct{}, error) {
+			for next, err := range Merge(k.All(), prefix, after, k.pageReader(ctx)) {
+				if err != nil || !yield(next, nil) {
+					return struct{}{}, err
+				}
+				after = next.GetKey()
+			}
+			return struct{}{}, nil
+		})
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}
+
+// pageReader reads in the background. An abandoned request ends at its timeout.
+func (k Kind) pageReader(ctx context.Context) PageReader {
+	return func(index uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
+		return live.Ahead(k.system, func() (*protocol.KeyPage, error) { return Read[*protocol.KeyPage](ctx, k, index, m) })
+	}
+}
+
+// Merge is Scan over the pages that read returns.
+func Merge(partitions []uint32, prefix, after string, read PageReader) iter.Seq2[*protocol.KeyState, error] {
+	return func(yield func(*protocol.KeyState, error) bool) {
+		var open priority.Queue[*reader] // each has a key left
+		for _, index := range partitions {
+			r := &reader{read: read, index: index, prefix: []byte(prefix), maxBytes: scanBytes / 2 / len(partitions), last: after, more: true}
+			if err := r.nextPage(); err != nil {
+				yield(nil, err)
+				return
+			}
+			if len(r.keys) > 0 {
+				open.Push(r)
+			}
+		}
+		for open.Len() > 0 {
+			r := open.First()
+			if !yield(r.keys[0], nil) {
+				return
+			}
+			if r.keys = r.keys[1:]; len(r.keys) == 0 && r.more {
+				if err := r.nextPage(); err != nil {
+					yield(nil, err)
+					return
+				}
+			}
+			if len(r.keys) > 0 {
+				open.Fix(r)
+			} else {
+				open.Remove(r)
+			}
+		}
+	}
+}
+
+// reader goes through the pages of one partition. Once the caller has used up the first page, the
+// next page is always on its way while the caller works on the present one.
+type reader struct {
+	priority.Slot
+	read     PageReader
+	index    uint32
+	prefix   []byte
+	maxBytes int // of a page
+
+	keys  []*protocol.KeyState // that are left of the present page
+	last  string               // the last key of that page
+	more  bool
+	bytes int                               // that the last request has asked for
+	ahead func() (*protocol.KeyPage, error) // nil unless a page is on its way
+}
+
+func (r *reader) nextPage() error {
+	first := r.bytes == 0
+	if r.ahead == nil {
+		r.ask()
+	}
+	page, err := r.ahead()
+	r.keys, r.more, r.ahead = page.GetKeys(), page.GetMore(), nil
+	if err != nil || len(r.keys) == 0 {
+		return err
+	}
+	r.last = r.keys[len(r.keys)-1].GetKey()
+	if r.more && !first {
+		r.ask()
+	}
+	return nil
+}
+
+func (r *reader) ask() {
+	r.bytes = min(max(2*r.bytes, firstPageBytes), r.maxBytes)
+	r.ahead = r.read(r.index, &protocol.ReadKeys{Prefix: r.prefix, After: []byte(r.last), Bytes: uint32(r.bytes)}) //nolint:gosec // at most scanBytes
+}
+
+// Before orders readers by their next keys.
+func (r *reader) Before(other *reader) bool { return r.keys[0].GetKey() < other.keys[0].GetKey() }

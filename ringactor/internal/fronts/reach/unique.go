@@ -1,0 +1,121 @@
+package reach
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// AskKey sends a request to a key, as an app does. It waits for at most 10 seconds.
+func AskKey[T proto.Message, M any](ctx context.Context, k Kind, key string, request *M) (T, error) {
+	return ask[T](ctx, k, key, request)
+}
+
+// Uniques returns what each partition says of the kind's unique indexes.
+func (k Kind) Uniques(ctx context.Context) ([]*protocol.UniqueList, error) {
+	return Retry(ctx, &k, func() (lists []*protocol.UniqueList, _ error) {
+		var answers []func() (*protocol.UniqueList, error)
+		for _, index := range k.All() {
+			k := k // an abandoned request must not see the next try's
+			answers = append(answers, live.Ahead(k.system, func() (*protocol.UniqueList, error) {
+				return Read[*protocol.UniqueList](ctx, k, index, &protocol.ListUniques{})
+			}))
+		}
+		for _, wait := range answers {
+			list, err := wait()
+			if err != nil {
+				return nil, err
+			}
+			lists = append(lists, list)
+		}
+		return lists, nil
+	})
+}
+
+// Owner returns the key that has a value in a unique index, or "" if there is none and the index is complete.
+// caller is the edition in the caller's program, or zero if the value is meant as it is stored.
+func (k Kind) Owner(ctx context.Context, index, value string, caller claims.Edition) (string, error) {
+	address := claims.Address{Kind: k.Name, KindID: k.ID, Index: index, Value: value}
+	if owner, err := k.ownerAt(ctx, address); owner != "" || err != nil {
+		return owner, err
+	}
+	lists, err := k.Uniques(ctx)
+	if err == nil {
+		err = StateOf(index, lists).notReady(caller)
+	}
+	if err != nil {
+		return "", err
+	}
+	return k.ownerAt(ctx, address) // a fill may have ended in between
+}
+
+func (k Kind) ownerAt(ctx context.Context, address claims.Address) (string, error) {
+	owner, err := AskKey[*claims.Owner](ctx, Kind{Name: claims.Kind, system: k.system}, address.String(), &claims.Lookup{})
+	if errors.Is(err, partition.ErrNotFound) {
+		return "", nil
+	}
+	return owner.GetKey(), withoutEffect(err)
+}
+
+// UniqueState is a unique index over all partitions.
+type UniqueState struct {
+	Index                 string
+	Version, StateVersion uint32 // the highest
+	// Declared, Known, Filled and Retired count the partitions of which that is true.
+	Partitions, Declared, Known, Filled, Retired int
+	Keys, Examined, Conflicts                    uint64
+}
+
+// StateOf sums up what the partitions say of an index.
+func StateOf(index string, lists []*protocol.UniqueList) UniqueState {
+	s := UniqueState{Index: index, Partitions: len(lists)}
+	count := func(n *int, holds bool) {
+		if holds {
+			*n++
+		}
+	}
+	for _, list := range lists {
+		var u *protocol.UniqueView
+		if i := slices.IndexFunc(list.GetUniques(), func(u *protocol.UniqueView) bool { return u.GetIndex() == index }); i >= 0 {
+			u = list.GetUniques()[i]
+		}
+		count(&s.Declared, u != nil)
+		count(&s.Known, u.GetKnown())
+		count(&s.Filled, u.GetFilled())
+		count(&s.Retired, u.GetRetired())
+		s.Version, s.Keys, s.Conflicts = max(s.Version, u.GetVersion()), s.Keys+list.GetKeys(), s.Conflicts+uint64(u.GetConflicts())
+		s.StateVersion = max(s.StateVersion, u.GetStateVersion())
+		if u.GetFilled() || claims.Stage(u.GetStage()) == claims.Claimed {
+			s.Examined += list.GetKeys()
+		} else {
+			s.Examined += min(u.GetExamined(), list.GetKeys())
+		}
+	}
+	return s
+}
+
+// notReady returns why a value that has no owner may still be in use, or nil.
+func (s UniqueState) notReady(caller claims.Edition) error {
+	notReady := func(reason, format string, args ...any) error {
+		return &partition.Error{Code: partition.CodeUnavailable, Reason: reason, Message: fmt.Sprintf("the unique index %q ", s.Index) + fmt.Sprintf(format, args...)}
+	}
+	switch {
+	case s.Declared < s.Partitions || s.Retired > 0:
+		return notReady(protocol.ReasonIndexUnknown, "is missing in %d of %d partitions, because their leaders' programs don't have it", s.Partitions-s.Declared+s.Retired, s.Partitions)
+	case s.Filled < s.Partitions:
+		return notReady(protocol.ReasonIndexFilling, "is being filled, and has been through %d of %d keys", s.Examined, s.Keys)
+	case caller.Version != 0 && !(&claims.Declaration{Version: s.Version, StateVersion: s.StateVersion}).Fits(caller):
+		return notReady(protocol.ReasonIndexUnknown, "has version %d over states of version %d, but this program has %d and %d", s.Version, max(s.StateVersion, 1), caller.Version, caller.StateVersion)
+	case s.Conflicts > 0:
+		return notReady(protocol.ReasonIndexFailing, "has failed, because %d keys that are older than it have the value of another key, or none that it can take", s.Conflicts)
+	}
+	return nil
+}

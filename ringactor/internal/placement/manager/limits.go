@@ -1,0 +1,74 @@
+package manager
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limiter"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/ordinary"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// maxLimits bounds the limits of a node.
+const maxLimits = 64
+
+// limitsOf returns the different limits that the activities of kinds are under.
+func limitsOf(kinds ...Kind) (all []limits.Limit) {
+	for _, k := range kinds {
+		for _, l := range k.Settings.Limits() {
+			if !slices.Contains(all, l) {
+				all = append(all, l)
+			}
+		}
+	}
+	return all
+}
+
+// withLimiters adds the one kind that serves all limits, if there are any. It has as many replicas as
+// the best replicated kind that depends on it.
+func withLimiters(kinds []Kind, meta *actor.PID) []Kind {
+	k := Kind{Name: limiter.Kind, Type: metadata.KindActors, Partitions: 1, Ordinary: ordinary.Settings{Props: limiter.Props(meta), IdleTimeout: -1, OfRuntime: true}}
+	for _, user := range kinds {
+		if len(limitsOf(user)) > 0 {
+			k.ReplicationFactor = max(k.ReplicationFactor, user.ReplicationFactor)
+			k.NeededBy = append(k.NeededBy, user.Name)
+		}
+	}
+	if k.ReplicationFactor == 0 {
+		return kinds
+	}
+	return append(slices.Clip(kinds), k)
+}
+
+// validateLimits returns all faults of a node's limits.
+func validateLimits(kinds []Kind) (faults []error) {
+	all := limitsOf(kinds...)
+	if len(all) > maxLimits {
+		faults = append(faults, fmt.Errorf("ring: %d limits: want at most %d", len(all), maxLimits))
+	}
+	for i, l := range all {
+		err := l.Rule.Validate()
+		switch {
+		case metadata.ValidKindName(l.Name) != nil:
+			err = errors.New("want a name with 1 to 64 of a-z, A-Z, 0-9, underscore and dash")
+		case l.Fault != "":
+			err = errors.New(l.Fault)
+		case slices.ContainsFunc(all[:i], func(o limits.Limit) bool { return o.Name == l.Name && o.Rule != l.Rule }):
+			err = errors.New("it is declared twice, with different values")
+		}
+		if err != nil {
+			faults = append(faults, fmt.Errorf("ring: limit %.100q: %w", l.Name, err))
+		}
+	}
+	return faults
+}
+
+func (m *manager) startAgents(ctx actor.Context) {
+	for _, l := range limitsOf(m.cfg.Kinds...) {
+		ctx.Spawn(limiter.AgentProps(m.cfg.NodeID, m.groups.opened.cluster.Attempts.Permits.Of(l)))
+	}
+}

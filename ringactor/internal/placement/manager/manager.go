@@ -1,0 +1,238 @@
+package manager
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/observer"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
+)
+
+const (
+	tickInterval = time.Second
+	// Ticks between two renewals of a subscription. Renewals are necessary because a publisher forgets its subscribers when it restarts.
+	metadataRenewalTicks   = 5
+	membershipRenewalTicks = 30
+	// groupsRenewalTicks is the number of ticks after which the wanted groups are sent again, because their receiver may have restarted.
+	groupsRenewalTicks = 5
+)
+
+// manager is the partition manager's actor. It dispatches messages to its parts; each part owns its state and has a file of its own.
+type manager struct {
+	cfg        Config
+	keepConfig func(Config)
+	log        *zap.Logger
+	env        actors.Env
+	metrics    instruments
+	tick       *tick
+	ticks      int
+
+	// leader is the replica that leads the metadata group, nil while none is known.
+	leader *consensus.Peer
+	// route is how messages reach the leader's node.
+	route observer.Route
+	// subscribed is true once the metadata group has answered a subscription.
+	subscribed bool
+	// handingOver is true while the leadership of the metadata group is being transferred.
+	handingOver bool
+	// hasReportedLoad is true if the last report of this node's load had any partition, or a lack of room.
+	hasReportedLoad bool
+	usage           usage
+
+	cache      metadataCache
+	freshness  freshness
+	monitor    nodeMonitor
+	reporter   kindReporter
+	controller controller
+	requests   topicRequests
+	groups     kindGroups
+	actors     partitionActors
+}
+
+// tick is the manager's own timer. It isn't empty, so that the tick of an earlier incarnation has another address and is ignored.
+type tick struct{ _ byte }
+
+func newManager(cfg Config, opened *openedReplicas) *manager {
+	m := &manager{cfg: cfg, tick: &tick{}}
+	m.cache = metadataCache{m: m}
+	m.monitor = nodeMonitor{m: m, downSince: map[uint64]time.Duration{}, deadOrLeftSince: map[uint64]time.Duration{}, reports: map[uint64]*ReportKinds{}}
+	m.reporter = newKindReporter(m)
+	m.controller = controller{m: m, retryDelay: planRetries.Min, kinds: newKindPlanner(m)}
+	m.requests = topicRequests{m: m}
+	m.groups = kindGroups{m: m, opened: opened, servers: map[string]*server{}, comparedKinds: map[string]uint64{}}
+	m.actors = partitionActors{m: m, running: map[string]*partitionActor{}, creating: map[string]bool{}}
+	return m
+}
+
+// Receive handles one message.
+func (m *manager) Receive(ctx actor.Context) {
+	switch msg := ctx.Message().(type) {
+	case *actor.Started:
+		m.start(ctx)
+	case *actor.Stopping:
+		m.groups.stopping = true
+		m.groups.opened.release()
+	case *actor.Terminated:
+		m.groups.onTerminated(ctx, msg.Who)
+		m.actors.onTerminated(ctx, msg.Who)
+	case *partitionActorsDue:
+		m.actors.retry(ctx)
+	case *router.Drain:
+		m.groups.retire(ctx)
+
+	// Timers.
+	case *tick:
+		if msg == m.tick {
+			m.onTick(ctx)
+		}
+	case *planDue:
+		m.controller.schedulePlan(ctx)
+	case *planRetry:
+		m.controller.onRetry(ctx, msg)
+	case *loadAttempt:
+		m.cache.retryLoad(ctx, msg)
+	case Reconfigure:
+		m.reconfigure(ctx, msg)
+	case *requestRetry:
+		m.requests.send(ctx, msg.request)
+
+	// Events of the groups that this node leads.
+	case *consensus.GroupSettled:
+		m.groups.onSettled(ctx, msg)
+	case *consensus.GroupUnsettled:
+		m.groups.onUnsettled(ctx, msg)
+	case *split.Sealed:
+		m.onSealed(ctx, msg)
+	case *reportDue:
+		m.groups.report(ctx)
+
+	// Events of the metadata group.
+	case *consensus.Subscribed:
+		m.subscribed = true
+		m.cache.onSubscribed(ctx, msg)
+	case *consensus.LeaderChanged:
+		m.onLeaderChanged(ctx, msg)
+	case observer.Route:
+		m.route = msg
+	case *consensus.Applied:
+		m.cache.onApplied(ctx, msg)
+		m.confirmFreshness(ctx)
+	case *consensus.Restored:
+		m.cache.load(ctx, msg.Index)
+
+	case *membership.Snapshot, *membership.Joined, *membership.Updated, *membership.Suspected,
+		*membership.Died, *membership.Left, *membership.Recovered:
+		m.onMembership(ctx, msg)
+
+	// Requests of this node, and of others.
+	case *partition.CreateTopic, *partition.DeleteTopic, *partition.ListTopics, *partition.DescribeTopic, *partition.GetPlan:
+		m.onRequest(ctx, msg, nil)
+	case *actors.Inbound:
+		m.onRequest(ctx, msg.Message, msg.Peer)
+	}
+}
+
+func (m *manager) start(ctx actor.Context) {
+	sys := actors.Of(ctx)
+	m.log, m.env, m.metrics = sys.Log().Named("ring"), sys.Env(), newInstruments(sys.Metrics())
+	m.groups.opened.paused.Store(crashes.Of(ctx.ActorSystem()).Paused())
+	if m.cfg.Meta == nil {
+		m.cfg.Meta = sys.NewLocalPID(actors.RaftName(actors.GroupMeta))
+	}
+	if m.cfg.Groups == nil {
+		m.cfg.Groups = sys.NewLocalPID(actors.NameGroups)
+	}
+	if m.cfg.Router == nil {
+		m.cfg.Router = sys.NewLocalPID(actors.NameRouter)
+	}
+	if m.cfg.Membership == nil {
+		m.cfg.Membership = sys.NewLocalPID(actors.NameSwim)
+	}
+	if slices.ContainsFunc(m.cfg.Kinds, func(k Kind) bool { return k.Type == metadata.KindDurable }) {
+		ctx.Spawn(attempts.KeeperProps(&m.groups.opened.cluster.Attempts))
+	}
+	m.startAgents(ctx)
+	m.onTick(ctx)
+}
+
+func (m *manager) reconfigure(ctx actor.Context, changed Reconfigure) {
+	m.cfg.ReplicationFactor, m.cfg.FailoverGrace, m.cfg.ReplacementDelay = changed.Settings()
+	m.keepConfig(m.cfg)
+	// The timers of nodes that are already down have the old times.
+	m.env.After(m.cfg.FailoverGrace, ctx.Self(), &planDue{})
+	m.env.After(m.cfg.ReplacementDelay, ctx.Self(), &planDue{})
+}
+
+func (m *manager) onTick(ctx actor.Context) {
+	if m.ticks%metadataRenewalTicks == 0 || !m.subscribed {
+		ctx.Request(m.cfg.Meta, &consensus.Subscribe{})
+	}
+	if m.ticks%membershipRenewalTicks == 0 || m.monitor.view == nil {
+		ctx.Request(m.cfg.Membership, &membership.Subscribe{})
+	}
+	m.confirmFreshness(ctx)
+	m.groups.update(ctx, m.ticks%groupsRenewalTicks == 0)
+	m.groups.retryServers(ctx)
+	m.groups.raiseReplicas(ctx)
+	m.reporter.announce(ctx)
+	m.actors.onTick(ctx)
+	if m.ticks%loadTicks == 0 {
+		m.reportLoad(ctx)
+		m.controller.kinds.onLoadTick()
+	}
+	m.ticks++
+	m.controller.advance(ctx)
+	m.handOver(ctx)
+	m.metrics.observe(m)
+	m.env.After(tickInterval, ctx.Self(), m.tick)
+}
+
+func (m *manager) onMembership(ctx actor.Context, event any) {
+	if !m.monitor.apply(event) {
+		return
+	}
+	m.onTableChanged(ctx)
+	m.controller.advance(ctx)
+}
+
+// onTableChanged is called after each change of a node, a topic, a kind or a partition, and of a member.
+func (m *manager) onTableChanged(ctx actor.Context) {
+	m.controller.planNeeded = true
+	m.monitor.updateDownNodes(ctx)
+	m.publishDraining()
+	m.confirmFreshness(ctx)
+	m.groups.update(ctx, false)
+	m.actors.sync(ctx)
+	m.reporter.announce(ctx)
+}
+
+func (m *manager) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) {
+	wasController := m.isController()
+	m.leader = e.GetLeader()
+	m.confirmFreshness(ctx)
+	switch {
+	case m.isController() && !wasController:
+		m.log.Info("became the partition controller", zap.Uint64("term", e.GetTerm()))
+		m.controller.start()
+	case !m.isController() && wasController:
+		m.log.Info("no longer the partition controller", zap.Uint64("term", e.GetTerm()), zap.Uint64("leader", m.leader.GetNodeId()))
+		m.controller.stepDown(ctx)
+	}
+	m.controller.advance(ctx)
+}
+
+// isController reports whether this node's replica leads the metadata group.
+func (m *manager) isController() bool {
+	return m.leader != nil && m.leader.GetNodeId() == m.cfg.NodeID
+}

@@ -1,0 +1,239 @@
+package manager
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/balance"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/placement"
+)
+
+const (
+	// loadTicks is the time between two reports of a node's load, and between two plans for it.
+	loadTicks = 10
+	// loadLifetime is for how long a report counts.
+	loadLifetime = 25 * time.Second
+	// A partition below both of these is not reported.
+	reportedBytes = 1 << 20
+	reportedBusy  = 10
+	// tradePlans is how many plans in a row must have a trade. A size may be missing from fewer,
+	// while a partition or the metadata change their leader.
+	tradePlans = 4
+
+	reasonSize = "balance of sizes"
+	reasonLoad = "balance of loads"
+)
+
+// reportLoad tells the controller what the partitions cost that this node leads.
+func (m *manager) reportLoad(ctx actor.Context) {
+	report := &partition.ReportLoad{Processors: 1}
+	if env, ok := m.env.(processorCounter); ok {
+		report.Processors = uint32(env.Processors()) //nolint:gosec // positive and small
+	}
+	for _, l := range m.groups.opened.cluster.Loads() {
+		if l.Bytes >= reportedBytes || l.Busy >= reportedBusy {
+			report.Groups = append(report.Groups, l)
+		}
+	}
+	slices.SortStableFunc(report.Groups, func(a, b *partition.GroupLoad) int {
+		return cmp.Or(cmp.Compare(b.Busy/reportedBusy, a.Busy/reportedBusy), cmp.Compare(b.Bytes, a.Bytes))
+	})
+	report.Groups = report.Groups[:min(len(report.Groups), maxReported)]
+	if m.cache.state.MinFeatureLevel() >= metadata.LevelUsage {
+		m.addUsage(ctx, report)
+	}
+	reported := m.hasReportedLoad
+	switch m.hasReportedLoad = len(report.Groups) > 0 || report.DiskFreeBytes != nil; {
+	case !reported && !m.hasReportedLoad, m.cache.state.MinFeatureLevel() < metadata.LevelSplits:
+	case m.isController():
+		m.controller.kinds.onLoad(m.cfg.NodeID, report)
+	case m.leader != nil:
+		ctx.Send(m.toController(report))
+	}
+}
+
+// loads is what the controller knows of sizes and loads.
+type loads struct {
+	reports map[uint64]loadReport // by node
+	due     bool
+
+	trade   balance.Trade
+	planned int // how often in a row
+}
+
+type loadReport struct {
+	*partition.ReportLoad
+	at time.Duration
+}
+
+func (k *kindPlanner) onLoad(from uint64, report *partition.ReportLoad) {
+	if !k.m.isController() || k.m.cache.state.Node(from) == nil || len(report.GetGroups()) > maxReported {
+		return
+	}
+	if k.loads.reports == nil {
+		k.loads.reports = map[uint64]loadReport{}
+	}
+	k.loads.reports[from] = loadReport{report, k.m.env.Boot()}
+}
+
+func (k *kindPlanner) onLoadTick() {
+	for _, node := range slices.Sorted(maps.Keys(k.loads.reports)) {
+		if k.m.env.Boot()-k.loads.reports[node].at > loadLifetime {
+			delete(k.loads.reports, node)
+		}
+	}
+	if len(k.loads.reports) > 0 && k.m.isController() {
+		k.loads.due, k.m.controller.planNeeded = true, true
+	}
+}
+
+// planByLoad adds the commands that sizes and loads ask for, once the numbers of replicas are even.
+func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
+	if !k.loads.due || !k.isBalanced(t.state, all) {
+		return
+	}
+	k.loads.due = false
+	nodes, partitions := k.balanceNodes(t.state, all), k.balancePartitions(t.state)
+	moves, splits := balance.PlanLoad(nodes, partitions)
+	k.keepLeaders(t, partitions, moves, splits)
+	for _, move := range moves {
+		k.moveLeader(t, move)
+	}
+	for _, split := range splits {
+		k.split(t, t.state.KindPartition(split.Partition.Kind, split.Partition.Index), split.Reason, len(all))
+	}
+	trade, ok := balance.PlanSize(nodes, partitions)
+	if !ok || trade != k.loads.trade || len(moves)+len(splits) > 0 || slices.ContainsFunc(all, isDown) {
+		k.loads.trade, k.loads.planned = trade, 0
+	}
+	if k.loads.planned++; ok && k.loads.planned == tradePlans && len(t.commands)+2 <= maxBatch {
+		k.moveReplica(t, trade.Large, trade.From, trade.To, reasonSize)
+		k.moveReplica(t, trade.Small, trade.To, trade.From, reasonSize)
+		k.loads.planned = 0
+	}
+}
+
+// keepLeaders makes the busy partitions of the kinds that are about to change prefer their present
+// leaders. Otherwise each split and each move would deal all leaderships out again, whatever their load.
+func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partition, moves []balance.LeaderMove, splits []balance.Split) {
+	changes := map[string]bool{}
+	for _, move := range moves {
+		changes[move.Partition.Kind] = true
+	}
+	for _, split := range splits {
+		changes[split.Partition.Kind] = changes[split.Partition.Kind] || split.ForLoad
+	}
+	for i := range partitions {
+		p := &partitions[i]
+		if changes[p.Kind] && p.Busy >= reportedBusy && p.Leader == p.Preferred && t.state.KindPartition(p.Kind, p.Index).PreferredLeader != p.Leader {
+			k.preferLeader(t, p, p.Leader)
+		}
+	}
+}
+
+func (k *kindPlanner) preferLeader(t *commandBatch, p *balance.Partition, node uint64) bool {
+	return k.m.controller.try(t, &metadata.PreferLeader{Kind: p.Kind, Id: t.state.Kind(p.Kind).Id, Partition: p.Index, NodeId: node})
+}
+
+func (k *kindPlanner) moveLeader(t *commandBatch, move balance.LeaderMove) {
+	p := move.Partition
+	if other := move.Exchange; other != nil {
+		if len(t.commands)+3 > maxBatch {
+			return
+		}
+		k.moveReplica(t, p.ID(), p.Leader, move.To, reasonLoad)
+		k.moveReplica(t, other.ID(), move.To, p.Leader, reasonLoad)
+	}
+	if k.preferLeader(t, p, move.To) {
+		k.m.metrics.countMove(placement.LeaderBalance)
+		k.m.log.Info("moving a leadership to a node with less load", zap.String("kind", p.Kind), zap.Uint32("partition", p.Index), zap.Uint64("to", move.To))
+	}
+}
+
+func isDown(n placement.Node) bool { return n.Status != placement.Alive && n.Status != placement.Lost }
+
+func (k *kindPlanner) moveReplica(t *commandBatch, id balance.PartitionID, from, to uint64, reason string) {
+	p := t.state.KindPartition(id.Kind, id.Index)
+	move := &placement.ReplicaMove{Replicas: nodeIDs(p.Replicas), Added: []uint64{to}}
+	move.Replicas[slices.Index(move.Replicas, from)] = to
+	slices.Sort(move.Replicas)
+	command := &metadata.MoveKindPartition{
+		Kind: p.Kind, Id: t.state.Kind(p.Kind).Id, Partition: p.Partition, Version: p.Version, Replicas: replicasAfter(t.state, p.Replicas, move), Reason: reason,
+	}
+	if k.m.controller.try(t, command) {
+		k.m.metrics.countMove(placement.ReplicaBalance)
+		k.m.log.Info("moving replicas", zap.String("kind", p.Kind), zap.Uint32("partition", p.Partition), zap.String("reason", reason),
+			zap.Uint64s("added", move.Added), zap.Uint64s("removed", []uint64{from}))
+	}
+}
+
+// balanceNodes returns the nodes that may get replicas. One that has reported nothing is taken to be
+// like the smallest that has.
+func (k *kindPlanner) balanceNodes(state metadata.State, all []placement.Node) (nodes []balance.Node) {
+	fewest := uint32(0)
+	for _, n := range all {
+		if processors := k.loads.reports[n.ID].GetProcessors(); processors > 0 {
+			fewest = min(cmp.Or(fewest, processors), processors)
+		}
+	}
+	for _, n := range all {
+		if n.Status == placement.Alive && !n.Drain && n.Weight > 0 {
+			report := k.loads.reports[n.ID].ReportLoad
+			nodes = append(nodes, balance.Node{
+				ID: n.ID, Zone: n.Zone, Weight: n.Weight, Processors: cmp.Or(report.GetProcessors(), fewest, 1), Kinds: n.Kinds,
+				ProcessorUse: report.GetProcessorUse(), FreeBytes: freeBytesIn(report, state),
+			})
+		}
+	}
+	return nodes
+}
+
+// freeBytesIn returns the room on a node's disk by its report, which may be nil. While nodes can't say
+// that they are short of room, they are all taken to be.
+func freeBytesIn(report *partition.ReportLoad, state metadata.State) uint64 {
+	if state.MinFeatureLevel() >= metadata.LevelUsage && (report == nil || report.DiskFreeBytes == nil) {
+		return math.MaxUint64
+	}
+	return report.GetDiskFreeBytes()
+}
+
+// balancePartitions returns the durable partitions with their newest reports.
+func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []balance.Partition) {
+	type measured struct {
+		*partition.GroupLoad
+		leader uint64
+	}
+	newest, reports := map[string]measured{}, k.loads.reports
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		for _, l := range reports[node].GetGroups() {
+			if other, ok := newest[l.GetGroup()]; !ok || reports[other.leader].at < reports[node].at {
+				newest[l.GetGroup()] = measured{l, node}
+			}
+		}
+	}
+	for kind := range state.Kinds() {
+		if kind.Type != metadata.KindDurable {
+			continue
+		}
+		all, preferred := slices.Collect(state.KindPartitionsOf(kind.Name)), preferredLeaders(state, kind)
+		quiet := !slices.ContainsFunc(all, func(p *metadata.KindPartition) bool { return p.Filling || p.SettledVersion < p.Version })
+		for _, p := range all {
+			l := newest[kind.Group(p).Name()]
+			steady := !l.GetSplitting() && (l.GroupLoad == nil || l.GetModulus() == p.Modulus)
+			partitions = append(partitions, balance.Partition{
+				Kind: p.Kind, Index: p.Partition, Replicas: nodeIDs(p.Replicas), Leader: l.leader, Preferred: preferred[p.Partition],
+				Bytes: l.GetBytes(), Busy: min(l.GetBusy(), 1000), Sustained: min(l.GetSustained(), 1000), HotKey: l.GetHotKey(),
+				MaySplit: kind.AutoSplit && steady && state.CanSplit(p) == nil, Quiet: quiet && steady,
+			})
+		}
+	}
+	return partitions
+}

@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+)
+
+// ReasonStale is the reason of a refusal: the entry was evaluated on another state, or in another term.
+// It had no effect.
+const ReasonStale = "stale"
+
+// Apply returns the state after an entry that is in the log with a term. It is a pure function, so all
+// replicas get the same. After an error, a *consensus.Refusal, the state is the old one.
+//
+// An entry has the results of turns that ran on one state, so it applies only to that state. It must
+// also be of the term in which it was evaluated: a deposed leader may have missed a read that its
+// successor has answered since.
+func (s State) Apply(term uint64, e *entry.Entry) (State, error) {
+	if e.GetTerm() != term || e.GetBase() != s.Last {
+		return s, &consensus.Refusal{Reason: ReasonStale, Message: fmt.Sprintf("the requests were evaluated on entry %x in term %d, the state is at entry %x in term %d",
+			e.GetBase(), e.GetTerm(), s.Last, term)}
+	}
+	s.Last, s.TimeMs = e.GetId(), max(s.TimeMs, e.GetTimeMs())
+	s.Clock, s.Share = cmp.Or(e.GetClock(), s.Clock), cmp.Or(e.GetShare(), s.Share)
+	for _, part := range e.GetParts() {
+		s.applyRecords(part)
+		if len(part.GetItems()) > 0 { // each call also removes cleared items
+			items.Apply(&s.tables, part.GetItems())
+		}
+	}
+	s.applyRecords(e)
+	items.Apply(&s.tables, e.GetItems())
+	requestids.Expire(&s.tables, s.ElapsedMs(), s.Clock != nil)
+	return s, nil
+}
+
+// applyRecords applies all changes of an entry or a part but those of items. The order is a format:
+// an id may refer to an answer of the same entry, and a cancel spares the reminders that it adds.
+func (s *State) applyRecords(e *entry.Entry) {
+	tx := &s.tables
+	for _, k := range e.GetKeys() {
+		keystates.Set(tx, k)
+	}
+	for _, node := range e.GetClosed() {
+		sessions.Close(tx, node)
+	}
+	for _, a := range e.GetAnswered() {
+		sessions.Add(tx, a, s.ElapsedMs())
+	}
+	for _, r := range e.GetIds() {
+		requestids.Table.Put(tx, requestids.WithAnswer(tx, r))
+	}
+	for _, r := range e.GetForgotten() {
+		requestids.Forget(tx, r.GetKey(), r.GetId())
+	}
+	for _, key := range e.GetCancelled() {
+		reminders.Cancel(tx, key)
+	}
+	for _, id := range e.GetRemoved() {
+		reminders.Remove(tx, id)
+	}
+	for _, r := range e.GetAdded() {
+		reminders.Table.Put(tx, r)
+	}
+	for _, c := range e.GetEffects() {
+		c.ApplyTo(tx)
+	}
+	for _, c := range e.GetRecords() {
+		tx.Apply(c)
+	}
+}
+
+// ApplyHold returns the state after a Hold. The command doesn't come from the leader's server, so it
+// changes the id of the last entry: the entries that were evaluated without it have no effect.
+func (s State) ApplyHold(m *holds.Hold) (State, *holds.Held) {
+	held := &holds.Held{Lasted: true}
+	if m.GetStep() == holds.Hold_STEP_END {
+		held.Digest = s.Digest()
+	}
+	if !holds.Apply(&s.tables, m) {
+		return s, &holds.Held{}
+	}
+	s.Last = xxhash.Sum64(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, s.Last), m.GetId())) | 1
+	return s, held
+}
+
+// Check refuses a command that can't be applied to any state.
+func Check(command proto.Message) error {
+	switch c := command.(type) {
+	case *entry.Entry:
+		return entry.Check(c)
+	case *holds.Hold:
+		if c.GetId() == 0 || c.GetStep() < holds.Hold_STEP_BEGIN || c.GetStep() > holds.Hold_STEP_END || consensus.HasUnknownFields(c) {
+			return entry.Invalid("the hold has id %x and step %d, or fields that this version doesn't know", c.GetId(), c.GetStep())
+		}
+		return nil
+	}
+	return entry.Invalid("%T is not a command of a partition", command)
+}

@@ -1,0 +1,99 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+)
+
+// machine is the state machine of a partition's group.
+type machine struct {
+	replica *Replica
+	public  func(State) io.WriterTo
+	state   State
+	// givenAway is an estimate for the budget, and no part of the state. See StateBytes.
+	givenAway int64
+}
+
+var (
+	_ consensus.Checker  = (*machine)(nil)
+	_ consensus.Digester = (*machine)(nil)
+	_ consensus.Sizer    = (*machine)(nil)
+	_ consensus.Budgeted = (*machine)(nil)
+)
+
+func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {
+	results, isEntry := e.Command.(*entry.Entry)
+	hold, isHold := e.Command.(*holds.Hold)
+	if !isEntry && !isHold {
+		return nil, entry.Invalid("%T is not a command of a partition", e.Command)
+	}
+	if consensus.HasUnknownFields(e.Command) { // replicas of that version apply them
+		return nil, fmt.Errorf("%w: an entry has fields of a newer version: upgrade this node", consensus.ErrHalt)
+	}
+	if isHold {
+		next, held := m.state.ApplyHold(hold)
+		m.store(next) // the partition's clock has not moved
+		return held, nil
+	}
+	next, err := m.state.Apply(e.Term, results)
+	if err != nil {
+		return nil, err
+	}
+	m.publish(next)
+	return nil, nil
+}
+
+func (m *machine) publish(s State) {
+	if env := m.replica.env.Load(); env != nil {
+		m.replica.appliedAt.Store(int64((*env).Boot()))
+	}
+	m.store(s)
+}
+
+func (m *machine) store(s State) {
+	m.givenAway = m.givenAwayIn(&s)
+	m.replica.givenAway.Store(m.givenAway)
+	m.state = s
+	m.replica.state.Store(&s)
+}
+
+func (m *machine) Check(command proto.Message) error { return Check(command) }
+
+func (m *machine) Digest() uint64 { return m.state.Digest() }
+
+// Query answers GetInfo. A linearizable query also waits until the replica has applied all that is committed.
+func (m *machine) Query(request proto.Message) (proto.Message, error) {
+	if _, ok := request.(*GetInfo); !ok {
+		return nil, entry.Invalid("%T is not a query of a partition", request)
+	}
+	tx := m.state.Tx()
+	return &Info{
+		Last: m.state.Last, Keys: uint64(keystates.Table.Len(tx)), Reminders: uint64(reminders.Table.Len(tx)), Digest: m.state.Digest(),
+		Messages: messages.HaveFlowed(tx) || m.state.Share != nil,
+	}, nil
+}
+
+func (m *machine) Snapshot() (io.WriterTo, error) {
+	if m.public != nil {
+		return m.public(m.state), nil
+	}
+	return m.state, nil
+}
+
+func (m *machine) Restore(r io.Reader) error {
+	s, err := ReadState(r)
+	if err != nil {
+		return err
+	}
+	m.publish(s)
+	return nil
+}

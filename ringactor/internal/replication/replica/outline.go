@@ -1,0 +1,98 @@
+package replica
+
+import (
+	"bufio"
+	"io"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+// ShareView is a share for packages that can't import it.
+type ShareView = interface {
+	GetModulus() uint32
+	GetPartition() uint32
+	GetFilledBy() uint64
+	GetSealedFor() uint64
+	GetAttempt() uint64
+}
+
+// Outline returns a machine that follows only the share of a partition, so it needs little memory
+// for a state of any size. It restores a snapshot or the head of a checkpoint. After that, with the
+// index 0, and after each entry that applies, it calls note with the share and the time of the last
+// entry. used says whether the real state has had states, items, reminders or plain records.
+func (*machine) Outline(note func(index uint64, share ShareView, timeMs int64, used bool)) consensus.Machine {
+	return &outline{machine: machine{replica: &Replica{}}, note: note}
+}
+
+// outline keeps the share, and what decides whether an entry applies: the id of the last one, and
+// the holds, which change that id.
+type outline struct {
+	machine machine
+	used    bool
+	note    func(index uint64, share ShareView, timeMs int64, used bool)
+}
+
+func (o *outline) Apply(e consensus.Entry) (proto.Message, error) {
+	full, _ := e.Command.(*entry.Entry)
+	if full != nil {
+		bare := &entry.Entry{Id: full.GetId(), Base: full.GetBase(), Term: full.GetTerm(), TimeMs: full.GetTimeMs(), Share: full.GetShare()}
+		for _, c := range full.GetEffects() {
+			if c.GetEndHold() != 0 {
+				bare.Effects = append(bare.Effects, c)
+			}
+		}
+		e.Command = bare
+	}
+	result, err := o.machine.Apply(e)
+	if err == nil && full != nil {
+		o.used = o.used || len(full.GetKeys())+len(full.GetAdded())+len(full.GetItems())+len(full.GetRecords()) > 0
+		o.report(e.Index)
+	}
+	return result, err
+}
+
+func (o *outline) Restore(r io.Reader) error {
+	buffered, magic, format := bufio.NewReader(r), snapshotMagic, uint32(snapshotNewest)
+	if start, _ := buffered.Peek(len(headMagic)); string(start) == headMagic { // the next read repeats an error
+		magic, format = headMagic, headNewest
+	}
+	in, err := records.NewReader(buffered, magic, format, store.MaxRecord)
+	if err != nil {
+		return err
+	}
+	var s State
+	end := &SnapshotEnd{}
+	err = in.Each(end, func(kind byte, payload []byte) error {
+		if kind != holds.Table.Kind() {
+			return nil
+		}
+		return s.tables.Load(kind, payload)
+	})
+	if err != nil {
+		return err
+	}
+	s.Last, s.TimeMs, s.Share = end.GetLast(), end.GetTimeMs(), end.GetShare()
+	o.machine.state, o.used = s, end.GetKeys()+end.GetReminders() > 0 || end.GetItems() != nil || end.GetRecords() != nil
+	o.report(0)
+	return nil
+}
+
+func (o *outline) report(index uint64) {
+	var share ShareView // nil, and not a nil pointer, if the partition has none
+	if s := o.machine.state.Share; s != nil {
+		share = s
+	}
+	o.note(index, share, o.machine.state.TimeMs, o.used)
+}
+
+func (o *outline) Query(request proto.Message) (proto.Message, error) {
+	return o.machine.Query(request)
+}
+
+func (o *outline) Snapshot() (io.WriterTo, error) { return o.machine.Snapshot() }

@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+var _ fetch.Machine = (*machine)(nil)
+
+// ColdReads lists the records that an entry names. Those that it removes without naming them, such as
+// expired ids and cleared items, are read when it is applied, by the leader too.
+func (m *machine) ColdReads(command proto.Message) []fetch.Read {
+	e, ok := command.(*entry.Entry)
+	if !ok {
+		return nil
+	}
+	p := store.Prefetch{Tx: m.replica.State().Tx()} // unlike m.state, this one never changes
+	for _, part := range e.GetParts() {
+		prefetchRecords(&p, part)
+	}
+	prefetchRecords(&p, e)
+	return p.Reads
+}
+
+// prefetchRecords mirrors applyRecords. Only the sorts with a field of their own are named here.
+func prefetchRecords(p *store.Prefetch, e *entry.Entry) {
+	for _, k := range e.GetKeys() {
+		keystates.Table.PrefetchPut(p, k)
+	}
+	for _, r := range e.GetIds() {
+		requestids.Table.PrefetchPut(p, r)
+	}
+	for _, r := range e.GetForgotten() {
+		requestids.Table.PrefetchRecord(p, r)
+	}
+	for _, key := range e.GetCancelled() {
+		reminders.PrefetchCancel(p, key)
+	}
+	for _, id := range e.GetRemoved() {
+		reminders.Table.PrefetchRecord(p, &reminders.Reminder{Id: id})
+	}
+	for _, r := range e.GetAdded() {
+		reminders.Table.PrefetchPut(p, r)
+	}
+	for _, c := range e.GetEffects() {
+		c.Prefetch(p)
+	}
+	for _, c := range e.GetItems() {
+		items.Prefetch(p, c)
+	}
+	for _, c := range e.GetRecords() {
+		p.Change(c)
+	}
+}

@@ -1,0 +1,68 @@
+package replica
+
+import (
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// State is the state of one partition at one log index. A copy is cheap and doesn't change with its
+// original, so any goroutine may read one. The zero value is the state before the first entry.
+type State struct {
+	Last   uint64        // id of the last entry
+	TimeMs int64         // of the last entry
+	Clock  *entry.Clock  // of the last entry; nil below entry.LevelClock
+	Share  *keymap.Share // nil until the partition takes part in a split
+
+	tables store.Tx
+}
+
+// Tx returns the records. Change only a fork of them, unless the state is your own copy.
+func (s *State) Tx() *store.Tx { return &s.tables }
+
+// Bytes estimates the memory of all records.
+func (s *State) Bytes() int64 { return s.tables.Bytes() }
+
+// ElapsedMs returns the time of the last entry on the clock by which ids and sessions age.
+func (s *State) ElapsedMs() int64 {
+	if s.Clock == nil {
+		return s.TimeMs
+	}
+	return s.Clock.GetElapsedMs()
+}
+
+// HasEffects reports whether the partition has a hold, or has ever had a message, an activity or an
+// event. Most never do, and their leaders skip all work for those.
+func (s *State) HasEffects() bool {
+	return epochs.Last.Get(&s.tables) != 0 || s.tables.Sum(store.Effects).Bytes != 0
+}
+
+// counters returns what a snapshot has of the effects beside their records, nil if there are none.
+func (s *State) counters() *entry.Counters {
+	if !s.HasEffects() {
+		return nil
+	}
+	c := entry.CountersOf(&s.tables)
+	c.Digest = s.tables.Sum(store.Effects).Digest
+	return c
+}
+
+// Digest is a hash of the state. Replicas that applied the same entries have the same. Whatever a state
+// lacks adds nothing, so a new sort doesn't change the digest of a partition that has none of it.
+func (s *State) Digest() uint64 {
+	const multiplier = 0x9e3779b97f4a7c15 // any large odd number
+	tx := &s.tables
+	digest := s.Last*multiplier + tx.Sum(store.Keys).Digest + tx.Sum(store.Items).Digest + tx.Sum(store.Plain).Digest
+	if c := s.counters(); c != nil {
+		digest += records.Hash(kindCounters, c)
+	}
+	if s.Clock != nil {
+		digest += records.Hash(kindClock, s.Clock)
+	}
+	if s.Share != nil {
+		digest += records.Hash(kindShare, s.Share)
+	}
+	return digest
+}

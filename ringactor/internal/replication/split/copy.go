@@ -1,0 +1,152 @@
+package split
+
+import (
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+const (
+	// fillBytes is the size after which a Fill gets no further part.
+	fillBytes = 512 << 10
+	// Above backlogBytes of changes that the child lacks, the walk stops and requests wait for a moment.
+	// At maxBacklogBytes the attempt ends.
+	backlogBytes    = 1 << 20
+	maxBacklogBytes = 32 << 20
+)
+
+// Step is how far a [Copy] has got.
+type Step uint8
+
+// The steps, in their order. Only Closing can go back.
+const (
+	// Emptying waits until the child has dropped the records of earlier attempts.
+	Emptying Step = iota
+	// Walking sends the records that the parent has, and the changes that it makes meanwhile.
+	Walking
+	// CatchingUp sends only changes, until the child lacks few.
+	CatchingUp
+	// Closing sends the last ones while requests wait.
+	Closing
+)
+
+// Copy is one attempt of a parent to fill its child.
+//
+// The child gets parts in the order of the parent's head: steps of a walk, and between them the changes
+// of each entry. Each record in a part sets or removes something, so it doesn't matter whether the walk
+// has passed that record yet. The entries need not be committed, because the seal only is if they all
+// are. So the attempt must end whenever the leader is unsure of its entries.
+type Copy struct {
+	Child keymap.Share // has the keys that move
+	Group uint64       // the child's id
+
+	source, attempt uint64
+	step            Step
+	walk            walk
+
+	backlog [][]byte // encoded parts that are in no Fill yet
+	bytes   int
+
+	position uint64 // of the last Fill that the child has confirmed
+	fill     *Fill  // the next one, nil until it is made
+}
+
+// NewCopy begins an attempt of the parent with a group, for its next child. The attempt's number must
+// be committed before anything is sent, which ends all earlier attempts.
+func NewCopy(parent partition.Group, kind keymap.Kind, childGroup, attempt uint64, low *lowered.Limits) *Copy {
+	child := kind.NextChild(parent.Partition)
+	return &Copy{
+		Child: keymap.Share{Modulus: 2 * (child - parent.Partition), Partition: child}, Group: childGroup,
+		source: parent.KindID, attempt: attempt, walk: walk{low: low},
+	}
+}
+
+// Step returns how far the copy has got.
+func (c *Copy) Step() Step { return c.step }
+
+// Position returns that of the last Fill that the child has confirmed.
+func (c *Copy) Position() uint64 { return c.position }
+
+// KeepsUp reports whether the child lacks so little that more may be queued for it.
+func (c *Copy) KeepsUp() bool { return c.bytes <= c.walk.low.Int(lowered.BacklogBytes, backlogBytes) }
+
+// HasBacklog reports whether there are parts that are in no Fill yet.
+func (c *Copy) HasBacklog() bool { return c.bytes > 0 }
+
+// MayRest reports whether a pause before the next Fill would only delay the walk.
+func (c *Copy) MayRest() bool {
+	return c.step == Walking && c.bytes < c.walk.low.Int(lowered.FillBytes, fillBytes)
+}
+
+// IsComplete reports whether the child has all that the head has for it.
+func (c *Copy) IsComplete() bool { return c.step == Closing && c.fill == nil && c.bytes == 0 }
+
+func (c *Copy) push(parts []*entry.Entry) {
+	for _, part := range parts {
+		encoded := records.Encode(part)
+		c.backlog = append(c.backlog, encoded)
+		c.bytes += len(encoded)
+	}
+}
+
+// PassOn is called with each entry that is proposed, and the state after it. It reports false if the
+// child has fallen too far behind.
+func (c *Copy) PassOn(e *entry.Entry, after *store.Tx) bool {
+	if c.walk.size > 0 { // before its first step the walk will see everything
+		c.push(changesOf(e, after, &c.Child, c.walk.ended()))
+	}
+	return c.bytes <= c.walk.low.Int(lowered.MaxBacklogBytes, maxBacklogBytes)
+}
+
+// Walk queues the next records of the head, while the step is Walking.
+func (c *Copy) Walk(head *store.Tx) {
+	c.push(c.walk.copyStep(head, &c.Child))
+	if c.walk.ended() {
+		c.step = CatchingUp
+	}
+}
+
+// Close queues the parent's history. The head must not change until the parent is sealed, or Reopen
+// is called.
+func (c *Copy) Close(head *store.Tx) {
+	c.push(historyOf(head))
+	c.step = Closing
+}
+
+// Reopen lets the head change again.
+func (c *Copy) Reopen() { c.step = CatchingUp }
+
+// Fill returns the Fill that the child has not confirmed, nil if there is none. The first has no
+// records, and needs no call of MakeFill.
+func (c *Copy) Fill() *Fill {
+	if c.step == Emptying && c.fill == nil {
+		c.fill = c.newFill()
+	}
+	return c.fill
+}
+
+func (c *Copy) newFill() *Fill {
+	return &Fill{Source: c.source, Attempt: c.attempt, Position: c.position + 1}
+}
+
+// MakeFill moves parts from the backlog to the next Fill, and returns their size. clock has the time
+// of the parent, which the child takes over.
+func (c *Copy) MakeFill(clock *entry.Entry) (size int) {
+	c.fill = c.newFill()
+	for ; len(c.backlog) > 0 && size < c.walk.low.Int(lowered.FillBytes, fillBytes); c.backlog = c.backlog[1:] {
+		c.fill.Parts = append(c.fill.Parts, c.backlog[0])
+		size += len(c.backlog[0])
+		c.backlog[0] = nil
+	}
+	c.fill.Parts = append(c.fill.Parts, records.Encode(clock))
+	c.bytes -= size
+	return size
+}
+
+// Confirm notes that the child has committed the Fill.
+func (c *Copy) Confirm() {
+	c.position, c.fill, c.step = c.position+1, nil, max(c.step, Walking)
+}

@@ -1,0 +1,46 @@
+package split
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// Sweep is how far a partition has removed the records that are not of its share. It is a value, so a
+// leader keeps the old one until the entry with the next step is committed.
+type Sweep struct {
+	of   [3]uint64 // modulus, parent and attempt of the share
+	walk walk
+}
+
+func sweepOf(share *keymap.Share) [3]uint64 {
+	return [...]uint64{uint64(share.GetModulus()), share.GetFilledBy(), share.GetAttempt()}
+}
+
+// CanWait reports whether the sweep of a share has removed the other keys' pending work and reminders,
+// which the leader would meet again and again. The remaining records only take up room.
+func (s *Sweep) CanWait(share *keymap.Share) bool {
+	return s.of == sweepOf(share) && s.walk.stage >= urgentStages
+}
+
+// Step returns the parts that remove further records from a state, and moves on. A sweep of another
+// share begins again. done is nil until the last step, and is then the share without a sweep.
+func (s *Sweep) Step(tx *store.Tx, share *keymap.Share, low *lowered.Limits) (parts []*entry.Entry, done *keymap.Share) {
+	if of := sweepOf(share); s.of != of {
+		*s = Sweep{of: of, walk: walk{low: low}}
+	}
+	parts = s.walk.sweepStep(tx, share)
+	if !s.walk.ended() {
+		return parts, nil
+	}
+	*s, done = Sweep{}, proto.CloneOf(share)
+	done.Sweeps = false
+	if done.FilledBy != 0 { // the child is empty, which answers the first Fill
+		done.Position = 1
+		parts = append(parts, &entry.Entry{Effects: []*entry.Change{entry.Forget()}})
+	}
+	return parts, done
+}

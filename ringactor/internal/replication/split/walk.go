@@ -1,0 +1,140 @@
+package split
+
+import (
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// A step of a walk ends when it has looked at so many records or bytes, or when its parts have
+// stepPartsBytes. These then fit into one Fill, or into an entry beside the turns of a batch.
+const (
+	stepRecords    = 2048
+	stepBytes      = 4 << 20
+	stepPartsBytes = fillBytes * 7 / 8
+)
+
+// stage is one table in a walk, with the way in which parts carry its records.
+type stage struct {
+	table *store.Declaration
+	put   func(p *parts, encoded []byte)
+	drop  func(p *parts, at string, encoded []byte)
+	// copyAll and dropAll replace the loop over the table where records belong to other records.
+	copyAll, dropAll func(w *walk, p *parts, tx *store.Tx, share *keymap.Share)
+}
+
+// urgentStages is the number of stages before that of the keys.
+const urgentStages = 3
+
+// stages has every table that a split copies or sweeps. Only the tables of the first releases are
+// named here, because older nodes expect their records in fields of their own.
+var stages = sync.OnceValue(func() []stage {
+	all := []stage{
+		pendingStage(messages.KeptTable), // first, so that a sweep stops foreign activities soon
+		pendingStage(messages.OutboxTable),
+		reminderStage, keyStage, idStage, collectionStage, sessionStage,
+	}
+	for _, d := range store.PlainTables() {
+		all = append(all, stage{
+			table: d,
+			put:   func(p *parts, encoded []byte) { p.addRecord(d.PutOf(encoded)) },
+			drop:  func(p *parts, at string, _ []byte) { p.addRecord(d.DeleteOf(at)) },
+		})
+	}
+	// Events must reach the child in order, so new ones are passed on only once the walk has ended.
+	// Nothing may come after them.
+	return append(all, eventStage)
+})
+
+// walk goes through the records of a state in bounded steps. The state may change between two.
+type walk struct {
+	stage  int
+	from   string // the position in its table
+	name   string // of an item in that collection
+	node   uint64 // of a session
+	number uint64 // the last answer so far in that session
+
+	size      int // of the last step, in records
+	left      int // in this step
+	bytesLeft int
+	parts     *parts // of this step
+	low       *lowered.Limits
+}
+
+func (w *walk) ended() bool { return w.stage == len(stages()) }
+
+// step calls visit for the stages until it is used up, and returns the parts. Steps grow from one
+// record, so that the small states of simulations are interrupted like large ones.
+func (w *walk) step(visit func(*parts, stage)) []*entry.Entry {
+	p := &parts{}
+	w.size = min(max(2*w.size, 1), w.low.Int(lowered.StepRecords, stepRecords))
+	w.left, w.bytesLeft, w.parts = w.size, stepBytes, p
+	for !w.ended() {
+		visit(p, stages()[w.stage])
+		if w.isUsedUp() {
+			break
+		}
+		*w = walk{stage: w.stage + 1, size: w.size, left: w.left, bytesLeft: w.bytesLeft, parts: p, low: w.low}
+	}
+	w.parts = nil
+	return p.all
+}
+
+func (w *walk) isUsedUp() bool {
+	return w.left <= 0 || w.bytesLeft <= 0 || w.parts.bytes >= stepPartsBytes
+}
+
+// count notes a record that was looked at, and reports whether the step goes on.
+func (w *walk) count(size int) bool {
+	w.left--
+	w.bytesLeft -= size
+	return !w.isUsedUp()
+}
+
+// rows visits the next records of a table.
+func (w *walk) rows(rows *table.Table, visit func(at string, encoded []byte)) {
+	for at, encoded := range rows.Range("", w.from) {
+		visit(at, encoded)
+		if !w.count(len(encoded)) {
+			w.from = at + "\x00"
+			return
+		}
+	}
+}
+
+// copyStep returns the next records that a child gets.
+func (w *walk) copyStep(tx *store.Tx, child *keymap.Share) []*entry.Entry {
+	return w.step(func(p *parts, s stage) {
+		if s.copyAll != nil {
+			s.copyAll(w, p, tx, child)
+			return
+		}
+		w.rows(s.table.Rows(tx), func(at string, encoded []byte) {
+			if s.table.GoesTo(child, at, encoded) {
+				s.put(p, encoded)
+			}
+		})
+	})
+}
+
+// sweepStep returns the next removals of records that a partition with a share doesn't keep.
+func (w *walk) sweepStep(tx *store.Tx, share *keymap.Share) []*entry.Entry {
+	return w.step(func(p *parts, s stage) {
+		switch {
+		case s.table.KeepsAll(share):
+		case s.dropAll != nil:
+			s.dropAll(w, p, tx, share)
+		default:
+			w.rows(s.table.Rows(tx), func(at string, encoded []byte) {
+				if !s.table.Keeps(share, at, encoded) {
+					s.drop(p, at, encoded)
+				}
+			})
+		}
+	})
+}

@@ -1,0 +1,157 @@
+// Package attempts has the running attempts of activities, which belong to a node and not to a leader.
+//
+// The server that has started an attempt normally sees it end. But if the partition moves as planned,
+// by a transfer of the leadership or by a split, the server gives the attempt to its node's keeper. The
+// keeper renews the attempt's lease with whichever server has the key then, and reports the outcome.
+package attempts
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Node counts the attempts of one node. Safe for concurrent use.
+type Node struct {
+	// Permits has what the node holds of the cluster's limits.
+	Permits limits.Pools
+
+	keeper   atomic.Pointer[actor.PID] // nil while there is none
+	open     atomic.Int64
+	draining atomic.Bool
+}
+
+// Keeper returns the actor that takes an [Adopt], nil if there is none.
+func (n *Node) Keeper() *actor.PID { return n.keeper.Load() }
+
+// Draining reports whether the node is about to stop, and is to start no further attempt.
+func (n *Node) Draining() bool { return n.draining.Load() }
+
+// Running is an attempt from its start until its outcome is committed, or nobody wants it any more.
+type Running struct {
+	turn.Attempt
+	// Overdue is the time of Env.Boot at which the function should have returned for long.
+	Overdue time.Duration
+
+	node     *Node
+	run      *crashes.Run
+	cancel   func()
+	owner    atomic.Pointer[actor.PID] // is told when the function returns
+	outcome  atomic.Pointer[turn.Outcome]
+	finished atomic.Bool
+	revoked  atomic.Bool // its permit was, before the function returned
+}
+
+// Returned tells the owner of an attempt that its function has returned. Local message.
+type Returned struct{ *Running }
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Returned) IgnoreDeadLetterLogging() {}
+
+// Overrun is the outcome of an attempt that is overdue.
+var Overrun = turn.Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "the activity has not returned after its timeout: it must end with its context")}
+
+// overdueAfter is for how long a function may ignore the end of its context.
+const overdueAfter = 5 * time.Second
+
+// Longest returns the time after which an attempt with a timeout is overdue.
+func Longest(timeout time.Duration) time.Duration { return min(timeout, 1<<60) + overdueAfter }
+
+// traceCarrier is an actors.Tracer that can put a trace into a context.
+type traceCarrier interface {
+	WithTrace(ctx context.Context, trace actors.TraceContext) context.Context
+}
+
+// Start calls the function of an activity. The calling actor owns the attempt, and must call Finish. The
+// permit, which may be nil, stays with the function until that returns. The attempt closes run, which may be nil too.
+func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Permit, run *crashes.Run) *Running {
+	system, it := ctx.ActorSystem(), attempt.Activity
+	timeout := attempt.Settings.Activity(it.GetMessage()).Timeout
+	a := &Running{Attempt: attempt, Overdue: actors.EnvOf(ctx).Boot() + Longest(timeout), node: n, run: run}
+	a.Send = func(ctx context.Context, report *protocol.Report) error { return a.send(ctx, system, report) }
+	a.owner.Store(ctx.Self())
+	n.open.Add(1)
+	carrier, traces := actors.Of(ctx).Tracer().(traceCarrier)
+	permit.Use()
+	a.cancel = actors.Go(ctx, timeout, func(ctx context.Context) {
+		if trace := actors.ParseTraceContext(it.GetTrace()); traces && trace != "" {
+			ctx = carrier.WithTrace(ctx, trace)
+		}
+		outcome := turn.Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity ended its goroutine")}
+		defer func() {
+			a.revoked.Store(permit.Release())
+			run.Return()
+			// A new owner looks at the outcome after it has named itself, so one of the two finds the other.
+			a.outcome.Store(&outcome)
+			if a.finished.Load() {
+				run.Close()
+			}
+			system.Root.Send(a.owner.Load(), &Returned{a})
+		}()
+		outcome = turn.RunActivity(ctx, &a.Attempt)
+	})
+	permit.OnRevoke(a.cancel)
+	return a
+}
+
+// Outcome returns nil until the function has returned.
+func (a *Running) Outcome() *turn.Outcome { return a.outcome.Load() }
+
+// IsCutOff reports whether the function has failed after it lost its permit. That is not its fault, and
+// doesn't count as a failed attempt.
+func (a *Running) IsCutOff() bool {
+	o := a.Outcome()
+	return o != nil && o.Failed != nil && !o.Final && a.revoked.Load()
+}
+
+// Cancel ends the function's context.
+func (a *Running) Cancel() { a.cancel() }
+
+// Finish is Cancel for an attempt that a draining node no longer has to wait for. It may be repeated.
+func (a *Running) Finish() {
+	a.cancel()
+	if !a.finished.Swap(true) {
+		a.node.open.Add(-1)
+		if a.Outcome() != nil { // otherwise it may still end the process, and is closed when it returns
+			a.run.Acquit()
+		}
+	}
+}
+
+// ReportLate tells the key if an attempt that is finished has returned. Should the report get lost, the key
+// waits until the attempt is overdue.
+func (a *Running) ReportLate(ctx actor.Context) {
+	if o := a.Outcome(); o != nil && a.Lingers && a.finished.Load() {
+		ctx.Send(a.key(), a.LateReport(*o))
+	}
+}
+
+// key returns the address of the activity's key, wherever that is served.
+func (a *Running) key() *actor.PID {
+	return actor.NewPID(actors.KindAddressPrefix+a.Kind, a.Activity.GetKey())
+}
+
+// send is called by the activity's function.
+func (a *Running) send(ctx context.Context, system *actor.ActorSystem, report *protocol.Report) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if a.finished.Load() { // ctx may be another one than the attempt's
+		return protocol.Superseded.AsError()
+	}
+	res, err := live.Ask(ctx, system, a.key(), report)
+	if failed, ok := res.(*partition.Failed); ok {
+		return failed.AsError()
+	}
+	return err
+}

@@ -1,0 +1,115 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// A planned move doesn't end attempts. The server that gives up keys hands its own attempts to the node's
+// keeper, and tells its successor of these and of all that it has leased out. The successor starts
+// nothing before it has that list, so no activity runs twice and Concurrency holds throughout. If the
+// list doesn't come, the reports of the attempts themselves arrive within attempts.HandoverPatience.
+
+// takeover is a server's wait for that list. The zero value doesn't wait.
+type takeover struct {
+	term  uint64        // see protocol.Handover
+	until time.Duration // on Env.Boot
+}
+
+func (x *activities) canMove() bool {
+	return x.replica.Level.Load() >= entry.LevelWork && x.cluster.Attempts.Keeper() != nil
+}
+
+// expectHandover is called when a server gets keys as planned.
+func (x *activities) expectHandover(term uint64) {
+	if x.canMove() {
+		x.takeover = takeover{term, x.env.Boot() + attempts.HandoverPatience}
+	}
+}
+
+// awaitsHandover reports whether attempts may be running that this server doesn't know of.
+func (x *activities) awaitsHandover(ctx actor.Context, applied *store.Tx) bool {
+	if x.takeover.until == 0 {
+		return false
+	}
+	left := x.takeover.until - x.env.Boot()
+	if left <= 0 || messages.UsageOf(applied, messages.Activities).Count == 0 {
+		x.takeover = takeover{}
+		return false
+	}
+	x.wakeIn(ctx, left)
+	return true
+}
+
+// HandedOver implements turn.Attempts.
+func (x *activities) HandedOver(m *protocol.Handover) {
+	if m.GetTerm() == x.takeover.term && x.takeover.until != 0 {
+		x.takeStrays(m.GetStrays())
+		x.takeover = takeover{}
+	}
+}
+
+// Claim implements turn.Attempts.
+func (x *activities) Claim(it *messages.Pending, id uint64) bool {
+	a := x.open[it.GetNumber()]
+	if a == nil {
+		a = &attempt{id: id, activity: it, lane: x.laneOf(it)}
+		x.open[it.GetNumber()] = a
+		a.lane.count(it, 1)
+	}
+	if a.id != id || a.ended {
+		return false
+	}
+	a.leaseEnd = x.env.Boot() + attempts.Lease
+	return true
+}
+
+// handOver gives up the attempts of the keys that a partition has now. term is that of protocol.Handover.
+func (x *activities) handOver(ctx actor.Context, to uint32, term uint64, moves func(key string) bool) {
+	if x.p.Settings.StandIn { // it knows of no attempts, although some may run
+		return
+	}
+	keeper, canMove := x.cluster.Attempts.Keeper(), x.canMove()
+	adopt, list := &attempts.Adopt{Kind: x.p.Group.Kind}, &protocol.Handover{Term: term, Strays: x.straysToHandOver()}
+	for _, a := range inOrder(x.open) {
+		if !moves(a.activity.GetKey()) {
+			continue
+		}
+		list.Attempts = append(list.Attempts, &protocol.AttemptID{Activity: a.activity.GetNumber(), Failures: a.activity.GetFailures(), Attempt: a.id})
+		if a.running == nil || !canMove {
+			x.close(a)
+			continue
+		}
+		delete(x.open, a.activity.GetNumber())
+		x.disown(a)
+		adopt.Attempts = append(adopt.Attempts, a.running)
+	}
+	if !canMove || !x.replica.State().HasEffects() && !x.head.HasEffects() {
+		return
+	}
+	// A list that may lack some attempts must not end the successor's wait.
+	if x.env.Boot() >= x.takeover.until && len(x.lingering) == 0 && x.course().Phase != split.Filling {
+		adopt.Handover = &protocol.ToPartition{Kind: x.p.Directory().Kind(adopt.Kind), Partition: to, Request: list, Timeout: attempts.HandoverPatience}
+	}
+	ctx.Send(keeper, adopt)
+}
+
+// followSplit is called when the partition has other keys than it had with an earlier share.
+func (x *activities) followSplit(ctx actor.Context, old, next *keymap.Share) {
+	if old.GetFilledBy() != 0 {
+		x.suspectAll()
+		x.expectHandover(0)
+		return
+	}
+	child := next.GetPartition() + next.GetModulus()/2
+	x.handOver(ctx, child, 0, func(key string) bool { return !next.Owns(key) })
+}

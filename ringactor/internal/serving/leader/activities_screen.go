@@ -1,0 +1,40 @@
+package leader
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+)
+
+// maxHeld bounds the activities that a server takes out of their lanes while it looks for suspects.
+const maxHeld = 4096
+
+// admit asks the node's guard whether an activity may get an attempt now. If not, it deals with the activity.
+func (x *activities) admit(ctx actor.Context, l *lane, it *messages.Pending) (run *crashes.Run, admitted bool) {
+	if !x.crashes.Alert() {
+		return nil, true
+	}
+	run, verdict := x.crashes.Begin(crashes.Piece{
+		Sort: crashes.Attempt, Kind: x.p.Group.Kind, Key: it.GetKey(), Type: string(it.GetMessage().MessageName()), Content: []byte(it.GetId()),
+		Failures: it.GetFailures(),
+	})
+	switch verdict {
+	case crashes.Suspected:
+		x.setAside(l, it)
+	case crashes.Wait:
+		x.held.add(x.shared, it.GetNumber(), crashes.AskAgain)
+		x.wakeIn(ctx, crashes.AskAgain)
+	}
+	return run, verdict == crashes.Proceed
+}
+
+// setAside leaves an activity to an operator. Until that is committed, it looks like an attempt under a lease that has returned.
+func (x *activities) setAside(l *lane, it *messages.Pending) {
+	a := &attempt{activity: it, lane: l, ended: true, returned: true, leaseEnd: x.env.Boot() + attempts.Lease}
+	x.open[it.GetNumber()] = a
+	l.count(it, 1)
+	x.queueOutcome(a, turn.Outcome{Failed: failedSuspected, SetAside: true})
+}

@@ -1,0 +1,59 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// strays bounds the attempts that may be running although the server doesn't know them: those of an earlier
+// leader that was cut off, and those whose lease has lapsed. A workflow's compensation has to wait for them.
+type strays struct {
+	last  uint64        // they belong to activities up to this number
+	since time.Duration // and began before this time of Env.Boot
+}
+
+// suspectAll is called when the server gets keys. A handover may tell it better later.
+func (x *activities) suspectAll() {
+	x.strays = &strays{epochs.Last.Get(x.head.Tx()), x.env.Boot()}
+}
+
+// loseTrack is called for an attempt under a lease that the server stops counting before it has returned.
+func (x *activities) loseTrack(number uint64) {
+	if x.strays != nil {
+		x.strays = &strays{max(x.strays.last, number), x.env.Boot()}
+	}
+}
+
+func (x *activities) straysToHandOver() *protocol.Strays {
+	if x.strays == nil {
+		return nil
+	}
+	return &protocol.Strays{Last: x.strays.last, AgeMs: (x.env.Boot() - x.strays.since).Milliseconds()}
+}
+
+func (x *activities) takeStrays(m *protocol.Strays) {
+	if m != nil {
+		x.strays = &strays{m.GetLast(), x.env.Boot() - time.Duration(m.GetAgeMs())*time.Millisecond}
+	}
+}
+
+// Running implements turn.Attempts.
+func (x *activities) Running(it *messages.Pending) (r turn.Running) {
+	now, longest := x.env.Boot(), attempts.Longest(x.p.Settings.Activity(it.GetMessage()).Timeout)
+	if it.GetNumber() <= x.strays.last {
+		r.StraysLeft = max(x.strays.since+longest-now, 0)
+	}
+	switch a := x.open[it.GetNumber()]; {
+	case a == nil || a.returned || a.activity.GetFailures() != it.GetFailures(): // its outcome has been evaluated
+	case a.running != nil:
+		r.Attempt, r.Left = a.id, a.running.Overdue-now
+	default:
+		r.Attempt, r.Left = a.id, longest
+	}
+	return r
+}

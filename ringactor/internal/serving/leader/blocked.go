@@ -1,0 +1,121 @@
+package leader
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+)
+
+// maxLeftBehind bounds the calls of handlers that a node has left behind, and that have not returned. Each has
+// a goroutine, and keeps the state that it began with in memory.
+const maxLeftBehind = 256
+
+// blockedCalls has those calls, and decides what becomes of their inputs. An input is put off for a while, because
+// the handler may only be slow. If the call returns, the next one gets twice as long as it took. Otherwise the
+// input is tried again, and is set aside for as long as three calls are blocked on it. Safe for concurrent use.
+type blockedCalls struct {
+	any atomic.Bool // there are calls or slow inputs
+
+	mu    sync.Mutex
+	calls []*leftCall
+	slow  map[uint64]time.Duration // by piece: for how long its next call may take
+}
+
+// leftCall is a call of a handler that a watchdog has left behind.
+type leftCall struct {
+	dog    *watchdog
+	number uint64 // among the watchdog's calls
+	piece  uint64
+	kind   string
+	key    string
+	frames string
+
+	began, putOffUntil time.Duration
+	excused            bool // a later call has returned from the same input
+}
+
+// leave adds a call if there is room for it, and if take gets it away from its goroutine.
+func (b *blockedCalls) leave(take func() *leftCall, gauge actors.Gauge) *leftCall {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.calls) >= maxLeftBehind {
+		return nil
+	}
+	c := take()
+	if c != nil {
+		b.calls = append(b.calls, c)
+		b.any.Store(true)
+		gauge.Set(float64(len(b.calls)))
+	}
+	return c
+}
+
+// returned removes a call, on its own goroutine.
+func (b *blockedCalls) returned(dog *watchdog, number uint64, now time.Duration, gauge actors.Gauge) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	i := slices.IndexFunc(b.calls, func(c *leftCall) bool { return c.dog == dog && c.number == number })
+	if b.slow == nil || len(b.slow) >= maxLeftBehind {
+		b.slow = map[uint64]time.Duration{}
+	}
+	b.slow[b.calls[i].piece] = 2 * (now - b.calls[i].began)
+	b.calls = slices.Delete(b.calls, i, i+1)
+	gauge.Set(float64(len(b.calls)))
+}
+
+// lastOf returns the last call that a watchdog has left behind, and how many it has.
+func (b *blockedCalls) lastOf(dog *watchdog) (last *leftCall, count int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.calls {
+		if c.dog == dog {
+			last, count = c, count+1
+		}
+	}
+	return last, count
+}
+
+// judge says whether the handler may get an input. patience is 0 unless the input is known to be slow.
+func (b *blockedCalls) judge(p crashes.Piece, now time.Duration) (verdict crashes.Verdict, patience time.Duration) {
+	if !b.any.Load() {
+		return crashes.Proceed, 0
+	}
+	id := p.ID()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var onInput int
+	var first *leftCall // of the key
+	var inputWaits, keyWaits, several bool
+	for _, c := range b.calls {
+		if c.excused || c.key != p.Key || c.kind != p.Kind {
+			continue
+		}
+		if first == nil {
+			first = c
+		}
+		several, keyWaits = several || c.piece != first.piece, keyWaits || now < c.putOffUntil
+		if c.piece == id {
+			onInput, inputWaits = onInput+1, inputWaits || now < c.putOffUntil
+		}
+	}
+	switch {
+	case onInput >= crashes.SetAsideAfter:
+		return crashes.SetAside, 0
+	case inputWaits, several && keyWaits: // a key that blocks on everything must not stop the others with each new input
+		return crashes.Wait, 0
+	}
+	return crashes.Proceed, b.slow[id]
+}
+
+// excuse is called when the handler has returned in time from a piece.
+func (b *blockedCalls) excuse(piece uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, c := range b.calls {
+		c.excused = c.excused || c.piece == piece
+	}
+}

@@ -1,0 +1,82 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// Cluster is what the servers of one node share. Safe for concurrent use.
+type Cluster struct {
+	// ID is that of the cluster.
+	ID string
+
+	// Attempts has the attempts of all their activities.
+	Attempts attempts.Node
+
+	blocked   blockedCalls
+	decoding  atomic.Int64 // see turn.Partition
+	queued    atomic.Int64 // the messages.QueuedBytes of all replicas on the node
+	directory atomic.Pointer[keymap.Directory]
+	mu        sync.Mutex
+	totals    map[total]int
+	loads     map[string]*partition.GroupLoad
+}
+
+type total struct {
+	kind  string
+	place int // in instruments.pending
+}
+
+// SetDirectory replaces the directory.
+func (c *Cluster) SetDirectory(d keymap.Directory) { c.directory.Store(&d) }
+
+// Directory returns the newest directory.
+func (c *Cluster) Directory() keymap.Directory {
+	if d := c.directory.Load(); d != nil {
+		return *d
+	}
+	return keymap.NoDirectory
+}
+
+// count changes the number of pending records that the partitions of a kind have in a place, and
+// reports the sum.
+func (c *Cluster) count(kind string, place, change int, report func(sum float64)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.totals == nil {
+		c.totals = map[total]int{}
+	}
+	c.totals[total{kind, place}] += change
+	report(float64(c.totals[total{kind, place}]))
+}
+
+// setLoad notes the load of a partition that this node leads.
+func (c *Cluster) setLoad(l *partition.GroupLoad) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.loads == nil {
+		c.loads = map[string]*partition.GroupLoad{}
+	}
+	c.loads[l.Group] = l
+}
+
+// forgetLoad is called when this node no longer leads a partition.
+func (c *Cluster) forgetLoad(group string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.loads, group)
+}
+
+// Loads returns the loads in the order of the groups' names. They must not be changed.
+func (c *Cluster) Loads() []*partition.GroupLoad {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.SortedFunc(maps.Values(c.loads), func(a, b *partition.GroupLoad) int { return strings.Compare(a.Group, b.Group) })
+}

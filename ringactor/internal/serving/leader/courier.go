@@ -1,0 +1,327 @@
+package leader
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const (
+	// A delivery ends at these limits.
+	deliveryMessages = 512
+	deliveryBytes    = 256 << 10
+	deliveryTimeout  = 3 * time.Second
+
+	// confirmDelay is for how long confirmed messages stay in the outbox, so that one entry removes
+	// many.
+	confirmDelay      = 50 * time.Millisecond
+	confirmedPerEntry = 4096
+)
+
+// deliveryPause follows a delivery that has achieved nothing.
+var deliveryPause = backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
+
+// courier sends the committed messages of the outbox, and removes those that are confirmed.
+type courier struct {
+	*shared
+	room     *room
+	clock    *clock
+	*routing // nil until the head has effects
+}
+
+// routing has nothing that the state doesn't imply, so it is simply replaced whenever the server is
+// unsure of its entries.
+type routing struct {
+	scanned uint64 // the last number that it has seen in the outbox
+	kinds   map[string]*destination
+	checked keymap.Directory // with which the kinds were compared last
+	// unknown has the kinds to which messages can't be sent yet, with the time at which the oldest of
+	// those was sent, on Env.Boot.
+	unknown map[string]time.Duration
+	// deleted has the kinds that exist again while messages to their predecessor are in the outbox,
+	// with the earliest time at which those are given up.
+	deleted map[string]time.Duration
+	// strict is set from entry.LevelStreams on.
+	strict  bool
+	orphans orphanSearch
+
+	confirmed   []*route // those with messages to remove
+	confirmedAt time.Duration
+}
+
+// destination is a kind that messages go to.
+type destination struct {
+	name   string
+	kind   keymap.Kind
+	pid    *actor.PID
+	routes map[uint32]*route
+}
+
+// hopRoutes is added to the number of a partition for the route of the hops of transactions. A decision must never wait
+// behind a message that waits for its lock. The routes' positions are stored, so it is a format.
+const hopRoutes = 1 << 31
+
+// route carries the messages to one partition. It has one delivery in flight, which always begins
+// with the oldest message that is not confirmed. So the receiver needs only the highest number.
+type route struct {
+	owner     *routing
+	to        *destination
+	partition uint32 // may have hopRoutes
+	queue     []outgoing
+	busy      bool // a delivery is in flight, or a pause
+	sending   int  // how many of the queue are in flight
+	window    int  // the most messages in the next delivery
+	pause     time.Duration
+	position  *messages.Stream // what the receiver has confirmed last
+	done      []outgoing       // confirmed, and still in the outbox
+}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log. A route is its own timer.
+func (*route) IgnoreDeadLetterLogging() {}
+
+// outgoing names a message in the outbox. The messages themselves may not fit in memory.
+type outgoing struct{ epoch, number uint64 }
+
+func newRouting(strict bool) *routing {
+	return &routing{kinds: map[string]*destination{}, unknown: map[string]time.Duration{}, deleted: map[string]time.Duration{}, strict: strict}
+}
+
+func (c *courier) forget() { c.routing = nil }
+
+// tend asks for an entry once confirmed messages are to be removed, or others bound or given up.
+func (c *courier) tend(ctx actor.Context) {
+	if wait, ok := c.untilRemoval(); ok && wait > 0 {
+		c.wakeIn(ctx, wait)
+	} else if ok {
+		c.entryNeeded = true
+	}
+	c.findOrphans(ctx)
+	if c.waitsForKinds() {
+		c.wakeIn(ctx, unknownKindCheck)
+		c.entryNeeded = c.entryNeeded || len(c.dueKinds())+len(c.dueDeleted()) > 0
+	}
+}
+
+// tidy begins an entry with those changes.
+func (c *courier) tidy(b *turn.Batch) {
+	if wait, ok := c.untilRemoval(); ok && wait <= 0 {
+		c.removeConfirmed(b)
+	}
+	if c.routing == nil {
+		return
+	}
+	c.failOrphans(b)
+	if c.waitsForKinds() {
+		c.settleKinds(b)
+	}
+}
+
+// send begins to send the messages that were committed since its last call.
+func (c *courier) send(ctx actor.Context, applied *store.Tx) {
+	directory, strict := c.p.Directory(), c.replica.Level.Load() >= entry.LevelStreams
+	if c.routing == nil || c.strict != strict || c.isOutdated(directory) {
+		c.routing = newRouting(strict)
+		c.checked = directory
+	}
+	var changed []*route
+	for it := range messages.Outgoing(applied, c.scanned) {
+		c.scanned = it.GetNumber()
+		r := c.routeOf(it, directory, applied)
+		if r == nil {
+			continue
+		}
+		r.queue = append(r.queue, outgoing{it.GetEpoch(), it.GetNumber()})
+		if len(r.queue) == 1 {
+			changed = append(changed, r)
+		}
+	}
+	for _, r := range changed {
+		c.sendDelivery(ctx, r)
+	}
+}
+
+// isOutdated reports whether a kind that messages go to was created or deleted.
+func (c *courier) isOutdated(directory keymap.Directory) bool {
+	if directory == c.checked {
+		return false
+	}
+	c.checked = directory
+	return slices.ContainsFunc(slices.Sorted(maps.Keys(c.kinds)), func(name string) bool { return directory.Kind(name) != c.kinds[name].kind })
+}
+
+// routeOf returns the route of a message, nil if it can't be sent.
+func (c *courier) routeOf(it *messages.Pending, directory keymap.Directory, applied *store.Tx) *route {
+	name := it.GetOtherKind()
+	to := c.kinds[name]
+	if to == nil {
+		to = &destination{name: name, kind: directory.Kind(name), pid: actor.NewPID(actors.KindAddressPrefix+name, ""), routes: map[uint32]*route{}}
+		c.kinds[name] = to
+	}
+	if it.GetKindId() == 0 || to.kind.ID == 0 {
+		c.noteUnknown(it)
+		return nil
+	}
+	// Another leader, or the other half of a split, may have reported the message as failed while
+	// the kind was absent. So nobody may deliver it to a new kind of that name.
+	if c.strict && it.IsForDeleted(to.kind.ID) {
+		c.deleted[name] += 0
+		return nil
+	}
+	index := to.kind.Of(it.GetOtherKey())
+	if it.GetIsHop() {
+		index |= hopRoutes
+	}
+	r := to.routes[index]
+	if r == nil {
+		r = &route{owner: c.routing, to: to, partition: index, window: deliveryMessages}
+		if !it.GetIsHop() {
+			r.position = messages.Confirmed(applied, name, to.kind, index)
+		}
+		to.routes[index] = r
+	}
+	return r
+}
+
+func (c *courier) sendDelivery(ctx actor.Context, r *route) {
+	if r.busy {
+		return
+	}
+	// An answer removes its call, and another leader what it has delivered.
+	applied := c.replica.State().Tx()
+	for len(r.queue) > 0 && messages.Get(applied, r.queue[0].number) == nil {
+		r.queue = r.queue[1:]
+	}
+	if len(r.queue) == 0 {
+		return
+	}
+	epoch, n := r.queue[0].epoch, 0
+	delivery := c.newDelivery(r, epoch, applied)
+	for size := 0; n < min(len(r.queue), c.p.Low.Int(lowered.DeliveryMessages, r.window)) && size < deliveryBytes && r.queue[n].epoch == epoch; n++ {
+		if it := messages.Get(applied, r.queue[n].number); it != nil {
+			delivery.Messages = append(delivery.Messages, it)
+			size += it.SizeVT()
+		}
+	}
+	r.busy, r.sending = true, n
+	request := &protocol.ToPartition{Kind: r.to.kind, Partition: r.partition &^ hopRoutes, Request: delivery, Timeout: deliveryTimeout}
+	c.ask(ctx, r.to.pid, request, 2*deliveryTimeout, func(res any, _ error) {
+		if r.owner == c.routing {
+			answer, _ := res.(*messages.Delivered)
+			c.room.noteCrowded(answer.GetCrowded())
+			c.onDelivered(ctx, r, epoch, n, answer.GetNumber())
+		}
+	})
+}
+
+// newDelivery returns a delivery without messages. It has what the receiver needs to find gaps.
+func (c *courier) newDelivery(r *route, epoch uint64, applied *store.Tx) *messages.Deliver {
+	g := c.p.Group
+	if r.partition >= hopRoutes { // the receiver keeps their position under another id, and keys ask for what is lost
+		return &messages.Deliver{Kind: g.Kind, Partition: g.Partition, Epoch: &epochs.Epoch{Id: ^epoch}}
+	}
+	m := &messages.Deliver{Kind: g.Kind, Partition: g.Partition, Epoch: epochs.ByID(applied, epoch), Confirmed: r.position}
+	if own := c.p.Directory().Kind(g.Kind); r.owner.strict && own.ID != 0 && own.ID <= g.KindID {
+		m.KindId, m.Modulus = own.ID, cmp.Or(c.head.Share.GetModulus(), own.Partitions)
+		if r.position.GetEpoch() != epoch {
+			m.History = slices.Collect(epochs.All(applied))
+		}
+	}
+	return m
+}
+
+// onDelivered handles the end of a delivery of so many messages. position is 0 after a failure.
+func (c *courier) onDelivered(ctx actor.Context, r *route, epoch uint64, sent int, position uint64) {
+	r.sending = 0
+	n := 0
+	for n < len(r.queue) && r.queue[n].epoch == epoch && r.queue[n].number <= position {
+		n++
+	}
+	r.window = min(2*max(n, 1), deliveryMessages) // what the receiver leaves is sent again
+	if n >= sent {
+		r.window = deliveryMessages
+	}
+	if n == 0 {
+		r.pause = deliveryPause.After(r.pause)
+		c.env.After(r.pause, ctx.Self(), r)
+		return
+	}
+	if len(c.confirmed) == 0 {
+		c.confirmedAt = c.env.Boot()
+		c.wakeIn(ctx, c.confirmDelay())
+	}
+	if len(r.done) == 0 {
+		c.confirmed = append(c.confirmed, r)
+	}
+	r.position = r.streamAt(r.queue[n-1])
+	r.done = append(r.done, r.queue[:n]...)
+	r.queue = r.queue[n:]
+	r.busy, r.pause = false, 0
+	c.metrics.sent.Add(uint64(n))
+	c.sendDelivery(ctx, r)
+}
+
+// onPauseEnded is called when the timer of a route delivers it.
+func (c *courier) onPauseEnded(ctx actor.Context, r *route) {
+	if r.owner == c.routing {
+		r.busy = false
+		c.sendDelivery(ctx, r)
+		c.advance(ctx) // the kind may be gone
+	}
+}
+
+func (r *route) streamAt(it outgoing) *messages.Stream {
+	x := &messages.Stream{Kind: r.to.name, KindId: r.to.kind.ID, Partition: r.partition, Epoch: it.epoch, Number: it.number}
+	if r.owner.strict && r.partition < hopRoutes {
+		x.Modulus = r.to.kind.Divisor(r.partition)
+	}
+	return x
+}
+
+// confirmDelay is 0 while the outbox needs room.
+func (c *courier) confirmDelay() time.Duration {
+	if u := messages.UsageOf(c.head.Tx(), messages.Outbox); u.Count >= c.p.Settings.OutboxLimit/2 || u.Bytes >= messages.OutboxBytes/2 {
+		return 0
+	}
+	return confirmDelay
+}
+
+// untilRemoval returns the time until confirmed messages are to be removed, and false if there are
+// none or a hold keeps them.
+func (c *courier) untilRemoval() (time.Duration, bool) {
+	if c.routing == nil || len(c.confirmed) == 0 || holds.Any(c.head.Tx()) {
+		return 0, false
+	}
+	return c.confirmedAt + c.confirmDelay() - c.env.Boot(), true
+}
+
+// removeConfirmed removes the messages from the outbox that their receivers have committed.
+func (c *courier) removeConfirmed(b *turn.Batch) {
+	for left := c.p.Low.Int(lowered.ConfirmedPerEntry, confirmedPerEntry); len(c.confirmed) > 0 && left > 0; {
+		r := c.confirmed[0]
+		n := min(len(r.done), left)
+		for _, it := range r.done[:n] {
+			b.Change(entry.Remove(it.number))
+		}
+		b.Change(entry.Advance(r.streamAt(r.done[n-1])))
+		left -= n
+		r.done = r.done[n:]
+		if len(r.done) == 0 {
+			r.done, c.confirmed = nil, c.confirmed[1:]
+		}
+	}
+}

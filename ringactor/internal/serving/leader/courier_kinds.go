@@ -1,0 +1,76 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+)
+
+const (
+	// absentGrace is for how long messages wait for a kind that doesn't exist, and that no running node has.
+	absentGrace      = 30 * time.Second
+	unknownKindCheck = 250 * time.Millisecond
+	// giveUpRetry is the pause before more of them are ended, if the inbox or the dead letters were full.
+	giveUpRetry = 2 * time.Second
+)
+
+// noteUnknown notes a message that can't be sent. Its wait began with its turn, so it doesn't begin
+// again under another leader or after a split.
+func (c *courier) noteUnknown(it *messages.Pending) {
+	if _, noted := c.unknown[it.GetOtherKind()]; !noted {
+		waitedMs := min(max(c.clock.now().wallMs-it.GetSinceMs(), 0), absentGrace.Milliseconds())
+		c.unknown[it.GetOtherKind()] = c.env.Boot() - time.Duration(waitedMs)*time.Millisecond
+	}
+}
+
+// dueKinds returns the unknown kinds whose messages can now be sent, or are to be given up.
+func (c *courier) dueKinds() (due []string) {
+	directory, now := c.p.Directory(), c.env.Boot()
+	for _, name := range slices.Sorted(maps.Keys(c.unknown)) {
+		since := max(c.unknown[name], directory.AbsentSince(name))
+		if directory.Kind(name).ID != 0 || directory.Absent(name, 0) && now-since >= absentGrace {
+			due = append(due, name)
+		}
+	}
+	return due
+}
+
+// waitsForKinds reports whether there are messages that can't be sent.
+func (c *courier) waitsForKinds() bool { return len(c.unknown)+len(c.deleted) > 0 }
+
+// dueDeleted returns the deleted kinds whose messages are to be given up now.
+func (c *courier) dueDeleted() []string {
+	deleted, now := c.deleted, c.env.Boot()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(deleted)), func(name string) bool { return now < deleted[name] })
+}
+
+// settleKinds binds or gives up the messages to kinds that were unknown, or were deleted.
+func (c *courier) settleKinds(b *turn.Batch) {
+	directory := c.p.Directory()
+	for _, name := range c.dueDeleted() {
+		switch {
+		case b.Outbox.GiveUpDeleted(name, c.kinds[name].kind.ID):
+			delete(c.deleted, name)
+		case !b.Full():
+			c.deleted[name] = c.env.Boot() + giveUpRetry // there is no room
+		}
+	}
+	for _, name := range c.dueKinds() {
+		switch id := directory.Kind(name).ID; {
+		case id != 0:
+			allBound := b.Outbox.Bind(name, id)
+			if allBound {
+				delete(c.unknown, name)
+			}
+		case b.Outbox.GiveUp(name, directory):
+			delete(c.unknown, name)
+			delete(c.deleted, name)
+			delete(c.kinds, name)
+		case !b.Full():
+			c.unknown[name] = c.env.Boot() - absentGrace + giveUpRetry // there is no room, or the metadata are behind
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+)
+
+// expiredAtOnce is how many calls and activities may wait for their Failure at the same time.
+const expiredAtOnce = 256
+
+// deadlines ends the calls and activities whose time has run out, or that are cancelled.
+type deadlines struct {
+	*shared
+	waiting *waiting
+
+	queued map[string]bool // the positions of those whose job waits or is in flight
+}
+
+func (d *deadlines) queueDue(ctx actor.Context, nowMs int64) {
+	for deadlineMs, position := range awaited.Deadlines(d.head.Tx()) {
+		if wait := deadlineMs - nowMs; wait > 0 {
+			d.wakeIn(ctx, time.Duration(min(wait, renewInterval.Milliseconds()))*time.Millisecond)
+			return
+		}
+		if len(d.queued) == expiredAtOnce {
+			return
+		}
+		if !d.queued[position] {
+			d.queued[position] = true
+			d.waiting.queueJob(awaited.KeyAt(position),
+				func(b *turn.Batch, r *turn.Request) { b.Work.Expire(r, position) },
+				func() { delete(d.queued, position) })
+		}
+	}
+}
+
+func (d *deadlines) endTerm() { clear(d.queued) }

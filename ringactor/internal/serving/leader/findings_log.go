@@ -1,0 +1,107 @@
+package leader
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// maxReminderErrors and maxReminderError bound the errors of reminders that a leader keeps.
+const (
+	maxReminderErrors = 1024
+	maxReminderError  = 512
+)
+
+// errorKey stays the same in all attempts of a reminder.
+type errorKey struct{ key, name, typeURL string }
+
+func errorKeyOf(r *reminders.Reminder) errorKey {
+	return errorKey{r.GetKey(), r.GetName(), r.GetMessage().GetTypeUrl()}
+}
+
+// faultLogInterval is the least time between two log lines of a partition about one sort of fault.
+const faultLogInterval = 30 * time.Second
+
+// logLimit limits the rate of a log message.
+type logLimit struct {
+	next  time.Duration
+	count int
+}
+
+// add counts an event. It returns for how many a line is to be logged now, which is mostly 0.
+func (l *logLimit) add(now time.Duration) int {
+	l.count++
+	if now < l.next {
+		return 0
+	}
+	count := l.count
+	*l = logLimit{next: now + faultLogInterval}
+	return count
+}
+
+func (f *findings) notePanic(h turn.Handled) {
+	f.metrics.panics.Add(1)
+	if count := f.panicLog.add(f.env.Boot()); count > 0 {
+		f.log.Error("the handler panicked", zap.String("key", h.Key), zap.String("fault", h.Failed.GetMessage()), zap.Int("count", count), zap.String("stack", h.Stack))
+	}
+}
+
+func (f *findings) noteReminder(h turn.Handled) {
+	f.metrics.reminders.Add(1)
+	f.load.countReminder(h.Key)
+	if h.Stack != "" {
+		f.notePanic(h)
+	}
+	if h.Failed != nil && !h.Final {
+		f.noteFailedReminder(h.Request, h.Failed)
+	}
+}
+
+func (f *findings) noteFailedReminder(r *turn.Request, failed *partition.Failed) {
+	f.metrics.remindersFailed.Add(1)
+	id := errorKeyOf(r.Delivered)
+	if _, known := f.reminderErrors[id]; f.reminderErrors == nil || !known && len(f.reminderErrors) == maxReminderErrors {
+		f.reminderErrors = map[errorKey]string{}
+	}
+	f.reminderErrors[id] = protocol.Encodable(failed.GetMessage(), maxReminderError)
+	f.lastReminder = fmt.Sprintf("last on %s for key %.100q: %.200q", r.Message.MessageName(), r.Key, failed.GetMessage())
+	if errors.Is(failed.AsError(), partition.ErrOverBudget) {
+		return // the node logs that once for all
+	}
+	if count := f.reminderLog.add(f.env.Boot()); count > 0 {
+		f.log.Warn("the handler failed on a reminder, delivering it again later", zap.String("key", r.Key), zap.String("message", r.Message.GetTypeUrl()),
+			zap.String("reason", failed.GetMessage()), zap.Int("count", count))
+	}
+}
+
+func (f *findings) noteMessage(ctx actor.Context, h turn.Handled) {
+	if h.Delivered != nil {
+		f.noteReminder(h)
+		return
+	}
+	f.metrics.messages.count(h.Failed, h.Final)
+	f.load.countMessage(h.Key)
+	if h.Trace != "" {
+		actors.Of(ctx).Tracer().Record(h.Trace, "message "+string(h.Message.MessageName()), time.UnixMilli(h.Pending.GetSinceMs()), f.env.Now(),
+			"rivven.kind", f.p.Group.Kind, "rivven.outcome", outcomeName(h.Failed, h.Final))
+	}
+	switch {
+	case h.Failed == nil || h.Final:
+	case h.Failed.GetCode() == partition.CodePanicked:
+		f.notePanic(h)
+	default:
+		if count := f.messageLog.add(f.env.Boot()); count > 0 {
+			f.log.Warn("the handler failed on a message, delivering it again later", zap.String("key", h.Key),
+				zap.String("message", h.Message.GetTypeUrl()), zap.String("reason", h.Failed.GetMessage()), zap.Int("count", count))
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package leader
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
+	"github.com/hupe1980/rivven-cluster/internal/status/repairnotes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+// repairMargin is how long after a repair a partition's first transaction, or the declaration of a unique
+// index, still counts as older than the repair. Clocks differ, and an emptied partition declares its indexes again.
+const repairMargin = 24 * time.Hour
+
+// tornProblem reports a repair of a kind with which this partition may have shared transactions. The
+// partition can't tell which ones are torn, because the other one has forgotten them.
+func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
+	p, directory := actors.Problem{Cause: finding.TransactionsTorn.Cause}, f.p.Directory()
+	if f.p.Group.Kind == claims.Kind || transactions.Outcomes.Len(tx) == 0 {
+		return p
+	}
+	notes := repairnotes.Notes(directory.Config)
+	seen := map[string]bool{claims.Kind: true} // a rebuild mends what that kind has lost
+	for stream := range messages.Streams.From(tx, "") {
+		other := stream.GetKind()
+		if seen[other] {
+			continue
+		}
+		seen[other] = true
+		repair := notes.Last(other, directory.Kind(other).ID)
+		if notes.NeedsAccepting(repair) && transactions.MayPredate(tx, repair.At.Add(repairMargin).UnixMilli()) {
+			p.Message = fmt.Sprintf("kind %s was repaired or recovered at %s, so transactions may have taken effect at only some of their keys", other, repair.At.Format(time.RFC3339))
+			p.NextStep = `check the totals that your app relies on and correct them, then run "rivven-node repair accept"`
+			break
+		}
+	}
+	return p
+}
+
+// staleUniqueProblem reports a unique index whose keys or values have gone back in time.
+func (f *findings) staleUniqueProblem(tx *store.Tx) actors.Problem {
+	p, directory, kind := actors.Problem{Cause: finding.UniqueStale.Cause}, f.p.Directory(), f.p.Group.Kind
+	notes := repairnotes.Notes(directory.Config)
+	for d := range claims.Declared(tx) {
+		for _, repaired := range []string{kind, claims.Kind} {
+			repair := notes.Last(repaired, directory.Kind(repaired).ID)
+			if !d.GetRetired() && notes.NeedsRebuild(repair, kind, d.GetIndex()) && d.GetSinceMs() < repair.At.Add(repairMargin).UnixMilli() {
+				p.Message = fmt.Sprintf("kind %s was repaired or recovered at %s, so the unique index %q may allow duplicates and refuse values that are free",
+					repaired, repair.At.Format(time.RFC3339), d.GetIndex())
+				p.NextStep = fmt.Sprintf(`decide any transactions that are in doubt, then run "rivven-node indexes rebuild %s %s"`, kind, d.GetIndex())
+				return p
+			}
+		}
+	}
+	return p
+}

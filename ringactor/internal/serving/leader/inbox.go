@@ -1,0 +1,101 @@
+package leader
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+)
+
+const (
+	// retriesAtOnce is how many messages of the inbox may wait for a turn at the same time.
+	retriesAtOnce = 256
+	// admittedAtOnce is the same for those that have waited for room. A few of them may fill it again.
+	admittedAtOnce = 16
+	// roomCheckEvery is how often a leader looks for room that other partitions may have freed.
+	roomCheckEvery = 250 * time.Millisecond
+	// roomPatience is after how long without any room the messages that wait for it are given up.
+	roomPatience = 10 * time.Minute
+)
+
+// inbox gives another turn to the messages on which the handler has failed, or that have waited for room.
+type inbox struct {
+	*shared
+	waiting *waiting
+	room    *room
+
+	queued map[uint64]bool // the numbers of those whose job waits or is in flight
+	// fullSince is the time of Env.Boot since which messages have waited in vain for room, or 0.
+	fullSince time.Duration
+}
+
+// queueDue queues the messages whose next attempt is due.
+func (x *inbox) queueDue(ctx actor.Context, nowMs int64) {
+	x.queueForRoom(ctx, nowMs)
+	for number, dueMs := range messages.Scheduled(x.head.Tx(), messages.InboxLane) {
+		if wait := dueMs - nowMs; wait > 0 {
+			x.wakeIn(ctx, time.Duration(wait)*time.Millisecond)
+			return
+		}
+		if len(x.queued) >= x.p.Low.Int(lowered.RetriesAtOnce, retriesAtOnce) {
+			return
+		}
+		x.queue(number, retryMessage)
+	}
+}
+
+// queueForRoom queues the messages that have waited longest, if there is room or they are to be given up.
+func (x *inbox) queueForRoom(ctx actor.Context, nowMs int64) {
+	fullSince, left := x.fullSince, admittedAtOnce
+	x.fullSince = 0
+	for number, sinceMs := range messages.Scheduled(x.head.Tx(), messages.RoomLane) {
+		// Giving one up frees a little room. That must not let the others of an endless fan-out go on.
+		hopeless := fullSince != 0 && x.env.Boot()-fullSince >= roomPatience && nowMs-sinceMs >= roomPatience.Milliseconds()
+		if hopeless || x.room.judge().IsFull() {
+			x.fullSince = cmp.Or(fullSince, x.env.Boot())
+		}
+		switch {
+		case left == 0:
+			return
+		case hopeless:
+			x.queue(number, giveUpMessage)
+		case x.room.judge().AdmitsAll():
+			x.queue(number, retryMessage)
+		default:
+			x.wakeIn(ctx, roomCheckEvery)
+			return
+		}
+		left--
+	}
+}
+
+func retryMessage(b *turn.Batch, r *turn.Request, number uint64) { b.Inbox.RetryInbox(r, number) }
+
+func giveUpMessage(b *turn.Batch, r *turn.Request, number uint64) { b.Inbox.GiveUpWaiting(r, number) }
+
+func (x *inbox) queue(number uint64, job func(*turn.Batch, *turn.Request, uint64)) {
+	if x.queued[number] {
+		return
+	}
+	x.queued[number] = true
+	x.waiting.queueJob(messages.Get(x.head.Tx(), number).GetKey(),
+		func(b *turn.Batch, r *turn.Request) { job(b, r, number) },
+		func() { delete(x.queued, number) })
+}
+
+// fullFor returns for how long messages have waited in vain for room.
+func (x *inbox) fullFor() time.Duration {
+	if x.fullSince == 0 {
+		return 0
+	}
+	return x.env.Boot() - x.fullSince
+}
+
+func (x *inbox) endTerm() {
+	clear(x.queued)
+	x.fullSince = 0
+}

@@ -1,0 +1,76 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
+)
+
+// A lane under a limit has permits only within one call of activities.start: it collects them, starts
+// what it can, and settles. So a server that stops, blocks or loses its partition keeps none.
+
+// permitsReady tells a server that one of its lanes can collect permits.
+type permitsReady struct{}
+
+// IgnoreDeadLetterLogging keeps protoactor quiet about a server that has just stopped.
+func (*permitsReady) IgnoreDeadLetterLogging() {}
+
+func (l *lane) noteChange(t *laneTenant) {
+	if l.queue != nil && !t.isChanged {
+		t.isChanged, l.changed = true, append(l.changed, t)
+	}
+}
+
+// collect lets the tenants start for which there are permits.
+func (l *lane) collect(now time.Duration) {
+	if l.queue == nil {
+		return
+	}
+	for _, permit := range l.queue.Collect(now) {
+		if t := l.tenants[permit.Tenant]; t != nil {
+			t.permits = append(t.permits, permit)
+			l.noteChange(t)
+			l.place(t)
+		}
+	}
+}
+
+// takePermit returns the permit for the activity that next has returned, nil if it needs none.
+func (l *lane) takePermit(it activity) *limits.Permit {
+	if l.queue == nil {
+		return nil
+	}
+	t := l.tenants[it.GetTenant()]
+	permit := t.permits[0]
+	t.permits = t.permits[1:]
+	l.place(t)
+	return permit
+}
+
+// settle gives back the permits that are left, and tells the pool what waits. A server that couldn't use
+// permits asks for none, or they would go back and forth without a pause.
+func (l *lane) settle(canStart bool) {
+	if l.queue == nil {
+		return
+	}
+	demands := make([]limits.Demand, len(l.changed))
+	for i, t := range l.changed {
+		demands[i] = limits.Demand{Tenant: t.name, Due: t.due}
+		t.permits, t.isChanged = nil, false
+		l.place(t)
+	}
+	l.changed = nil
+	room := 0
+	if canStart {
+		room = max(l.limit-l.running, 0)
+	}
+	l.queue.Settle(demands, room)
+}
+
+// waitsFor returns the name of the limit that keeps activities from starting, or "".
+func (l *lane) waitsFor() string {
+	if l.queue == nil || l.running >= l.limit || !l.queue.Waits() {
+		return ""
+	}
+	return l.queue.Limit()
+}

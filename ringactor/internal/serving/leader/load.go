@@ -1,0 +1,176 @@
+package leader
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const (
+	// loadPeriod is after how long the counts begin again. Operators see the last two periods.
+	loadPeriod = 30 * time.Second
+	// exactTurns is how many turns of a period are all sampled. Of n turns, the next sample then
+	// stands for about n/exactTurns.
+	exactTurns = 1024
+	// hotSlots is how many keys a period counts. One with more than 1/hotSlots of the samples'
+	// weight is among them.
+	hotSlots = 32
+	// minHits is how many samples a key needs unless they are exact. Fewer may be chance.
+	minHits = 3
+)
+
+// load measures what a leader does. A turn that is not sampled only changes counters.
+type load struct {
+	*shared
+	busy busyness
+	counts
+}
+
+// counts is what operators see of that.
+type counts struct {
+	current  period
+	previous period
+	requests sampler
+	others   sampler // of messages and reminders
+	random   uint64  // its own sequence, so that measuring changes nothing else
+}
+
+type period struct {
+	began      time.Duration // on Env.Boot
+	requests   uint64
+	failed     uint64 // of the requests
+	messages   uint64
+	reminders  uint64
+	activities uint64
+	samples    *samples // nil until the first
+}
+
+type samples struct {
+	latencies [protocol.LatencyBuckets]uint64
+	keys      [hotSlots]hotKey
+}
+
+// hotKey is a counter of the algorithm Space-Saving (Metwally, Agrawal and El Abbadi, 2005).
+type hotKey struct {
+	key   string
+	rank  uint64 // turns, with those of the keys that had the slot before
+	turns uint64
+	hits  uint64 // samples
+}
+
+// sampler picks turns at random distances, so that it doesn't fall in step with the callers.
+type sampler struct {
+	passed uint64 // turns since the last sample
+	gap    uint64 // that are left out before the next one
+}
+
+// pick counts a turn, and returns for how many it stands. That is mostly 0.
+func (s *sampler) pick(l *counts, count uint64) uint64 {
+	s.passed++
+	if s.passed <= s.gap {
+		return 0
+	}
+	weight := s.passed
+	l.random = l.random*6364136223846793005 + 1442695040888963407 // Knuth's MMIX
+	*s = sampler{gap: (l.random >> 33) % (2*(count/exactTurns) + 1)}
+	return weight
+}
+
+func (l *load) endTerm() {
+	now := l.env.Boot()
+	l.counts = counts{current: period{began: now}, previous: period{began: now}}
+	l.forgetBusy()
+	l.cluster.forgetLoad(l.name)
+}
+
+func (l *counts) roll(now time.Duration) {
+	if now-l.current.began >= loadPeriod {
+		*l = counts{current: period{began: now}, previous: l.current, random: l.random}
+	}
+}
+
+// countRequest is called for each request of the application that is answered.
+func (l *load) countRequest(r *request, reply *protocol.Reply) {
+	l.current.requests++
+	if reply.Failed != nil {
+		l.current.failed++
+	}
+	if weight := l.requests.pick(&l.counts, l.current.requests); weight > 0 {
+		l.current.sample(r.Key, weight)
+		l.current.samples.latencies[protocol.LatencyBucket(l.env.Boot()-r.arrived)] += weight
+	}
+}
+
+func (l *counts) countReminder(key string) {
+	l.current.reminders++
+	l.sampleOther(key)
+}
+
+func (l *counts) countMessage(key string) {
+	l.current.messages++
+	l.sampleOther(key)
+}
+
+func (l *counts) sampleOther(key string) {
+	if weight := l.others.pick(l, l.current.messages+l.current.reminders); weight > 0 {
+		l.current.sample(key, weight)
+	}
+}
+
+func (p *period) sample(key string, weight uint64) {
+	if p.samples == nil {
+		p.samples = &samples{}
+	}
+	slot := &p.samples.keys[0]
+	for i := range p.samples.keys {
+		k := &p.samples.keys[i]
+		if k.key == key {
+			slot = k
+			break
+		}
+		if k.rank < slot.rank {
+			slot = k
+		}
+	}
+	if slot.key != key {
+		*slot = hotKey{key: key, rank: slot.rank}
+	}
+	slot.rank += weight
+	slot.turns += weight
+	slot.hits++
+}
+
+func (l *counts) describe(stats *protocol.Stats, now time.Duration) {
+	stats.SpanMs = (now - l.previous.began).Milliseconds()
+	stats.Latencies = make([]uint64, protocol.LatencyBuckets)
+	for _, p := range [...]*period{&l.previous, &l.current} {
+		stats.Requests += p.requests
+		stats.FailedRequests += p.failed
+		stats.Messages += p.messages
+		stats.Reminders += p.reminders
+		stats.Activities += p.activities
+		if p.samples == nil {
+			continue
+		}
+		for i, count := range p.samples.latencies {
+			stats.Latencies[i] += count
+		}
+		for _, k := range p.samples.keys {
+			if k.hits == 0 || k.hits < minHits && k.turns != k.hits {
+				continue
+			}
+			if i := slices.IndexFunc(stats.HotKeys, func(o *protocol.KeyTurns) bool { return o.Key == k.key }); i >= 0 {
+				stats.HotKeys[i].Turns += k.turns
+			} else {
+				stats.HotKeys = append(stats.HotKeys, &protocol.KeyTurns{Key: k.key, Turns: k.turns})
+			}
+		}
+	}
+	slices.SortFunc(stats.HotKeys, func(a, b *protocol.KeyTurns) int {
+		return cmp.Or(cmp.Compare(b.Turns, a.Turns), strings.Compare(a.Key, b.Key))
+	})
+	stats.HotKeys = stats.HotKeys[:min(len(stats.HotKeys), hotSlots/2)]
+}

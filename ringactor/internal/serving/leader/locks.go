@@ -1,0 +1,138 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+)
+
+// lockPatience is for how long a request waits here for a locked key. Then it is refused, and waits in its router,
+// because an open request stalls the router's stream to the whole partition. At a lock that is older none waits here.
+const lockPatience = 150 * time.Millisecond
+
+// locks lets all that waits for a key that is locked or is catching up take turns.
+// Requests of routers wait in memory, in their order. One job
+// waits among them on behalf of the messages, prepares and reminders in the state, so neither sort starves the other.
+type locks struct {
+	*shared
+	waiting *waiting
+
+	waking  map[string]bool // the keys whose job has not run yet
+	scanned bool            // each key with waiters in the head has a job
+	until   time.Duration   // when the patience with the first request ends, 0 if none waits
+}
+
+// setsAside takes the next request out of the queue if it has to wait for its key.
+func (l *locks) setsAside(ctx actor.Context, b *batch, r *request, now time.Duration) bool {
+	isLocked := b.Gate().IsLocked(r.Key)
+	isRequest := func(other *request) bool { return !other.wakes }
+	switch {
+	case !isLocked && (r.wakes || !b.Waiters.IsCatchingUp(r.Key)):
+		return false
+	case r.wakes:
+	case !turn.NeedsKey(&r.Request) || r.patienceEnded:
+		return false
+	case !isLocked:
+		l.wake(r.Key)
+	case !slices.ContainsFunc(l.waiting.aside[r.Key], isRequest) && b.Waiters.LockedFor(r.Key) > lockPatience:
+		return false
+	}
+	l.waiting.setAside()
+	if !r.wakes {
+		if until := r.patienceEnd(); l.until == 0 || until < l.until {
+			l.until = until
+			l.wakeIn(ctx, max(until-now, 0))
+		}
+	}
+	return true
+}
+
+// patienceEnd leaves the caller time to learn that its request had no effect.
+func (r *request) patienceEnd() time.Duration {
+	if r.timeout == 0 {
+		return r.arrived + lockPatience
+	}
+	return r.arrived + min(lockPatience, r.timeout/2)
+}
+
+// notice follows up on the keys that a batch has unlocked, or for which something has begun to wait.
+func (l *locks) notice(b *batch) {
+	for _, key := range b.Waiters.TakeTouched() {
+		if !b.Gate().IsLocked(key) {
+			l.waiting.restore(key)
+		}
+		if b.Waiters.HasWaiters(key) {
+			l.wake(key)
+		}
+	}
+}
+
+func (l *locks) wake(key string) {
+	if l.waking[key] {
+		return
+	}
+	l.waking[key] = true
+	l.waiting.queueJob(key, func(b *turn.Batch, r *turn.Request) {
+		delete(l.waking, key)
+		b.Waiters.Wake(r)
+	}, func() {}).wakes = true
+}
+
+func (l *locks) tend(ctx actor.Context) {
+	if !l.scanned && l.isOpen() {
+		l.scanned = true
+		for key := range messages.LockedOutKeys(l.head.Tx()) {
+			l.wake(key)
+		}
+	}
+	if l.until == 0 {
+		return
+	}
+	if now := l.env.Boot(); now >= l.until {
+		l.endPatience(now)
+	}
+	if l.until != 0 {
+		l.wakeIn(ctx, l.until-l.env.Boot())
+	}
+}
+
+// endPatience lets all requests of a key be refused if one of them has waited long enough. So they keep their order.
+func (l *locks) endPatience(now time.Duration) {
+	l.until = 0
+	for _, key := range slices.Sorted(maps.Keys(l.waiting.aside)) {
+		requests := slices.DeleteFunc(slices.Clone(l.waiting.aside[key]), func(r *request) bool { return r.wakes })
+		if slices.ContainsFunc(requests, func(r *request) bool { return r.patienceEnd() <= now }) {
+			for _, r := range requests {
+				r.patienceEnded = true
+			}
+			l.waiting.restore(key)
+			continue
+		}
+		for _, r := range requests {
+			if l.until == 0 || r.patienceEnd() < l.until {
+				l.until = r.patienceEnd()
+			}
+		}
+	}
+}
+
+// review is called every few seconds. It also frees the jobs of keys that a split has taken away.
+func (l *locks) review() {
+	for _, key := range slices.Sorted(maps.Keys(l.waiting.aside)) {
+		l.waiting.restore(key)
+	}
+	l.scanned = false
+}
+
+// forget is called when the head is discarded, which may have had other locks than the next one.
+func (l *locks) forget() {
+	l.waiting.putBack(nil)
+	l.scanned, l.until = false, 0
+}
+
+func (l *locks) endTerm() { clear(l.waking) }

@@ -1,0 +1,342 @@
+package leader
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// timeSlice is for how long the server calls the handler before it reads its mailbox, where the
+// requests of other keys wait.
+const timeSlice = 10 * time.Millisecond
+
+// pipeline evaluates the waiting requests in batches, proposes their entries, and has them answered. It
+// doesn't wait for an entry before it evaluates the next batch on top of it. If one entry has no effect,
+// then neither have those after it, because each names its base.
+type pipeline struct {
+	*shared
+	routers    *routers
+	waiting    *waiting
+	clock      *clock
+	courier    *courier
+	expiry     *expiry
+	splits     *splits
+	activities *activities
+	room       *room
+	load       *load
+	findings   *findings
+	watcher    *watcher
+	screen     *screen
+	locks      *locks
+	stages     *stages
+
+	reads       reads
+	gathering   gathering
+	gatherAlarm actors.Alarm
+
+	filling   *batch // that is being evaluated
+	fillBegan time.Duration
+	worked    time.Duration // in the handler since the server last yielded
+	yielded   bool          // it evaluates nothing until it receives resume
+	// refused is set from a refusal until an entry takes effect. The next refusal is followed by a pause.
+	refused  bool
+	unshared int // entries since the head was built on the replica's state
+
+	holdsInFlight int // that the head has, and the group has not answered
+}
+
+// batch is a turn.Batch from its evaluation until its answers.
+type batch struct {
+	*turn.Batch
+	requests []*request        // in order
+	replies  []*protocol.Reply // nil where no answer is expected
+	tidied   bool              // the entry began with changes of the server
+	since    time.Duration     // when it was proposed
+	applied  bool              // this node has applied the entry
+}
+
+type (
+	// resume is the server's message to itself after a time slice.
+	resume struct{}
+	// gathered ends the time for which requests wait for others.
+	gathered struct{ _ byte }
+)
+
+func (p *pipeline) onResume(ctx actor.Context) {
+	p.yielded = false
+	p.flush(ctx)
+}
+
+func (p *pipeline) onGathered(ctx actor.Context) {
+	p.gatherAlarm.Stop()
+	p.flush(ctx)
+}
+
+// flush evaluates waiting requests while entries may be put in flight.
+func (p *pipeline) flush(ctx actor.Context) {
+	if p.missesHold() {
+		p.restart(ctx, errHoldsChanged, 0)
+		return
+	}
+	for p.prepare(ctx) {
+		b := p.newBatch()
+		p.tidy(b)
+		p.fill(ctx, b)
+		if p.screen.mustWait {
+			p.discardFilling(ctx, errTrialWaits, crashes.AskAgain)
+			return
+		}
+		p.filling = nil
+		p.screen.filled(b)
+		p.clock.latest = b.Entry.TimeMs
+		if b.Changes() || p.entryNeeded {
+			p.propose(ctx, b)
+		} else if len(b.requests) > 0 {
+			p.addRead(b)
+			p.confirmReads(ctx)
+		}
+		if p.worked >= timeSlice {
+			p.worked, p.yielded = 0, true
+			ctx.Send(ctx.Self(), &resume{})
+		}
+	}
+}
+
+// prepare reports whether a batch is to begin now. If there is work that must wait, it makes sure that
+// the server goes on later.
+func (p *pipeline) prepare(ctx actor.Context) bool {
+	if !p.serving || p.yielded || !p.splits.prepare(ctx) {
+		return false
+	}
+	if !p.entryNeeded && p.waiting.count+len(p.expiry.unused) == 0 {
+		return false
+	}
+	return p.screen.allowsBatch(ctx) && p.gather(ctx) && p.clock.settle(ctx)
+}
+
+// gather reports whether another entry may be put in flight. If requests wait for others, a timer ends that.
+func (p *pipeline) gather(ctx actor.Context) bool {
+	inFlight := 0
+	for _, b := range p.inFlight {
+		inFlight += len(b.requests)
+	}
+	now := p.env.Boot()
+	left := p.gathering.left(now, p.waiting.count, len(p.inFlight), inFlight)
+	if left > 0 && left != untilApplied {
+		p.gatherAlarm.Set(ctx, now+left, &gathered{})
+	} else {
+		p.gatherAlarm.Stop()
+	}
+	return left == 0
+}
+
+func (p *pipeline) newBatch() *batch {
+	start := turn.Start{
+		State: p.head, Level: p.replica.Level.Load(), Filling: p.course().Phase == split.Filling,
+		Budget: p.replica.Budget(), Growth: p.head.Bytes() - p.replica.State().Bytes(),
+	}
+	if start.Filling { // it has the time of its parent
+		start.Clock = cmp.Or(p.head.Clock, &entry.Clock{})
+	} else {
+		start.TimeMs, start.Clock = p.clock.ofNextEntry()
+	}
+	return &batch{Batch: turn.NewBatch(&p.p, start)}
+}
+
+// tidy begins an entry with the changes that need no turn.
+func (p *pipeline) tidy(b *batch) {
+	p.expiry.closeSessions(b.Batch)
+	if !p.head.HasEffects() || p.waiting.count > 0 && p.waiting.first.first.Alone {
+		return
+	}
+	p.courier.tidy(b.Batch)
+	p.expiry.tidy(b.Batch)
+	b.tidied = b.Changes()
+}
+
+// fill evaluates waiting requests until the batch is full, or for a time slice.
+func (p *pipeline) fill(ctx actor.Context, b *batch) {
+	p.filling, p.fillBegan = b, p.env.Boot()
+	now := p.fillBegan
+	p.locks.notice(b)
+	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice && !p.screen.endsBatch() {
+		key := p.waiting.first
+		r, before := key.first, now
+		if len(b.requests) > 0 && (r.Alone || b.requests[0].Alone) || !b.Split.Takes(&r.Request) {
+			break
+		}
+		if r.Refusal == nil && key.expired(now) {
+			p.metrics.expired.Add(1)
+			r.Refusal = turn.TimeRanOut
+		}
+		if p.screen.putsOff(r) {
+			p.waiting.putOff(ctx)
+			continue
+		}
+		if p.locks.setsAside(ctx, b, r, now) {
+			continue
+		}
+		b.requests = append(b.requests, p.waiting.pop())
+		b.replies = append(b.replies, p.watcher.run(ctx, b.Batch, &r.Request))
+		p.screen.returned()
+		p.locks.notice(b)
+		if r.Refusal == nil {
+			now = p.env.Boot()
+			key.took = now - before
+			p.load.busy.countTurn(b.keyOf(r), key.took)
+		}
+		if !turn.IsForFilling(&r.Request) {
+			p.splits.noteRequest(now)
+		}
+	}
+	p.worked += now - p.fillBegan
+}
+
+// discardFilling gives up the batch that is being evaluated.
+func (p *pipeline) discardFilling(ctx actor.Context, err error, delay time.Duration) {
+	p.waiting.putBack(p.filling.requests)
+	p.restart(ctx, err, delay)
+}
+
+// keyOf returns the key that the last request has spent its time on.
+func (b *batch) keyOf(r *request) string {
+	if r.Key == "" && len(b.Handled) > 0 {
+		return b.Handled[len(b.Handled)-1].Key
+	}
+	return r.Key
+}
+
+// propose replicates the entry of a batch. Its answers leave once this node has applied the entry.
+func (p *pipeline) propose(ctx actor.Context, b *batch) {
+	for b.Entry.Id == 0 || b.Entry.Id == b.Entry.Base {
+		b.Entry.Id = p.random.Uint64()
+	}
+	b.Entry.Term = p.term
+	next, err := b.After()
+	if err != nil { // can't happen: the entry was made for this state
+		p.log.Error("an entry does not fit its own state", zap.Error(err))
+		p.restart(ctx, err, retryDelay)
+		return
+	}
+	p.head, p.entryNeeded = next, false
+	p.room.count(&p.head)
+	p.splits.passOn(b.Entry)
+	p.replica.Unsettled.Store(p.term)
+	b.since = p.env.Boot()
+	p.gathering.proposed(b.since)
+	p.inFlight = append(p.inFlight, b)
+	p.metrics.entries.Add(1)
+	resets := p.resets
+	p.ask(ctx, p.group, actors.WithTrace(b.Trace, consensus.NewPropose(b.Entry)), proposeTimeout, func(res any, err error) {
+		if resets != p.resets {
+			return
+		}
+		_, err = consensus.Reply[*consensus.Proposed](res, err)
+		switch {
+		case err == nil:
+			p.committed(ctx, b)
+		case errors.Is(err, consensus.ErrTooLarge):
+			p.onTooLarge(ctx, b, err)
+		case errors.Is(err, consensus.ErrRefused) && !p.refused:
+			p.refused = true
+			p.restart(ctx, err, 0)
+		default:
+			p.restart(ctx, err, retryDelay)
+		}
+	})
+}
+
+func (p *pipeline) committed(ctx actor.Context, b *batch) {
+	p.refused = false
+	now := p.env.Boot()
+	p.gathering.applied(now, now-b.since, p.routers.open-p.waiting.asideCount)
+	i := slices.Index(p.inFlight, b)
+	for _, done := range p.inFlight[:i+1] { // entries apply in order, so those before it were applied, too
+		done.applied = true
+		for _, c := range done.Entry.GetItems() {
+			p.metrics.itemWrites.Add(uint64(len(c.GetWrites())))
+		}
+		for _, number := range done.Retried {
+			p.activities.reschedule(number)
+		}
+		if done.PausesChanged {
+			p.activities.forget()
+			p.p.Jobs.NotePauses()
+		}
+		p.answer(ctx, done)
+	}
+	p.inFlight = slices.Delete(p.inFlight, 0, i+1)
+	if len(p.inFlight) == 0 {
+		p.replica.Unsettled.Store(0)
+	}
+	p.shareState()
+	p.answerReads(ctx)
+	p.advance(ctx)
+}
+
+// answer tells all who wait for a batch: the server's own parts, the routers, and the operators.
+func (p *pipeline) answer(ctx actor.Context, b *batch) {
+	p.pulse.Progress()
+	p.screen.answered(b)
+	for _, h := range b.Panicked {
+		p.findings.notePanic(h)
+	}
+	for _, r := range b.requests {
+		if r.done != nil {
+			r.done()
+		}
+	}
+	for _, number := range b.Released {
+		p.activities.release(number)
+	}
+	p.metrics.countDerived(b.Derived())
+	p.routers.answer(ctx, b)
+	if b.Decided != (turn.Decided{}) {
+		p.metrics.committed.Add(b.Decided.Committed)
+		p.metrics.aborted.Add(b.Decided.Aborted)
+	}
+	for _, h := range b.Handled {
+		p.findings.noteMessage(ctx, h)
+	}
+}
+
+// onTooLarge evaluates requests again after the group has refused their entry for its size. The
+// last one has filled it: it gets an entry of its own, and fails if it had one.
+func (p *pipeline) onTooLarge(ctx actor.Context, b *batch, err error) {
+	delay := time.Duration(0)
+	switch n := len(b.requests); {
+	case n > 1, n == 1 && !b.requests[0].Alone && (b.tidied || len(b.Handled) > 1):
+		b.requests[n-1].Alone = true
+	case n == 1 && b.requests[0].Refusal == nil:
+		b.requests[0].Refusal = protocol.Failedf(partition.CodeTooLarge, "%v", err)
+	default:
+		delay = retryDelay
+	}
+	p.restart(ctx, err, delay)
+}
+
+// unanswered returns the requests that are evaluated and not answered.
+func (p *pipeline) unanswered() []*request {
+	all := p.reads.requests()
+	for _, b := range p.inFlight {
+		all = append(all, b.requests...)
+	}
+	return all
+}
+
+func (p *pipeline) forgetInFlight() {
+	p.reads, p.gathering, p.filling, p.holdsInFlight = reads{}, gathering{}, nil, 0
+}

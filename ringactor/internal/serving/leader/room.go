@@ -1,0 +1,94 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+const (
+	// drainPatience is for how long the oldest message may stay in an outbox that still counts as draining.
+	drainPatience = 2 * time.Second
+	// backlogAge is after how long the leader looks again at who has caused a backlog.
+	backlogAge = time.Second
+	// crowdedFor is for how long a receiver's word of a backlog counts, and maxCrowded for how many pairs of keys.
+	crowdedFor = 10 * time.Second
+	maxCrowded = 1024
+)
+
+// room implements turn.Queues: it observes the queues over time, so that turns can judge them.
+type room struct {
+	*shared
+	counted int64 // this replica's part of Cluster.queued
+	roomTerm
+}
+
+// roomTerm is what a leader forgets of that when its term ends. All times are on Env.Boot.
+type roomTerm struct {
+	oldest      uint64 // the number of the first message in the outbox
+	oldestSince time.Duration
+	backlogs    [len(messages.Places)]struct {
+		messages.Backlog
+		until time.Duration
+	}
+	crowded map[messages.Source]time.Duration // until when
+}
+
+func (r *room) endTerm() { r.roomTerm = roomTerm{} }
+
+// judge returns the room in the head.
+func (r *room) judge() turn.Room {
+	return turn.Room{Partition: &r.p, Tx: r.head.Tx(), Budget: r.replica.Budget()}
+}
+
+// count tells the other servers of the node how much a state has queued. Followers do that, too.
+func (r *room) count(state *replica.State) {
+	bytes := messages.QueuedBytes(state.Tx())
+	if state.Share.GetFilledBy() != 0 { // its parent still has the same records
+		bytes = 0
+	}
+	if bytes != r.counted {
+		r.cluster.queued.Add(bytes - r.counted)
+		r.counted = bytes
+	}
+}
+
+func (r *room) OtherQueues() int64 { return r.cluster.queued.Load() - r.counted }
+
+func (r *room) Drains(tx *store.Tx) bool {
+	now := r.env.Boot()
+	for it := range messages.Outgoing(tx, 0) {
+		if it.GetNumber() != r.oldest {
+			r.oldest, r.oldestSince = it.GetNumber(), now
+		}
+		break
+	}
+	return now-r.oldestSince < drainPatience
+}
+
+func (r *room) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog {
+	known := &r.backlogs[place-messages.Outbox]
+	if now := r.env.Boot(); now >= known.until {
+		known.Backlog, known.until = messages.BacklogOf(tx, place), now+backlogAge
+	}
+	return known.Backlog
+}
+
+func (r *room) IsCrowded(it *messages.Pending) bool {
+	return len(r.crowded) > 0 && r.env.Boot() < r.crowded[it.Pair()]
+}
+
+// noteCrowded is called with the messages that a receiver has named in messages.Delivered.
+func (r *room) noteCrowded(numbers []uint64) {
+	for _, number := range numbers {
+		if it := messages.Get(r.replica.State().Tx(), number); it != nil {
+			if r.crowded == nil || len(r.crowded) == maxCrowded {
+				r.crowded = map[messages.Source]time.Duration{}
+			}
+			r.crowded[it.Pair()] = r.env.Boot() + crowdedFor
+		}
+	}
+}

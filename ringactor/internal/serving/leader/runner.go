@@ -1,0 +1,73 @@
+package leader
+
+import (
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// runner is the turn.Runner of all batches.
+type runner struct {
+	*pipeline
+	turn.Attempts
+	turn.Queues
+}
+
+func (p *pipeline) RandomNumber() uint64      { return p.random.Uint64() }
+func (p *pipeline) NewActivityID() string     { return p.env.NewID().String() }
+func (p *pipeline) BeginTurn(r *turn.Request) { p.watcher.begin(r) }
+func (p *pipeline) TimeIsUp() bool {
+	return p.env.Boot()-p.fillBegan >= timeSlice || p.screen.endsBatch()
+}
+func (p *pipeline) DescribeLoad(stats *protocol.Stats) { p.load.describe(stats, p.env.Boot()) }
+func (p *pipeline) ErrorOf(r *reminders.Reminder) string {
+	return p.findings.reminderErrors[errorKeyOf(r)]
+}
+
+// ClaimsExamined implements views.Leader.
+func (p *pipeline) ClaimsExamined() uint64 {
+	return turn.ProgressOf[turn.FillClaims](&p.p.Jobs).Examined
+}
+
+// AllHaveReached implements turn.Runner.
+func (p *pipeline) AllHaveReached(d *claims.Declaration) bool { return p.stages.allHaveReached(d) }
+
+// RunsOn implements views.Leader.
+func (p *pipeline) RunsOn(activity uint64) (node uint64, running bool) {
+	switch a := p.activities.open[activity]; {
+	case a == nil:
+		return 0, false
+	case a.running != nil:
+		return p.node, true
+	default:
+		return a.node, true
+	}
+}
+
+// Reported implements turn.Runner.
+func (p *pipeline) Reported(activity, node uint64, returned bool) {
+	if a := p.activities.open[activity]; a != nil {
+		a.node, a.returned = node, returned
+	}
+}
+
+// SendsRemoved implements turn.Runner.
+func (p *pipeline) SendsRemoved() bool {
+	if p.courier.routing == nil {
+		return false
+	}
+	applied := p.replica.State().Tx()
+	isRemoved := func(it outgoing) bool { return messages.Get(applied, it.number) == nil }
+	for _, to := range inOrder(p.courier.kinds) {
+		for _, r := range inOrder(to.routes) {
+			if slices.ContainsFunc(r.queue[:r.sending], isRemoved) {
+				return true
+			}
+		}
+	}
+	return false
+}

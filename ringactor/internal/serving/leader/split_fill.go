@@ -1,0 +1,225 @@
+package leader
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const (
+	fillTimeout = 10 * time.Second
+	// backlogPatience is for how long after its last answer requests wait for a child that doesn't keep up.
+	backlogPatience = 100 * time.Millisecond
+	// reachedFor is for how long an answer of the metadata allows the parent to seal itself.
+	reachedFor = time.Second
+	// roomCheck is the pause after an attempt for whose first records there was no room.
+	roomCheck = 15 * time.Second
+)
+
+var (
+	// closePatience is for how long requests wait for the child to take the last changes. It grows each
+	// time that the child doesn't.
+	closePatience = backoff.Policy{Min: 200 * time.Millisecond, Max: 8 * time.Second}
+	// attemptPause follows an attempt that has failed.
+	attemptPause = backoff.Policy{Min: time.Second, Max: 5 * time.Minute}
+)
+
+// filler is a split.Copy with its timing.
+type filler struct {
+	*split.Copy
+	began *batch // has counted the attempt
+
+	busy        bool // a Fill is in flight
+	sendAt      time.Duration
+	pause       time.Duration // after the last Fill, which has failed
+	confirmedAt time.Duration
+
+	asking       bool          // the metadata
+	reachedUntil time.Duration // see reachedFor
+	mayClose     bool          // the child has answered since it has last kept requests waiting in vain
+	closesUntil  time.Duration // the end of split.Closing
+	patience     time.Duration
+}
+
+func (s *splits) beginFilling(began *batch, child uint64) {
+	kind := s.p.Directory().Kind(s.p.Group.Kind)
+	s.filler = &filler{Copy: split.NewCopy(s.p.Group, kind, child, began.Entry.Share.GetAttempt(), s.p.Low), began: began, patience: closePatience.Min}
+	s.metrics.splitAttempts.Add(1)
+	s.stall.follow()
+}
+
+// passOn is called with each entry that is proposed, once the head has it.
+func (s *splits) passOn(e *entry.Entry) {
+	if s.filler != nil && !s.filler.PassOn(e, s.head.Tx()) {
+		s.abandonFilling("the new partition doesn't keep up")
+	}
+}
+
+func (s *splits) abandonFilling(why string) {
+	s.pause = attemptPause.After(s.pause)
+	s.filler, s.beginAt, s.stall.failure = nil, s.env.Boot()+s.pause, why
+	s.log.Warn("a split has to begin again", zap.String("reason", why), zap.Duration("in", s.pause))
+}
+
+// forgetCopy ends an attempt whose child may have got changes that never take effect.
+func (s *splits) forgetCopy() {
+	if s.filler != nil {
+		s.log.Info("a split has to begin again", zap.String("reason", "the leader has changed, or is unsure of its entries"))
+	}
+	s.filler = nil
+}
+
+// holdsBack reports whether requests must wait for the child. They never wait for long: a child that
+// doesn't take the last changes in time makes the parent go on serving.
+func (s *splits) holdsBack(ctx actor.Context) bool {
+	f := s.filler
+	if f == nil || f.Step() != split.Closing && f.KeepsUp() {
+		return false
+	}
+	now, until := s.env.Boot(), f.confirmedAt+backlogPatience
+	if f.Step() == split.Closing {
+		until = f.closesUntil
+	}
+	if now < until {
+		s.wakeIn(ctx, until-now)
+		return true
+	}
+	if f.Step() == split.Closing {
+		f.Reopen()
+		f.mayClose, f.patience = false, closePatience.After(f.patience)
+		s.stall.failure = "the new partition doesn't take the last changes in time"
+		s.endPause()
+	}
+	return false
+}
+
+// yieldToHold is called when the holds of the head have changed. The copy goes on under a hold, and only
+// its seal waits, so requests need not.
+func (s *splits) yieldToHold() {
+	if f := s.filler; f != nil && f.Step() == split.Closing && holds.Any(s.head.Tx()) {
+		f.Reopen()
+		s.endPause()
+	}
+}
+
+// sendFill sends the next Fill unless one is in flight.
+func (s *splits) sendFill(ctx actor.Context, f *filler) {
+	if f.busy || !f.began.applied {
+		return
+	}
+	now, at := s.env.Boot(), f.sendAt
+	if f.Step() != split.Emptying {
+		at = max(at, s.copyAt)
+	}
+	if now < at {
+		s.wakeIn(ctx, at-now)
+		return
+	}
+	if f.Fill() == nil {
+		s.makeFill(ctx, f)
+	}
+	if f.Fill() == nil {
+		return
+	}
+	f.busy = true
+	kind := s.p.Group.Kind
+	request := &protocol.ToPartition{Kind: s.p.Directory().Kind(kind), Partition: f.Child.Partition, Request: f.Fill(), Timeout: fillTimeout}
+	s.ask(ctx, actor.NewPID(actors.KindAddressPrefix+kind, ""), request, 2*fillTimeout, func(res any, _ error) {
+		f.busy = false
+		if s.filler == f {
+			s.onFilled(f, res, now)
+			s.advance(ctx)
+		}
+	})
+}
+
+// makeFill moves the copy on, and makes a Fill unless there is no need for one.
+func (s *splits) makeFill(ctx actor.Context, f *filler) {
+	if f.Step() == split.Walking && f.KeepsUp() {
+		f.Walk(s.head.Tx())
+		s.stall.progressAt = s.env.Boot()
+	}
+	if f.Step() == split.CatchingUp && f.KeepsUp() {
+		s.close(ctx, f)
+	}
+	// Without mayClose, an empty Fill finds out whether the child answers again.
+	if !f.HasBacklog() && (f.Step() == split.Closing || f.Step() == split.CatchingUp && f.mayClose) {
+		return
+	}
+	size := f.MakeFill(&entry.Entry{TimeMs: max(s.head.TimeMs, s.clock.latest), Clock: s.clock.now().clock()})
+	s.metrics.splitBytes.Add(uint64(size))
+}
+
+// close lets requests wait, and sends the rest. A sealed partition needs the metadata to serve
+// again, so it first asks whether they are there.
+func (s *splits) close(ctx actor.Context, f *filler) {
+	switch now := s.env.Boot(); {
+	case f.asking || !f.mayClose:
+	case holds.Any(s.head.Tx()): // a backup could otherwise have a sealed parent, and a child that lacks records
+	case now < f.reachedUntil:
+		f.Close(s.head.Tx())
+		f.closesUntil, s.pausedAt = now+f.patience, now
+	default:
+		f.asking = true
+		s.ask(ctx, ctx.Parent(), &split.Sealed{Group: s.name}, finishTimeout, func(res any, _ error) {
+			f.asking = false
+			if finished, ok := res.(*split.Finished); ok && finished.Err == nil {
+				f.reachedUntil = s.env.Boot() + max(reachedFor, f.patience)
+			} else {
+				f.sendAt, s.stall.failure = s.env.Boot()+finishPause, "the metadata don't answer"
+			}
+			s.advance(ctx)
+		})
+	}
+}
+
+func (s *splits) onFilled(f *filler, res any, sentAt time.Duration) {
+	filled, ok := res.(*split.Filled)
+	failed, _ := res.(*partition.Failed)
+	now := s.env.Boot()
+	switch {
+	case failed.GetReason() == consensus.ReasonOverBudget:
+		s.awaitRoom(f, failed.GetMessage())
+	case !ok || filled.GetPosition() == f.Position() && filled.GetGroupId() == f.Group:
+		s.stall.failure = cmp.Or(failed.GetMessage(), "the new partition doesn't answer, or is still being emptied")
+		f.pause = deliveryPause.After(f.pause)
+		f.sendAt = now + f.pause
+	case filled.GetPosition() != f.Position()+1 || filled.GetGroupId() != f.Group:
+		s.abandonFilling("the new partition has lost what it had")
+	default:
+		if f.Step() != split.Emptying { // the first Fill has no records
+			s.stall.noRoom = ""
+		}
+		f.Confirm()
+		f.pause, f.confirmedAt, f.mayClose = 0, now, true
+		if f.MayRest() {
+			f.sendAt = s.afterRest(sentAt, copyRest)
+		}
+	}
+}
+
+// awaitRoom ends an attempt that the child has refused for lack of room. The next one begins at once,
+// because that empties the child, but it copies only after a pause. The pause is long if the copy
+// itself may have filled the disk.
+func (s *splits) awaitRoom(f *filler, refusal string) {
+	now, pause := s.env.Boot(), roomCheck
+	if f.Position() > 1 {
+		pause = attemptPause.Max
+	}
+	if s.stall.noRoom == "" {
+		s.log.Warn("a split waits for room", zap.String("reason", refusal))
+	}
+	s.filler, s.beginAt, s.copyAt = nil, now, now+pause
+	s.stall.noRoom, s.stall.firstAttempt = refusal, s.head.Share.GetAttempt()
+}

@@ -1,0 +1,228 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+const (
+	finishTimeout = 2 * time.Second
+	finishPause   = 100 * time.Millisecond
+
+	// While a partition has requests, a copy or a sweep rests after each step, a multiple of the time that
+	// the step took, and at most maxRest. Requests wait for the step of a sweep, which is in the same log,
+	// but not for that of a copy. A sweep hurries if a split or the disk needs it.
+	copyRest         = 1
+	sweepRest        = 8
+	hurriedSweepRest = 2
+	maxRest          = 200 * time.Millisecond
+	// servingFor is for how long a request makes them rest.
+	servingFor = time.Second
+
+	// A copy waits for the sweep if the state is more than maxUnswept times the partition's own records.
+	// That is so after four splits without a sweep.
+	maxUnswept = 12
+)
+
+// splits does what the phase of a split asks for: it writes shares, fills the child, tells the metadata,
+// and sweeps. Package split has the phases and the rules.
+type splits struct {
+	*shared
+	waiting    *waiting
+	pipeline   *pipeline
+	clock      *clock
+	courier    *courier
+	activities *activities
+	load       *load
+
+	splitTerm
+	copyAt    time.Duration // the earliest time at which an attempt may copy
+	reporting bool          // the manager is being asked to end the split
+	stall     stall
+}
+
+// splitTerm is what a leader forgets of splits when its term ends.
+type splitTerm struct {
+	filler  *filler       // nil unless a child is being filled
+	beginAt time.Duration // the earliest time of the next attempt
+	pause   time.Duration // after the last one, which has failed
+
+	pausedAt time.Duration // 0 unless requests wait for the end of a split
+	reportAt time.Duration // the earliest time at which the manager is asked again
+
+	restsUntil time.Duration // see servingFor
+}
+
+func (s *splits) endTerm() { s.splitTerm = splitTerm{} }
+
+func (s *splits) noteRequest(now time.Duration) { s.restsUntil = now + servingFor }
+
+// prepare proposes the entries that a split needs, and reports whether a batch of requests may begin.
+func (s *splits) prepare(ctx actor.Context) bool {
+	s.dropUnwantedFiller()
+	if next := s.nextShare(); next != nil {
+		if !s.clock.settle(ctx) {
+			return false
+		}
+		s.proposeShare(ctx, next)
+	}
+	if s.course().Phase == split.Filling {
+		return s.entryNeeded || s.waiting.count > 0 && turn.IsForFilling(&s.waiting.first.first.Request)
+	}
+	return s.isOpen() && !s.holdsBack(ctx)
+}
+
+// dropUnwantedFiller ends the attempt to fill a child that was cancelled or replaced.
+func (s *splits) dropUnwantedFiller() {
+	if c := s.course(); s.filler != nil && (s.filler.Group != c.Child || c.Phase == split.Cancelling) {
+		s.filler = nil
+		s.endPause()
+	}
+}
+
+// nextShare returns the share that is to be written now, or nil.
+func (s *splits) nextShare() *keymap.Share {
+	c, share := s.course(), s.head.Share
+	switch {
+	case c.Phase == split.Rewriting:
+		return c.Next
+	case s.filler != nil && s.filler.IsComplete():
+		sealed := proto.CloneOf(share)
+		sealed.SealedFor = s.filler.Group
+		return sealed
+	case s.filler != nil || c.Phase != split.Copying || share.GetSweeps() && !s.mayCopyFirst():
+		return nil
+	// A long hold doesn't come through this server, and each of its renewals would end the attempt.
+	case holds.Any(s.head.Tx()) || s.env.Boot() < s.beginAt:
+		return nil
+	}
+	return &keymap.Share{
+		Modulus: share.GetModulus(), Partition: s.p.Group.Partition, Origin: s.p.Origin, Attempt: share.GetAttempt() + 1, Sweeps: share.GetSweeps(),
+	}
+}
+
+// mayCopyFirst reports whether the next child may be filled before the last one's records are swept
+// out. A sweep rewrites every page of the state, however much it removes, so one sweep after several
+// splits costs much less than one after each. The price is room on the disk.
+func (s *splits) mayCopyFirst() bool {
+	bytes, swept := s.head.Bytes(), turn.ProgressOf[sweep](&s.p.Jobs).at
+	return s.replica.Level.Load() >= entry.LevelCopyFirst && swept.CanWait(s.head.Share) && s.replica.HasRoomToSpare() &&
+		bytes <= maxUnswept*(bytes-s.replica.GivenAway())
+}
+
+// copyAdvances reports whether a child is taking its records. If it isn't, it may need the room that a
+// sweep frees.
+func (s *splits) copyAdvances() bool {
+	return s.filler != nil && s.filler.pause == 0 && s.env.Boot() >= s.copyAt
+}
+
+// proposeShare proposes an entry that changes only the share, and what follows from that.
+func (s *splits) proposeShare(ctx actor.Context, next *keymap.Share) {
+	old, child := s.head.Share, s.course().Child
+	b := s.pipeline.newBatch()
+	moved := b.Split.Reshare(next)
+	s.filler = nil
+	s.pipeline.propose(ctx, b)
+	switch {
+	case moved:
+		if pause := s.endPause(); pause > 0 {
+			s.log.Info("the partition is split", zap.Uint32("modulus", next.GetModulus()), zap.Duration("pause", pause))
+		}
+		s.activities.followSplit(ctx, old, next)
+		s.load.forgetBusy()
+	case next.GetAttempt() > old.GetAttempt() && s.serving:
+		s.endPause()
+		s.beginFilling(b, child)
+	case next.GetSealedFor() == 0:
+		s.endPause()
+	}
+	if moved || next.GetSealedFor() != old.GetSealedFor() {
+		s.courier.forget()
+	}
+}
+
+// endPause returns for how long requests have waited for a split, 0 if they haven't.
+func (s *splits) endPause() (pause time.Duration) {
+	if s.pausedAt != 0 {
+		pause, s.pausedAt = s.env.Boot()-s.pausedAt, 0
+		s.metrics.splitPauses.Observe(pause.Seconds())
+	}
+	return pause
+}
+
+// tend does the work of splits that needs no request.
+func (s *splits) tend(ctx actor.Context) {
+	c := s.course()
+	if c.Phase == split.Cancelling { // the next split doesn't inherit the waits of this one
+		s.beginAt, s.copyAt, s.pause = 0, 0, 0
+	}
+	if !s.serving {
+		return
+	}
+	switch now := s.env.Boot; {
+	case c.Phase.Ends() && !s.reporting && now() < s.reportAt:
+		s.wakeIn(ctx, s.reportAt-now())
+	case c.Phase.Ends():
+		if !s.reporting && (c.Phase == split.Cancelling || len(s.inFlight) == 0) { // a seal must be committed
+			s.reportEnding(ctx, c)
+		}
+	case s.filler != nil:
+		s.sendFill(ctx, s.filler)
+	case c.Phase == split.Copying && now() < s.beginAt:
+		s.wakeIn(ctx, s.beginAt-now())
+	}
+}
+
+// afterRest returns when the next step may begin after one that has ended now.
+func (s *splits) afterRest(began time.Duration, factor int) time.Duration {
+	now := s.env.Boot()
+	if now >= s.restsUntil {
+		return now
+	}
+	return now + min(time.Duration(factor)*(now-began), maxRest)
+}
+
+// reportEnding lets the metadata end the split. The server learns the outcome from the directory.
+func (s *splits) reportEnding(ctx actor.Context, c split.Course) {
+	s.reporting = true
+	s.ask(ctx, ctx.Parent(), &split.Sealed{Group: s.name, ChildGroupID: c.Child, Phase: c.Phase}, finishTimeout, func(res any, _ error) {
+		pause := finishPause
+		if finished, ok := res.(*split.Finished); ok && finished.Err == nil {
+			pause = finishTimeout
+		}
+		s.reporting, s.reportAt = false, s.env.Boot()+pause
+		s.advance(ctx)
+	})
+}
+
+// sweep is the job that removes the records of keys that the partition doesn't have.
+type sweep struct {
+	splits *splits
+	at     split.Sweep
+}
+
+func (w sweep) Due(survey *turn.Survey) time.Duration {
+	s, share := w.splits, survey.Share
+	if share.GetSweeps() && !s.copyAdvances() && (s.isOpen() || s.course().Phase == split.Filling && share.GetFilledBy() != 0) {
+		return 0
+	}
+	return turn.Never
+}
+
+func (w sweep) Step(b *turn.Batch, _ *turn.Request) (turn.Progress, turn.Rest) {
+	s := w.splits
+	w.at, s.stall.progressAt = b.Split.Sweep(w.at), s.env.Boot()
+	if s.head.Share.GetFilledBy() != 0 || !s.replica.HasRoomToSpare() || s.course().Child != 0 && s.filler == nil {
+		return w, turn.Rest{Yield: hurriedSweepRest}
+	}
+	return w, turn.Rest{Yield: sweepRest}
+}

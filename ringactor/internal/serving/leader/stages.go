@@ -1,0 +1,85 @@
+package leader
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// stagePause follows a poll that has found a partition at an earlier stage.
+var stagePause = backoff.Policy{Min: 20 * time.Millisecond, Max: time.Second}
+
+// stages finds out whether the unique indexes that wait for other partitions may go on.
+type stages struct {
+	*shared
+
+	poll    *stagePoll            // nil unless the partitions are being asked
+	reached []*claims.Declaration // the result of the last poll
+	pause   time.Duration
+	pollAt  time.Duration // the earliest time of the next one
+}
+
+// stagePoll asks one partition after the other how far it has got with the unique indexes.
+type stagePoll struct {
+	kind    keymap.Kind
+	left    []uint32              // the partitions that have not answered
+	reached []*claims.Declaration // those whose stage all others have reached
+}
+
+func (s *stages) allHaveReached(d *claims.Declaration) bool {
+	return slices.ContainsFunc(s.reached, func(other *claims.Declaration) bool { return proto.Equal(d, other) })
+}
+
+// tend begins a poll if one is needed. Only a committed stage counts.
+func (s *stages) tend(ctx actor.Context) {
+	if s.poll != nil || s.p.Settings.StandIn || !s.isOpen() {
+		return
+	}
+	waiting := claims.Waiting(s.replica.State().Tx())
+	if slices.ContainsFunc(waiting, s.allHaveReached) {
+		return // the job has yet to advance it
+	}
+	s.reached = nil
+	if len(waiting) == 0 {
+		return
+	}
+	if wait := s.pollAt - s.env.Boot(); wait > 0 {
+		s.wakeIn(ctx, wait)
+		return
+	}
+	kind := s.p.Directory().Kind(s.p.Group.Kind)
+	s.poll = &stagePoll{kind: kind, left: kind.All(), reached: waiting}
+	s.continuePoll(ctx, s.poll)
+}
+
+// continuePoll misses no child of a split, because its parent refuses a request with an outdated modulus.
+func (s *stages) continuePoll(ctx actor.Context, p *stagePoll) {
+	switch {
+	case s.poll != p: // the term has ended
+	case len(p.reached) == 0 || p.kind.ID == 0 || !s.isOpen():
+		s.poll, s.pause = nil, stagePause.After(s.pause)
+		s.pollAt = s.env.Boot() + s.pause
+		s.wakeIn(ctx, s.pause)
+	case len(p.left) == 0:
+		s.poll, s.reached, s.pause = nil, p.reached, 0
+		s.wakeIn(ctx, 0)
+	default:
+		request := &protocol.ToPartition{Kind: p.kind, Partition: p.left[0], Request: &protocol.ListUniques{}, Timeout: deliveryTimeout}
+		s.ask(ctx, actor.NewPID(actors.KindAddressPrefix+s.p.Group.Kind, ""), request, 2*deliveryTimeout, func(res any, _ error) {
+			list, _ := res.(*protocol.UniqueList)
+			p.left = p.left[1:]
+			p.reached = slices.DeleteFunc(p.reached, func(d *claims.Declaration) bool { return !d.IsReachedBy(list) })
+			s.continuePoll(ctx, p)
+		})
+	}
+}
+
+func (s *stages) endTerm() { *s = stages{shared: s.shared} }

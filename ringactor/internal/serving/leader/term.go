@@ -1,0 +1,120 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+)
+
+// A server goes back in two ways. When its term ends it forgets all requests, and their routers send
+// them to the next leader. When it is only unsure of its entries it keeps the requests, and evaluates
+// them again. Either way the state tells which of them have taken effect.
+
+func (s *server) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) {
+	if e.GetTerm() == s.term && e.GetLeader().GetNodeId() == s.leader.GetNodeId() {
+		return
+	}
+	if s.leads() && e.GetTransferred() && e.GetTerm() > s.term {
+		s.activities.handOver(ctx, s.p.Group.Partition, s.term, func(string) bool { return true })
+	}
+	s.stepDown(ctx, e.GetTerm(), e.GetLeader())
+	switch {
+	case s.leads():
+		if e.GetTransferred() {
+			s.activities.expectHandover(s.term - 1)
+		}
+		s.routers.answerSearches(ctx)
+		s.begin(ctx)
+	case s.leader != nil:
+		clear(s.routers.searches) // the routers have asked that one, too
+	}
+}
+
+// begin waits until this replica has applied all that is committed, and then evaluates the requests
+// that wait. A query does both: the group answers it after the leader has committed an entry of its own
+// term.
+func (s *server) begin(ctx actor.Context) {
+	resets := s.resets
+	s.ask(ctx, s.group, consensus.NewQuery(&replica.GetInfo{}), barrierTimeout, func(res any, err error) {
+		if resets != s.resets || !s.leads() {
+			return
+		}
+		if _, err := consensus.Reply[*replica.Info](res, err); err != nil {
+			s.env.After(retryDelay, ctx.Self(), &retry{resets})
+			return
+		}
+		s.serving, s.head = true, *s.replica.State()
+		// An earlier entry of this term may still apply, and contradict what is answered now. It
+		// can't once another entry has taken its base, and all answers wait for that one.
+		if s.replica.Unsettled.Load() == s.term {
+			s.entryNeeded = true
+		}
+		if s.activities.strays == nil {
+			s.activities.suspectAll()
+		}
+		if s.watchedTerm != s.term {
+			s.watchedTerm = s.term
+			s.crashes.Watch()
+		}
+		s.waiting.begin(ctx)
+		s.advance(ctx)
+	})
+}
+
+// restart evaluates all requests again that have not been answered, because an entry in flight has no
+// effect, or an unknown one.
+func (s *server) restart(ctx actor.Context, err error, delay time.Duration) {
+	s.metrics.restarts.Add(1)
+	s.log.Debug("evaluating requests again", zap.Error(err))
+	s.waiting.putBack(s.pipeline.unanswered())
+	s.routers.voidUnsent()
+	s.forgetInFlight()
+	if delay > 0 {
+		s.env.After(delay, ctx.Self(), &retry{s.resets})
+		return
+	}
+	s.begin(ctx)
+}
+
+// forgetInFlight discards all that relies on entries in flight.
+func (s *server) forgetInFlight() {
+	s.resets++
+	s.serving, s.inFlight = false, nil
+	s.pipeline.forgetInFlight()
+	s.screen.forget()
+	s.reminders.alarm.Stop()
+	s.wakeAlarm.Stop()
+	s.courier.forget()
+	s.activities.forget()
+	s.p.Jobs.NotePauses()
+	s.locks.forget()
+	s.splits.forgetCopy()
+	s.clock.polling = false
+}
+
+// stepDown ends a term.
+func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer) {
+	s.forgetInFlight()
+	s.term, s.leader, s.entryNeeded = term, leader, false
+	s.head = replica.State{} // it would keep records in memory that the replica has replaced
+	s.waiting.endTerm()
+	s.reminders.endTerm()
+	s.clock.endTerm()
+	s.activities.endTerm()
+	s.inbox.endTerm()
+	s.deadlines.endTerm()
+	s.room.endTerm()
+	s.expiry.endTerm()
+	s.p.Jobs.Reset()
+	s.locks.endTerm()
+	s.stages.endTerm()
+	s.splits.endTerm()
+	s.load.endTerm()
+	s.findings.review(ctx)
+	s.splits.stall.review(ctx)
+	s.routers.endTerm(ctx)
+}

@@ -1,0 +1,130 @@
+package leader
+
+import (
+	"errors"
+	"math/rand/v2"
+	"reflect"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+)
+
+// The handler runs on the goroutine that works through the server's mailbox. If it doesn't return, the watchdog
+// lets another goroutine go on with the mailbox. The server then discards the batch, and evaluates its requests
+// again, as it does when an entry had no effect.
+//
+// Whoever takes watchdog.inHandler back to 0 owns the server. A goroutine that finds it taken ends right where
+// the handler returns, so none of the callers up its stack run on. All that it can reach through its Turn is the
+// discarded batch, which nothing else uses, and the server's random numbers, which have a lock.
+
+const (
+	// leaveChecks is after how many intervals a call is left behind. They are counted, not measured, so a
+	// process that is paused doesn't use them up.
+	leaveChecks = 10
+	// putOffChecks is for how many intervals its input then waits for it to return.
+	putOffChecks = 60
+)
+
+var errLeftBehind = errors.New("a call of the handler was left behind")
+
+// handlerReturned tells a watchdog that a call which it has left behind has returned.
+type handlerReturned struct{}
+
+// IgnoreDeadLetterLogging keeps protoactor quiet about a watchdog that has stopped meanwhile.
+func (*handlerReturned) IgnoreDeadLetterLogging() {}
+
+// wrapHandler returns a handler whose calls can be left behind.
+func (w *watcher) wrapHandler(handler turn.Handler) turn.Handler {
+	return func(t *turn.Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error) {
+		w.enterApp(func() { next, answer, err = handler(t, state, message) })
+		return next, answer, err
+	}
+}
+
+// enterApp makes a call of the app's code that can be left behind. It implements turn.Partition.Watch.
+func (w *watcher) enterApp(call func()) {
+	defer w.enter().exit()
+	call()
+}
+
+// enterAppName is what stacks call that function. All frames inside of it are the app's.
+var enterAppName = runtime.FuncForPC(reflect.ValueOf((*watcher).enterApp).Pointer()).Name()
+
+// appCall is a call of the app's code that can be left behind.
+type appCall struct {
+	dog    *watchdog
+	pid    *actor.PID
+	number uint64
+}
+
+func (w *watcher) enter() appCall {
+	c := appCall{w.dog, w.pid, w.dog.calls.Load()}
+	c.dog.inHandler.Store(c.number)
+	return c
+}
+
+// exit must be deferred. It ends the goroutine of a call that was left behind.
+func (c appCall) exit() {
+	if c.dog.inHandler.CompareAndSwap(c.number, 0) {
+		return
+	}
+	_ = recover() // a panic must not reach the callers either
+	c.dog.left.returned(c.dog, c.number, c.dog.env.Boot(), c.dog.leftBehind)
+	c.dog.env.After(0, c.pid, &handlerReturned{})
+	runtime.Goexit()
+}
+
+// leave leaves the present call behind, unless it has just returned or the node has too many.
+func (w *watchdog) leave(ctx actor.Context, r *turn.Request) bool {
+	if w.mailbox == nil {
+		return false
+	}
+	c := w.left.leave(func() *leftCall {
+		if !w.inHandler.CompareAndSwap(w.seen, 0) {
+			return nil
+		}
+		now := w.env.Boot()
+		return &leftCall{
+			dog: w, number: w.seen, piece: turnPiece(w.kind, r.Key, r.Message).ID(), kind: w.kind, key: r.Key, frames: w.frames,
+			began: now - time.Duration(w.checks+1)*w.interval, putOffUntil: now + putOffChecks*w.interval,
+		}
+	}, w.leftBehind)
+	if c == nil {
+		return false
+	}
+	w.log.Error("leaving a call of the handler behind, so that its partition goes on", zap.String("key", r.Key), zap.String("message", r.Message.GetTypeUrl()))
+	w.mark.Add(1) // the stack of that goroutine keeps the old one
+	w.running.Store(nil)
+	w.checks = 0
+	w.reportLeft(ctx)
+	w.interrupted.Store(true)
+	ctx.Send(ctx.Parent(), &wakeUp{})
+	w.mailbox.Continue()
+	return true
+}
+
+// resumeAfterWatchdog comes first on the goroutine that takes the place of one that was left behind.
+func (s *server) resumeAfterWatchdog(ctx actor.Context) {
+	if dog := s.watcher.dog; dog != nil && dog.interrupted.Load() {
+		dog.interrupted.Store(false)
+		s.pipeline.discardFilling(ctx, errLeftBehind, 0)
+	}
+}
+
+// lockedRandom is a generator that a handler which was left behind may share with its server.
+type lockedRandom struct {
+	mu     sync.Mutex
+	source *rand.Rand
+}
+
+func (r *lockedRandom) Uint64() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.source.Uint64()
+}

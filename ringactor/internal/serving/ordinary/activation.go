@@ -1,0 +1,228 @@
+package ordinary
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/ctxext"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+)
+
+// Identity says what an actor stands for.
+type Identity struct {
+	Kind      string
+	Partition uint32
+	Key       string
+	Token     uint64
+}
+
+// identitySlot is the place of the identity among the extensions of a context. protoactor gives out
+// ids from 1, and panics when it is asked for one above 2 that a context doesn't have.
+const identitySlot ctxext.ContextExtensionID = 0
+
+// ExtensionID makes the identity an extension of a context.
+func (*Identity) ExtensionID() ctxext.ContextExtensionID { return identitySlot }
+
+// IdentityOf returns the identity of the actor of a context, or the zero value if it has none.
+func IdentityOf(ctx actor.Context) Identity {
+	if id, ok := ctx.Get(identitySlot).(*Identity); ok {
+		return *id
+	}
+	return Identity{}
+}
+
+// activation is one actor of a key, from its start until it has stopped.
+type activation struct {
+	// These don't change, or are safe for the actor's turns.
+	identity    Identity
+	mailbox     *mailbox
+	answers     *returnAddress
+	metrics     *instruments
+	crashes     *crashes.Guard
+	run         *crashes.Run    // of its start, or of the message that it is handling; for the actor's turns
+	next        actors.Deferred // the server sends it once for each message in the mailbox
+	tookMessage atomic.Bool
+	isFunction  bool
+	ready       atomic.Bool  // it has handled Started, and has not begun to restart since
+	anyStarted  *atomic.Bool // the server's
+
+	// fault says why it has ended, and is empty after a regular end. A function sets it before it stops.
+	fault string
+
+	// These belong to the server.
+	pid       *actor.PID
+	startedAt time.Duration
+	stopping  bool // further messages wait for the next actor
+	stopped   bool // it was told to stop at once
+	failed    bool // it was stopped because it has failed too often
+	failures  int
+	failedAt  time.Duration
+}
+
+// activate starts the actor of a key. The app's producer runs in this turn, and may panic.
+func (s *server) activate(ctx actor.Context, k *key) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("its producer panicked: %v", reason)
+		}
+	}()
+	a := &activation{
+		identity: Identity{Kind: s.id.Kind, Partition: s.id.Partition, Key: k.name, Token: s.token},
+		mailbox:  &k.mailbox, answers: s.answers, metrics: &s.metrics, crashes: s.crashes, anyStarted: &s.anyStarted, startedAt: s.env.Boot(),
+	}
+	if err := s.admitStart(a); err != nil {
+		return err
+	}
+	defer func() {
+		if a.pid == nil {
+			a.run.Close()
+		}
+	}()
+	a.next.Take = a.take
+	props := s.host.settings.Props
+	if a.isFunction = props == nil; a.isFunction {
+		props = actor.PropsFromProducer(func() actor.Actor { return &function{run: s.host.settings.Run, of: a, log: s.log} })
+	}
+	// The id is not a reserved one, so that other nodes can answer and watch the actor. It is never
+	// used again, so that no actor gets the answers of an earlier one.
+	s.started++
+	id := fmt.Sprintf("actors$%s/%d/%d", s.id.Kind, s.token, s.started)
+	own := &activationContext{of: a}
+	props = props.Clone(actors.Named(id), actor.WithContextDecorator(own.decorate), actor.WithOnInit(own.init))
+	if a.pid, err = ctx.SpawnNamed(props, id); err != nil {
+		return err
+	}
+	k.activation, s.byActor[id] = a, k
+	s.metrics.started.Add(1)
+	waiting, _ := k.mailbox.size()
+	for range waiting {
+		ctx.Send(a.pid, &a.next)
+	}
+	return nil
+}
+
+// finish lets the actor stop behind the messages that it has been sent.
+func (a *activation) finish(ctx actor.Context) {
+	switch {
+	case a.stopping:
+	case a.isFunction:
+		ctx.Send(a.pid, &cancelRun{})
+	default:
+		ctx.Poison(a.pid)
+	}
+	a.stopping = true
+}
+
+// stop stops the actor after the message that it handles.
+func (a *activation) stop(ctx interface{ Stop(*actor.PID) }) {
+	if !a.stopped {
+		a.stopping, a.stopped = true, true
+		ctx.Stop(a.pid)
+	}
+}
+
+// take returns the envelope of the next message. It runs in the actor's turn.
+func (a *activation) take() any {
+	m := a.mailbox.pop()
+	if m == nil {
+		return nil
+	}
+	a.tookMessage.Store(true)
+	if refusal := a.admit(m); refusal != nil {
+		m.content = nil
+		a.metrics.dropped.Add(1)
+		a.answers.fail(m.sender, refusal)
+		return nil
+	}
+	content, err := consensus.Unpack(m.content)
+	m.content = nil
+	if err != nil {
+		a.run.Close()
+		a.metrics.dropped.Add(1)
+		a.answers.fail(m.sender, failed(partition.CodeInvalid, "the node of the actor can't decode the message: %.*s", maxTextBytes, err.Error()))
+		return nil
+	}
+	envelope := &actor.MessageEnvelope{Message: content, Sender: m.sender}
+	m.trace.AddTo(envelope)
+	return envelope
+}
+
+// activationContext is the context of the app's actor. It outlives restarts.
+type activationContext struct {
+	actor.Context
+	of      *activation
+	invoker actor.MessageInvoker
+	stash   []*actor.MessageEnvelope
+}
+
+func (c *activationContext) decorate(next actor.ContextDecoratorFunc) actor.ContextDecoratorFunc {
+	return func(ctx actor.Context) actor.Context {
+		c.Context = ctx
+		return next(c)
+	}
+}
+
+func (c *activationContext) init(ctx actor.Context) {
+	c.invoker, _ = ctx.(actor.MessageInvoker)
+	ctx.Set(&c.of.identity)
+}
+
+// Stash keeps the message until the next restart. Unlike protoactor's, it keeps senders and order.
+func (c *activationContext) Stash() {
+	envelope := &actor.MessageEnvelope{Message: c.Message(), Sender: c.Sender()}
+	if header := c.MessageHeader(); header != nil && header.Length() > 0 {
+		envelope.Header = header.ToMap()
+	}
+	c.stash = append(c.stash, envelope)
+}
+
+// Receive gives a message to the actor.
+func (c *activationContext) Receive(envelope *actor.MessageEnvelope) {
+	switch envelope.Message.(type) {
+	case *actor.Started:
+		defer c.of.run.Acquit()
+		c.Context.Receive(envelope)
+		c.of.ready.Store(true)
+		c.of.anyStarted.Store(true)
+		for range len(c.stash) {
+			stashed := c.stash[0]
+			c.stash = c.stash[1:]
+			c.invoker.InvokeUserMessage(stashed)
+		}
+	case *actor.Restarting, *actor.Stopping, *actor.Stopped:
+		c.of.ready.Store(false)
+		defer c.logPanic() // the actor would never end after it, and its key would get no other
+		c.Context.Receive(envelope)
+	default:
+		c.handle(envelope)
+	}
+}
+
+// handle answers a request at which the actor panics, unless the actor gets it again.
+func (c *activationContext) handle(envelope *actor.MessageEnvelope) {
+	stashed, returned := len(c.stash), false
+	defer func() {
+		c.of.run.Acquit()
+		c.of.run = nil
+		if !returned && len(c.stash) == stashed {
+			c.of.answers.fail(envelope.Sender, unknown("the actor panicked while it handled it"))
+		}
+	}()
+	c.Context.Receive(envelope)
+	returned = true
+}
+
+func (c *activationContext) logPanic() {
+	if reason := recover(); reason != nil {
+		c.of.metrics.failures.Add(1)
+		actors.Of(c).Log().Named("ordinary").Warn("an actor panicked while it stopped",
+			zap.String("kind", c.of.identity.Kind), zap.String("key", c.of.identity.Key), zap.String("reason", fmt.Sprint(reason)))
+	}
+}

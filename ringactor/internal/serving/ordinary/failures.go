@@ -1,0 +1,115 @@
+package ordinary
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
+	"github.com/hupe1980/rivven-cluster/internal/status/serving"
+)
+
+// A singleton that keeps failing, or actors that can't start, may lack something that only this node
+// lacks. So the server reports them in the status, and asks for another leader. The failure of an actor
+// on one message doesn't count here, because any caller can cause that.
+
+const (
+	// A streak lasts once it has so many failures over so much time.
+	lastingFailures = 3
+	lastingTime     = 2 * time.Second
+	// streakMemory is after how long without a failure a streak is forgotten.
+	streakMemory = 5 * time.Minute
+	// findingTime is for how long after the last failure the status shows a streak.
+	findingTime = time.Minute
+	// reportInterval is the least time between two reports.
+	reportInterval = time.Second
+)
+
+// streak counts the failures on this node since the last success. It outlives a leadership, so the
+// status still names the node after the partition has left it.
+type streak struct {
+	count       int
+	first, last time.Duration
+	reportAt    time.Duration // the earliest time of the next report; 0 before the first
+	shown       bool          // the status has it
+}
+
+// noteFailure counts the failed run of a singleton, or the failed start of any actor.
+func (s *server) noteFailure(system *actor.ActorSystem, key, why string) {
+	s.reviewStreak(system)
+	f, now := &s.streak, s.env.Boot()
+	if f.count == 0 {
+		f.first = now
+	}
+	f.count, f.last = f.count+1, now
+	if f.count < lastingFailures || now-f.first < lastingTime || now < f.reportAt {
+		return
+	}
+	f.reportAt, f.shown = now+reportInterval, true
+	p := actors.Problem{
+		Cause: finding.ActorsFailing.Cause, Group: s.name, Private: why,
+		Message:  fmt.Sprintf("singleton %s has failed %d times in a row", s.id.Kind, f.count),
+		NextStep: fmt.Sprintf(`read the errors in the node's log, and repair what they name; "rivven-node kinds describe %s" shows which node leads now`, s.id.Kind),
+	}
+	if !s.host.singleton {
+		p.Message = fmt.Sprintf("actors of kind %s have failed to start %d times in a row", s.id.Kind, f.count)
+		p.Private = fmt.Sprintf("key %.100q: %s", key, why)
+	}
+	actors.ReportProblem(system, p)
+	if s.serving && !s.hasWorkingActors() {
+		s.tellHost(system, &serving.Failing{Group: s.name})
+	}
+}
+
+// hasWorkingActors reports whether a move would cost any actor its state.
+func (s *server) hasWorkingActors() bool {
+	for e := s.byUse.Front(); e != nil; e = e.Next() {
+		if a := keyAt(e).activation; a != nil && a.ready.Load() && !a.stopping {
+			return true
+		}
+	}
+	return false
+}
+
+// reviewStreak ends the streak if it is old, or if the actor of a key has started since the last call.
+// The start of a singleton proves nothing, because it may fail right after it.
+func (s *server) reviewStreak(system *actor.ActorSystem) {
+	started := s.anyStarted.Swap(false) && !s.host.singleton
+	switch quiet := s.env.Boot() - s.streak.last; {
+	case started || quiet >= streakMemory:
+		s.endStreak(system, started || s.serving && s.host.singleton)
+	case quiet >= findingTime:
+		s.withdrawFinding(system)
+	}
+}
+
+func (s *server) withdrawFinding(system *actor.ActorSystem) {
+	if s.streak.shown {
+		s.streak.shown = false
+		actors.ReportProblem(system, actors.Problem{Cause: finding.ActorsFailing.Cause, Group: s.name})
+	}
+}
+
+// endStreak starts the count over. works says that the application's code has run well here.
+func (s *server) endStreak(system *actor.ActorSystem, works bool) {
+	s.withdrawFinding(system)
+	if works && s.streak.reportAt != 0 {
+		s.tellHost(system, &serving.Failing{Group: s.name, Ended: true})
+	}
+	s.streak = streak{}
+}
+
+func (*server) tellHost(system *actor.ActorSystem, m *serving.Failing) {
+	system.Root.Send(system.NewLocalPID(actors.NameGroups), m)
+}
+
+// noteEndOfRun is called when a singleton has ended, although the server has not asked for it.
+func (s *server) noteEndOfRun(system *actor.ActorSystem, a *activation) {
+	if a.fault != "" {
+		s.noteFailure(system, "", a.fault)
+	} else {
+		s.endStreak(system, true)
+	}
+}

@@ -1,0 +1,62 @@
+package ordinary
+
+import (
+	"errors"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
+)
+
+// setAsidePause is how often a singleton that was set aside looks whether that still holds.
+const setAsidePause = time.Minute
+
+// admitSingleton asks the node's guard whether the singleton may start now. If not, it makes sure of another try.
+func (s *server) admitSingleton(ctx actor.Context, k *key) bool {
+	var verdict crashes.Verdict
+	s.singletonRun.Close()
+	s.singletonRun, verdict = s.crashes.Begin(crashes.Piece{Sort: crashes.Attempt, Kind: s.id.Kind, Type: "the singleton"})
+	switch verdict {
+	case crashes.Wait:
+		s.getToken(ctx, crashes.AskAgain)
+	case crashes.Suspected:
+		s.dropWaiting(k, "the singleton was set aside, because processes keep dying while it runs")
+		s.getToken(ctx, setAsidePause)
+	}
+	return verdict == crashes.Proceed
+}
+
+// admitStart is the same for the start of a key's actor, which may load a state that crashes it.
+func (s *server) admitStart(a *activation) error {
+	if s.host.singleton || !s.crashes.ScreensTurns() {
+		return nil
+	}
+	var verdict crashes.Verdict
+	a.run, verdict = s.crashes.Begin(crashes.Piece{Sort: crashes.Turn, Kind: s.id.Kind, Key: a.identity.Key, Type: "the start of an actor"})
+	if verdict != crashes.Proceed {
+		return errors.New("processes have died while it started")
+	}
+	return nil
+}
+
+// admit is the same for a message, in the actor's turn. No router sends a message twice, but a client may.
+func (a *activation) admit(m *message) *partition.Failed {
+	a.run.Close() // a middleware may have kept the last message from the actor
+	a.run = nil
+	if !a.crashes.ScreensTurns() {
+		return nil
+	}
+	var verdict crashes.Verdict
+	a.run, verdict = a.crashes.Begin(crashes.Piece{
+		Sort: crashes.Turn, Kind: a.identity.Kind, Key: a.identity.Key, Type: string(m.content.MessageName()), Content: m.content.GetValue(),
+	})
+	switch verdict {
+	case crashes.Proceed:
+		return nil
+	case crashes.SetAside, crashes.Suspected:
+		return failed(partition.CodePanicked, "this message was set aside, because processes keep dying while they handle it")
+	}
+	return busy("the node is trying other work that may have ended its process")
+}

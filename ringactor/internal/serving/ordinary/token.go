@@ -1,0 +1,118 @@
+package ordinary
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.uber.org/zap"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+)
+
+// A leader gets a token from the metadata, and then confirms with a quorum that it still leads. Its
+// successor is elected after that and asks later, so it gets a higher token.
+
+const (
+	tokenPause = 20 * time.Millisecond
+	// tokenPatience is how long a leader may be without a token before that is logged.
+	tokenPatience = 2 * time.Second
+)
+
+var tokenTimeouts = backoff.Policy{Min: time.Second, Max: 8 * time.Second}
+
+// tokenAttempt is the state of getting a token, and the timer of the next attempt.
+type tokenAttempt struct {
+	since    time.Duration
+	failures int
+}
+
+// tokenConfirmed lets the server begin to serve.
+type tokenConfirmed struct {
+	attempt *tokenAttempt
+	token   uint64
+}
+
+// getToken begins to get a token after a pause.
+func (s *server) getToken(ctx actor.Context, pause time.Duration) {
+	if s.host.retired.Load() {
+		return
+	}
+	s.attempt = &tokenAttempt{since: s.env.Boot() + pause}
+	s.env.After(pause, ctx.Self(), s.attempt)
+}
+
+func (s *server) askForToken(ctx actor.Context, a *tokenAttempt) {
+	if a != s.attempt {
+		return
+	}
+	timeout := tokenTimeouts.At(a.failures / 4) // the disks may only be slow
+	meta := cmp.Or(s.host.meta, ctx.ActorSystem().NewLocalPID(actors.RaftName(actors.GroupMeta)))
+	command := &metadata.IssueToken{Group: s.name, Epoch: metadata.NewEpoch(s.host.clusterID, s.env.Now())}
+	actors.Ask(ctx, meta, consensus.NewPropose(command), timeout, func(res any, err error) {
+		issued, err := consensus.Reply[*metadata.TokenIssued](res, err)
+		if err != nil || a != s.attempt {
+			s.retry(ctx, a, err)
+			return
+		}
+		s.confirm(ctx, a, issued.GetToken(), timeout)
+	})
+}
+
+// confirm uses a token if this replica still leads. A follower would get a read index, too, so the
+// status must show that it has led all the time.
+func (s *server) confirm(ctx actor.Context, a *tokenAttempt, token uint64, timeout time.Duration) {
+	actors.Ask(ctx, s.group, &consensus.ReadIndex{}, timeout, func(res any, err error) {
+		if _, err := consensus.Reply[*consensus.ReadIndexed](res, err); err != nil {
+			s.retry(ctx, a, err)
+			return
+		}
+		actors.Ask(ctx, s.group, &consensus.GetStatus{}, timeout, func(res any, err error) {
+			if status, _ := res.(*consensus.Status); status.GetRole() != consensus.RoleLeader || status.GetTerm() != s.term {
+				s.retry(ctx, a, cmp.Or(err, consensus.ErrNotLeader))
+				return
+			}
+			ctx.Send(ctx.Self(), &tokenConfirmed{a, token})
+		})
+	})
+}
+
+func (s *server) retry(ctx actor.Context, a *tokenAttempt, err error) {
+	if a != s.attempt {
+		return
+	}
+	a.failures++
+	s.metrics.tokenFailures.Add(1)
+	waited := s.env.Boot() - a.since
+	if waited >= tokenPatience && a.failures&(a.failures-1) == 0 {
+		s.warn("the partition has no fencing token yet, so its actors don't run", zap.Duration("for", waited), zap.Error(err))
+	}
+	s.env.After(min(max(waited/8, tokenPause), time.Second), ctx.Self(), a)
+}
+
+// obstacle says why a leader runs no actors, "" if it does.
+func (s *server) obstacle() string {
+	if s.serving {
+		return ""
+	}
+	return "it has no fencing token from the metadata"
+}
+
+func (s *server) onToken(ctx actor.Context, m *tokenConfirmed) {
+	if m.attempt != s.attempt || s.host.retired.Load() {
+		return
+	}
+	s.metrics.tokens.Add(1)
+	if s.grace != nil {
+		s.endGrace(ctx)
+	}
+	s.attempt, s.token, s.serving = nil, m.token, true
+	s.crashes.Watch()
+	s.answerSearches(ctx)
+	if s.host.singleton {
+		s.settle(ctx, s.keyOf(""))
+	}
+}

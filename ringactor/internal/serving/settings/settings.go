@@ -1,0 +1,222 @@
+// Package settings has what the options of a durable kind set: its activities, its limits, and the
+// former names of its types.
+package settings
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/status/schema"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Defaults and bounds of [Settings].
+const (
+	DefaultOutboxLimit = 20_000
+	MaxOutboxLimit     = 1_000_000
+
+	DefaultEventTime  = 24 * time.Hour
+	DefaultEventBytes = 8 << 20
+
+	DefaultActivityTimeout     = time.Minute
+	DefaultActivityConcurrency = 16
+	MaxActivityConcurrency     = 4096
+	reservedByDefault          = 4
+)
+
+// RetryPause follows a failed attempt of a message, and by default that of an activity.
+var RetryPause = backoff.Policy{Min: time.Second, Max: time.Minute}
+
+// Settings are what the options of a durable kind set. Zero values mean the defaults.
+type Settings struct {
+	// State is the type of the keys' states, nil if it is unknown.
+	State protoreflect.MessageType
+	// Activities has the last one for a type of message after the earlier ones.
+	Activities  []Activity
+	Renames     Renames
+	OutboxLimit int
+	EventTime   time.Duration
+	EventBytes  int
+	History     History
+	Uniques     *claims.Uniques
+	// Indexes is nil unless the kind is durable.
+	Indexes *indexes.Declared
+	// ExpireAfter is how long after its last change a key is deleted, 0 for never.
+	ExpireAfter time.Duration
+	// Removed has the paths of the fields that plain values no longer have.
+	Removed []string
+	// Plain is zero unless the kind keeps plain Go values.
+	Plain plain.Declared
+	// Checks return further faults of the kind. They run late, because package variables add to a kind after it is made.
+	Checks   []func() error
+	Workflow Workflow
+	// StandIn says that the program doesn't have the kind. There is no handler, and the server only ends transactions.
+	StandIn bool
+}
+
+// Workflow has what package workflow says of its kinds. It is zero for all others.
+type Workflow struct {
+	// Resume is the message that keeps failing while a run is parked, or has a compensation that failed.
+	Resume protoreflect.FullName
+	// Private keeps the exposed messages from all but operators.
+	Private bool
+	// Describe replaces the types of the runtime by those of the app.
+	Describe func(*schema.Kind)
+}
+
+// Uncompensated begins the error of Workflow.Resume for a run whose compensation has failed.
+const Uncompensated = "a compensation of the run has failed"
+
+// Is reports whether the kind is a workflow.
+func (w Workflow) Is() bool { return w.Resume != "" }
+
+// Activity runs the messages of one type that turns start.
+type Activity struct {
+	Message     protoreflect.MessageType
+	Run         func(ctx context.Context, id string, message proto.Message) (proto.Message, error)
+	Timeout     time.Duration
+	Concurrency int
+	Reserved    int // the part of Concurrency that is only for keys without a running attempt
+	Attempts    int // 0: no limit
+	Backoff     backoff.Policy
+	Limit       *limits.Limit // nil if it is under none
+	In, Out     plain.Form    // nil unless it takes plain Go values
+	// Progress is set together with In. It is a function because DefineProgress may be called after Implement,
+	// and returns nil if the activity saves no typed progress.
+	Progress func() *plain.Type
+}
+
+func (a Activity) hasNameOf(other Activity) bool {
+	return a.Message != nil && other.Message != nil && a.Message.Descriptor().FullName() == other.Message.Descriptor().FullName()
+}
+
+// clashesWith reports whether two activities share a name, although neither can stand in for the other.
+func (a Activity) clashesWith(other Activity) bool {
+	return a.In != nil && other.In != nil && a.hasNameOf(other) && (a.In.GoType() != other.In.GoType() || a.Out.GoType() != other.Out.GoType())
+}
+
+// WithDefaults returns the settings with the defaults in place of zero values.
+func (s Settings) WithDefaults() Settings {
+	s.OutboxLimit = cmp.Or(s.OutboxLimit, DefaultOutboxLimit)
+	s.EventTime = cmp.Or(s.EventTime, DefaultEventTime)
+	s.EventBytes = cmp.Or(s.EventBytes, DefaultEventBytes)
+	return s
+}
+
+// Activity returns the activity for a message, with its defaults. Its Run is nil if there is none.
+func (s *Settings) Activity(message *anypb.Any) Activity {
+	found, name := Activity{}, s.Renames.Current(message).MessageName()
+	for _, a := range s.Activities {
+		if a.Message != nil && a.Message.Descriptor().FullName() == name {
+			found = a
+		}
+	}
+	found.Timeout = cmp.Or(found.Timeout, DefaultActivityTimeout)
+	if found.Limit != nil {
+		found.Concurrency = cmp.Or(found.Concurrency, MaxActivityConcurrency)
+	}
+	if found.Concurrency == 0 { // an app that names a number may count on one key reaching it
+		found.Concurrency, found.Reserved = DefaultActivityConcurrency, reservedByDefault
+	}
+	found.Backoff = cmp.Or(found.Backoff, RetryPause)
+	return found
+}
+
+// CheckStart refuses the input of an activity whose function would misread it. packed is the encoded input.
+func (s *Settings) CheckStart(input proto.Message, packed *anypb.Any) error {
+	if given, taken := plain.FormOf(input), s.Activity(packed).In; plain.Conflict(given, taken) {
+		return protocol.Invalid("the activity %s is started with a %v, but its function takes a %v: give each activity its own name",
+			packed.MessageName(), given.GoType(), taken.GoType())
+	}
+	return nil
+}
+
+// CheckInput returns an error if the function would misread an input that was written with a layout.
+func (a Activity) CheckInput(input *anypb.Any, written plain.Layout) error {
+	if a.In == nil || written == "" || written == plain.LayoutOf(a.In) {
+		return nil
+	}
+	if m := plain.Misread(a.In, input.GetValue(), written); m != nil && m.IsCertain {
+		return fmt.Errorf("the input of %s %v", input.MessageName(), m)
+	}
+	return nil
+}
+
+// Limits returns the limits of the activities, without those that a later one has replaced.
+func (s *Settings) Limits() (all []limits.Limit) {
+	for i, a := range s.Activities {
+		if a.Limit != nil && !slices.ContainsFunc(s.Activities[i+1:], a.hasNameOf) {
+			all = append(all, *a.Limit)
+		}
+	}
+	return all
+}
+
+// Validate returns all faults at once.
+func (s *Settings) Validate() error {
+	faults := []error{s.History.validate(), s.Indexes.Validate(), s.Uniques.Validate()}
+	for _, def := range s.Indexes.List() {
+		if s.Uniques.Named(def.Name).IsActive() { // operators name both in the same commands
+			faults = append(faults, fmt.Errorf("an index and a unique index have the same name, %q: rename one of them", def.Name))
+		}
+	}
+	if s.ExpireAfter != 0 && s.ExpireAfter < time.Second {
+		faults = append(faults, fmt.Errorf("keys expire after %v: want at least a second, or 0 for never", s.ExpireAfter))
+	}
+	if s.OutboxLimit < 0 || s.OutboxLimit > MaxOutboxLimit {
+		faults = append(faults, fmt.Errorf("the limit of the outbox is %d: want 1 to %d", s.OutboxLimit, MaxOutboxLimit))
+	}
+	if s.EventTime < 0 || s.EventBytes < 0 {
+		faults = append(faults, fmt.Errorf("events are kept for %v and up to %d bytes: want no negative value", s.EventTime, s.EventBytes))
+	}
+	for i, a := range s.Activities {
+		if j := slices.IndexFunc(s.Activities[:i], a.clashesWith); j >= 0 {
+			faults = append(faults, fmt.Errorf("two activities are named %s, one from %v to %v and one from %v to %v: rename one, or give a fake the same types",
+				a.Message.Descriptor().FullName(), s.Activities[j].In.GoType(), s.Activities[j].Out.GoType(), a.In.GoType(), a.Out.GoType()))
+		}
+		switch {
+		case a.Run == nil || a.Message == nil:
+			faults = append(faults, errors.New("an activity needs a function that takes one generated type of message"))
+		case a.Timeout < 0 || a.Attempts < 0 || a.Concurrency < 0 || a.Concurrency > MaxActivityConcurrency:
+			faults = append(faults, fmt.Errorf("the activity for %s has a timeout of %v, %d attempts and a concurrency of %d: want no negative value, and a concurrency up to %d",
+				a.Message.Descriptor().FullName(), a.Timeout, a.Attempts, a.Concurrency, MaxActivityConcurrency))
+		case a.Backoff != backoff.Policy{} && (a.Backoff.Min < time.Millisecond || a.Backoff.Max < a.Backoff.Min):
+			faults = append(faults, fmt.Errorf("the activity for %s has a backoff from %v to %v: want at least 1ms, and the shorter time first",
+				a.Message.Descriptor().FullName(), a.Backoff.Min, a.Backoff.Max))
+		}
+	}
+	for _, check := range s.Checks {
+		faults = append(faults, check())
+	}
+	for _, r := range s.Renames {
+		if !r.Old.IsValid() || !isKnown(r.New) && protoregistry.GlobalFiles.NumFilesByPackage(r.New) == 0 {
+			faults = append(faults, fmt.Errorf("%q is renamed to %q: want full names, the second of a proto package or message in this program", r.Old, r.New))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// Retention returns for how long and up to what size events are kept.
+func (s *Settings) Retention() events.Retention {
+	return events.Retention{Time: s.EventTime, Bytes: int64(s.EventBytes)}
+}
+
+// EditionOf returns the edition of an index in this program. valuesID is the id of the hidden kind.
+func (s *Settings) EditionOf(u *claims.Unique, valuesID uint64) claims.Edition {
+	return claims.Edition{Version: u.Version, StateVersion: s.Indexes.StateVersion(), ValuesID: valuesID}
+}

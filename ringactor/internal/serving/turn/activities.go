@@ -1,0 +1,152 @@
+package turn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Outcome is how an attempt of an activity has ended.
+type Outcome struct {
+	Result   *anypb.Any
+	Failed   *partition.Failed
+	Final    bool   // another attempt would end in the same way
+	Stack    string // if it has panicked
+	SetAside bool   // there was no attempt, and the next one is up to an operator
+}
+
+// RunActivity makes one attempt, and blocks for it. It runs all code of the application, and turns
+// a panic into a failure.
+func RunActivity(ctx context.Context, a *Attempt) (o Outcome) {
+	s, it := a.Settings, a.Activity
+	defer func() {
+		if fault := recover(); fault != nil {
+			o = Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity panicked: %v", fault), Stack: zap.StackSkip("", 1).String}
+		}
+	}()
+	activity := s.Activity(it.GetMessage())
+	if activity.Run == nil {
+		return misfit("the leader's program has no activity for %s: give the kind one with ringactor.Activity", it.GetMessage().MessageName())
+	}
+	message, err := decode(s.Renames, it.GetMessage())
+	if err == nil {
+		err = activity.CheckInput(it.GetMessage(), plain.Layout(it.GetLayout()))
+	}
+	if err != nil {
+		return misfit("the leader's program can't read the input of the activity: %v", err)
+	}
+	result, err := activity.Run(context.WithValue(ctx, attemptKey{}, a), it.GetId(), message)
+	if err != nil {
+		return Outcome{Failed: protocol.FailedFrom(it.GetKey(), err), Final: isRefusal(err)}
+	}
+	if result != nil {
+		if o.Result, err = encodeMessage("the result", result); err != nil {
+			// The work is done, so it must not be repeated.
+			o.Failed, o.Final = protocol.NewFailed(partition.CodeInvalid, messages.ReasonBadResult, err.Error()), true
+		}
+	}
+	return o
+}
+
+func misfit(format string, args ...any) Outcome {
+	return Outcome{Failed: protocol.NewFailed(partition.CodeInvalid, protocol.ReasonMisfit, fmt.Sprintf(format, args...))}
+}
+
+// ResultFormOf returns the type that this program has for the results of an activity, or nil.
+func ResultFormOf(t *Turn, activity string) plain.Form {
+	return t.batch.p.Settings.Activity(&anypb.Any{TypeUrl: activity}).Out
+}
+
+// isRefusal reports whether an error is that of ringactor.Refuse, or of a request that was refused with a
+// reason. A request that has met a plain error of its handler has none.
+func isRefusal(err error) bool {
+	var refusal *consensus.Refusal
+	return errors.As(err, &refusal) || protocol.RefusalReason(err) != ""
+}
+
+// Conclude records the outcome of an attempt. The entry that removes the activity also has the
+// turn for its result, so that takes effect once. It returns false if the activity is no longer there.
+func (ow openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) bool {
+	it := messages.Get(ow.tx, attempted.GetNumber())
+	if it.GetPlace() != messages.Activities || !ow.base.Share.Owns(it.GetKey()) {
+		return false // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
+	}
+	message := orEmpty(o.Result)
+	activity := ow.p.Settings.Activity(it.GetMessage())
+	switch attempts := activity.Attempts; {
+	case o.Failed == nil:
+	case o.Final:
+		message = failureOf(it.GetMessage(), o.Failed.GetReason(), o.Failed.GetMessage())
+	case it.GetFailures() != attempted.GetFailures():
+		return true // this failure is counted already
+	case o.SetAside:
+		ow.Change(entry.Put(leftToOperator(it, o.Failed, ow.level)))
+		return true
+	case o.Failed.GetReason() == protocol.ReasonMisfit:
+		ow.Change(entry.Put(ow.afterMisfit(it, o.Failed.GetMessage())))
+		return true
+	case attempts > 0 && it.FailedAttempts()+1 >= attempts:
+		message = failureOf(it.GetMessage(), messages.ReasonAttempts, fmt.Sprintf("the last of %d attempts failed: %s", attempts, o.Failed.GetMessage()))
+	default:
+		ow.Change(entry.Put(ow.Inbox.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, ow.p.Runner.RandomNumber())))
+		return true
+	}
+	var others Running
+	if o.Failed != nil {
+		others.StraysLeft = ow.p.Runner.Running(it).StraysLeft
+	}
+	ow.endActivity(r, it, message, others)
+	return true
+}
+
+// afterMisfit returns an activity that waits for another program. Operators see it fail, but it keeps its attempts.
+func (ow openWork) afterMisfit(it *messages.Pending, why string) *messages.Pending {
+	next := it.Rescheduled(ow.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
+	next.Error = protocol.Encodable(why, maxErrorText)
+	if ow.level < entry.LevelPrograms { // nothing can be counted, so the pause can't grow
+		next.DueMs = ow.nowMs() + misfitPause.Milliseconds()
+		return next
+	}
+	next.Failures++
+	next.Misfits++
+	return next
+}
+
+const misfitPause = 10 * time.Second
+
+// endActivity removes an activity, and gives its key a message in its place.
+func (ow openWork) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
+	ow.removeActivity(it, running)
+	ow.allowance.growth -= it.Memory()
+	ow.Inbox.receiveOwn(r, resultOf(it, message))
+}
+
+// removeActivity removes an activity. running says which of its attempts may go on.
+func (ow openWork) removeActivity(it *messages.Pending, running Running) {
+	ow.Change(entry.Remove(it.GetNumber()))
+	if awaited.Table.Len(ow.tx) > 0 {
+		ow.stopAwaiting(awaited.PositionFor(it))
+	}
+	ow.linger(it, running)
+	ow.Released = append(ow.Released, it.GetNumber())
+}
+
+// resultOf returns the message with which an activity ends.
+func resultOf(activity *messages.Pending, message *anypb.Any) *messages.Pending {
+	it := activity.Moved(messages.Inbox)
+	it.OtherKey, it.Message = activity.GetId(), message
+	return it
+}

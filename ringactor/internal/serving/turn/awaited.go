@@ -1,0 +1,148 @@
+package turn
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+)
+
+// openWork follows the calls and activities that keys have started, until each has had its one outcome.
+type openWork struct{ *Batch }
+
+// newWork is a message or an activity that a turn adds.
+type newWork struct {
+	*messages.Pending
+	awaited *awaited.Awaited // nil if it needs none
+}
+
+// withOptions gives a message or an activity its options, which may be nil.
+func (ow openWork) withOptions(it *messages.Pending, w *work) newWork {
+	if w == nil && (!it.GetCall() || !ow.hasWork()) {
+		return newWork{Pending: it}
+	}
+	w = cmp.Or(w, &work{})
+	it.Name, it.Tenant, it.Id = w.name, w.tenant, cmp.Or(w.id, it.GetId())
+	a := &awaited.Awaited{Key: it.GetKey(), Name: w.name, OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey(), SinceMs: it.GetSinceMs()}
+	if w.timed {
+		a.DeadlineMs = ow.deadlineIn(w.timeout)
+	}
+	switch {
+	case w.cancelled:
+		a.Cancelled, a.DeadlineMs = true, ow.deadlineNow()
+	case it.GetCall() && w.timed:
+		a.Message = it.GetMessage()
+	case it.GetCall():
+		a.Message = &anypb.Any{TypeUrl: it.GetMessage().GetTypeUrl()}
+	case w.name == "" && !w.timed:
+		a = nil
+	}
+	return newWork{it, a}
+}
+
+// deadlineIn returns the deadline after a time, rounded up.
+func (ow openWork) deadlineIn(d time.Duration) int64 {
+	return max(ow.nowMs()+max(d-1, 0).Milliseconds()+1, 1)
+}
+
+// deadlineNow returns a deadline that has come. 0 would mean none.
+func (ow openWork) deadlineNow() int64 { return cmp.Or(ow.nowMs(), -1) }
+
+// await stores the record of work that is about to get the next number.
+func (ow openWork) await(it newWork) {
+	it.awaited.Id = ow.nextNumber()
+	if it.GetCall() {
+		it.Awaited, it.awaited.KindId = it.awaited.GetId(), it.GetKindId()
+		ow.putCall(it.awaited)
+		return
+	}
+	awaited.Table.Put(ow.tx, it.awaited)
+}
+
+// stopAwaiting removes the record for a call, its answer or an activity, if there is one.
+func (ow openWork) stopAwaiting(position string) {
+	awaited.Table.Delete(ow.tx, position)
+}
+
+// cancelRuns moves the deadlines of the activities that a turn cancels. Their Failures repeat their
+// messages, which may not all fit into this entry, so [openWork.Expire] ends them one by one.
+func (ow openWork) cancelRuns(turn *Turn, e *changes) {
+	for _, name := range turn.cancelledRuns {
+		tx := ow.fork(e)
+		for a := range awaited.Named(tx, turn.key, name) {
+			if !a.IsCall() && !a.Lingers() && !a.IsOverdue(ow.nowMs()) {
+				a.Cancelled, a.DeadlineMs, a.Progress = true, ow.deadlineNow(), nil
+				awaited.Table.Put(tx, a)
+			}
+		}
+	}
+}
+
+// Expire ends the call or the activity at a position with a Failure, if its deadline has come.
+func (ow openWork) Expire(r *Request, position string) {
+	a := awaited.Table.Get(ow.tx, position)
+	if !a.IsOverdue(ow.nowMs()) {
+		return
+	}
+	ow.stopAwaiting(position)
+	if !ow.base.Share.Owns(a.GetKey()) {
+		return // the other half of a split has it
+	}
+	if a.IsCall() {
+		failure := ow.inPlaceOfAnswer(a, messages.ReasonTimeout, "no answer has come in time, but the call may still take effect")
+		ow.giveUpCall(a)
+		ow.Inbox.receiveOwn(r, failure)
+		return
+	}
+	if a.Lingers() {
+		ow.Inbox.receiveOwn(r, ow.messageFor(a, late(a.GetLingering().GetResult())))
+		return
+	}
+	reason, text := messages.ReasonTimeout, "the activity has not finished in time"
+	if a.GetCancelled() {
+		reason, text = messages.ReasonCancelled, "its key has cancelled the activity"
+	}
+	if it := messages.Get(ow.tx, a.GetId()); it.GetPlace() == messages.Activities {
+		ow.endActivity(r, it, failureOf(it.GetMessage(), reason, withLastError(text, it)), ow.p.Runner.Running(it))
+	}
+}
+
+// withLastError adds to a text why the attempts of an activity or a message have failed so far.
+func withLastError(text string, it *messages.Pending) string {
+	switch it.GetFailures() {
+	case 0:
+		return text
+	case 1:
+		return fmt.Sprintf("%s; 1 attempt failed: %s", text, it.GetError())
+	}
+	return fmt.Sprintf("%s; the last of %d attempts failed: %s", text, it.GetFailures(), it.GetError())
+}
+
+// inPlaceOfAnswer returns the message with the Failure of a call.
+func (ow openWork) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *messages.Pending {
+	return ow.messageFor(a, outcomeFor(a, failureOf(a.GetMessage(), reason, text)))
+}
+
+// outcomeFor returns an answer or a Failure as the key of a record gets it. a may be nil.
+func outcomeFor(a *awaited.Awaited, outcome *anypb.Any) *anypb.Any {
+	if a.Lingers() {
+		return late(outcome)
+	}
+	return outcome
+}
+
+// messageFor returns a message about the work of a record, to its key.
+func (ow openWork) messageFor(a *awaited.Awaited, message *anypb.Any) *messages.Pending {
+	it := &messages.Pending{
+		Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(),
+		Message: message, SinceMs: ow.Entry.TimeMs,
+	}
+	if a.IsCall() {
+		it.CallNumber = a.GetId()
+	}
+	return it
+}

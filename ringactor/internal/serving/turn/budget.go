@@ -1,0 +1,98 @@
+package turn
+
+import (
+	"bytes"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// deleteAllowance is what the messages and events of a turn that deletes its key or items may add
+// at the budget, in bytes. They end by themselves.
+const deleteAllowance = 4 << 10
+
+// allowance admits the growth of one batch. The zero value admits all.
+type allowance struct {
+	budget consensus.Budget
+	growth int64 // by the entries in flight and by the batch so far
+}
+
+// onlyDeletes reports whether a turn changes stored data while the disk has no room for any change.
+func (a allowance) onlyDeletes(e changes) bool {
+	disk, ok := a.budget.(interface{ NoRoom() bool })
+	return ok && disk.NoRoom() && (!bytes.Equal(e.before, e.after) || len(e.draft.Changes())+len(e.tx.Changes()) > 0)
+}
+
+// admit refuses a turn that grows the state while a node is at its budget. The answer in the
+// router's session is no growth, because the router's next request removes it.
+func (b *Batch) admit(r *Request, e changes) error {
+	effects := e.effectGrowth()
+	growth := e.tx.Growth() + keystates.Memory(r.Key, e.after) - keystates.Memory(r.Key, e.before) + b.reminderGrowth(r, e) + effects
+	if r.Pending.GetNumber() != 0 { // it leaves the inbox
+		growth -= r.Pending.Memory()
+	}
+	// A delete works with an id, too, and if it tells others.
+	frees := len(e.after) == 0 && len(e.before) > 0 || e.tx.Growth() < 0
+	deletes := len(e.after) == 0 && growth < 0 || frees && growth < effects && growth < deleteAllowance
+	if len(r.ID) > 0 {
+		reply := &protocol.Reply{Number: r.Number, Message: e.answer}
+		growth += requestids.Table.MemoryOf((&requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: b.Entry.TimeMs, Reply: reply}).SizeVT())
+	}
+	if a := b.allowance; a.budget != nil && !deletes && (growth > 0 && !e.urgent || a.onlyDeletes(e)) {
+		if err := a.budget.Admit(uint64(max(a.growth, 0))); err != nil {
+			return &partition.Error{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget, Message: err.Error()}
+		}
+	}
+	b.allowance.growth += growth
+	return nil
+}
+
+// reminderGrowth is the memory of the reminders that a turn sets, less that of those it removes.
+func (b *Batch) reminderGrowth(r *Request, e changes) (growth int64) {
+	for _, added := range e.added {
+		growth += reminders.Memory(added)
+	}
+	if r.Delivered != nil {
+		growth -= reminders.Memory(r.Delivered)
+	}
+	for _, id := range b.timers.replacedBy(r.Key, e) {
+		growth -= reminders.Memory(reminders.Get(b.tx, id))
+	}
+	return growth
+}
+
+// effectGrowth is the memory of the messages, activities and events of a turn.
+func (e *changes) effectGrowth() (growth int64) {
+	for _, it := range e.pending {
+		growth += it.Memory()
+		if it.awaited != nil {
+			growth += awaited.Table.MemoryOf(it.awaited.SizeVT())
+		}
+	}
+	for _, it := range e.answers {
+		growth += it.Memory()
+	}
+	for _, id := range e.ids {
+		growth += requestids.Table.MemoryOf(id.SizeVT())
+	}
+	for _, event := range e.events {
+		growth += event.Memory()
+	}
+	return growth
+}
+
+// spend calls write unless the node is at its budget, and counts what that adds to tx.
+func (a *allowance) spend(tx *store.Tx, write func()) {
+	if a.budget != nil && a.budget.Admit(uint64(max(a.growth, 0))) != nil {
+		return
+	}
+	before := tx.Bytes()
+	write()
+	a.growth += tx.Bytes() - before
+}

@@ -1,0 +1,196 @@
+package turn
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// result is how a turn has ended. After a failure it has changed nothing.
+type result struct {
+	answer    *anypb.Any
+	deferred  bool // it has taken effect, and a later turn answers
+	undecided bool // it has begun a transaction, whose decision is its outcome
+
+	failed    *partition.Failed
+	final     bool   // its input is not to be tried again
+	needsRoom bool   // it has failed because the queues are full
+	stack     string // of the app's code, if that has panicked
+}
+
+// failure returns the result of a turn that the runtime has refused, or the function of an index.
+func failure(key string, err error) result {
+	res := result{failed: protocol.FailedFrom(key, err)}
+	_, res.needsRoom = errors.AsType[queuesFullError](err)
+	if panicked, ok := errors.AsType[*panicError](err); ok {
+		res.stack = panicked.stack
+	}
+	return res
+}
+
+// Handled is a turn that the leader reports once it is committed.
+type Handled struct {
+	*Request
+	Failed *partition.Failed
+	Final  bool   // its input is not tried again
+	Stack  string // of the app's code, if that has panicked
+}
+
+func (res result) of(r *Request) Handled { return Handled{r, res.failed, res.final, res.stack} }
+
+func (res result) err() error {
+	if res.failed == nil {
+		return nil
+	}
+	return res.failed.AsError()
+}
+
+// call takes an input from the verdict of [Batch.enter] through the rest of its path.
+func (b *Batch) call(r *Request, v Verdict) result {
+	if r.Refusal != nil {
+		return result{failed: r.Refusal}
+	}
+	if v.IsOpen() {
+		v = b.screen(r)
+	}
+	if !v.IsOpen() {
+		return b.stopped(r.Key, v)
+	}
+	if transactions.Is(r.Message) {
+		return b.chain.transact(r)
+	}
+	e, res := b.guarded(r)
+	if res.failed != nil {
+		return res
+	}
+	return b.write(r, &e)
+}
+
+// guarded runs all code of the application, which includes the methods of its messages and errors,
+// and turns a panic into a failure.
+func (b *Batch) guarded(r *Request) (e changes, res result) {
+	var message proto.Message
+	turn := New(r.Key, time.UnixMilli(b.Entry.TimeMs))
+	turn.batch, turn.request = b, r
+	defer func() {
+		if fault := recover(); fault != nil {
+			if unread, ok := fault.(*stored.Fault); ok {
+				panic(unread) // it is no failure of the handler
+			}
+			if err := turn.end(); err != nil {
+				res.failed = protocol.FailedFrom(r.Key, err)
+				return
+			}
+			res.stack = zap.StackSkip("", 1).String
+			res.failed = protocol.Failedf(partition.CodePanicked, "the handler panicked on %T: %v", message, fault)
+		}
+	}()
+	message, err := decode(b.p.Settings.Renames, r.Message)
+	if err != nil {
+		return e, result{failed: protocol.Failedf(partition.CodeInvalid, "the message is of type %q, which the leader's program does not know: %v", r.Message.GetTypeUrl(), err)}
+	}
+	if e, err = b.takeTurn(r, turn, message); err != nil {
+		return e, result{failed: protocol.FailedFrom(r.Key, err), final: isRefusal(err)}
+	}
+	return e, result{}
+}
+
+// takeTurn calls the handler and encodes all that it asks for. It doesn't change the batch.
+func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes, error) {
+	if r.Pending.IsFromKey() {
+		turn.senderKind, turn.senderKey = r.Pending.GetOtherKind(), r.Pending.GetOtherKey()
+	}
+	if !r.Pending.GetCall() { // the name of a call is its sender's
+		turn.cause = r.Pending.GetName()
+	}
+	e := changes{before: keystates.Get(b.tx, r.Key)}
+	next, answer, err := b.p.Handler(turn, e.before, message)
+	if failed := turn.end(); failed != nil {
+		return e, failed
+	}
+	if err == nil {
+		err = b.checkWrites(turn.tx, turn.draft)
+	}
+	if err != nil {
+		return e, err
+	}
+	e.tx, e.draft, e.deleted, e.urgent = turn.tx, turn.draft, turn.deleted, turn.urgent
+	if !turn.deleted {
+		e.after = next
+	}
+	if e.answer, err = encodeAnswer(r, answer); err != nil {
+		return e, err
+	}
+	turn.settle()
+	e.cancelled, e.names = turn.cancelled, turn.names
+	if err = b.checkTurn(turn); err != nil {
+		return e, err
+	}
+	if e.pending, err = b.Outbox.encodePending(r, turn); err != nil {
+		return e, err
+	}
+	if e.events, err = b.encodeEvents(turn); err != nil {
+		return e, err
+	}
+	if err = b.deferrals.encodeReplies(turn, &e); err != nil {
+		return e, err
+	}
+	b.Work.cancelRuns(turn, &e)
+	e.added, err = b.timers.encodeReminders(turn, r.Delivered)
+	b.timers.keepOverdue(turn, &e)
+	return e, err
+}
+
+// encodeAnswer leaves out an answer that nobody waits for, so that it can't fail its turn.
+func encodeAnswer(r *Request, answer proto.Message) (*anypb.Any, error) {
+	if !r.hasCaller() {
+		return nil, nil
+	}
+	encoded, err := consensus.TryPack(answer)
+	switch {
+	case err == nil:
+		return encoded, nil
+	case r.Pending != nil: // the call would be tried again for ever
+		return nil, &consensus.Refusal{Reason: messages.ReasonBadResult, Message: fmt.Sprintf("the answer can't be encoded: %v", err)}
+	}
+	return nil, fmt.Errorf("the answer can't be encoded: %w", err)
+}
+
+// checkTurn refuses a turn that has misused its Turn, or asks for what older nodes can't apply.
+func (b *Batch) checkTurn(turn *Turn) error {
+	switch {
+	case turn.fault != "":
+		return protocol.Invalid("%s", turn.fault)
+	case b.Entry.Clock == nil && len(turn.sent)+len(turn.started)+len(turn.published)+len(turn.names) > 0:
+		return &partition.Error{Code: partition.CodeUnavailable,
+			Message: "messages, activities, events and named reminders need feature level 3: upgrade or remove all older nodes"}
+	case !b.hasWork() && (turn.deferred != nil || len(turn.sentWith)+len(turn.startedWith) > 0):
+		return needsLevelWork("Defer, CallWith and RunWith").AsError()
+	}
+	return nil
+}
+
+func encodeMessage(what string, m proto.Message) (*anypb.Any, error) {
+	message, err := consensus.TryPack(m)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s can't be encoded: %w", what, err)
+	case message == nil:
+		return nil, protocol.Invalid("%s is nil", what)
+	case len(message.GetValue()) > protocol.MaxMessage:
+		return nil, protocol.TooLarge("%s has %d bytes, allowed are %d", what, len(message.GetValue()), protocol.MaxMessage)
+	}
+	return message, nil
+}

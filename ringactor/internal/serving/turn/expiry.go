@@ -1,0 +1,122 @@
+package turn
+
+import (
+	"math"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// expiry deletes the keys whose time is up. Package indexes knows when that is, and this part knows what comes first.
+//
+// A delay must not change what happens to a key. So after an outage, a pause or a lock, the reminders and messages
+// that came in time have their turns before anything else does, and may renew the key. And a key that is still
+// owed something doesn't expire at all, because the outcome would bring it back with an empty state.
+type expiry struct{ *Batch }
+
+// unfinished is the work that stands between a key whose time is up and its deletion. At most one field is set.
+type unfinished struct {
+	waiter // is ready for its turn
+	// lasts says that an activity or a call is open, or that the handler keeps failing on something. The key
+	// lives on as usual until that has ended.
+	lasts bool
+}
+
+// expireBefore deletes the key of an input if its time was up before the input came.
+func (ex expiry) expireBefore(r *Request) Verdict {
+	overdueMs := ex.overdueMs(r.Key)
+	if overdueMs < 0 || ex.cameInTime(r.Pending, overdueMs) || r.Delivered != nil && ex.lateMs(r.Delivered.GetId()) >= overdueMs {
+		return Verdict{}
+	}
+	switch work := ex.unfinishedOf(r.Key, overdueMs); {
+	case work.lasts:
+		return Verdict{}
+	case work.exists():
+		ex.Waiters.touch(r.Key)
+		return Verdict{Condition: gate.CatchingUp}
+	}
+	return ex.expire(r.Key)
+}
+
+// overdueMs returns for how long a key's time has been up. It is negative unless the key may expire now.
+func (ex expiry) overdueMs(key string) int64 {
+	if ex.p.Settings.ExpireAfter == 0 || ex.Entry.Clock == nil || !ex.Gate().Admits(key, gate.Expiry) {
+		return -1
+	}
+	return ex.indexes.OverdueMs(key)
+}
+
+// firstOverdue returns what must have its turn before anything else may see a key.
+func (ex expiry) firstOverdue(key string) waiter {
+	if overdueMs := ex.overdueMs(key); overdueMs >= 0 {
+		return ex.unfinishedOf(key, overdueMs).waiter
+	}
+	return waiter{}
+}
+
+func (ex expiry) unfinishedOf(key string, overdueMs int64) unfinished {
+	for range awaited.Of(ex.tx, key) {
+		return unfinished{lasts: true}
+	}
+	for it := range messages.KeptFor(ex.tx, key) {
+		switch {
+		case it.GetPlace() == messages.Activities:
+			return unfinished{lasts: true}
+		case !ex.cameInTime(it, overdueMs):
+		case it.GetFailures() > 0 || it.GetNeedsRoom() || it.GetWaits():
+			return unfinished{lasts: true}
+		default:
+			return unfinished{waiter: waiter{message: it}}
+		}
+	}
+	var work unfinished
+	for id := range reminders.OfKey(ex.tx, key, nil) {
+		r := reminders.Get(ex.tx, id)
+		if r.GetFailures() > 0 {
+			return unfinished{lasts: true}
+		}
+		if lateMs := ex.lateMs(unheld(r).GetId()); lateMs >= overdueMs {
+			work.reminder, overdueMs = r, lateMs+1
+		}
+	}
+	return work
+}
+
+// cameInTime reports whether a message, which may be nil, is to see its key as it was. The outcome of the key's own
+// work always is.
+func (ex expiry) cameInTime(it *messages.Pending, overdueMs int64) bool {
+	if it.GetPlace() != messages.Inbox || isWaitingPrepare(it) {
+		return false
+	}
+	return it.IsAnswer() || !it.IsFromKey() || it.GetSinceMs() < ex.Entry.TimeMs-overdueMs
+}
+
+// lateMs returns for how long a reminder has been due.
+func (ex expiry) lateMs(id *reminders.ReminderID) int64 {
+	nowMs := ex.Entry.Clock.GetWallMs()
+	if id.GetRelative() {
+		nowMs = ex.clockMs()
+	}
+	return nowMs - max(id.GetDueMs(), math.MinInt64/2)
+}
+
+// expire deletes a key. One with unique values is locked until the transaction that releases them has committed.
+func (ex expiry) expire(key string) Verdict {
+	if ex.isUsed(key) {
+		res := ex.deleteKey(&Request{Key: key})
+		if res.failed != nil {
+			return Verdict{gate.PutOff, protocol.Failedf(partition.CodeUnavailable, "key %.100q has expired, but can't be deleted yet: %s", key, res.failed.GetMessage())}
+		}
+		ex.derived.Expired++
+		if res.undecided {
+			return Verdict{Condition: gate.Locked}
+		}
+	}
+	indexes.Stamps.Delete(ex.tx, key)
+	return Verdict{}
+}

@@ -1,0 +1,310 @@
+package turn
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// maxErrorText bounds the text of a pending record's last error, in bytes.
+const maxErrorText = 2 << 10
+
+// inbox gives messages their turns, and keeps those that have to wait.
+type inbox struct{ *Batch }
+
+// deliver takes as many messages of another partition as it can. The position of their stream is
+// committed with their effects, so each takes effect once.
+func (in inbox) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
+	epoch := m.GetEpoch().GetId()
+	if holds.Any(in.tx) || in.Entry.Clock == nil {
+		return &messages.Delivered{Number: messages.Received(in.tx, epoch).GetNumber()}
+	}
+	in.reportGaps(m)
+	before := messages.Received(in.tx, epoch)
+	position := before.GetNumber()
+	for _, sent := range m.GetMessages() {
+		if sent.GetNumber() <= position {
+			continue
+		}
+		if position != before.GetNumber() && in.leavesRest(r) {
+			break
+		}
+		if sent.GetIsHop() {
+			in.chain.receiveHop(r, sent)
+			position = sent.GetNumber()
+			continue
+		}
+		it := sent.Moved(messages.Inbox)
+		it.Key, it.OtherKind, it.OtherKey, it.CallNumber = sent.GetOtherKey(), m.GetKind(), sent.GetKey(), 0
+		if sent.GetCall() && m.GetKindId() != 0 { // the sender has seen entry.LevelStreams
+			it.CallNumber = sent.GetNumber()
+		}
+		if !in.receiveAwaited(r, it) {
+			break
+		}
+		in.Outbox.closeCall(sent.GetCallNumber(), it)
+		position = sent.GetNumber()
+	}
+	if before == nil || position != before.GetNumber() {
+		in.Change(entry.Advance(messages.Taken(in.tx, m, epoch, position)))
+	}
+	return &messages.Delivered{Number: position, Crowded: in.crowded(m)}
+}
+
+// reportGaps adds a dead letter if this partition or the sender has gone back in time alone.
+func (in inbox) reportGaps(m *messages.Deliver) {
+	report := func(format string) {
+		in.add(&messages.Pending{
+			Place: messages.DeadLetters, OtherKind: m.GetKind(), Message: consensus.Pack(&messages.Gap{}), SinceMs: in.Entry.TimeMs,
+			Error: fmt.Sprintf(format, m.GetPartition(), m.GetKind()),
+		})
+	}
+	if c := m.GetConfirmed(); c.GetEpoch() != 0 && c.GetNumber() > messages.Received(in.tx, c.GetEpoch()).GetNumber() {
+		report("messages from partition %d of kind %q are lost: a repair or recovery has undone their turns here")
+		in.Change(entry.Advance(messages.Taken(in.tx, m, c.GetEpoch(), c.GetNumber())))
+	}
+	if messages.HasUndone(in.tx, m) {
+		report("messages from partition %d of kind %q have taken effect here, but a repair or recovery has undone the turns that sent them")
+	}
+}
+
+// receive gives a new message its turn, or keeps it in the inbox. It returns false, and changes
+// nothing, if the inbox has no room for it.
+func (in inbox) receive(r *Request, it *messages.Pending) bool {
+	wasLocked := in.Gate().IsLocked(it.GetKey())
+	it = in.tryFirst(r, it)
+	if it == nil {
+		return true
+	}
+	began := !wasLocked && in.Gate().IsLocked(it.GetKey()) // a transaction, which can't be taken back
+	if !began && !in.room().inboxTakes() {
+		return false
+	}
+	in.enqueue(it)
+	return true
+}
+
+// receiveOwn is receive for a message that takes the place of another record, as a result does of its activity.
+func (in inbox) receiveOwn(r *Request, it *messages.Pending) {
+	if it = in.tryFirst(r, it); it != nil {
+		in.enqueue(it)
+	}
+}
+
+// tryFirst is attempt for a new message. It leaves one as it is that must wait for an earlier one.
+func (in inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
+	if messages.FirstInInbox(in.tx, it) != nil {
+		return it
+	}
+	return in.attempt(r, it)
+}
+
+// enqueue adds a message to the inbox, after those between the same keys.
+func (in inbox) enqueue(it *messages.Pending) {
+	it.Waits = messages.FirstInInbox(in.tx, it) != nil
+	in.add(it)
+}
+
+// dequeue removes a message from the inbox, and makes the next one between the same keys due. It
+// returns that one.
+func (in inbox) dequeue(it *messages.Pending) *messages.Pending {
+	in.Change(entry.Remove(it.GetNumber()))
+	next := messages.FirstInInbox(in.tx, it)
+	if next.GetWaits() {
+		next = next.Rescheduled(in.nowMs())
+		in.Change(entry.Put(next))
+	}
+	return next
+}
+
+// attempt calls the handler for a message, and answers the sender. It returns nil if the message is
+// done with, and otherwise the record with which it waits in the inbox.
+func (in inbox) attempt(r *Request, it *messages.Pending) *messages.Pending {
+	switch {
+	case isWaitingPrepare(it):
+		return in.chain.resumePrepare(r, it)
+	case isInquiry(it):
+		in.Work.answerInquiry(it)
+		return nil
+	}
+	turn := turnFor(it, r.Refusal)
+	in.Trace = cmp.Or(in.Trace, turn.Trace)
+	v := in.enter(turn, gate.Turn)
+	switch v.Condition {
+	case gate.Paused:
+		return held(it)
+	case gate.Locked, gate.CatchingUp:
+		return in.Waiters.lockedOut(it)
+	case gate.Moved, gate.Unserved, gate.AppPaused: // it is due for whichever leader can run it
+		return it.Rescheduled(in.nowMs())
+	}
+	res := in.call(turn, v)
+	if res.undecided {
+		return in.Waiters.lockedOut(it) // it keeps its place, in case the transaction aborts
+	}
+	return in.afterAttempt(turn, res)
+}
+
+func turnFor(it *messages.Pending, refusal *partition.Failed) *Request {
+	return &Request{Key: it.GetKey(), Message: it.GetMessage(), Pending: it, Trace: actors.ParseTraceContext(it.GetTrace()), Refusal: refusal}
+}
+
+// afterAttempt is the rest of attempt, once the result of the turn is known.
+func (in inbox) afterAttempt(turn *Request, res result) *messages.Pending {
+	it := turn.Pending
+	switch {
+	case res.failed == nil && it.GetCall() && !res.deferred:
+		in.Outbox.answerCall(it, orEmpty(res.answer))
+	case res.needsRoom && in.hasWork():
+		waiting := it.Rescheduled(in.nowMs())
+		waiting.NeedsRoom = true
+		return waiting
+	case res.final:
+		res.final = in.refuse(it, res.failed)
+	case it.GetCall() && res.failed.GetCode() == partition.CodeTooLarge: // no further attempt would be smaller
+		res.final = in.refuse(it, protocol.NewFailed(partition.CodeTooLarge, messages.ReasonTooLarge, res.failed.GetMessage()))
+	}
+	in.Handled = append(in.Handled, res.of(turn))
+	if res.failed == nil || res.final {
+		return nil
+	}
+	if isSuspected(res.failed) {
+		return leftToOperator(it, res.failed, in.level)
+	}
+	return in.afterFailure(it, res.failed.GetMessage(), settings.RetryPause, 0)
+}
+
+// refuse ends a call with a Failure, and another message as a dead letter. It returns false if the
+// dead letters have no room.
+func (in inbox) refuse(it *messages.Pending, why *partition.Failed) bool {
+	if it.GetCall() {
+		in.Outbox.answerCall(it, in.refusalOf(it, why.GetReason(), why.GetMessage()))
+		return true
+	}
+	if !messages.HasRoom(in.tx, messages.DeadLetters) {
+		return false
+	}
+	dead := in.move(it, messages.DeadLetters)
+	dead.Error = protocol.Encodable(why.GetReason()+": "+why.GetMessage(), maxErrorText)
+	in.add(dead)
+	return true
+}
+
+// afterFailure returns a pending record with the time of its next attempt. A random number above 0 shortens
+// the wait by up to a half.
+func (in inbox) afterFailure(it *messages.Pending, why string, pause backoff.Policy, random uint64) *messages.Pending {
+	wait := pause.At(it.FailedAttempts()).Milliseconds()
+	next := it.Rescheduled(in.nowMs() + wait - int64(random>>32)%max(wait/2, 1))
+	next.Failures++
+	next.Error = protocol.Encodable(why, maxErrorText)
+	return next
+}
+
+// headOfPair returns the message in the inbox that a job is for, nil unless that may have its turn.
+func (in inbox) headOfPair(r *Request, number uint64) *messages.Pending {
+	it := messages.Get(in.tx, number)
+	if it.GetPlace() != messages.Inbox || it.GetWaits() || it.GetKey() != r.Key {
+		return nil // dropped, or added by an entry that had no effect
+	}
+	if !in.base.Share.Owns(it.GetKey()) {
+		in.Change(entry.Remove(number))
+		return nil
+	}
+	return it
+}
+
+// RetryInbox gives a message in the inbox another turn, and then those that wait for it.
+func (in inbox) RetryInbox(r *Request, number uint64) {
+	it := in.headOfPair(r, number)
+	if it.GetNeedsRoom() && !in.room().AdmitsAll() {
+		return // it keeps its place
+	}
+	for it != nil {
+		if again := in.attempt(r, it); again != nil {
+			in.Change(entry.Put(again))
+			return
+		}
+		it = in.dequeue(it)
+		if in.leavesRest(r) {
+			return
+		}
+	}
+}
+
+func isDeliverable(m *messages.Deliver) bool {
+	return m.GetEpoch().GetId() != 0 && m.GetKind() != "" && !slices.ContainsFunc(m.GetMessages(), func(it *messages.Pending) bool {
+		return !it.Valid() || it.GetOtherKey() == "" || len(it.GetOtherKey()) > protocol.MaxKey || it.SizeVT() > store.MaxRecord-2*maxErrorText
+	})
+}
+
+// receiveAwaited is [inbox.receive] for a message of another key, which may be the answer to a call.
+func (in inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
+	if it.GetCall() || it.GetAwaited() == 0 {
+		return in.receive(r, it)
+	}
+	position := awaited.PositionFor(it)
+	switch a := awaited.Table.Get(in.tx, position); {
+	case a == nil:
+		return true // the key has had a Failure in its place
+	case isInquiryReply(it):
+		in.Work.takeInquiryReply(r, a, it)
+		return true
+	case a.Lingers():
+		in.Work.stopAwaiting(position)
+		in.receiveOwn(r, in.Work.messageFor(a, late(it.GetMessage())))
+		return true
+	}
+	it.CallNumber, it.Awaited = it.GetAwaited(), 0 // it stays an answer, but no longer has a record
+	if !in.receive(r, it) {
+		return false
+	}
+	in.Work.stopAwaiting(position)
+	return true
+}
+
+// crowded returns the number of one message for each pair of keys in a delivery that fills the inbox.
+func (in inbox) crowded(m *messages.Deliver) (numbers []uint64) {
+	if !messages.UsageOf(in.tx, messages.Inbox).Reaches(in.p.Settings.OutboxLimit) {
+		return nil
+	}
+	heavy := maps.Clone(in.p.Runner.BacklogOf(in.tx, messages.Inbox).Heavy)
+	for _, it := range m.GetMessages() {
+		if pair := (messages.Source{Key: it.GetOtherKey(), OtherKind: m.GetKind(), OtherKey: it.GetKey()}); heavy[pair] {
+			delete(heavy, pair)
+			numbers = append(numbers, it.GetNumber())
+		}
+	}
+	return numbers
+}
+
+// GiveUpWaiting ends a message that has waited for room for too long, as if its receiver had refused it.
+func (in inbox) GiveUpWaiting(r *Request, number uint64) {
+	it := in.headOfPair(r, number)
+	if !it.GetNeedsRoom() {
+		return
+	}
+	if in.Gate().Judge(it.GetKey(), gate.Turn) == gate.Paused {
+		in.Change(entry.Put(held(it)))
+		return
+	}
+	why := protocol.NewFailed(partition.CodeBusy, messages.ReasonOutboxFull, "the queues have stayed full, so the turn could not add its messages or activities")
+	if in.refuse(it, why) {
+		in.dequeue(it)
+	} else {
+		in.Change(entry.Put(in.afterFailure(it, why.GetMessage(), settings.RetryPause, 0)))
+	}
+}

@@ -1,0 +1,96 @@
+package turn
+
+import (
+	"encoding/binary"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// A repair takes one side of a call back in time, so the caller may wait for an answer that it has already
+// had, or that the receiver no longer owes. An inquiry finds that out. Messages between two keys keep their
+// order, so the inquiry arrives after the call has had its turn, and its reply after the call's answer. If the
+// caller is still waiting then, and the receiver hasn't deferred the call, no answer will ever come.
+
+func isInquiry(it *messages.Pending) bool { return it.GetMessage().MessageIs((*messages.Inquiry)(nil)) }
+
+func isInquiryReply(it *messages.Pending) bool {
+	return it.GetMessage().MessageIs((*messages.InquiryReply)(nil))
+}
+
+// routeOf returns a hash that changes when either key of a call gets another group: by a repair, a recovery or a split.
+func (p *Partition) routeOf(a *awaited.Awaited, directory keymap.Directory) uint64 {
+	kind := directory.Kind(a.GetOtherKind())
+	if kind.ID == 0 || kind.ID != a.GetKindId() {
+		return a.GetRoute() // the call isn't bound yet, or its kind is gone
+	}
+	var both [16]byte
+	binary.BigEndian.PutUint64(both[:], p.Origin)
+	binary.BigEndian.PutUint64(both[8:], directory.Partition(a.GetOtherKind(), kind.Of(a.GetOtherKey())).GroupID)
+	return keymap.Hash(string(both[:]))
+}
+
+// NeedsInquiry reports whether a record is of a call whose route has changed.
+func (p *Partition) NeedsInquiry(a *awaited.Awaited, directory keymap.Directory) bool {
+	return a.IsCall() && a.GetRoute() != p.routeOf(a, directory)
+}
+
+// putCall stores the record of a call that is about to be sent or inquired after.
+func (ow openWork) putCall(a *awaited.Awaited) {
+	if ow.hasLevelRuns() {
+		a.Route = ow.p.routeOf(a, ow.p.Directory())
+	}
+	awaited.Table.Put(ow.tx, a)
+}
+
+// Inquire sends an inquiry after the call with a record at a position, unless it has ended.
+func (ow openWork) Inquire(position string) {
+	if a := awaited.Table.Get(ow.tx, position); a != nil && ow.base.Share.Owns(a.GetKey()) {
+		ow.inquire(a)
+	}
+}
+
+func (ow openWork) inquire(a *awaited.Awaited) {
+	ow.putCall(a)
+	ow.Outbox.post(&messages.Pending{
+		Place: messages.Outbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), SinceMs: ow.Entry.TimeMs,
+		Message: consensus.Pack(&messages.Inquiry{Name: a.GetName(), Awaited: a.GetId()}),
+	})
+}
+
+// answerInquiry needs no turn, so neither a pause nor a lock holds it up.
+func (ow openWork) answerInquiry(it *messages.Pending) {
+	var m messages.Inquiry
+	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil || m.GetAwaited() == 0 {
+		return
+	}
+	isOpen := false
+	for open := range replies.Of(ow.tx, it.GetKey()) {
+		isOpen = isOpen || open.GetRequest().GetAwaited() == m.GetAwaited() && open.GetRequest().Pair() == it.Pair()
+	}
+	reply := ow.Outbox.answerTo(it, consensus.Pack(&messages.InquiryReply{Open: isOpen}))
+	reply.Name, reply.Awaited = m.GetName(), m.GetAwaited()
+	ow.Outbox.post(reply)
+}
+
+func (ow openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages.Pending) {
+	var m messages.InquiryReply
+	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil {
+		return
+	}
+	if !m.GetOpen() {
+		ow.stopAwaiting(a.Position())
+		ow.Inbox.receiveOwn(r, ow.inPlaceOfAnswer(a, messages.ReasonLost, "a repair or an operator has removed the call or its answer, so it may or may not have taken effect"))
+		return
+	}
+	if a.Lingers() {
+		a.Lingering.Handled = true
+		awaited.Table.Put(ow.tx, a)
+	}
+	if ow.hasRuns() {
+		ow.Inbox.receiveOwn(r, ow.messageFor(a, late(nil)))
+	}
+}

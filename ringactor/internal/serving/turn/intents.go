@@ -1,0 +1,62 @@
+package turn
+
+import (
+	"bytes"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+)
+
+// intentOf returns what a turn changes, in a form that can be stored and applied later. That stays right while
+// the key is locked, because nothing else can change its state, its items or its reminders.
+func (ch chain) intentOf(r *Request, e *changes) *transactions.Intent {
+	x := &transactions.Intent{
+		Deleted: e.deleted, Answer: e.answer, Items: e.draft.Changes(), Records: e.tx.Changes()[:e.ownRecords],
+		Reminders: e.added, CancelsReminders: e.cancelled, CancelledNames: e.names,
+		Events: e.events, Answers: e.answers, Ids: e.ids, Replied: e.replied, OnlyClaims: e.onlyClaims,
+	}
+	if !bytes.Equal(e.before, e.after) {
+		x.State = append([]byte{}, e.after...) // not nil, even if it is empty
+	}
+	for _, it := range e.pending {
+		x.Work = append(x.Work, &transactions.Work{Pending: it.Pending, Awaited: it.awaited})
+	}
+	if ch.p.Settings.History.Turns > 0 && !e.byRuntime {
+		x.Past = ch.describeTurn(r, e)
+	}
+	return x
+}
+
+// commitStep applies the intent of a step. That can't fail: the turn was admitted when it was prepared.
+func (ch chain) commitStep(s *transactions.Step, x *transactions.Intent) {
+	key := s.GetKey()
+	e := changes{
+		before: keystates.Get(ch.tx, key), after: x.State, deleted: x.GetDeleted(),
+		added: x.GetReminders(), cancelled: x.GetCancelsReminders(), names: x.GetCancelledNames(),
+		events: x.GetEvents(), answers: x.GetAnswers(), ids: x.GetIds(), replied: x.GetReplied(),
+		onlyClaims: x.GetOnlyClaims(), byRuntime: x.GetPast() == nil,
+	}
+	if x.State == nil {
+		e.after = e.before
+	}
+	for _, c := range x.GetRecords() {
+		ch.fork(&e).Apply(c)
+	}
+	if len(x.GetItems()) > 0 {
+		e.draft = ch.newDraft(ch.fork(&e), key)
+		e.draft.Repeat(x.GetItems())
+	}
+	for _, w := range x.GetWork() {
+		e.pending = append(e.pending, newWork{w.GetPending(), w.GetAwaited()})
+	}
+	for _, event := range e.events { // they expire in their order
+		event.TimeMs, event.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
+	}
+	_ = ch.derive(key, &e, true) // again, because the program may not be that of the prepare
+	ch.apply(key, &e, func() *history.PastTurn {
+		x.Past.TimeMs, x.Past.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
+		return x.GetPast()
+	})
+	s.Answer = x.GetAnswer()
+}

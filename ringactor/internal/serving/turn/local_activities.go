@@ -1,0 +1,93 @@
+package turn
+
+import (
+	"context"
+	"runtime"
+	"strings"
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// An activity may call the harness that runs it. The functions here let the harness allow that, and
+// still make all other callers wait.
+
+type lockKey struct{}
+
+// WithLock returns a context for [Local.Advance] with the lock that its caller holds. Advance releases
+// the lock while an activity runs.
+func WithLock(ctx context.Context, held sync.Locker) context.Context {
+	return context.WithValue(ctx, lockKey{}, held)
+}
+
+// IsFromActivity reports whether a call comes from an activity that was run with the lock: it has the
+// activity's context, or is on the goroutine of an activity.
+func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
+	if ctx.Value(lockKey{}) == lock {
+		return true
+	}
+	var callers [1024]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if strings.HasSuffix(frame.Function, "/turn.RunActivity") {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pending) {
+	l.countStart(k, it)
+	outcome := l.attempt(ctx, k, it)
+	l.commit(k, func(b *Batch) {
+		b.Work.NoteLateReturn(it.GetKey(), (&Attempt{Activity: it}).LateReport(outcome))
+		b.Work.Conclude(&Request{}, it, outcome)
+	})
+}
+
+func (r localRunner) Running(it *messages.Pending) Running {
+	if a := r.l.running; a.activity.GetId() == it.GetId() && a.activity.GetNumber() == it.GetNumber() {
+		return Running{Left: a.kind.Settings.Activity(it.GetMessage()).Timeout}
+	}
+	return Running{}
+}
+
+type localAttempt struct {
+	kind     *localKind
+	activity *messages.Pending
+	cancel   func()
+}
+
+func (l *Local) attempt(ctx context.Context, k *localKind, it *messages.Pending) Outcome {
+	ctx, cancel := context.WithCancel(ctx)
+	l.running = localAttempt{k, it, cancel}
+	defer func() {
+		cancel()
+		l.running = localAttempt{}
+	}()
+	held, isLocked := ctx.Value(lockKey{}).(sync.Locker)
+	a := &Attempt{Kind: k.Group.Kind, Node: 1, Settings: &k.Settings, Activity: it, Progress: awaited.For(k.state.Tx(), it).GetProgress()}
+	a.Send = func(ctx context.Context, report *protocol.Report) error {
+		if isLocked {
+			held.Lock()
+			defer held.Unlock()
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if failed := l.Request(a.Kind, it.GetKey(), consensus.Pack(report), nil).GetFailed(); failed != nil {
+			return failed.AsError()
+		}
+		return nil
+	}
+	if isLocked {
+		held.Unlock()
+		defer held.Lock()
+	}
+	return RunActivity(ctx, a)
+}

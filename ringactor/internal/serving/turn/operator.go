@@ -1,0 +1,155 @@
+package turn
+
+import (
+	"cmp"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// operator runs the commands of operators.
+type operator struct{ *Batch }
+
+// operate runs a request of an operator that changes something. Like a turn it takes effect at most once.
+func (op operator) operate(r *Request, request proto.Message) result {
+	if !op.Split.fits(r) {
+		return op.stopped("", Verdict{Condition: gate.Moved})
+	}
+	var answer proto.Message
+	var err error
+	switch m := request.(type) {
+	case *protocol.Resolve:
+		err = op.resolve(m)
+	case *protocol.ResolvePending:
+		answer, err = op.resolveSelected(r, m)
+	case *protocol.ResolveReminder:
+		err = op.resolveReminder(m.GetRef(), m.GetDrop())
+	case *protocol.DropOpen:
+		err = op.dropOpen(m.GetRef())
+	case *protocol.SetPause:
+		answer, err = op.setPause(m)
+	case *protocol.Purge:
+		answer, err = op.purge(r, m)
+	case *protocol.RebuildIndex:
+		err = op.indexes.Rebuild(m)
+	case *protocol.DeleteKey:
+		return op.delete(&Request{Key: m.GetKey(), OfRuntime: true})
+	case *protocol.Decide:
+		err = op.chain.decide(m)
+	case *protocol.RetireUnique:
+		err = op.uniques().Retire(m.GetIndex())
+	case *protocol.ImportKeys:
+		answer = op.importer.importKeys(m)
+	default:
+		err = protocol.Invalid("%T is no request", request)
+	}
+	switch {
+	case err != nil:
+		return failure(r.Key, err)
+	case answer == nil:
+		return result{}
+	}
+	return result{answer: consensus.Pack(answer)}
+}
+
+// operateKey runs a protocol.ForKey. Unlike a request to the whole partition, that may wait for a lock and
+// begin a transaction.
+func (op operator) operateKey(r *Request) result {
+	var m protocol.ForKey
+	err := m.UnmarshalVT(r.Message.GetValue())
+	switch records := m.GetImport().GetRecords(); {
+	case err != nil:
+		return failure(r.Key, err)
+	case m.GetDelete() != nil:
+		return op.delete(r)
+	case len(records) == 1 && records[0].GetKey() == r.Key:
+		return op.importer.importKey(r, m.GetImport())
+	case m.GetCheck() != nil:
+		return op.checkClaim(r, m.GetCheck())
+	}
+	return failure(r.Key, protocol.Invalid("the leader doesn't know this change of a key"))
+}
+
+func (op operator) delete(r *Request) result {
+	if failed := op.refusal(r.Key, gate.Edit); failed != nil {
+		return result{failed: failed}
+	}
+	return op.deleteKey(r)
+}
+
+func (op operator) checkClaim(r *Request, m *protocol.CheckClaim) result {
+	if failed := op.refusal(r.Key, gate.Edit); failed != nil {
+		return result{failed: failed}
+	}
+	if err := op.screenEdit(r.Key, keystates.Get(op.tx, r.Key)); err != nil {
+		return failure(r.Key, err)
+	}
+	var edit claims.Edit
+	if err := op.uniques().Check(&edit, r.Key, m); err != nil {
+		return failure(r.Key, err)
+	}
+	e := op.reclaiming(r.Key, edit)
+	e.checks = true
+	return op.write(r, e)
+}
+
+func (op operator) setPause(m *protocol.SetPause) (*protocol.PauseSet, error) {
+	key := m.GetKey()
+	old, out := pauses.Get(op.tx, key), &protocol.PauseSet{}
+	switch {
+	case len(key) > protocol.MaxKey || !op.base.Share.Owns(key):
+		return nil, protocol.Invalid("key %.100q is not of this partition", key)
+	case !op.hasWork():
+		return nil, needsLevelWork("pausing and purging").AsError()
+	case m.GetForPurge() && old != nil && !old.GetForPurge():
+	case !m.GetPaused():
+		_, out.Changed = pauses.Table.Delete(op.tx, pauses.PositionOf(key))
+	case old == nil && key != "" && pauses.Table.Len(op.tx) >= pauses.Max:
+		return nil, &partition.Error{Code: partition.CodeBusy, Message: fmt.Sprintf("the partition has %d paused keys, which is the limit: resume some, or pause the whole kind", pauses.Max)}
+	case old == nil || old.GetForPurge() != m.GetForPurge():
+		pauses.Table.Put(op.tx, &pauses.Pause{Key: key, SinceMs: cmp.Or(old.GetSinceMs(), op.Entry.TimeMs), ForPurge: m.GetForPurge()})
+		out.Changed = true
+	}
+	op.PausesChanged = op.PausesChanged || out.Changed
+	out.Paused = pauses.Holds(op.tx, key)
+	return out, nil
+}
+
+// undecided is the answer to an operator who would remove what a transaction may still answer.
+func (op operator) undecided() error {
+	return protocol.Invalid(`its key waits for the decision of a transaction: see "rivven-node kinds locks %s"`, op.p.Group.Kind)
+}
+
+// reject ends a deferred request for an operator.
+func (op operator) reject(open *replies.OpenRequest, reason, text string) {
+	op.deferrals.endRequest(open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
+}
+
+// dropOpen rejects a deferred request, or gives the key of an unanswered call a Failure.
+func (op operator) dropOpen(ref *protocol.Ref) error {
+	position := string(ref.GetPosition())
+	if open := replies.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && op.base.Share.Owns(open.GetKey()) {
+		if op.Gate().IsLocked(open.GetKey()) {
+			return op.undecided()
+		}
+		op.reject(open, messages.ReasonDropped, droppedText)
+		return nil
+	}
+	if a := awaited.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_CALLS && a.IsCall() && op.base.Share.Owns(a.GetKey()) {
+		op.Inbox.enqueue(op.Work.inPlaceOfAnswer(a, messages.ReasonDropped, droppedText+", but the call may still take effect"))
+		op.Work.giveUpCall(a)
+		return nil
+	}
+	return &partition.Error{Code: partition.CodeNotFound, Message: "it has been answered in the meantime"}
+}

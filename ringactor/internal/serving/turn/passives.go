@@ -1,0 +1,141 @@
+package turn
+
+import (
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// maxPassiveBytes bounds the answers in the passives of one router.
+const maxPassiveBytes = 256 << 10
+
+// answerLost stands for an answer above maxPassiveBytes.
+var answerLost = &partition.Failed{Code: partition.CodeUnavailable, Message: "the request had no effect, and its answer was lost: try again"}
+
+// Passives are the answers to a router's requests that had no effect, until the router confirms
+// them. It may send such a request again, which must not run after a later one of its key: it
+// could have an effect then. So the entry with the later one's effect stores these answers, too.
+type Passives struct {
+	byNumber map[uint64]*passive
+	last     map[string]uint64 // the number of the latest one, by key
+	order    []*passive        // oldest first
+	bytes    int
+	Low      *lowered.Limits
+}
+
+type passive struct {
+	key      string
+	number   uint64
+	previous uint64          // the number of the one before it with the same key, or 0
+	reply    *protocol.Reply // nil while the request is to be evaluated again
+	sent     bool            // the reply is final
+	unqueued bool            // it was refused on arrival, without a look at the session
+}
+
+func (ps *Passives) keep(key string, reply *protocol.Reply) *passive {
+	p := ps.byNumber[reply.Number]
+	if p == nil {
+		if ps.byNumber == nil {
+			ps.byNumber, ps.last = map[uint64]*passive{}, map[string]uint64{}
+		}
+		p = &passive{key: key, number: reply.Number, previous: ps.last[key]}
+		ps.byNumber[p.number], ps.last[key] = p, p.number
+		ps.order = append(ps.order, p)
+	}
+	ps.void(p)
+	size := reply.SizeVT()
+	if ps.bytes+size > ps.Low.Int(lowered.PassiveBytes, maxPassiveBytes) && size > len(answerLost.Message) {
+		reply = &protocol.Reply{Number: p.number, Failed: answerLost}
+		size = reply.SizeVT()
+	}
+	p.reply = reply
+	ps.bytes += size
+	return p
+}
+
+// KeepUnqueued keeps the refusal of a request on its arrival.
+func (ps *Passives) KeepUnqueued(key string, reply *protocol.Reply) {
+	if ps.byNumber[reply.Number] == nil {
+		p := ps.keep(key, reply)
+		p.sent, p.unqueued = true, true
+	}
+}
+
+func (ps *Passives) void(p *passive) {
+	ps.bytes -= p.reply.SizeVT()
+	p.reply, p.sent = nil, false
+}
+
+// MarkSent notes that the answer to a request has left, and so is final.
+func (ps *Passives) MarkSent(number uint64) {
+	if p := ps.byNumber[number]; p != nil {
+		p.sent = true
+	}
+}
+
+// VoidUnsent discards the answers that may depend on entries without an effect.
+func (ps *Passives) VoidUnsent() {
+	for _, p := range ps.order {
+		if !p.sent {
+			ps.void(p)
+		}
+	}
+}
+
+// Forget drops the answers that the router has confirmed.
+func (ps *Passives) Forget(upTo uint64) {
+	for len(ps.order) > 0 && ps.order[0].number <= upTo {
+		p := ps.order[0]
+		ps.order[0] = nil
+		ps.order = ps.order[1:]
+		ps.void(p)
+		delete(ps.byNumber, p.number)
+		if ps.last[p.key] == p.number {
+			delete(ps.last, p.key)
+		}
+	}
+}
+
+// passiveAnswer returns the earlier answer to a request without an effect, or nil if the request
+// is to be evaluated.
+func (b *Batch) passiveAnswer(r *Request) *protocol.Reply {
+	p := r.Caller.Passives.byNumber[r.Number]
+	if p == nil {
+		return nil
+	}
+	if p.reply.GetFailed() == answerLost && !b.stored[p] { // no later request has had an effect
+		r.Caller.Passives.void(p)
+	}
+	return p.reply
+}
+
+// rememberPassives adds the passives of a request's key to the session of its router.
+func (b *Batch) rememberPassives(r *Request) {
+	from, ps := r.Caller, &r.Caller.Passives
+	for p := ps.byNumber[ps.last[r.Key]]; p != nil && !b.stored[p]; p = ps.byNumber[p.previous] {
+		switch {
+		case p.reply == nil || p.number <= from.Answered:
+		case sessions.Of(b.base.Tx(), from.Node).GetIncarnation() != from.Incarnation || sessions.AnswerTo(b.base.Tx(), from.Node, p.number) == nil:
+			if b.stored == nil {
+				b.stored = map[*passive]bool{}
+			}
+			b.stored[p] = true
+			b.size += p.reply.SizeVT()
+			b.remember(from, p.reply)
+		case !p.unqueued:
+			return // those before it were stored with it
+		}
+	}
+}
+
+// remember adds an answer to the session of its router.
+func (b *Batch) remember(r *Caller, reply *protocol.Reply) {
+	for _, a := range b.Entry.Answered {
+		if a.GetNodeId() == r.Node {
+			a.Replies = append(a.Replies, reply)
+			return
+		}
+	}
+	b.Entry.Answered = append(b.Entry.Answered, &sessions.Answered{NodeId: r.Node, Incarnation: r.Incarnation, UpTo: r.Answered, Replies: []*protocol.Reply{reply}})
+}

@@ -1,0 +1,160 @@
+package turn
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// minRandomIDRetention lets a router find a late answer although the kind keeps ids only briefly.
+const minRandomIDRetention = time.Minute
+
+// deferrals keeps the requests and calls whose answers come from a later turn.
+type deferrals struct{ *Batch }
+
+func (ds deferrals) newOpenRequest(r *Request) *replies.OpenRequest {
+	open := &replies.OpenRequest{Key: r.Key, Id: r.ID, Nonce: ds.p.Runner.RandomNumber()}
+	if len(r.ID) == 0 {
+		open.Id, open.IdIsRandom = binary.BigEndian.AppendUint64([]byte{0xff}, ds.p.Runner.RandomNumber()), true // it is no text, as most ids are
+	}
+	open.Request = &messages.Pending{Message: &anypb.Any{TypeUrl: r.Message.GetTypeUrl()}, SinceMs: ds.Entry.TimeMs}
+	if r.Pending != nil {
+		open.Request = r.Pending.Moved(messages.Inbox)
+	}
+	return open
+}
+
+func deferredAnswer(open *replies.OpenRequest) *anypb.Any {
+	return consensus.Pack(&protocol.Deferred{Token: open.Token()})
+}
+
+// encodeReplies stores the request that a turn has deferred, and closes those that it answers.
+func (ds deferrals) encodeReplies(turn *Turn, e *changes) error {
+	if open := turn.deferred; open != nil {
+		replies.Table.Put(ds.fork(e), open)
+		e.answer, e.deferred, e.open = deferredAnswer(open), true, open
+	}
+	for _, a := range turn.replied {
+		open := replies.ByToken(ds.fork(e), turn.key, a.Token)
+		switch {
+		case open == nil:
+		case a.Err != nil:
+			failed := protocol.FailedFrom(turn.key, a.Err)
+			ds.closeRequest(e, open, nil, protocol.NewFailed(partition.CodeRejected, protocol.RefusalReason(a.Err), failed.GetMessage()))
+		case a.Message == nil:
+			ds.closeRequest(e, open, nil, nil)
+		default:
+			answer, err := encodeMessage("a reply", a.Message)
+			switch {
+			case err == nil:
+				ds.closeRequest(e, open, answer, nil)
+			case turn.request.hasCaller():
+				return err
+			default: // nobody would learn that the turn has failed, and the request would stay open for ever
+				ds.closeRequest(e, open, nil, protocol.NewFailed(partition.CodeRejected, messages.ReasonBadResult, err.Error()))
+			}
+		}
+	}
+	if turn.deleted {
+		spared := turn.deferred
+		if turn.orphaned {
+			spared = nil
+		}
+		ds.rejectAll(e, turn.key, spared)
+	}
+	if turn.deferred != nil && replies.Count(e.tx, turn.key) > replies.MaxPerKey {
+		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull,
+			Message: fmt.Sprintf("key %.100q has deferred %d requests, this one had no effect: try again later", turn.key, replies.MaxPerKey)}
+	}
+	return nil
+}
+
+// rejectAll rejects the open requests of a key that is deleted. spared may be nil.
+func (ds deferrals) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
+	if spared == nil && replies.Table.Len(cmp.Or(e.tx, ds.tx)) == 0 {
+		return
+	}
+	deleted, size := protocol.NewFailed(partition.CodeRejected, replies.ReasonDeleted, "the key was deleted before it answered"), 0
+	// The body of a loop over an iterator is a closure, which would move the changes of every turn to the heap.
+	for _, open := range slices.Collect(replies.Of(ds.fork(e), key)) {
+		if spared != nil && open.GetNonce() == spared.GetNonce() {
+			continue
+		}
+		// A Failure repeats the message of its call, but large ones must not keep the key from being deleted.
+		message := open.GetRequest().GetMessage()
+		size += len(message.GetValue())
+		if size > protocol.MaxMessage {
+			message.Value = nil
+		}
+		ds.closeRequest(e, open, nil, deleted)
+	}
+}
+
+// closeRequest gives an open request its answer or its failure.
+func (ds deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+	replies.Table.Delete(ds.fork(e), open.Position())
+	request := open.GetRequest()
+	switch {
+	case request.GetCall() && failed != nil:
+		e.answers = append(e.answers, ds.Outbox.answerTo(request, failureOf(request.GetMessage(), failed.GetReason(), failed.GetMessage())))
+	case request.GetCall():
+		e.answers = append(e.answers, ds.Outbox.answerTo(request, orEmpty(answer)))
+	default:
+		retention := ds.p.IDRetention
+		if open.GetIdIsRandom() {
+			retention = max(retention, minRandomIDRetention)
+		}
+		e.replied = append(e.replied, open.Token())
+		e.ids = append(e.ids, &requestids.RequestID{
+			Key: open.GetKey(), Id: open.GetId(), TimeMs: ds.nowMs() + (retention - requestids.Retention).Milliseconds(),
+			MessageType: requestids.TypeOf(request.GetMessage()), Reply: &protocol.Reply{Message: answer, Failed: failed},
+		})
+	}
+}
+
+// endRequest is closeRequest outside of a turn.
+func (ds deferrals) endRequest(open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+	var e changes
+	ds.closeRequest(&e, open, answer, failed)
+	ds.addTurn(open.GetKey(), e)
+}
+
+// addReplies adds the late answers of a turn to the entry.
+func (ds deferrals) addReplies(e changes) {
+	for _, id := range e.ids {
+		requestids.Table.Put(ds.tx, id)
+		ds.edited(id.SizeVT())
+		ds.Entry.Ids = append(ds.Entry.Ids, id)
+	}
+	for _, answer := range e.answers {
+		ds.Outbox.post(answer)
+	}
+	ds.Replied = append(ds.Replied, e.replied...)
+}
+
+// awaitReply answers a protocol.AwaitReply.
+func (ds deferrals) awaitReply(r *Request) (*anypb.Any, *partition.Failed) {
+	var m protocol.AwaitReply
+	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {
+		return nil, protocol.Failedf(partition.CodeInvalid, "the question for a deferred reply is malformed: %v", err)
+	}
+	if open := replies.ByToken(ds.tx, r.Key, m.GetToken()); open != nil {
+		return deferredAnswer(open), nil
+	}
+	if id := requestids.Get(ds.tx, r.Key, replies.IDOf(m.GetToken())); id != nil {
+		return id.GetReply().GetMessage(), id.GetReply().GetFailed()
+	}
+	return nil, protocol.Failedf(partition.CodeUnknownOutcome,
+		"key %q has accepted the request, but no longer knows it: its id has expired, or a restore or repair has undone it", r.Key)
+}

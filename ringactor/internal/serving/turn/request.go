@@ -1,0 +1,156 @@
+package turn
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Request is one request of a router, a reminder that is due, a job, or the input of a turn that one of these
+// leads to. Its evaluation doesn't change it.
+type Request struct {
+	Key     string
+	Message *anypb.Any
+	Trace   actors.TraceContext
+
+	// Of a router's request.
+	Caller    *Caller
+	Number    uint64
+	ID        []byte
+	OfRuntime bool   // it is for the partition, and not for a key
+	Modulus   uint32 // see protocol.Request
+
+	// Each of the others has one of these.
+	Reminder  *reminders.ReminderID  // is due
+	Job       func(*Batch, *Request) // work of the leader itself
+	Pending   *messages.Pending      // has its turn
+	Delivered *reminders.Reminder    // has its turn
+	IsStep    bool                   // it is one key's share of a transaction or an import
+
+	// Alone gives it an entry of its own, because a shared one was too large.
+	Alone bool
+	// Refusal is the answer in place of the handler's, unless the request has already taken effect.
+	Refusal *partition.Failed
+}
+
+// hasCaller reports whether anybody waits for the answer of a request's turn.
+func (r *Request) hasCaller() bool { return r.Caller != nil || r.IsStep || r.Pending.GetCall() }
+
+// Caller is one process of a router, as a leader knows it during its term.
+type Caller struct {
+	Node, Incarnation uint64
+	// Answered is the number up to which the router has its answers.
+	Answered uint64
+	// Ended says that a later process has replaced it.
+	Ended bool
+	// Watching says that it is to be told of the next event.
+	Watching bool
+	Passives Passives
+}
+
+// TimeRanOut is the Refusal of a request that has waited for too long.
+var TimeRanOut = &partition.Failed{Code: partition.CodeUnavailable, Message: "the request waited for its turn until its time ran out, and had no effect"}
+
+// Run evaluates a request. The reply is nil if none is expected. It may leave only once the entry is
+// committed, or for a batch without changes once the leadership is confirmed.
+func (b *Batch) Run(r *Request) *protocol.Reply {
+	reply := b.evaluate(r)
+	b.size += reply.SizeVT()
+	b.requests++
+	return reply
+}
+
+// evaluate lets each request of a router take effect at most once: the entry with its effects also
+// stores its answer, and a request that comes again gets that answer.
+func (b *Batch) evaluate(r *Request) *protocol.Reply {
+	b.Trace = cmp.Or(b.Trace, r.Trace)
+	if b.requests == 0 && !b.filling && b.hasWork() && b.p.hasUniques(b.tx) {
+		b.uniques().Declare()
+	}
+	if r.Reminder != nil {
+		b.timers.remind(r)
+		return nil
+	}
+	if r.Job != nil {
+		r.Job(b, r)
+		return nil
+	}
+	var command proto.Message
+	if r.OfRuntime && b.Split.fits(r) {
+		var reply *protocol.Reply
+		reply, command = b.serve(r)
+		if reply != nil {
+			return reply
+		}
+	}
+	switch session := sessions.Of(b.base.Tx(), r.Caller.Node); {
+	case !b.base.Share.Owns(r.Key):
+		return nil // the router sends it to the child once it knows of the split
+	case r.Caller.Ended || session.GetIncarnation() > r.Caller.Incarnation:
+		return nil // no answer is expected, and the session belongs to a later process
+	case r.Number <= r.Caller.Answered:
+		return nil // the router has given up, and the session may have forgotten an effect
+	case session.GetIncarnation() == r.Caller.Incarnation:
+		if r.Number <= session.GetUpTo() {
+			return nil
+		}
+		if earlier := sessions.AnswerTo(b.base.Tx(), r.Caller.Node, r.Number); earlier != nil {
+			return earlier
+		}
+	}
+	if earlier := b.passiveAnswer(r); earlier != nil {
+		return earlier
+	}
+	edits := b.edits
+	reply := b.handle(r, command)
+	if b.edits == edits {
+		r.Caller.Passives.keep(r.Key, reply)
+		return reply
+	}
+	b.rememberPassives(r)
+	b.remember(r.Caller, reply)
+	return reply
+}
+
+// handle evaluates a request that has no answer yet. command is its message if it is an operator's.
+func (b *Batch) handle(r *Request, command proto.Message) *protocol.Reply {
+	if reply := b.checkID(r); reply != nil {
+		return reply
+	}
+	res := b.dispatch(r, command)
+	if res.stack != "" {
+		b.Panicked = append(b.Panicked, res.of(r))
+	}
+	reply := &protocol.Reply{Number: r.Number, Message: res.answer, Failed: res.failed}
+	if res.failed == nil && len(r.ID) > 0 && !res.deferred {
+		b.addID(r, reply)
+	}
+	return reply
+}
+
+// dispatch gives a router's request to the part that it is for.
+func (b *Batch) dispatch(r *Request, command proto.Message) result {
+	switch {
+	case r.Refusal != nil:
+		return result{failed: r.Refusal}
+	case r.OfRuntime:
+		return b.operator.operate(r, command)
+	case protocol.IsAwaitReply(r.Message):
+		answer, failed := b.deferrals.awaitReply(r)
+		return result{answer: answer, failed: failed}
+	case protocol.IsReport(r.Message):
+		return result{failed: b.Work.takeReport(r)}
+	case protocol.IsForKey(r.Message):
+		return b.operator.operateKey(r)
+	}
+	return b.call(r, b.enter(r, gate.Turn))
+}

@@ -1,0 +1,149 @@
+package turn
+
+import (
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Only a request from outside is refused for lack of room. Work that was accepted waits for it, in the
+// inbox. The queues of all partitions on a node share its budget for state, and each step may use more
+// of it than the one that feeds it. So work can always move on, and the states keep some room.
+const (
+	requestQuarters = 1 // a request from outside that adds work
+	turnQuarters    = 2 // a turn that adds more work than it handles
+	inboxQuarters   = 3 // a message that moves from an outbox to an inbox
+)
+
+const (
+	// longFactor times a kind's OutboxLimit is a long outbox, and the most that one turn may add.
+	longFactor = 2
+	// fanOut is the number of messages above which a turn waits for a long outbox. Smaller turns would
+	// only wait for the backlog of other keys.
+	fanOut = 16
+	// sizeSlack is by how many bytes a turn's one message may exceed the message that it handles,
+	// without counting as more work.
+	sizeSlack = 1 << 10
+)
+
+// Queues is what a Runner knows of the queues beyond what the state says cheaply.
+type Queues interface {
+	// OtherQueues returns the messages.QueuedBytes of the other partitions on this node.
+	OtherQueues() int64
+	// Drains reports whether the oldest message of an outbox has changed lately.
+	Drains(tx *store.Tx) bool
+	// BacklogOf returns a recent result of messages.BacklogOf.
+	BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog
+	// IsCrowded reports whether the receiver of an outgoing message has a long backlog from its key.
+	IsCrowded(it *messages.Pending) bool
+}
+
+// Room judges the queues of a state.
+type Room struct {
+	Partition *Partition
+	Tx        *store.Tx
+	Budget    consensus.Budget // nil if the node has none
+}
+
+func (b *Batch) room() Room { return Room{b.p, b.tx, b.allowance.budget} }
+
+// exceeds reports whether the queues take so many quarters of the budget.
+func (r Room) exceeds(quarters int64) bool {
+	budget, ok := r.Budget.(interface{ StateLimit() uint64 })
+	return ok && messages.QueuedBytes(r.Tx)+r.Partition.Runner.OtherQueues() >= int64(budget.StateLimit()/4)*quarters //nolint:gosec // at most 1<<62
+}
+
+func (r Room) hasAny(count int) bool {
+	return max(messages.UsageOf(r.Tx, messages.Outbox).Count, messages.UsageOf(r.Tx, messages.Activities).Count) >= count
+}
+
+// RefusesRequests reports whether no request from outside may add work.
+func (r Room) RefusesRequests() bool {
+	return r.exceeds(requestQuarters) || r.hasAny(messages.MaxOpen/2)
+}
+
+// IsFull reports whether no turn may add more work than it handles.
+func (r Room) IsFull() bool { return r.exceeds(turnQuarters) || r.hasAny(messages.MaxOpen) }
+
+// isDraining reports whether the outbox is long and will soon be shorter. Nothing waits for one that
+// doesn't drain, because its receiver may be waiting for this partition.
+func (r Room) isDraining() bool {
+	u := messages.UsageOf(r.Tx, messages.Outbox)
+	return (u.Count >= longFactor*r.Partition.Settings.OutboxLimit || u.Bytes >= longFactor*messages.OutboxBytes) && r.Partition.Runner.Drains(r.Tx)
+}
+
+// AdmitsAll reports whether no turn of a message would have to wait.
+func (r Room) AdmitsAll() bool { return !r.IsFull() && !r.isDraining() }
+
+func (r Room) inboxTakes() bool {
+	if messages.UsageOf(r.Tx, messages.Inbox).Count >= r.Partition.Low.Int(lowered.Inbox, messages.MaxOpen) {
+		return false
+	}
+	return messages.HasRoom(r.Tx, messages.Inbox) || !r.exceeds(inboxQuarters) && (r.Budget == nil || r.Budget.Admit(0) == nil)
+}
+
+// checkRoom fails a turn whose messages or activities would be too many.
+func (b *Batch) checkRoom(r *Request, e changes) error {
+	if len(e.pending) == 0 || e.urgent {
+		return nil
+	}
+	var sent, started, bytes int
+	for _, it := range e.pending {
+		if it.GetPlace() == messages.Outbox {
+			sent++
+		} else {
+			started++
+		}
+		bytes += it.SizeVT()
+	}
+	if most := longFactor * b.p.Settings.OutboxLimit; max(sent, started) > most {
+		return protocol.TooLarge("the turn has %d messages and %d activities, allowed are %d of each", sent, started, most)
+	}
+	room := b.room()
+	switch {
+	case r.Caller != nil || r.IsStep:
+		return b.checkRequest(r.Key, e, sent, started)
+	case r.Pending != nil && len(e.pending) == 1 && bytes <= r.Pending.SizeVT()+sizeSlack:
+		return nil
+	case room.IsFull() || r.Pending != nil && sent > fanOut && b.hasWork() && room.isDraining():
+		return queuesFullError{noRoom("the queues of the partition's node are full")}
+	}
+	return nil
+}
+
+// checkRequest refuses a request from outside at a backlog, unless a few other keys have caused that.
+func (b *Batch) checkRequest(key string, e changes, sent, started int) error {
+	if b.room().RefusesRequests() {
+		return noRoom("the queues of the partition's node are full")
+	}
+	for _, p := range [...]struct {
+		place messages.Place
+		added int
+		what  string
+	}{{messages.Outbox, sent, "messages"}, {messages.Activities, started, "activities"}} {
+		open, limit := messages.UsageOf(b.tx, p.place), b.p.Settings.OutboxLimit
+		if p.added > 0 && open.Reaches(limit) && b.p.Runner.BacklogOf(b.tx, p.place).Facing(key, open).Reaches(limit) {
+			return noRoom("the partition has %d open %s with %d bytes", open.Count, p.what, open.Bytes)
+		}
+	}
+	for _, it := range e.pending {
+		if b.p.Runner.IsCrowded(it.Pending) {
+			return noRoom("key %.100q of kind %q has a long backlog of messages from this key", it.GetOtherKey(), it.GetOtherKind())
+		}
+	}
+	return nil
+}
+
+// queuesFullError fails a turn whose input was accepted earlier, and so waits for room.
+type queuesFullError struct{ error }
+
+func (e queuesFullError) Unwrap() error { return e.error }
+
+func noRoom(format string, args ...any) error {
+	return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: fmt.Sprintf(format, args...) + ", the turn had no effect: try again later"}
+}

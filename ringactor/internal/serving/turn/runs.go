@@ -1,0 +1,165 @@
+package turn
+
+import (
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+)
+
+// This is what package workflow needs of a turn beyond its public methods.
+
+// HasLevelRuns reports whether a turn may store what entry.LevelRuns adds.
+func HasLevelRuns(t *Turn) bool { return t.batch.hasLevelRuns() }
+
+// RandomNumber returns one that is new in each evaluation of a turn.
+func RandomNumber(t *Turn) uint64 { return t.batch.p.Runner.RandomNumber() }
+
+// WithID gives an activity an id in place of a random one.
+func WithID(id string) Option { return Option{func(w *work) { w.id = id }} }
+
+// Urge lets a turn pass long queues and the budget of the state, because it ends work.
+func Urge(t *Turn) { t.urgent = true }
+
+// Test is the test in which a partition runs.
+type Test struct {
+	// Fail fails the test. Remark tells it of something that is allowed, but probably a mistake.
+	Fail, Remark func(text string)
+}
+
+// TestOf returns nil outside of a harness and a simulation.
+func TestOf(t *Turn) *Test { return t.batch.p.Test }
+
+// Arrived describes the outcome that a turn handles.
+type Arrived struct {
+	// Message is the result or the *Failure. It is nil if a late message has neither.
+	Message proto.Message
+	// Late says that the key has had a Failure for this work already, or that the work goes on.
+	Late bool
+	// Refused says that a call has had no effect.
+	Refused    bool
+	ActivityID string
+}
+
+// ArrivedIn returns the outcome in the message of a turn.
+func ArrivedIn(t *Turn, message proto.Message) (a Arrived, err error) {
+	packed := t.request.Message
+	a.Message = message
+	if m, ok := message.(*messages.Late); ok {
+		packed, a = m.GetOutcome(), Arrived{Late: true}
+		if packed != nil {
+			a.Message, err = decode(t.batch.p.Settings.Renames, packed)
+		}
+	}
+	if _, failed := a.Message.(*Failure); failed && err == nil {
+		var stored messages.Failure
+		err = stored.UnmarshalVT(packed.GetValue())
+		a.Refused = stored.GetRefused()
+	}
+	if it := t.request.Pending; !it.IsFromKey() {
+		a.ActivityID = it.GetOtherKey()
+	}
+	return a, err
+}
+
+// Stage says how far a call or an activity has got.
+type Stage uint8
+
+// The stages.
+const (
+	Open      Stage = iota // its outcome has not reached the key
+	Lingering              // it was given up, but may still take effect
+	Deferred               // it was given up and has had its turn, but may still be answered
+)
+
+// Work is a call or an activity of a key.
+type Work struct {
+	Name  string
+	Stage Stage
+}
+
+// WorkOf returns the named work of a turn's key. That includes what the turn has started so far, but not the
+// work whose outcome it handles.
+func WorkOf(t *Turn) (all []Work) {
+	tx, handled := TxOf(t), t.request.Pending
+	for a := range awaited.Of(tx, t.key) {
+		switch {
+		case a.GetLingering().GetHandled():
+			all = append(all, Work{a.GetName(), Deferred})
+		case a.Lingers():
+			all = append(all, Work{a.GetName(), Lingering})
+		case a.GetName() != t.cause || isLate(handled): // the record of a call stays until after the turn of its answer
+			all = append(all, Work{a.GetName(), Open})
+		}
+	}
+	for it := range messages.KeptFor(tx, t.key) {
+		switch {
+		case !isOutcome(it) || it.GetNumber() == handled.GetNumber():
+		case isLate(it):
+			all = append(all, Work{it.GetName(), Lingering})
+		default:
+			all = append(all, Work{it.GetName(), Open})
+		}
+	}
+	for _, started := range [...]map[int]*work{t.sentWith, t.startedWith} {
+		for _, i := range slices.Sorted(maps.Keys(started)) {
+			all = append(all, Work{started[i].name, Open})
+		}
+	}
+	return all
+}
+
+// HasReminder reports whether the key had a reminder with a name before the turn.
+func HasReminder(t *Turn, name string) bool { return reminders.Named(TxOf(t), t.key, name) != nil }
+
+// HasReminders reports whether it had any.
+func HasReminders(t *Turn) bool {
+	for range reminders.OfKey(TxOf(t), t.key, nil) {
+		return true
+	}
+	return false
+}
+
+// Failing describes an activity that is being retried.
+type Failing struct {
+	Attempts int
+	Error    string // of the last one
+}
+
+// FailingOf returns the key's activities that have failed attempts, by name.
+func FailingOf(t *Turn) map[string]Failing {
+	all := map[string]Failing{}
+	for it := range messages.KeptFor(TxOf(t), t.key) {
+		if it.GetPlace() == messages.Activities && it.GetFailures() > 0 {
+			all[it.GetName()] = Failing{int(it.GetFailures()), it.GetError()}
+		}
+	}
+	return all
+}
+
+// AwaitAgain waits for the answer to the key's call with a name, as if the turn had made that call with
+// these options. It returns false if the call has left no record.
+func AwaitAgain(t *Turn, name string, options ...Option) bool {
+	for a := range awaited.Named(TxOf(t), t.key, name) {
+		a.Lingering, a.DeadlineMs = nil, 0
+		if w := workWith(options); w.timed {
+			a.DeadlineMs = t.batch.Work.deadlineIn(w.timeout)
+		}
+		awaited.Table.Put(TxOf(t), a)
+		return true
+	}
+	return false
+}
+
+// Forget removes the lingering records of the key's work with a name. Nothing further arrives for those.
+func Forget(t *Turn, name string) {
+	for _, a := range slices.Collect(awaited.Named(TxOf(t), t.key, name)) {
+		if a.Lingers() {
+			awaited.Table.Delete(TxOf(t), a.Position())
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package turn
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// splitter writes the entries of a split: the shares, the records that fill a child, and the sweep.
+type splitter struct{ *Batch }
+
+// isFill reports whether a request is a split.Fill.
+func isFill(r *Request) bool {
+	return r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Fill"
+}
+
+// IsForFilling reports whether a child may evaluate a request before it has its keys. Any other
+// comes from a router that knows more, and waits until this node does. A handover may instead be late,
+// from a child that was cancelled, and the fills would wait behind it for ever.
+func IsForFilling(r *Request) bool {
+	return r.Job != nil || isFill(r) || r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Handover"
+}
+
+// Takes reports whether the batch may evaluate a request.
+func (sp splitter) Takes(r *Request) bool { return !sp.filling || IsForFilling(r) }
+
+// fits reports whether the sender of a request of the runtime knows which keys the partition has.
+func (sp splitter) fits(r *Request) bool { return r.Modulus == sp.base.Share.GetModulus() || isFill(r) }
+
+// takeFill adds the records of a Fill to a child if it is the next one.
+func (sp splitter) takeFill(r *Request, m *split.Fill) (*split.Filled, *partition.Failed) {
+	share := sp.share()
+	order := cmp.Or(cmp.Compare(m.GetSource(), share.GetFilledBy()), cmp.Compare(m.GetAttempt(), share.GetAttempt()))
+	if share.GetOrigin() != sp.p.Origin {
+		order = 1
+	}
+	answer := &split.Filled{GroupId: sp.p.Group.KindID}
+	switch {
+	case r.Refusal != nil:
+		return nil, r.Refusal
+	case !sp.filling || order < 0 || m.GetSource() == 0:
+		return nil, protocol.Failedf(partition.CodeInvalid, "the attempt to fill the partition has ended")
+	case order > 0 && m.GetPosition() == 1:
+		next := &keymap.Share{Partition: sp.p.Group.Partition, Origin: sp.p.Origin, FilledBy: m.GetSource(), Attempt: m.GetAttempt()}
+		next.Sweeps = share != nil || sp.base.Bytes() > 0
+		if !next.Sweeps {
+			next.Position = 1
+		}
+		sp.setShare(next)
+	case order > 0:
+		return answer, nil
+	case !share.GetSweeps() && m.GetPosition() == share.GetPosition()+1:
+		if failed := sp.addFill(m); failed != nil {
+			return nil, failed
+		}
+	}
+	answer.Position = sp.share().GetPosition()
+	return answer, nil
+}
+
+func (sp splitter) addFill(m *split.Fill) *partition.Failed {
+	parts := make([]*entry.Entry, len(m.GetParts()))
+	for i, encoded := range m.GetParts() {
+		parts[i] = &entry.Entry{}
+		if err := parts[i].UnmarshalVT(encoded); err != nil || parts[i].HasUnknownFields() {
+			return protocol.Failedf(partition.CodeInvalid, "the records for the partition are malformed, or of a newer version")
+		}
+	}
+	if len(parts) == 0 || parts[len(parts)-1].GetClock() == nil {
+		return protocol.Failedf(partition.CodeInvalid, "the records for the partition have no clock")
+	}
+	clock, parts := parts[len(parts)-1], parts[:len(parts)-1]
+	for _, part := range parts {
+		if err := entry.CheckPart(part); err != nil {
+			return protocol.FailedFrom("", err)
+		}
+	}
+	if budget := sp.allowance.budget; budget != nil {
+		if err := budget.Admit(0); err != nil { // the records count with the parent
+			return protocol.NewFailed(partition.CodeBusy, consensus.ReasonOverBudget, err.Error())
+		}
+	}
+	sp.addParts(parts...)
+	sp.Entry.Clock, sp.Entry.TimeMs = clock.GetClock(), max(sp.Entry.TimeMs, clock.GetTimeMs())
+	share := proto.CloneOf(sp.share())
+	share.Position++
+	// The child notes that it has all its records, so that a repair can tell it from one that lacks keys.
+	if slices.ContainsFunc(parts, split.EndsCopy) {
+		share.Modulus = sp.p.Directory().Kind(sp.p.Group.Kind).FirstModulus(share.Partition)
+	}
+	sp.setShare(share)
+	return nil
+}
+
+func (sp splitter) setShare(share *keymap.Share) {
+	sp.edited(0)
+	sp.Entry.Share = share
+}
+
+// share returns the share after the changes so far.
+func (sp splitter) share() *keymap.Share { return cmp.Or(sp.Entry.Share, sp.base.Share) }
+
+func (sp splitter) addParts(parts ...*entry.Entry) {
+	for _, part := range parts {
+		sp.edited(part.SizeVT())
+		sp.Entry.Parts = append(sp.Entry.Parts, part)
+	}
+}
+
+// Reshare makes the batch one that changes only the share, and what follows from that. It reports
+// whether the partition has other keys then.
+func (sp splitter) Reshare(next *keymap.Share) (moved bool) {
+	old := sp.base.Share
+	sp.setShare(next)
+	moved = next.GetModulus() != old.GetModulus() || old.GetFilledBy() != 0 || old != nil && old.GetPartition() != next.GetPartition()
+	if moved && epochs.Present(sp.tx) != nil {
+		sp.beginEpoch() // or both halves would give out the same numbers in one epoch
+	}
+	// A repair may have made this child of an ancestor's state. The reports of gaps in that have no key,
+	// and belong to the ancestor.
+	g := sp.p.Group
+	if _, isChild := sp.p.Directory().Kind(g.Kind).Parent(g.Partition); isChild && old.GetPartition() != g.Partition {
+		for it := range messages.KeptFor(sp.tx, "") {
+			sp.Change(entry.Remove(it.GetNumber()))
+		}
+	}
+	return moved
+}
+
+// Sweep removes further records that are not of the share, and returns where to go on.
+func (sp splitter) Sweep(from split.Sweep) split.Sweep {
+	switch {
+	case !sp.share().GetSweeps():
+		return split.Sweep{}
+	case len(sp.Entry.Parts) > 0: // they are not in the base
+		return from
+	}
+	parts, done := from.Step(sp.base.Tx(), sp.share(), sp.p.Low)
+	sp.addParts(parts...)
+	if done != nil {
+		sp.setShare(done)
+	}
+	return from
+}

@@ -1,0 +1,44 @@
+package turn
+
+import (
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+)
+
+const (
+	// recordsPerStep bounds the records that one step of a job or a purge looks at.
+	recordsPerStep = 2048
+	// indexedPerStep is the same for the keys whose index entries it computes.
+	indexedPerStep = 512
+)
+
+// step bounds the work of one request that walks through records. It always allows the first one.
+type step struct {
+	b          *Batch
+	r          *Request
+	edits      int // of the batch at the beginning
+	seen, most int
+	// runsApp says that even a record that stays as it is may take long.
+	runsApp bool
+}
+
+func (b *Batch) newStep(r *Request) *step {
+	return &step{b: b, r: r, edits: b.edits, most: recordsPerStep}
+}
+
+func (b *Batch) newIndexStep(r *Request) *step {
+	s := b.newStep(r)
+	s.most, s.runsApp = b.p.Low.Int(lowered.StepRecords, indexedPerStep), true
+	return s
+}
+
+func (s *step) hasChanged() bool { return s.b.edits != s.edits }
+
+// goesOn reports whether the step may look at another record, and counts that.
+func (s *step) goesOn() bool {
+	s.seen++
+	hasWorked := s.seen > 1 && (s.runsApp || s.hasChanged())
+	return s.seen <= s.most && (!hasWorked || !s.b.leavesRest(s.r))
+}
+
+// leavesRest reports whether a request that has had a turn is to have no further one.
+func (b *Batch) leavesRest(r *Request) bool { return r.Alone || b.Full() || b.p.Runner.TimeIsUp() }

@@ -1,0 +1,86 @@
+package turn
+
+import (
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// TxOf returns the transaction of a turn, in which it reads and changes plain tables. The changes take
+// effect with the turn, or not at all.
+func TxOf(t *Turn) *store.Tx {
+	switch {
+	case t.ended:
+		panic(items.ErrEnded)
+	case t.tx != nil:
+	case t.batch != nil:
+		t.tx = t.batch.tx.Fork()
+	default:
+		t.tx = new(store.Tx).Fork()
+	}
+	return t.tx
+}
+
+// RemovedOf returns Settings.Removed of a turn's kind.
+func RemovedOf(t *Turn) []string {
+	if t.batch == nil {
+		return nil
+	}
+	return t.batch.p.Settings.Removed
+}
+
+// MemoryOf returns the fields that a turn has read and its program doesn't know.
+func MemoryOf(t *Turn) *plain.Memory { return &t.unknown }
+
+// EncodedMessageOf returns the message of a turn as it has arrived, with the fields that the program doesn't know.
+func EncodedMessageOf(t *Turn) []byte { return t.request.Message.GetValue() }
+
+// ItemsOf returns the items of a turn's key.
+func ItemsOf(t *Turn) *items.Draft {
+	switch tx := TxOf(t); {
+	case t.draft != nil:
+	case t.batch != nil:
+		t.draft = t.batch.newDraft(tx, t.key)
+	default:
+		t.draft = items.NewDraft(tx, t.key, nil)
+	}
+	return t.draft
+}
+
+func (b *Batch) newDraft(fork *store.Tx, key string) *items.Draft {
+	return items.NewDraft(fork, key, func(name string) string { return string(b.p.Settings.Renames.CurrentName(name)) })
+}
+
+// clearItems removes all items of the key. It costs nothing in a partition that has none.
+func (t *Turn) clearItems() {
+	if !t.ended && (t.draft != nil || t.batch != nil && items.Table.Len(t.batch.tx) > 0) {
+		ItemsOf(t).ClearAll()
+	}
+}
+
+// end returns why the turn's items have failed, also if the handler has recovered from that.
+func (t *Turn) end() error {
+	t.ended, t.batch = true, nil
+	return t.draft.End()
+}
+
+// checkWrites refuses changes of a fork that older nodes can't apply, or that no node would. Otherwise
+// the group would refuse the whole entry, with the turns of other callers.
+func (b *Batch) checkWrites(fork *store.Tx, draft *items.Draft) error {
+	if b.Entry.Clock == nil && len(draft.Changes()) > 0 {
+		return &partition.Error{Code: partition.CodeUnavailable, Message: "items need feature level 3: upgrade or remove all older nodes"}
+	}
+	for _, c := range fork.Changes() {
+		if err := c.Check(); err != nil {
+			return protocol.TooLarge("%v", err)
+		}
+		if level := c.Level(); b.level < level {
+			return &partition.Error{Code: partition.CodeUnavailable, Message: fmt.Sprintf("the turn needs feature level %d: upgrade or remove all older nodes", level)}
+		}
+	}
+	return nil
+}

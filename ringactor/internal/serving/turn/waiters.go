@@ -1,0 +1,91 @@
+package turn
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// waiters lets work wait in line at a key that is locked or is catching up. Messages and prepares wait in a lane of the
+// inbox that belongs to the key, reminders are held as in a pause, and the requests of routers wait in the leader's memory.
+type waiters struct {
+	*Batch
+	touched []string // see TakeTouched
+}
+
+// waiter is a reminder or a record of the inbox that waits for its turn. The zero value is none.
+type waiter struct {
+	reminder *reminders.Reminder
+	message  *messages.Pending
+}
+
+func (w waiter) exists() bool { return w != waiter{} }
+
+// IsCatchingUp reports whether a key has the condition gate.CatchingUp, which [waiters.Wake] ends.
+func (ws *waiters) IsCatchingUp(key string) bool { return ws.expiry.firstOverdue(key).exists() }
+
+// LockedFor returns the age of a key's lock.
+func (ws *waiters) LockedFor(key string) time.Duration {
+	return time.Duration(ws.Entry.TimeMs-transactions.LockOf(ws.tx, key).GetSinceMs()) * time.Millisecond
+}
+
+// NeedsKey reports whether a router's request has to wait while its key is locked.
+func NeedsKey(r *Request) bool {
+	return r.Caller != nil && !r.OfRuntime && r.Refusal == nil && !protocol.IsAwaitReply(r.Message) && !protocol.IsReport(r.Message)
+}
+
+// lockedOut returns the record with which a message waits in the inbox until its key is free.
+func (ws *waiters) lockedOut(it *messages.Pending) *messages.Pending {
+	it = it.Rescheduled(0)
+	it.LockedOut = true
+	ws.touch(it.GetKey())
+	return it
+}
+
+// touch notes that a key has been unlocked, or that something has begun to wait for it.
+func (ws *waiters) touch(key string) { ws.touched = append(ws.touched, key) }
+
+// TakeTouched returns those keys since its last call. The runner must see to it that [waiters.Wake] is called for each
+// that has waiters.
+func (ws *waiters) TakeTouched() []string {
+	keys := ws.touched
+	ws.touched = nil
+	return keys
+}
+
+// HasWaiters reports whether messages, prepares or reminders wait for a key.
+func (ws *waiters) HasWaiters(key string) bool { return ws.firstWaiter(key).exists() }
+
+// firstWaiter leaves out the reminders of a paused key, which the job [release] looks after.
+func (ws *waiters) firstWaiter(key string) waiter {
+	switch ws.Gate().Judge(key, gate.Turn) {
+	case gate.Moved:
+		return waiter{}
+	case gate.Open, gate.Locked:
+		if first := cmp.Or(ws.expiry.firstOverdue(key), waiter{reminder: reminders.FirstHeld(ws.tx, key)}); first.exists() {
+			return first
+		}
+	}
+	return waiter{message: messages.FirstLockedOut(ws.tx, key)}
+}
+
+// Wake gives their turns to those that wait for the key of a job, until one of them locks it again.
+func (ws *waiters) Wake(r *Request) {
+	for step := ws.newStep(r); !ws.Gate().IsLocked(r.Key) && step.goesOn(); {
+		first := ws.firstWaiter(r.Key)
+		if !first.exists() {
+			break
+		}
+		if first.reminder != nil {
+			ws.timers.offer(first.reminder, r.Refusal)
+		} else {
+			ws.Inbox.RetryInbox(r, first.message.GetNumber())
+		}
+	}
+	ws.touch(r.Key)
+}

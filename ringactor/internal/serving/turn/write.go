@@ -1,0 +1,218 @@
+package turn
+
+import (
+	"bytes"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// maxTurnBytes bounds what one turn adds to an entry. It is the largest command of a group.
+const maxTurnBytes = items.MaxWritten
+
+// maxDerivingEntry is the size of an entry above which keys are only marked. An import or a transaction
+// adds many keys to one entry, and their index entries may be larger than their states.
+const maxDerivingEntry = 2 * batchBytes
+
+// errClaims is the answer to an operator's request to a partition, which can't wait for a transaction.
+var errClaims = &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonClaims, Message: "the change concerns a unique value, which this program can't do: upgrade it"}
+
+// changes is what one turn is about to change. The turn has written items and the records of plain
+// tables to a fork. The rest is encoded, and gets its numbers only when the turn is admitted.
+type changes struct {
+	tx    *store.Tx    // nil if the turn has not needed a fork
+	draft *items.Draft // nil if it has not used the items of its key
+
+	before, after []byte // the state of the key
+	answer        *anypb.Any
+	deleted       bool // the handler has deleted the key
+	urgent        bool // see Urge
+
+	added     []*reminders.Reminder
+	cancelled bool     // the earlier reminders of the key are removed
+	names     []string // or those with these names
+
+	pending []newWork // messages and activities
+	events  []*events.Event
+
+	deferred bool                    // answer is a protocol.Deferred
+	answers  []*messages.Pending     // to calls that earlier turns have deferred
+	ids      []*requestids.RequestID // the same for requests from outside
+	replied  []string                // the tokens of those
+	open     *replies.OpenRequest    // the request that it defers
+
+	claims     claims.Edit // the unique values that it claims and releases
+	ownRecords int         // how many changes of tx are not derived from the others
+	byRuntime  bool        // no handler has run
+	onlyClaims bool        // the key itself stays as it is
+	checks     bool        // the answer is that of the value
+}
+
+// write is the one way in which a key changes. It adds changes to the entry, or begins the transaction that
+// they need. After a failure it has done neither.
+func (b *Batch) write(r *Request, e *changes) result {
+	if err := b.vet(r, e); err != nil {
+		return failure(r.Key, err)
+	}
+	if len(e.claims.Steps) > 0 {
+		return b.chain.transactTurn(r, e)
+	}
+	b.apply(r.Key, e, func() *history.PastTurn { return b.describeTurn(r, e) })
+	return result{answer: e.answer, deferred: e.deferred}
+}
+
+// vet completes the changes of a turn, and returns why they may not take effect.
+func (b *Batch) vet(r *Request, e *changes) error {
+	if err := b.claimValues(r, e); err != nil {
+		return err
+	}
+	e.ownRecords = len(e.tx.Changes())
+	if err := b.derive(r.Key, e, false); err != nil {
+		return err
+	}
+	if err := b.checkLimits(r, *e); err != nil {
+		return err
+	}
+	if err := b.checkRoom(r, *e); err != nil {
+		return err
+	}
+	return b.admit(r, *e)
+}
+
+// claimValues adds to a turn the unique values that it claims and releases.
+func (b *Batch) claimValues(r *Request, e *changes) error {
+	if b.p.hasUniques(b.tx) && !bytes.Equal(e.before, e.after) {
+		if err := b.uniques().Follow(&e.claims, r.Key, e.before, e.after); err != nil {
+			return err
+		}
+	}
+	if r.OfRuntime && len(e.claims.Steps) > 0 {
+		return errClaims
+	}
+	for _, claim := range e.claims.Claims {
+		claims.Set(b.fork(e), claim)
+	}
+	return nil
+}
+
+// derive adds a key's index entries and its stamp to its changes. It can't fail once these are decided.
+func (b *Batch) derive(key string, e *changes, decided bool) error {
+	if !indexes.HasCatalog(b.tx) || e.onlyClaims {
+		return nil
+	}
+	c := indexes.Change{Key: key, State: e.after, StateChanged: !bytes.Equal(e.before, e.after), Decided: decided, MarksOnly: b.size > maxDerivingEntry}
+	if !c.StateChanged && len(e.draft.Changes()) == 0 {
+		return nil
+	}
+	if decided && c.StateChanged {
+		err := b.screenEdit(key, e.after)
+		c.MarksOnly = c.MarksOnly || err != nil
+	}
+	return b.indexes.Follow(b.fork(e), c)
+}
+
+// apply adds changes that have been vetted to the entry, and to the history of their key.
+func (b *Batch) apply(key string, e *changes, describe func() *history.PastTurn) {
+	edits := b.edits
+	b.addTurn(key, *e)
+	b.noteTurn(key, e.deleted, b.edits != edits && !e.byRuntime, describe)
+}
+
+// addTurn adds all that a turn changes to the entry.
+func (b *Batch) addTurn(key string, e changes) {
+	b.join(e.tx, e.draft) // first, because the fork has none of what follows
+	if !bytes.Equal(e.before, e.after) {
+		b.setState(key, e.after)
+	}
+	b.timers.removeReplaced(key, e)
+	for _, reminder := range e.added {
+		b.timers.addReminder(reminder)
+	}
+	b.Outbox.addPending(e.pending)
+	b.deferrals.addReplies(e)
+	b.publish(e.events)
+}
+
+// checkLimits refuses a turn that doesn't fit into an entry or into the partition.
+func (b *Batch) checkLimits(r *Request, e changes) error {
+	size := len(e.answer.GetValue())
+	if len(e.after) > protocol.MaxState || size > protocol.MaxMessage {
+		return protocol.TooLarge("the new state has %d bytes and the answer %d, allowed are %d and %d", len(e.after), size, protocol.MaxState, protocol.MaxMessage)
+	}
+	if len(e.added)+len(e.pending)+len(e.events)+e.draft.Written()+e.tx.Written() == 0 {
+		return nil
+	}
+	if !bytes.Equal(e.before, e.after) {
+		size += len(e.after)
+	}
+	for _, reminder := range e.added {
+		size += reminder.SizeVT()
+	}
+	size += e.effectBytes() + e.draft.Written() + e.tx.Written()
+	if size > maxTurnBytes {
+		return protocol.TooLarge("the new state, the answer, the items, %d reminders and %d messages, activities and events have %d bytes together, allowed are %d",
+			len(e.added), len(e.pending)+len(e.events), size, maxTurnBytes)
+	}
+	if b.p.Settings.Workflow.Is() { // its reminders are the runtime's timers, which only the budget bounds
+		return nil
+	}
+	return b.timers.checkReminderCount(r.Key, e, reminders.Max)
+}
+
+// effectBytes is about what the messages, activities and events of a turn add to an entry.
+func (e *changes) effectBytes() (size int) {
+	for _, it := range e.pending {
+		size += it.SizeVT() + 2*entry.RecordBytes + it.awaited.SizeVT()
+	}
+	for _, it := range e.answers {
+		size += it.SizeVT() + 2*entry.RecordBytes
+	}
+	for _, id := range e.ids {
+		size += id.SizeVT() + entry.RecordBytes
+	}
+	for _, event := range e.events {
+		size += event.SizeVT() + entry.RecordBytes
+	}
+	return size
+}
+
+// isUsed reports whether a key has a state, items or reminders after the changes so far.
+func (b *Batch) isUsed(key string) bool {
+	return len(keystates.Get(b.tx, key)) > 0 || len(items.Of(b.tx, key)) > 0 || key != "" && reminders.NextKey(b.tx, key) == key
+}
+
+// deleteKey removes all that the key of a request has, without its handler.
+func (b *Batch) deleteKey(r *Request) result {
+	key := r.Key
+	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 && !history.Has(b.tx, key) {
+		return result{failed: protocol.Failedf(partition.CodeNotFound, "key %.100q has no state, items or reminders", key)}
+	}
+	e := changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork(), byRuntime: true}
+	e.draft = b.newDraft(e.tx, key)
+	if err := e.draft.Try(e.draft.ClearAll); err != nil {
+		return failure(key, err)
+	}
+	b.deferrals.rejectAll(&e, key, nil)
+	history.Clear(e.tx, key)
+	return b.write(r, &e)
+}
+
+// reclaiming returns the changes of a key that keeps its state, and only claims or releases unique values.
+func (b *Batch) reclaiming(key string, edit claims.Edit) *changes {
+	state := keystates.Get(b.tx, key)
+	return &changes{before: state, after: state, claims: edit, byRuntime: true, onlyClaims: true}
+}

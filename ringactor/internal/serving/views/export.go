@@ -1,0 +1,105 @@
+package views
+
+import (
+	"cmp"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const (
+	// maxExportRecord is the size beyond which a key's reminders and items continue in another
+	// record. So each record fits a request and a turn.
+	maxExportRecord = 512 << 10
+	// reminderRecordBytes is about what a reminder adds to a line beside the application's data.
+	reminderRecordBytes = 128
+)
+
+func (v *Partition) exportKeys(m *protocol.ExportKeys) *protocol.ExportPage {
+	page, size, from := &protocol.ExportPage{}, 0, m.GetFrom()
+	add := func(from *protocol.Bookmark, state []byte) {
+		record, next := v.recordOf(from, state)
+		if record.State != nil || len(record.Reminders)+len(record.Collections) > 0 {
+			page.Records = append(page.Records, record)
+		}
+		size += record.SizeVT()
+		page.Next = cmp.Or(next, &protocol.Bookmark{Key: from.GetKey()})
+	}
+	if from.GetAfter() != nil && v.State.Share.Owns(from.GetKey()) {
+		add(from, nil)
+		return page
+	}
+	for key, state := range v.usedKeys(m.GetPrefix(), from.GetKey()) {
+		if len(page.Records) == v.Low.Int(lowered.PageKeys, MaxPageKeys) || size > shownPageBytes {
+			return page
+		}
+		add(&protocol.Bookmark{Key: key}, state)
+		if page.Next.After != nil {
+			return page
+		}
+	}
+	page.Next = nil
+	return page
+}
+
+// recordOf returns the first record of a bookmark's key, which has the state, or the one that
+// continues there. next is where the key continues, and nil if nothing is left of it.
+func (v *Partition) recordOf(from *protocol.Bookmark, state []byte) (record *protocol.KeyRecord, next *protocol.Bookmark) {
+	key, after := from.GetKey(), from.GetAfter()
+	record, rest := &protocol.KeyRecord{Key: key, Continues: after != nil}, &protocol.Ref{}
+	if from.GetCollection() != "" {
+		return record, v.exportItems(record, 0, from)
+	}
+	size := 0
+	if len(state) > 0 {
+		record.State = exactly(v.showState(state))
+		size = max(record.State.SizeVT(), len(state))
+	}
+	for r := range v.remindersAfter(key, after) {
+		added := &protocol.ReminderRecord{
+			Name: r.GetName(), DueMs: reminders.WallMs(r), Relative: r.GetId().GetRelative(), EveryMs: r.GetEveryMs(), Cron: r.GetCron(),
+			Message: exactly(v.exportMessage(r.GetMessage())),
+		}
+		grown := size + max(added.SizeVT(), r.SizeVT()) + reminderRecordBytes
+		if size > 0 && grown > v.Low.Int(lowered.ExportRecordBytes, maxExportRecord) {
+			return record, &protocol.Bookmark{Key: key, After: rest}
+		}
+		record.Reminders = append(record.Reminders, added)
+		size, rest = grown, Waiting{Reminder: r}.Ref()
+	}
+	return record, v.exportItems(record, size, nil)
+}
+
+// itemRecordBytes is about what an item adds to a line beside its name and its value.
+const itemRecordBytes = 2 * items.ItemBytes
+
+// exportItems adds the items after a bookmark to a record that has a size so far. It returns where
+// they continue, and nil if none is left.
+func (v *Partition) exportItems(record *protocol.KeyRecord, size int, from *protocol.Bookmark) (rest *protocol.Bookmark) {
+	for _, c := range items.Of(v.tx(), record.GetKey()) {
+		if c.GetName() < from.GetCollection() {
+			continue
+		}
+		after, view := "", v.viewOfCollection(c)
+		if c.GetName() == from.GetCollection() {
+			after = string(from.GetItem())
+		}
+		heading := view.SizeVT()
+		for name, value := range items.In(v.tx(), c, rangeAfter(after)) {
+			shown := showItem(view, name, value)
+			exactly(shown.Value)
+			grown := size + heading + max(shown.SizeVT(), len(name)+len(value)) + itemRecordBytes
+			if size > 0 && grown > v.Low.Int(lowered.ExportRecordBytes, maxExportRecord) {
+				return &protocol.Bookmark{Key: record.GetKey(), After: &protocol.Ref{}, Collection: c.GetName(), Item: []byte(after)}
+			}
+			if len(view.Items) == 0 {
+				record.Collections = append(record.Collections, view)
+			}
+			view.Items = append(view.Items, shown)
+			size, heading, after = grown, 0, name
+		}
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package events
+
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+// slack is for how long an event may outlive its time, so that one entry drops many.
+const slack = 5 * time.Second
+
+// Retention says for how long a partition keeps its events, and how many bytes of them.
+type Retention struct {
+	Time  time.Duration
+	Bytes int64
+}
+
+// Exceeded reports whether events are to be dropped. nowMs is the partition's elapsed time.
+func (r Retention) Exceeded(tx *store.Tx, nowMs int64) bool {
+	for oldest := range After(tx, "", 0) {
+		age := time.Duration(nowMs-oldest.GetElapsedMs()) * time.Millisecond
+		return int64(Bytes.Get(tx)) > r.Bytes || age-slack > r.Time
+	}
+	return false
+}
+
+// LastToDrop returns the number up to which events are to be dropped, which are at most limit.
+func (r Retention) LastToDrop(tx *store.Tx, nowMs int64, limit int) (upTo uint64) {
+	keep, bytes, count := r.Bytes, int64(Bytes.Get(tx)), 0
+	if bytes > keep {
+		keep -= keep / 8 // or each event would be followed by an entry that drops one
+	}
+	for e := range After(tx, "", 0) {
+		if count == limit || bytes <= keep && nowMs-e.GetElapsedMs() <= r.Time.Milliseconds() {
+			break
+		}
+		bytes -= e.Memory()
+		count++
+		upTo = e.GetNumber()
+	}
+	return upTo
+}
+
+// Drop removes the events up to a number.
+func Drop(tx *store.Tx, upTo uint64) {
+	for e := range After(tx, "", 0) {
+		if e.GetNumber() > upTo {
+			return
+		}
+		Remove(tx, e.GetNumber())
+		Dropped.Set(tx, e.GetNumber())
+	}
+}

@@ -1,0 +1,150 @@
+package indexes
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// The marks.
+const (
+	Stale  = Mark_MARK_STALE
+	Failed = Mark_MARK_FAILED
+)
+
+// A position within an index is an encoded tuple, endOfTuple and the key. In byValue it follows the id
+// of the index. A position in marks is that id, the mark and the key.
+var (
+	// Table has a record for each key that has entries or marks. Its position is the key.
+	Table = store.Declare(store.Spec[*Indexed]{
+		ID: 140, Key: (*Indexed).GetKey, OwnerAt: func(key string) string { return key }, Lists: []*store.List[*Indexed]{byValue, marks},
+		Reads: func(key string, _ []byte) (string, bool) { return key, true },
+	})
+	byValue = &store.List[*Indexed]{ID: 141, Keys: func(x *Indexed) (all []string) {
+		for _, in := range x.GetIndexes() {
+			for _, tuple := range in.GetTuples() {
+				all = append(all, prefixOf(in.GetIndex())+string(tuple)+endOfTuple+x.GetKey())
+			}
+		}
+		return all
+	}}
+	marks = &store.List[*Indexed]{ID: 142, Keys: func(x *Indexed) (all []string) {
+		for _, in := range x.GetIndexes() {
+			if in.GetMark() != Mark_MARK_NONE {
+				all = append(all, prefixOfMarks(in.GetIndex(), in.GetMark())+x.GetKey())
+			}
+		}
+		return all
+	}}
+)
+
+func prefixOf(id uint32) string { return string(binary.BigEndian.AppendUint32(make([]byte, 0, 4), id)) }
+
+func prefixOfMarks(id uint32, mark Mark) string { return prefixOf(id) + string(rune(mark)) }
+
+// Set replaces all that the indexes have of a key. It writes nothing if that stays the same.
+func Set(tx *store.Tx, key string, all []*Entries) {
+	x := &Indexed{Key: key, Indexes: slices.DeleteFunc(all, (*Entries).isEmpty)}
+	if len(x.Indexes) == 0 {
+		Table.Delete(tx, key)
+	} else if old, _ := Table.Rows(tx).Get(key); len(old) != x.SizeVT() || !bytes.Equal(old, records.Encode(x)) {
+		Table.Put(tx, x)
+	}
+}
+
+func (x *Entries) isEmpty() bool { return len(x.GetTuples()) == 0 && x.GetMark() == Mark_MARK_NONE }
+
+// In returns what an index has of the key, or nil. x may be nil.
+func (x *Indexed) In(id uint32) *Entries {
+	for _, in := range x.GetIndexes() {
+		if in.GetIndex() == id {
+			return in
+		}
+	}
+	return nil
+}
+
+// Positions iterates over the positions of an index within a span.
+func Positions(tx *store.Tx, id uint32, within Span, descending bool) iter.Seq[string] {
+	prefix := prefixOf(id)
+	all := byValue.Rows(tx).Range(prefix, prefix+within.From)
+	if descending {
+		all = byValue.Rows(tx).Backward(prefix, prefix+within.To)
+	}
+	return func(yield func(string) bool) {
+		all(func(at string, _ []byte) bool { return within.Contains(at[len(prefix):]) && yield(at[len(prefix):]) })
+	}
+}
+
+// Marked iterates in order over the keys after one that have a mark in an index.
+func Marked(tx *store.Tx, id uint32, mark Mark, after string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if rows := marks.Rows(tx); rows.Len() > 0 {
+			prefix := prefixOfMarks(id, mark)
+			rows.Range(prefix, prefix+after+"\x00")(func(at string, _ []byte) bool { return yield(at[len(prefix):]) })
+		}
+	}
+}
+
+// FirstMarked returns "" unless a key of a share has a mark in the index. x may be nil.
+func (x *Index) FirstMarked(tx *store.Tx, share *keymap.Share, mark Mark) string {
+	for key := range Marked(tx, x.GetId(), mark, "") {
+		if share.Owns(key) {
+			return key
+		}
+	}
+	return ""
+}
+
+// AnyKey returns a key of which an index has entries or a mark, "" if there is none.
+func AnyKey(tx *store.Tx, id uint32) string {
+	for position := range Positions(tx, id, Whole, false) {
+		return KeyAt(position)
+	}
+	for _, mark := range [...]Mark{Stale, Failed} {
+		for key := range Marked(tx, id, mark, "") {
+			return key
+		}
+	}
+	return ""
+}
+
+// Count returns the number of entries, and that of marks, in all indexes.
+func Count(tx *store.Tx) (entries, marked int) { return byValue.Rows(tx).Len(), marks.Rows(tx).Len() }
+
+// Compare returns how what an index has of a key differs from what the key's state gives, "" if it doesn't. A
+// key that waits for an update is no fault, because no query is answered meanwhile.
+func Compare(tx *store.Tx, key string, id uint32, want *Entries) string {
+	got := Table.Get(tx, key).In(id)
+	switch {
+	case want.GetMark() == Failed:
+		return want.GetError()
+	case got.GetMark() == Failed:
+		return got.GetError()
+	case got.GetMark() == Stale:
+		return ""
+	case !slices.EqualFunc(got.GetTuples(), want.GetTuples(), bytes.Equal):
+		return "the index has " + got.describe() + ", but the state gives " + want.describe()
+	}
+	for _, at := range byValue.Keys(&Indexed{Key: key, Indexes: []*Entries{got}}) {
+		if _, ok := byValue.Rows(tx).Get(at); !ok {
+			return "a query would miss one of " + got.describe()
+		}
+	}
+	return ""
+}
+
+func (x *Entries) describe() string {
+	var all []string
+	for _, tuple := range x.GetTuples() {
+		all = append(all, "("+strings.Join(TextsAt(string(tuple)), ", ")+")")
+	}
+	return cmp.Or(strings.Join(all, " "), "nothing")
+}

@@ -1,0 +1,105 @@
+package indexes
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/spelling"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+// Held is an encoded value of an entry, which stands for the type that its index holds in that place. It is
+// empty if the entry has fewer values.
+type Held string
+
+// HeldAt returns the value with a number at a position.
+func HeldAt(position string, number int) Held {
+	value, rest := cut(position)
+	for range number {
+		value, rest = cut(rest)
+	}
+	return Held(value)
+}
+
+// SpansToSample returns where to look for an entry that says how a value after some equal ones is meant, the best place
+// first. isNext says that the value follows those directly.
+func SpansToSample(equal []any, value any, isNext bool) (spans []Span) {
+	within := func(prefix string) Span { return Span{prefix, prefix + aboveTags} }
+	prefix, _ := Encode(equal) // Parse returns no other types
+	encoded, _ := Encode([]any{value})
+	if value == nil || len(prefix)+len(encoded) > MaxTuple {
+		return nil
+	}
+	if ofType := string(prefix) + string(encoded[:1]); isNext {
+		spans = append(spans, within(string(prefix)+string(encoded)), Span{ofType, successor(ofType)})
+	}
+	return append(spans, within(string(prefix)))
+}
+
+var uuidText = regexp.MustCompile(`^(?i:urn:uuid:)?\{?([[:xdigit:]]{8})-?([[:xdigit:]]{4})-?([[:xdigit:]]{4})-?([[:xdigit:]]{4})-?([[:xdigit:]]{12})\}?$`)
+
+const uuidBytes = 16
+
+// isUUID reports whether the value has 16 bytes that are no text. A UUID is stored as its bytes, like a string.
+func (h Held) isUUID() bool {
+	return h != "" && h[0] == tagText && len(table.Text(string(h[1:]))) == uuidBytes && isBinary(table.Text(string(h[1:])))
+}
+
+func isBinary(text string) bool {
+	return strings.ContainsFunc(text, func(r rune) bool { return r == unicode.ReplacementChar || unicode.IsControl(r) && !unicode.IsSpace(r) })
+}
+
+// Convert returns what a text means for the held type. value is what [Parse] has made of it. The error says what the type is.
+func (h Held) Convert(text string, value any, now time.Time) (any, error) {
+	isQuoted := strings.HasPrefix(text, `"`) // it may be meant as bytes
+	if unquoted, isString := value.(string); isString {
+		text = unquoted
+	}
+	encoded, _ := Encode([]any{value})
+	switch parts := uuidText.FindStringSubmatch(text); {
+	case h.isUUID() && parts != nil:
+		return hex.DecodeString(strings.Join(parts[1:], ""))
+	case h.isUUID() && (!isQuoted || len(text) > uuidBytes && strings.Count(text, "-") == 4):
+		return nil, errors.New("is a UUID: want one such as 123e4567-e89b-12d3-a456-426614174000")
+	case h == "" || h[0] == tagNil || h[0] == encoded[0]:
+		return value, nil
+	case h[0] == tagText:
+		return text, nil
+	case h[0] == tagTime:
+		at, err := spelling.Time(text, now)
+		if err != nil || encoded[0] == tagNumber {
+			return nil, fmt.Errorf("is a time: %w", spelling.ErrTime)
+		}
+		return at, nil
+	case h[0] == tagNumber && number.MatchString(text):
+		return parseNumber(text)
+	case h[0] == tagNumber:
+		return nil, errors.New("is a number: want one such as -1.5, with a duration in nanoseconds and an enum as its number")
+	}
+	return nil, errors.New("is a bool: want true or false")
+}
+
+// CheckPrefix returns why no value of the held type begins with a text.
+func (h Held) CheckPrefix(text string) error {
+	if h == "" || h[0] == tagNil || h[0] == tagText && (!h.isUUID() || strings.Trim(text, "0123456789abcdefABCDEF-") != "") {
+		return nil
+	}
+	return errors.New("is no string: give a lower and an upper bound instead")
+}
+
+// ShownAt is [TextsAt] with UUIDs in their usual form, which [Held.Convert] reads.
+func ShownAt(position string) []string {
+	texts := TextsAt(position)
+	for i := range texts {
+		if held := HeldAt(position, i); held.isUUID() {
+			b := table.Text(string(held[1:]))
+			texts[i] = fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+		}
+	}
+	return texts
+}

@@ -1,0 +1,51 @@
+package items
+
+import (
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+const (
+	maxCollectionName = 64
+	numberBytes       = 8
+)
+
+// validCollection allows the names that kinds may have.
+func validCollection(name string) bool {
+	return name != "" && len(name) <= maxCollectionName && !strings.ContainsFunc(name, func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '_' && r != '-'
+	})
+}
+
+func validName(name string, numbered bool) bool {
+	if numbered {
+		return len(name) == numberBytes
+	}
+	return name != "" && len(name) <= MaxName && utf8.ValidString(name)
+}
+
+// NameOf returns the stored name of a number. Such names have the order of their numbers.
+func NameOf(number uint64) string { return make(table.Key, 0, numberBytes).Uint(number).String() }
+
+// NumberOf is the inverse of NameOf.
+func NumberOf(name string) uint64 { return table.Uint(name) }
+
+// Text returns a stored name as people write it: a number is decimal.
+func Text(name string, numbered bool) string {
+	if numbered {
+		return strconv.FormatUint(NumberOf(name), 10)
+	}
+	return name
+}
+
+// ParseText is the inverse of Text. It reports false for what is no number and should be one.
+func ParseText(text string, numbered bool) (name string, ok bool) {
+	if !numbered {
+		return text, true
+	}
+	number, err := strconv.ParseUint(text, 10, 64)
+	return NameOf(number), err == nil
+}

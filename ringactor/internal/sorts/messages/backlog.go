@@ -1,0 +1,72 @@
+package messages
+
+import (
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+const (
+	// heavyShare says that a source is heavy from this fraction of a backlog on.
+	heavyShare = 8
+	// backlogExamined bounds the records that BacklogOf reads.
+	backlogExamined = 100_000
+)
+
+// Source is what a backlog is blamed on: a key, and in the inbox a pair of keys.
+type Source struct{ Key, OtherKind, OtherKey string }
+
+// Pair returns the two keys of a message.
+func (x *Pending) Pair() Source { return Source{x.GetKey(), x.GetOtherKind(), x.GetOtherKey()} }
+
+// Backlog says who has filled a place. The zero value blames nobody in particular.
+type Backlog struct {
+	// Heavy has the few sources that each have a large part of the records, and Usage counts those records.
+	Heavy map[Source]bool
+	Usage Usage
+}
+
+// BacklogOf looks at the oldest records of a place.
+func BacklogOf(tx *store.Tx, place Place) Backlog {
+	records := Kept(tx, 0)
+	if place == Outbox {
+		records = Outgoing(tx, 0)
+	}
+	bySource, left := map[Source]Usage{}, backlogExamined
+	var sources []Source
+	var all Usage
+	for it := range records {
+		if left == 0 {
+			break
+		}
+		left--
+		if it.GetPlace() != place {
+			continue
+		}
+		source := Source{Key: it.GetKey()}
+		if place == Inbox {
+			source = it.Pair()
+		}
+		if bySource[source].Count == 1 { // a single record is no backlog
+			sources = append(sources, source)
+		}
+		one := Usage{Count: 1, Bytes: it.SizeVT()}
+		bySource[source], all = bySource[source].plus(one), all.plus(one)
+	}
+	backlog := Backlog{Heavy: map[Source]bool{}}
+	for _, source := range sources {
+		if u := bySource[source]; u.Count*heavyShare >= all.Count || u.Bytes*heavyShare >= all.Bytes {
+			backlog.Heavy[source], backlog.Usage = true, backlog.Usage.plus(u)
+		}
+	}
+	return backlog
+}
+
+func (u Usage) plus(o Usage) Usage { return Usage{Count: u.Count + o.Count, Bytes: u.Bytes + o.Bytes} }
+
+// Facing returns how much of a place's usage counts against a key: all of it if the key is heavy, and
+// otherwise what the heavy keys have not caused.
+func (b Backlog) Facing(key string, all Usage) Usage {
+	if b.Heavy[Source{Key: key}] {
+		return all
+	}
+	return Usage{Count: all.Count - b.Usage.Count, Bytes: all.Bytes - b.Usage.Bytes}
+}

@@ -1,0 +1,77 @@
+// Package replies has the requests and calls that a key has accepted, and will answer in a later turn.
+//
+// The turn that answers a request replaces its record with a request id, so the caller finds the answer
+// where it would find that of any repeated request.
+package replies
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+// MaxPerKey is the number of requests that one key may have open. Deleting the key rejects all in one turn.
+const MaxPerKey = 1024
+
+// ReasonDeleted is why a request is rejected whose key is deleted. It is stored, and programs compare it.
+const ReasonDeleted = "deleted"
+
+// Table has the open requests by key and id.
+var Table = store.Declare(store.Spec[*OpenRequest]{ID: 128, Key: (*OpenRequest).Position, OwnerAt: table.Text})
+
+func positionOf(key string, id []byte) string { return table.Prefix(key).With(string(id)) }
+
+// Position returns where the record is in Table.
+func (x *OpenRequest) Position() string { return positionOf(x.GetKey(), x.GetId()) }
+
+// nonceBytes is the length of the nonce in a token.
+const nonceBytes = 8
+
+// Token returns what a handler keeps in order to answer. Apps store it, so it is a format: the nonce
+// in big endian and the id, in base64 for URLs without padding.
+func (x *OpenRequest) Token() string {
+	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint64(nil, x.GetNonce()), x.GetId()...))
+}
+
+// IDOf returns the request id in a token, nil if the token is malformed.
+func IDOf(token string) []byte {
+	decoded, err := base64.RawURLEncoding.DecodeString(token)
+	if err != nil || len(decoded) <= nonceBytes {
+		return nil
+	}
+	return decoded[nonceBytes:]
+}
+
+// ByID returns the open request of a key that has an id, or nil.
+func ByID(tx *store.Tx, key string, id []byte) *OpenRequest {
+	if Table.Len(tx) == 0 {
+		return nil
+	}
+	return Table.Get(tx, positionOf(key, id))
+}
+
+// ByToken returns the open request of a key that has a token, or nil.
+func ByToken(tx *store.Tx, key, token string) *OpenRequest {
+	if open := ByID(tx, key, IDOf(token)); open != nil && open.Token() == token {
+		return open
+	}
+	return nil
+}
+
+// Of iterates over the open requests of a key.
+func Of(tx *store.Tx, key string) iter.Seq[*OpenRequest] {
+	return Table.Range(tx, table.Prefix(key).String(), "")
+}
+
+// Count returns the number of open requests of a key.
+func Count(tx *store.Tx, key string) (count int) {
+	if Table.Len(tx) > 0 {
+		for range Table.Rows(tx).Range(table.Prefix(key).String(), "") {
+			count++
+		}
+	}
+	return count
+}

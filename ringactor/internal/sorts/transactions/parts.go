@@ -1,0 +1,75 @@
+package transactions
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// ReasonResultsLost says that a transaction has taken effect, but a repair has lost the answers of its steps.
+const ReasonResultsLost = "results_lost"
+
+// Part is a step as its caller has it. ringactor.Step is its API.
+type Part interface{ part() *Caller }
+
+// Caller implements [Part], also for the types that embed it.
+type Caller struct {
+	kind, key string
+	message   proto.Message
+	take      func(answer proto.Message) bool
+	answer    any // see Expect
+}
+
+func (c *Caller) part() *Caller { return c }
+
+// NewCaller returns a part. take gets its answer after the commit, and reports whether that has the right type.
+func NewCaller(kind, key string, message proto.Message, take func(answer proto.Message) bool) Caller {
+	return Caller{kind: kind, key: key, message: message, take: take}
+}
+
+// Expect gives a part a description of its answer's type. These are no methods, because apps would see those.
+func Expect(p Part, answer any) { p.part().answer = answer }
+
+// Expected returns what was given to [Expect], or nil.
+func Expected(p Part) any { return p.part().answer }
+
+// Build returns the transaction of parts. It goes to the key of its first step.
+func Build(parts []Part) (*Transaction, error) {
+	x := &Transaction{}
+	for i, p := range parts {
+		if p == nil {
+			return nil, protocol.Invalid("step %d of the transaction is nil", i+1)
+		}
+		c := p.part()
+		message, err := consensus.TryPack(c.message)
+		if err != nil || message == nil {
+			return nil, protocol.Invalid("the message for key %.100q of kind %q is nil or can't be encoded: %v", c.key, c.kind, err)
+		}
+		x.Steps = append(x.Steps, &Step{Kind: c.kind, Key: c.key, Message: message, Place: uint32(i)})
+	}
+	slices.SortStableFunc(x.Steps, compare)
+	return x, x.Check()
+}
+
+// Distribute gives the parts from which a transaction was built their answers.
+func (x *Transaction) Distribute(results *Results, parts []Part) error {
+	if results.GetShape() != shapeOf(x.GetSteps()) || len(results.GetAnswers()) != len(parts) {
+		return protocol.Invalid("the request id was used for a transaction with other keys: give each transaction an id of its own")
+	}
+	var fault error
+	for i, packed := range results.GetAnswers() {
+		c := parts[i].part()
+		if packed.GetTypeUrl() == "" {
+			fault = &partition.Error{Code: partition.CodeRejected, Reason: ReasonResultsLost, Message: "the transaction has taken effect, but a repair has lost the answers of its steps"}
+		} else if answer, err := consensus.Unpack(packed); err != nil || !c.take(answer) {
+			fault = fmt.Errorf("%w: the transaction has taken effect, but the answer of %s/%s, a %s, is not of the type that the step expects",
+				partition.ErrUnknownOutcome, c.kind, c.key, packed.MessageName())
+		}
+	}
+	return fault
+}

@@ -1,0 +1,135 @@
+package store
+
+import (
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+// Warm reports whether a turn of a key would probably run without waiting for the disk. requestID may
+// be empty.
+func (tx *Tx) Warm(key string, requestID []byte) bool {
+	if tx.base == nil {
+		return true
+	}
+	for d, at := range tx.reads(key, requestID) {
+		if !d.Rows(tx).Warm(at) {
+			return false
+		}
+	}
+	return true
+}
+
+// Fetch reads what such a turn would. It blocks for the disk, and only fills the caches.
+func (tx *Tx) Fetch(key string, requestID []byte) {
+	for d, at := range tx.reads(key, requestID) {
+		if d.fetch != nil {
+			d.fetch(tx, d.Rows(tx), at)
+		} else {
+			d.Rows(tx).Get(at)
+		}
+	}
+}
+
+// reads iterates over the tables that a turn will probably read, with the position in each.
+func (tx *Tx) reads(key string, requestID []byte) iter.Seq2[*Declaration, string] {
+	return func(yield func(*Declaration, string) bool) {
+		for _, d := range schema.tables {
+			if d.reads == nil || d.Len(tx) == 0 {
+				continue
+			}
+			if at, ok := d.reads(key, requestID); ok && !yield(d, at) {
+				return
+			}
+		}
+	}
+}
+
+// Prefetch collects the reads of an entry that would wait for the disk, so that a follower can make
+// them in parallel before it applies the entry. It never waits for the disk itself.
+type Prefetch struct {
+	// Tx is the state. It must not change while the reads run.
+	Tx    *Tx
+	Reads []fetch.Read
+}
+
+// Row adds the read of a position in a table or an index, unless that is warm.
+func (p *Prefetch) Row(rows *table.Table, at string) {
+	if !rows.Warm(at) {
+		p.Reads = append(p.Reads, func() { rows.Get(at) })
+	}
+}
+
+// Later adds a read that has to wait for the disk before it knows what else is needed. It calls find,
+// and then makes the reads that find has added, one after the other.
+func (p *Prefetch) Later(find func(*Prefetch)) {
+	tx := p.Tx
+	p.Reads = append(p.Reads, func() {
+		then := Prefetch{Tx: tx}
+		find(&then)
+		for _, read := range then.Reads {
+			read()
+		}
+	})
+}
+
+// PrefetchPut adds the reads of [Table.Put]: the record that it replaces, and the new positions in the indexes.
+func (t *Table[R]) PrefetchPut(p *Prefetch, r R) {
+	t.PrefetchDelete(p, t.key(r))
+	t.prefetchIndexes(p, r)
+}
+
+// PrefetchDelete adds the reads of [Table.Delete]. The record says where it is in the indexes, so a
+// read that finds it on the disk goes on with those.
+func (t *Table[R]) PrefetchDelete(p *Prefetch, at string) {
+	switch rows := t.Rows(p.Tx); {
+	case len(t.indexes)+len(t.lists) == 0:
+		p.Row(rows, at)
+	case rows.Warm(at):
+		t.prefetchStored(p, at)
+	default:
+		p.Later(func(then *Prefetch) { t.prefetchStored(then, at) })
+	}
+}
+
+// PrefetchRecord is PrefetchDelete for a record that has at least the fields of its position.
+func (t *Table[R]) PrefetchRecord(p *Prefetch, r R) { t.PrefetchDelete(p, t.key(r)) }
+
+func (t *Table[R]) prefetchStored(p *Prefetch, at string) {
+	if encoded, ok := t.Rows(p.Tx).Get(at); ok {
+		old := t.Decode(encoded)
+		t.prefetchIndexes(p, old)
+		for _, x := range t.lists { // only removing a position reads it
+			for _, at := range x.Keys(old) {
+				p.Row(x.Rows(p.Tx), at)
+			}
+		}
+	}
+}
+
+func (t *Table[R]) prefetchIndexes(p *Prefetch, r R) {
+	for _, x := range t.indexes {
+		if at, ok := x.Key(r); ok {
+			p.Row(x.Rows(p.Tx), at)
+		}
+	}
+}
+
+// Change adds the reads of [Tx.Apply]. It ignores a change that this version can't apply.
+func (p *Prefetch) Change(c *Change) {
+	if d := c.table(); d != nil {
+		d.prefetch(p, c)
+	}
+}
+
+func (t *Table[R]) prefetchChange(p *Prefetch, c *Change) {
+	switch change := c.GetChange().(type) {
+	case *Change_Put:
+		if r := t.empty(); r.UnmarshalVT(change.Put) == nil {
+			t.PrefetchPut(p, r)
+		}
+	case *Change_Delete:
+		t.PrefetchDelete(p, string(change.Delete))
+	}
+}

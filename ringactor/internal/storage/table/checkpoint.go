@@ -1,0 +1,158 @@
+package table
+
+import (
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+)
+
+// A Set is the tables of one state.
+type Set []Member
+
+// A Member is a table with its id, 1 to 254. The id is a stored format: it is the first byte of the
+// table's keys in a checkpoint.
+type Member struct {
+	ID    byte
+	Table *Table
+}
+
+func (m Member) prefix() string { return string([]byte{m.ID}) }
+
+// Unwritten returns the memory of all changes, and how many were made since the last Freeze.
+func (s Set) Unwritten() (bytes uint64, changes int) {
+	for _, m := range s {
+		t := m.Table
+		bytes += uint64(t.bytes)
+		changes += t.puts.Len() + t.deleted
+		if t.below != nil && t.below.frozen != nil {
+			bytes += uint64(t.below.frozen.bytes)
+		}
+	}
+	return bytes, changes
+}
+
+// Freeze returns all changes since the last checkpoint, and keeps later ones apart from them.
+func (s Set) Freeze() stored.Changes {
+	frozen := make(Set, len(s))
+	for i, m := range s {
+		f := m.Table.merged()
+		frozen[i] = Member{m.ID, f}
+		*m.Table = Table{below: &lower{frozen: f}, count: f.count}
+	}
+	return func(yield func(stored.Change) bool) {
+		for _, m := range frozen {
+			if !m.Table.changes(m.prefix(), yield) {
+				return
+			}
+		}
+	}
+}
+
+// merged returns an equal table that lies directly on the checkpoint.
+func (t *Table) merged() *Table {
+	if t.below == nil || t.below.frozen == nil {
+		return new(*t)
+	}
+	m := *t.below.frozen // its checkpoint was not written
+	t.eachHidden(func(k string) bool {
+		m.Delete(k)
+		return true
+	})
+	for k, v := range t.puts.All() {
+		m.Put(string(k), v)
+	}
+	return &m
+}
+
+// eachHidden visits the keys in the gaps, and reports whether visit wants more.
+func (t *Table) eachHidden(visit func(string) bool) bool {
+	for last, k := range t.gaps.All() {
+		c := &cursor{}
+		for ok := true; ok; k, _, ok = t.below.from(after(k), c) {
+			if !visit(k) {
+				return false
+			}
+			if k >= string(last) {
+				break
+			}
+		}
+	}
+	return true
+}
+
+func (t *Table) changes(prefix string, yield func(stored.Change) bool) bool {
+	more := t.eachHidden(func(k string) bool {
+		_, again := t.puts.Get(key(k))
+		return again || yield(stored.Change{Key: prefix + k, Deleted: true})
+	})
+	for k, v := range t.puts.All() {
+		if more = more && yield(stored.Change{Key: prefix + string(k), Value: v}); !more {
+			break
+		}
+	}
+	return more
+}
+
+// Rebase replaces the changes of the last Freeze with the checkpoint that has them.
+func (s Set) Rebase(base *stored.Version) {
+	for _, m := range s {
+		if t := m.Table; t.below != nil { // otherwise it was made after the Freeze
+			t.below = m.onto(base, t.below.frozen.count)
+		}
+	}
+}
+
+func (m Member) onto(base *stored.Version, count int) *lower {
+	if count == 0 {
+		return nil
+	}
+	return &lower{base: base, prefix: m.prefix()}
+}
+
+// Write adds the values of a table to a snapshot, and returns the sum of their hashes.
+func (t *Table) Write(out *records.Writer, kind byte) (digest uint64) {
+	t.values(func(v []byte) bool {
+		digest += records.HashEncoded(kind, v)
+		return out.WriteEncoded(kind, v)
+	})
+	return digest
+}
+
+// values fills no cache if the table has no changes.
+func (t *Table) values(yield func([]byte) bool) {
+	if l := t.below; l != nil && l.base != nil && t.bytes == 0 {
+		l.base.Scan(l.prefix, func(k, v []byte) bool { return k[0] == l.prefix[0] && yield(v) })
+		return
+	}
+	t.Range("", "")(func(_ string, v []byte) bool { return yield(v) })
+}
+
+// Counts returns what Open needs. Stored format: id and number of records of each table, as varints.
+func (s Set) Counts() (encoded []byte) {
+	for _, m := range s {
+		encoded = records.AppendNumbers(encoded, uint64(m.ID), uint64(m.Table.count))
+	}
+	return encoded
+}
+
+// Open makes empty tables show the records of a checkpoint. Errors wrap records.ErrInvalid.
+func (s Set) Open(base *stored.Version, counts []byte) error {
+	for len(counts) > 0 {
+		var id, count uint64
+		var err error
+		if counts, err = records.Numbers(counts, &id, &count); err != nil {
+			return err
+		}
+		known := false
+		for _, m := range s {
+			if uint64(m.ID) == id {
+				*m.Table, known = Table{below: m.onto(base, int(count)), count: int(count)}, true
+			}
+		}
+		if !known && count > 0 {
+			return fmt.Errorf("%w: it has records in the unknown table %d: run a newer version", records.ErrInvalid, id)
+		}
+	}
+	return nil
+}

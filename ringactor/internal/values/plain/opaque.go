@@ -1,0 +1,135 @@
+package plain
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
+)
+
+// Package json reads 10,000 levels. A value leaves room for the journal of a workflow, and that for an export.
+const (
+	maxTextDepth  = 9900
+	wrappingDepth = 50
+)
+
+// Encoded is the text of a value that is stored as a part of another one. It has passed all checks already.
+type Encoded []byte
+
+// MarshalJSON is that of json.RawMessage.
+func (e Encoded) MarshalJSON() ([]byte, error) { return json.RawMessage(e).MarshalJSON() }
+
+// UnmarshalJSON is that of json.RawMessage.
+func (e *Encoded) UnmarshalJSON(text []byte) error { return (*json.RawMessage)(e).UnmarshalJSON(text) }
+
+var (
+	timeType    = reflect.TypeFor[time.Time]()
+	rawType     = reflect.TypeFor[json.RawMessage]()
+	encodedType = reflect.TypeFor[Encoded]()
+)
+
+// isVerbatim reports whether the values of a shape are JSON themselves.
+func (s *shape) isVerbatim() bool { return s.t == rawType || s.t == encodedType }
+
+func (e *encoder) opaque(s *shape, v reflect.Value) *fault {
+	if s.t == encodedType && jsonsplit.Valid(v.Bytes()) && !IsTooDeep(v.Bytes()) {
+		e.out = append(e.out, bytes.TrimSpace(v.Bytes())...)
+		return nil
+	}
+	p := pointerTo(v)
+	if t, ok := p.Interface().(*time.Time); ok {
+		if _, offset := t.Zone(); offset%60 != 0 { // the format would cut the seconds, and so move the instant
+			*t = t.UTC()
+		}
+		if out, err := t.AppendText(append(e.out, '"')); err == nil { // as below, but much faster
+			e.out = append(out, '"')
+			return nil
+		}
+	}
+	var encoded bytes.Buffer
+	to := json.NewEncoder(&encoded)
+	to.SetEscapeHTML(false) // which would make a text up to six times as long
+	if err := to.Encode(p.Interface()); err != nil {
+		return &fault{why: fmt.Sprintf("can't be encoded: %v", err)}
+	}
+	text := bytes.TrimSpace(encoded.Bytes())
+	e.out = append(e.out, text...)
+	switch {
+	case !e.verifies:
+	case isDeeperThan(text, maxTextDepth-e.depth):
+		return &fault{why: fmt.Sprintf("is nested more than %d times", maxTextDepth)}
+	case !utf8.Valid(text):
+		return &fault{why: "is not valid UTF-8"}
+	case !s.isVerbatim():
+		_, f := readBack(s.t, text)
+		return f
+	}
+	return nil
+}
+
+// pointerTo returns a pointer to a copy of a value, whose methods may need one.
+func pointerTo(v reflect.Value) reflect.Value {
+	p := reflect.New(v.Type())
+	p.Elem().Set(v)
+	return p
+}
+
+// readBack decodes what a type has written. It may refuse that, or panic.
+func readBack(t reflect.Type, text []byte) (_ reflect.Value, f *fault) {
+	unreadable := func(why string) *fault {
+		return &fault{why: fmt.Sprintf("is written as %.50s, which a %v can't read back: %s", text, t, why)}
+	}
+	defer func() {
+		if why := recover(); why != nil {
+			f = unreadable(fmt.Sprint(why))
+		}
+	}()
+	p := reflect.New(t)
+	if err := json.Unmarshal(text, p.Interface()); err != nil {
+		return p.Elem(), unreadable(err.Error())
+	}
+	return p.Elem(), nil
+}
+
+// zero is value for a field that is never stored, and whose methods therefore needn't work. It adds nothing if they don't.
+func (e *encoder) zero(s *shape, v reflect.Value) (f *fault) {
+	before := len(e.out)
+	defer func() {
+		if recover() != nil {
+			f = &fault{why: "can't be encoded"}
+		}
+		if f != nil {
+			e.out = e.out[:before]
+		}
+	}()
+	return e.value(s, v)
+}
+
+// borrowsFromPointer reports whether a struct has its methods from a pointer that it embeds. That pointer is nil
+// when a value is read.
+func borrowsFromPointer(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	for f := range t.Fields() {
+		if !f.Anonymous || !f.IsExported() || f.Type.Kind() != reflect.Pointer || !f.Type.Implements(jsonMarshaler) && !f.Type.Implements(textMarshaler) {
+			continue
+		}
+		sample, e := reflect.New(t).Elem(), encoder{}
+		sample.FieldByIndex(f.Index).Set(reflect.New(f.Type.Elem()))
+		if e.zero(&shape{t: t, form: opaque}, sample) == nil && panics(func() { _ = json.Unmarshal(e.out, reflect.New(t).Interface()) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func panics(call func()) (did bool) {
+	defer func() { did = recover() != nil }()
+	call()
+	return false
+}

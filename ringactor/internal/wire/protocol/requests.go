@@ -1,0 +1,66 @@
+package protocol
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// Limits of a request, in bytes. All replicas must have the same.
+const (
+	MaxKey = 1 << 10
+	// MaxState is the largest encoded state of a key, MaxMessage the largest request, answer or reminder.
+	MaxState   = 1 << 20
+	MaxMessage = 1 << 20
+	// MaxRequestID is the largest id of a request.
+	MaxRequestID = 64
+	// MaxRuntimeMessage is like MaxMessage for the runtime's requests, which carry those of apps.
+	MaxRuntimeMessage = 2 * MaxMessage
+)
+
+// IsOfRuntime reports whether a request is for the partition itself.
+func IsOfRuntime(key string, message *anypb.Any) bool {
+	return key == "" && strings.HasPrefix(string(message.MessageName()), "rivven.effects.")
+}
+
+// MaxSizeOf returns the limit for the message of a request.
+func MaxSizeOf(key string, message *anypb.Any) int {
+	if IsOfRuntime(key, message) || IsReport(message) || IsForKey(message) {
+		return MaxRuntimeMessage
+	}
+	return MaxMessage
+}
+
+// TooLong says which limit a request exceeds.
+func TooLong(q *Request) *partition.Failed {
+	return &partition.Failed{Code: partition.CodeTooLarge, Message: fmt.Sprintf("the key has %d bytes, the message %d and the id %d, allowed are 1 to %d, %d and %d",
+		len(q.GetKey()), len(q.GetMessage().GetValue()), len(q.GetId()), MaxKey, MaxMessage, MaxRequestID)}
+}
+
+// ToPartition is a request of the runtime to a partition of a durable kind. Send it to the PID of
+// any key of the kind. The answer is that of the server, or a partition.Failed. Local message.
+type ToPartition struct {
+	// Kind is the kind as the sender knows it. The request fails if there is another one, and with
+	// keymap.ReasonSplit if the partition has other keys.
+	Kind      keymap.Kind
+	Partition uint32
+	// Request is nil to ask the router for the kind. The answer then is a *keymap.Kind.
+	Request proto.Message
+	// Timeout is the time within which the answer comes, 0 for the default.
+	Timeout time.Duration
+}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Requests) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Replies) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*KeyPage) IgnoreDeadLetterLogging() {}
