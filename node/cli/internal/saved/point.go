@@ -60,7 +60,7 @@ type bench struct {
 // withBench calls use once the metadata are rebuilt.
 func (p *Point) withBench(ctx context.Context, use func(*bench) error) (err error) {
 	b, machine := &bench{Point: p}, &metadata.Machine{}
-	if b.meta, err = pointstate.Replay(ctx, p, p.Chains[0], machine, nil); err != nil {
+	if b.meta, err = pointstate.Replay(ctx, p.Reader, p.Chains[0], machine, nil); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp(p.tempDir, "rivven-backup-*")
@@ -127,7 +127,7 @@ type Verified struct {
 func (p *Point) Verify(ctx context.Context) (v Verified, err error) {
 	p.ShowProgress(p.Chains)
 	err = p.withBench(ctx, func(b *bench) error {
-		if missing := pointstate.Missing(p, b.metadata); len(missing) > 0 {
+		if missing := pointstate.Missing(p.Reader, b.metadata); len(missing) > 0 {
 			return fmt.Errorf("the point lacks the groups %q", missing)
 		}
 		for i, c := range p.Chains {
