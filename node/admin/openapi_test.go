@@ -339,6 +339,7 @@ var exchanges = []exchange{
 	{operation: "DELETE /v1/repair/set-aside", path: "/v1/repair/set-aside?lost=2&lost=3", want: 200},
 	{operation: "DELETE /v1/repair/set-aside", path: "/v1/repair/set-aside?lost=two", want: 400, code: client.CodeInvalid},
 	{operation: "POST /v1/repair/accept", want: 204},
+	{operation: "POST /v1/repair/accept", fault: muteChanges, want: 504, code: client.CodeUnknownOutcome},
 	{operation: "DELETE /v1/repair/set-aside", want: 409, code: client.CodeRefused},
 	{operation: "DELETE /v1/kinds/{name}", path: "/v1/kinds/a%20b", want: 400, code: client.CodeInvalid},
 	{operation: "DELETE /v1/kinds/{name}", path: "/v1/kinds/nil", want: 404, code: client.CodeNotFound},
