@@ -117,6 +117,9 @@ func Props(cfg Config, opts ...Option) (*actor.Props, error) {
 }
 
 func newNode(cfg Config, opts []Option) (*Node, error) {
+	if err := actors.CheckProtoactor(); err != nil {
+		return nil, err
+	}
 	cfg = cfg.Clone()
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {

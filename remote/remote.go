@@ -62,6 +62,9 @@ func (r *Remote) Start() error {
 }
 
 func (r *Remote) start() error {
+	if err := actors.CheckProtoactor(); err != nil {
+		return fmt.Errorf("starting the remote: %w", err)
+	}
 	if r.core != nil {
 		return errors.New("starting the remote: it was started before, and a remote starts once")
 	}

@@ -50,8 +50,6 @@ var allowed = map[string][]string{
 	"ringactor/internal/values/plain/codec.go":     {"protojson.MarshalOptions", "protojson.UnmarshalOptions"},
 	// It sorts the keys at once.
 	"ringactor/internal/values/plain/maps.go": {"reflect.Value.MapKeys"},
-	// A field of protoactor's is read through its address, which goes nowhere.
-	"actors/spawn.go": {"reflect.Value.UnsafeAddr"},
 }
 
 func isChecked(file string) bool {
