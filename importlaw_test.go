@@ -27,7 +27,7 @@ type rule struct {
 var rules = []rule{
 	// The layers of the module.
 	{"actors", "ours !actors/internal/... !internal/pacing/...", "actors is the seam over protoactor-go, and knows no vocabulary and no subsystem"},
-	{"actors/consensus actors/membership actors/partition actors/live", "ours !actors !actors/internal/... !internal/pacing/...", "a vocabulary holds messages and their errors, and depends on no other"},
+	{"actors/consensus actors/inspection actors/membership actors/partition actors/live", "ours !actors !actors/internal/... !internal/pacing/...", "a vocabulary holds messages and their errors, and depends on no other"},
 	{"actors/... internal/...", "ours !actors/... !internal/...", "what everybody may import lies below everybody"},
 	{"raftactor/...", "swimactor/... ringactor/... remote/... node/...", subsystemsMeet},
 	{"swimactor/...", "raftactor/... ringactor/... remote/... node/...", subsystemsMeet},
@@ -36,7 +36,7 @@ var rules = []rule{
 	{"ours !testkit/...", "testkit/... ~replication/fixture", "the product never carries its test kit"},
 	{"testkit/...", "node/cli/...", "the kit simulates nodes, not the command line"},
 	{"testkit/world testkit/await", "ours !actors !internal/pacing/...", "the tests of every package use them"},
-	{"node/client/... node/coord node/internal/coordapi node/internal/coordwire", "node actors/... raftactor/... swimactor/... ringactor/... remote", "programs that only use the HTTP API don't link a node"},
+	{"node/client/... node/coord node/internal/coordapi node/internal/coordwire", "node actors/... !actors/inspection raftactor/... swimactor/... ringactor/... remote", "programs that only use the HTTP API don't link a node"},
 
 	// The layers of a durable partition.
 	{"~storage/... ~wire/... ~values/...", "ringactor/... !~storage/... !~wire/... !~values/...", "tables, messages and codecs know no sort of record"},

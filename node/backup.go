@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -15,21 +16,40 @@ import (
 // ReadBackup asks the node's actor for the next [BackupPart] of a backup of the whole cluster. It is
 // for nodes without the admin API, such as those of the test kit. The zero value begins a backup;
 // each further request has the ID of the part before. Local message.
+//
+// The first request may set Partial, to leave out the groups of kinds that can't be read, and Timeout,
+// which is how long the backup waits without progress (10 s by default).
 type ReadBackup = backup.Next
 
 // BackupPart answers [ReadBackup]. Its Snapshot begins a group, whose data follows in the Data of
 // this part and the next ones: pass them to a recovery.Writer. Done or Err ends the backup.
+//
+// ID goes into the next request. Groups counts the groups, and Ready those with a fresh snapshot. The last
+// part lists the groups that were Omitted, and the SilentNodes that didn't say which groups they store.
 type BackupPart = backup.Part
 
-// Bucket stores the backups that a cluster takes on a schedule. Its methods are
+// Bucket stores the backups that a cluster takes on a schedule.
 //
-//	Put(ctx context.Context, name string, data []byte) error
-//	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
-//	List(ctx context.Context, folder, after string) ([]BucketObject, error)
-//	Delete(ctx context.Context, names []string) error
-type Bucket = bucket.Bucket
+// A Bucket stores objects under names whose parts are separated by slashes. It is safe for concurrent
+// use. Its methods may block, and give up when their context ends or the store stays silent. After an
+// error, a change may still take effect at any later time. Errors are shown to anybody, so they must not
+// contain credentials.
+type Bucket interface {
+	// Put stores an object as a whole. It appears in Get and List once Put has returned. A name is used
+	// again only for the same data.
+	Put(ctx context.Context, name string, data []byte) error
+	// Get returns length bytes from an offset, or fewer if the object ends before. If there is no such
+	// object, the error wraps [io/fs.ErrNotExist].
+	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
+	// List returns what is directly in a folder and has a name above after, in ascending order. The
+	// folder is "" or ends with a slash, and one that doesn't exist is empty.
+	List(ctx context.Context, folder, after string) ([]BucketObject, error)
+	// Delete removes objects. It is no error if one doesn't exist.
+	Delete(ctx context.Context, names []string) error
+}
 
-// BucketObject is an entry in a folder of a [Bucket], with its Name and its Size.
+// BucketObject is an entry in a folder of a [Bucket], with its Name and its Size in bytes. The name
+// doesn't include the folder, and ends with a slash if the entry is a folder itself.
 type BucketObject = bucket.Object
 
 // WithBuckets lets Config.Backup.To be an s3:// URL. Pass it Open of package node/s3. A directory needs

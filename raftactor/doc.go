@@ -1,4 +1,5 @@
-// Package raftactor runs Raft groups as actors, over etcd's Raft library.
+// Package raftactor, which apps need only to run Raft without a node, runs Raft groups as actors, over etcd's
+// Raft library.
 //
 // [Props] makes the actor of one replica from a [Config]. Its id is cluster$raft/<group>, which the
 // picture shortens. It finds its peers under the same id on their nodes, and answers the

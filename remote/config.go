@@ -54,8 +54,16 @@ type Config struct {
 	listen        func(*net.UDPAddr) (net.PacketConn, error) // a UDP socket where nil
 }
 
-// Serializer encodes messages that are not protobuf messages; see [WithSerializer].
-type Serializer = wire.Serializer
+// Serializer encodes messages that are not protobuf messages; see [WithSerializer]. Its methods are
+// called concurrently.
+type Serializer interface {
+	// Serialize encodes a message for which GetTypeName has returned a name.
+	Serialize(msg any) ([]byte, error)
+	// Deserialize decodes a message from another node.
+	Deserialize(typeName string, bytes []byte) (any, error)
+	// GetTypeName names the message's type. An error means that this serializer doesn't know the type.
+	GetTypeName(msg any) (string, error)
+}
 
 // ConfigOption sets an option of a Config.
 type ConfigOption func(*Config)

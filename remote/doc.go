@@ -1,4 +1,5 @@
-// Package remote lets actors of different processes exchange messages, over QUIC with mutual TLS:
+// Package remote, which apps need only to connect actor systems without a node, lets actors of different
+// processes exchange messages, over QUIC with mutual TLS:
 //
 //	r := remote.NewRemote(system, remote.Configure("127.0.0.1", 9093, remote.WithDevTLS()))
 //	if err := r.Start(); err != nil {

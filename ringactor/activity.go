@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // Failure is the message that a handler receives in place of the answer to Turn.Call or the result
@@ -47,6 +48,9 @@ func Activity[In, Out proto.Message](run func(ctx context.Context, id string, me
 	}
 	if run != nil {
 		a.Run = func(ctx context.Context, id string, message proto.Message) (proto.Message, error) {
+			if failure, ok := message.(*turn.Failure); ok {
+				message = (*Failure)(failure)
+			}
 			in, ok := message.(In)
 			if !ok {
 				return nil, fmt.Errorf("the activity takes %T, not %T", none, message)

@@ -1,67 +1,90 @@
-// Package ringactor is the API of apps: replicated actors, which any node reaches by key.
-// An app imports this package and package node.
+// Package ringactor is what apps are written with: durable actors, which any node reaches by key.
 //
-// # Kinds
+// [Define] declares a kind of actor with its state, and [Handle] gives it a method. States, inputs and
+// results are plain Go values:
 //
-// [Durable] defines actors with a state that survives the loss of a node:
+//	type Cart struct{ Items []string }
 //
-//	var carts = ringactor.Durable("cart", handle)
+//	var carts = ringactor.Define[Cart]("cart")
 //
-//	n, err := node.Start(ctx, system, cfg, node.WithKinds(carts)) // on every node
+//	var add = ringactor.Handle(carts, "Add", func(t *ringactor.Turn, cart *Cart, item string) (int, error) {
+//		cart.Items = append(cart.Items, item)
+//		return len(cart.Items), nil
+//	})
 //
-// The keys of a kind are divided into [Partitions]. Each is a Raft group with three [Replicas],
-// which the cluster moves when nodes join, drain or fail. [Machine] replicates a state machine of
-// your own in the same way.
+// Package node/cli turns the kinds into a program, and node.Start embeds a node in a program of your
+// own. On any node n, [Method.Request] then calls a key, and returns once the new state is on the
+// disks of a majority:
 //
-// # Turns
+//	cli.MainWith(cli.App{Kinds: []ringactor.Kind{carts.Kind}})
 //
-// The handler gets the messages of a key one after the other. It changes the state and answers:
+//	count, err := add.Request(ctx, n, "user-42", "tea")
 //
-//	func handle(t *ringactor.Turn, cart *pb.Cart, message proto.Message) (proto.Message, error)
+// In a test, [NewHarness] runs kinds without a cluster, and takes the place of n.
 //
-// Its [Turn] has the key and the time. What it asks of the turn is committed with the state, and
-// happens after the commit:
+// # Writing a handler
 //
-//	t.Call("stock", sku, &pb.Reserve{})   // another key; its answer comes back as a message
-//	t.Run(&pb.Charge{Cents: 100})         // an [Activity], which may block; so does its result
-//	t.Remind("late", time.Hour, &pb.Late{})
-//	t.Publish(&pb.Paid{})
+// A key handles one message at a time, and each call of a handler is a [Turn]. A handler must not
+// block. Whatever it asks of its turn is committed with the state, and happens after the commit.
+// "go doc durable.Turn" lists the methods.
 //
-// What grows with a key belongs into its [Items], of which a turn reads and writes only those that
-// it touches:
+//   - Refuse a request: [Refuse].
+//   - Talk to other keys: [Method.Send], [Method.Call] and [OnResult]. [Declare] lets methods refer to each other.
+//   - Do something later: [durable.Turn.After], [durable.Turn.Remind] and [durable.Turn.Cron], with [Signature.Message].
+//   - Answer later: [durable.Turn.Defer] and [Method.Reply].
+//   - Keep a collection that grows: [DefineItems].
+//   - Publish events: [DefineEvent].
 //
-//	lines.Put(t, room.Count, &pb.Line{Text: m.Text})
+// # Calling other services
 //
-// A [Limit] bounds the concurrency and the rate of activities in the whole cluster.
+// Work that blocks is an activity. Declare it with [DefineActivity], give it a function with
+// [TypedActivity.Implement], and start it with [TypedActivity.Run]. [OnResult] receives its result or
+// its [Failure]. For a process with many steps, use package
+// [github.com/hupe1980/rivven-cluster/ringactor/workflow].
 //
-// A test runs kinds in a [Harness], or calls a handler with [NewTurn].
+//   - Control retries: [MaxAttempts], [Backoff] and [AttemptTimeout].
+//   - Manage long work: [Named], [Timeout], [DefineProgress] and [ActivityOf].
+//   - Protect the service: [Concurrency], [Limit], [Under] and [Tenant].
 //
-// # Requests
+// # Working with many keys
 //
-// [Request] waits for the answer. An actor must not wait, so it sends to [Kind.PID]:
+//   - Find keys by their states: [Index], [IndexEach] and [DeclaredIndex.Find].
+//   - List all keys: [Typed.Scan].
+//   - Change several keys together: [Transact] with [Method.On].
+//   - Keep a value to one key: [Unique].
+//   - Follow events: [TypedEvent.Watch], [WatchKind] and [Since].
+//   - Serve methods and events over HTTP: [Method.Expose] and [Handler].
 //
-//	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
-//	ctx.Request(carts.PID("user-42"), &pb.Add{Sku: "x"})
+// # Configuring and changing a kind
 //
-// [Watch] follows events, [Scan] lists keys, and an [Index] finds them by their states. [Transact]
-// changes several keys together, and [Unique] keeps a value to one key. [Handler] serves messages and events
-// over HTTP. [Apply] and [Read] send commands and queries to a [Machine].
-//
-// # Ordinary actors
-//
-// [Actors] places plain protoactor actors by key, with their state in memory, and [Singleton] and
-// [SingletonFunc] one in the cluster. [IdentityOf] has the key and a fencing token. Any actor can
-// [Subscribe] to a subject, and any code can [Publish] to it.
+//   - Choose where states live: [Replicas] and [Partitions].
+//   - Choose what is kept: [ExpireAfter], [History], [EventRetention] and [RequestIDRetention].
+//   - Change stored types: [Migrate], [Removed], [IndexVersion] and [Kind.CheckSchema].
 //
 // # Errors
 //
-// After [ErrUnknownOutcome] a request may have taken effect; [WithRequestID] makes it safe to
-// repeat. After any other error it had none. A handler says no with [Refuse], and [RefusalReason]
-// tells the caller why.
+// After [ErrUnknownOutcome] a request may have taken effect, and [WithRequestID] makes it safe to
+// repeat. After [ErrRejected] it has taken effect: the key accepted it, deferred the answer, and said no
+// later. After any other error it had no effect. [RefusalReason] tells the caller why a handler said no.
+//
+// # Protobuf
+//
+// [Durable] defines a kind whose states and messages are protobuf messages. Such a kind uses [Request],
+// [Activity], [Items], [Scan], [Watch], [On], [Expose] and [Renamed].
+//
+// # Ordinary actors and state machines
+//
+// [Actors] places protoactor actors by key, with their state in memory. [Singleton] and [SingletonFunc]
+// run one in the whole cluster, and [IdentityOf] returns its key and fencing token. An actor must not
+// wait, so it sends its requests to [Kind.PID]. Any actor can [Subscribe] to a subject, and any code can
+// [Publish] to it.
+//
+// [Machine] replicates a state machine of your own, to which [Apply] sends commands and [Read] queries.
 //
 // # What apps don't need
 //
-// Package node starts the partition manager, which places the partitions, with [Props], [Config],
-// [Reconfigure], [KindTags], [WireTypes] and the tags. The admin API looks into kinds with [Inspect],
-// and into limits with [InspectLimits].
+// These names only wire the node. Package node starts the partition manager with [Props], [Config],
+// [Reconfigure], [Replica], [DrainAttempts], [KindTags], [WireTypes] and the tags. The admin API and the
+// commands use [Inspect], [InspectedKind], [InspectLimits], [InspectSaved], [InspectProgram],
+// [HandlerForOperators] and [DefaultHistory]. Package workflow uses [AsWorkflow].
 package ringactor

@@ -67,7 +67,10 @@ type Reminder = durable.TurnReminder
 type SentMessage = durable.TurnMessage
 
 // LateReply is what a turn has given to Reply or Reject: a Token, and a Message or an Err.
-type LateReply = turn.Answer
+type LateReply = durable.TurnReply
+
+// inner returns the runtime's view of a turn.
+func inner(t *Turn) *turn.Turn { return (*turn.Turn)(t) }
 
 // NewTurn returns a turn for a unit test that calls a handler. Its key has no items at first: the test
 // puts and reads them with the same turn.
@@ -248,7 +251,7 @@ func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 //	added, err := ringactor.Request[*pb.Added](ctx, n, carts, "user-42", &pb.Add{Sku: "x"})
 //
 // After [ErrUnknownOutcome] the request may have taken effect: repeat it safely with the
-// same [WithRequestID]. After any other error it had none. A handler's [Refuse] arrives as [ErrRefused].
+// same [WithRequestID]. After any other error except [ErrRejected] it had none. A handler's [Refuse] arrives as [ErrRefused].
 //
 // If the handler defers its answer, Request waits for that. When its time runs out first, it fails with
 // ErrUnknownOutcome, and the same id goes on waiting, on any node. [ErrRejected] is a late refusal,

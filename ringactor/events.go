@@ -6,24 +6,38 @@ import (
 	"iter"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
 )
 
-// Event is what a turn has given to Turn.Publish.
-//
-//	Key      string
-//	Sequence uint64          rises with each event of the key, with gaps, and never repeats
-//	Time     time.Time       of the turn
-//	Message  proto.Message   an *anypb.Any if this program doesn't know its type
-//	Cursor() Cursor          the position behind it, for [Since]
-type Event = watch.Event
+// Event is a message that a key has published.
+type Event struct {
+	// Key is the key that has published the event.
+	Key string
+	// Sequence rises with each event of the key. It has gaps, and never repeats.
+	Sequence uint64
+	// Time is the time of the turn.
+	Time time.Time
+	// Message is an *anypb.Any if this program doesn't know its type. [TypedEvent.Of] returns the plain Go value in it.
+	Message proto.Message
+
+	mark watch.Bookmark
+}
+
+// Cursor returns the position after the event, for [Since].
+func (e Event) Cursor() Cursor { return Cursor(e.mark.Cursor()) }
+
+func eventOf(e watch.Event) Event {
+	return Event{Key: e.Key, Sequence: e.Sequence, Time: e.Time, Message: e.Message, mark: e.Bookmark}
+}
 
 // Cursor is a position among events, as a string of letters, digits, dashes and underscores. It can
 // be stored, and used on any node. That of a whole kind also serves for each of its keys.
-type Cursor = watch.Cursor
+type Cursor string
 
 // EventRetention sets for how long a durable kind keeps events, and up to how many bytes of memory
 // in each partition. The older ones go first. 0 means the default: a day, and 8 MiB. An event takes
@@ -57,9 +71,9 @@ func WatchKind(ctx context.Context, n Node, k Kind, options ...WatchOption) iter
 
 func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, options []WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		next := NextEvents{AllKeys: allKeys}
+		next := watch.Next{AllKeys: allKeys}
 		for _, option := range options {
-			next.After = option.after
+			next.After = watch.Cursor(option.after)
 		}
 		for page, err := range pages(ctx, n, k, key, next, untilServerStops) {
 			if err != nil {
@@ -67,7 +81,7 @@ func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, optio
 				return
 			}
 			for _, e := range page.Events {
-				if !yield(e, nil) {
+				if !yield(eventOf(e), nil) {
 					return
 				}
 			}
@@ -76,14 +90,14 @@ func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, optio
 }
 
 // pageWaiter waits for one page of events on a running node.
-type pageWaiter func(ctx context.Context, n Node, kind, key string, next NextEvents) (*Events, error)
+type pageWaiter func(ctx context.Context, n Node, kind, key string, next watch.Next) (*watch.Page, error)
 
 // pages yields one page after the other, until an error occurs or a harness has no more events.
-func pages(ctx context.Context, n Node, k Kind, key string, next NextEvents, wait pageWaiter) iter.Seq2[*Events, error] {
-	return func(yield func(*Events, error) bool) {
+func pages(ctx context.Context, n Node, k Kind, key string, next watch.Next, wait pageWaiter) iter.Seq2[*watch.Page, error] {
+	return func(yield func(*watch.Page, error) bool) {
 		h, isHarness := n.(*Harness)
 		for {
-			var page *Events
+			var page *watch.Page
 			var err error
 			if isHarness {
 				page, err = h.nextEvents(k.Name, key, next)
@@ -103,7 +117,7 @@ func pages(ctx context.Context, n Node, k Kind, key string, next NextEvents, wai
 
 // untilServerStops gives up if ctx is of an HTTP request whose server stops. The node only stops
 // after that server, which would wait for the watch.
-func untilServerStops(ctx context.Context, n Node, kind, key string, next NextEvents) (*Events, error) {
+func untilServerStops(ctx context.Context, n Node, kind, key string, next watch.Next) (*watch.Page, error) {
 	request := stopping.Of(ctx)
 	if request == nil {
 		return reach.NextEvents(ctx, n.System(), kind, key, next)
@@ -125,26 +139,49 @@ func CurrentCursor(ctx context.Context, n Node, k Kind) (Cursor, error) {
 		if err != nil {
 			return "", err
 		}
-		return watch.CursorAt(k.Name, []uint32{0}, []*events.Position{page.GetEnd()}), nil
+		return Cursor(watch.CursorAt(k.Name, []uint32{0}, []*events.Position{page.GetEnd()})), nil
 	}
 	kind, err := reach.Open(ctx, n.System(), k.Name)
 	if err != nil {
 		return "", err
 	}
-	return kind.CurrentCursor(ctx)
+	cursor, err := kind.CurrentCursor(ctx)
+	return Cursor(cursor), err
 }
 
 // NextEvents is how an actor watches. It sends this to [Kind.PID], and receives *[Events] once
 // there are any, or a *[Failed] with an error of [Watch]. Then it asks again with the latest cursor.
 //
 //	ctx.Request(orders.PID("o-1"), &ringactor.NextEvents{After: cursor})
-//
-//	After   Cursor   empty to begin with the oldest event
-//	AllKeys bool     watches the whole kind, whatever the key of the PID
-type NextEvents = watch.Next
+type NextEvents struct {
+	// After is where to continue. Leave it empty to begin with the oldest event.
+	After Cursor
+	// AllKeys watches the whole kind, whatever the key of the PID.
+	AllKeys bool
+}
 
-// Events answers [NextEvents]. After 30 seconds it comes without events.
-//
-//	Events []Event
-//	Cursor Cursor    where to continue
-type Events = watch.Page
+var _ watch.Request = (*NextEvents)(nil)
+
+// ForRouter is how the router recognizes the message. Apps don't need it.
+func (m *NextEvents) ForRouter() watch.Next {
+	return watch.Next{After: watch.Cursor(m.After), AllKeys: m.AllKeys, Convert: eventsOf}
+}
+
+// Events answers [NextEvents].
+type Events struct {
+	// Events is empty if nothing was published for 30 seconds.
+	Events []Event
+	// Cursor is where to continue.
+	Cursor Cursor
+}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Events) IgnoreDeadLetterLogging() {}
+
+func eventsOf(page *watch.Page) any {
+	answer := &Events{Cursor: Cursor(page.Cursor)}
+	for _, e := range page.Events {
+		answer.Events = append(answer.Events, eventOf(e))
+	}
+	return answer
+}

@@ -8,7 +8,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-func Example() {
+func ExampleProps() {
 	kinds := []ringactor.Kind{{
 		Name: "locks", Type: metadata.KindMachine, Partitions: 1, ReplicationFactor: 3,
 		Open: func(partition.Group) ringactor.Replica { return ringactor.Replica{Machine: metadata.New} },

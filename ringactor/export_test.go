@@ -1,6 +1,8 @@
 package ringactor
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
@@ -12,4 +14,11 @@ func HandlerOf(k Kind) durable.Handler { return k.handler }
 func LocalOf(h *Harness) *turn.Local { return h.local }
 
 // Deploy replaces a kind of a harness, and keeps its keys.
-func Deploy(h *Harness, k Kind) { turn.Deploy(h.local, k.Name, k.handler, k.settings) }
+func Deploy(h *Harness, k Kind) {
+	turn.Deploy(h.local, k.Name, func(t *turn.Turn, state []byte, message proto.Message) ([]byte, proto.Message, error) {
+		if failure, ok := message.(*turn.Failure); ok {
+			message = (*Failure)(failure)
+		}
+		return k.handler((*Turn)(t), state, message)
+	}, k.settings)
+}

@@ -140,7 +140,7 @@ func (k Kind) forGateway(n Node) gateway.Kind {
 			return Request[proto.Message](ctx, n, k, key, message, WithRequestID(id))
 		},
 		Watch: func(ctx context.Context, key, cursor string) iter.Seq2[gateway.Event, error] {
-			return eventsForGateway(ctx, n, k, key, Cursor(cursor))
+			return eventsForGateway(ctx, n, k, key, watch.Cursor(cursor))
 		},
 		CurrentCursor: func(ctx context.Context) (string, error) {
 			cursor, err := CurrentCursor(ctx, n, k)
@@ -151,12 +151,12 @@ func (k Kind) forGateway(n Node) gateway.Kind {
 
 // eventsForGateway yields the events of a key, or of all keys if key is empty, and also the cursor
 // whenever that has moved past the events of other keys.
-func eventsForGateway(ctx context.Context, n Node, k Kind, key string, last Cursor) iter.Seq2[gateway.Event, error] {
-	wait := func(ctx context.Context, n Node, kind, key string, next NextEvents) (*Events, error) {
+func eventsForGateway(ctx context.Context, n Node, k Kind, key string, last watch.Cursor) iter.Seq2[gateway.Event, error] {
+	wait := func(ctx context.Context, n Node, kind, key string, next watch.Next) (*watch.Page, error) {
 		return reach.NextEvents(ctx, n.System(), kind, key, watch.NextOrProgress(next))
 	}
 	return func(yield func(gateway.Event, error) bool) {
-		for page, err := range pages(ctx, n, k, key, NextEvents{After: last, AllKeys: key == ""}, wait) {
+		for page, err := range pages(ctx, n, k, key, watch.Next{After: last, AllKeys: key == ""}, wait) {
 			if err != nil {
 				yield(gateway.Event{}, err)
 				return

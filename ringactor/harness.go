@@ -157,7 +157,7 @@ func readOf[T proto.Message](h *Harness, kind string, request proto.Message) (T,
 	return typed[T](h.local.Serve(kind, request))
 }
 
-func (h *Harness) nextEvents(kind, key string, next NextEvents) (*Events, error) {
+func (h *Harness) nextEvents(kind, key string, next watch.Next) (*watch.Page, error) {
 	if key == "" && !next.AllKeys {
 		return nil, fmt.Errorf("%w: a key of kind %q is empty", ErrInvalid, kind)
 	}

@@ -13,7 +13,7 @@ func Inspect(ctx context.Context, n Node, kind string) (inspect.Kind, error) {
 	return inspect.Open(ctx, n.System(), kind)
 }
 
-// InspectedKind is the result of [Inspect], and may change with it.
+// InspectedKind is the result of [Inspect], and may change with it. Apps don't need it.
 type InspectedKind = inspect.Kind
 
 // InspectLimits is [Inspect] for the cluster's limits.

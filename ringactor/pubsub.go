@@ -27,14 +27,19 @@ func Publish(system *actor.ActorSystem, subject string, message proto.Message) e
 //
 // The actor receives a *[Subscribed], or a *[Failed] if its node has 100,000 subscriptions. Errors:
 // [ErrInvalid] and [ErrUnavailable], as for [Publish].
-func Subscribe(ctx actor.Context, subject string) error { return pubsub.Subscribe(ctx, subject) }
+func Subscribe(ctx actor.Context, subject string) error {
+	return pubsub.Subscribe(ctx, subject, &Subscribed{Subject: subject})
+}
 
 // Unsubscribe ends a subscription. Messages that are on their way may still arrive.
 func Unsubscribe(ctx actor.Context, subject string) { pubsub.Unsubscribe(ctx, subject) }
 
 // Subscribed tells an actor that all members know its subscription to Subject, so it gets what they
 // publish from now on. It comes after two seconds if some don't answer; those learn it later.
-type Subscribed = pubsub.Subscribed
+type Subscribed struct{ Subject string }
+
+// IgnoreDeadLetterLogging keeps the message out of protoactor's log if the subscriber has stopped.
+func (*Subscribed) IgnoreDeadLetterLogging() {}
 
 // SubjectOf returns the subject of the message that an actor handles, or "" if it wasn't published.
 func SubjectOf(ctx actor.Context) string { return pubsub.SubjectOf(ctx) }

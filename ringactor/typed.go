@@ -120,7 +120,7 @@ func (k *Typed[S]) handle(t *Turn, before []byte, message proto.Message) ([]byte
 	if run == nil {
 		return nil, nil, Unhandled(message)
 	}
-	state, err := k.openState(turn.MemoryOf(t), before)
+	state, err := k.openState(turn.MemoryOf(inner(t)), before)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -34,7 +34,7 @@ func (c TypedItems[N, V]) Get(t *Turn, name N) (V, bool) {
 // Put adds or replaces an item. It keeps the fields that this program doesn't know.
 func (c TypedItems[N, V]) Put(t *Turn, name N, value V) {
 	stored, _ := c.stored.Get(t, name)
-	c.stored.Put(t, name, plain.Item.Of(plain.For[V]().Replace(turn.MemoryOf(t), c.placeOf(name), stored.JSON(), &value, turn.RemovedOf(t))))
+	c.stored.Put(t, name, plain.Item.Of(plain.For[V]().Replace(turn.MemoryOf(inner(t)), c.placeOf(name), stored.JSON(), &value, turn.RemovedOf(inner(t)))))
 }
 
 func (c TypedItems[N, V]) placeOf(name N) plain.Place {
@@ -43,7 +43,7 @@ func (c TypedItems[N, V]) placeOf(name N) plain.Place {
 
 // Delete removes an item, and reports whether there was one.
 func (c TypedItems[N, V]) Delete(t *Turn, name N) bool {
-	turn.MemoryOf(t).Delete(c.placeOf(name))
+	turn.MemoryOf(inner(t)).Delete(c.placeOf(name))
 	return c.stored.Delete(t, name)
 }
 
@@ -52,7 +52,7 @@ func (c TypedItems[N, V]) Len(t *Turn) int { return c.stored.Len(t) }
 
 // Clear removes all items, without reading them.
 func (c TypedItems[N, V]) Clear(t *Turn) {
-	turn.MemoryOf(t).Clear(c.stored.name)
+	turn.MemoryOf(inner(t)).Clear(c.stored.name)
 	c.stored.Clear(t)
 }
 
@@ -86,6 +86,6 @@ func (c TypedItems[N, V]) decode(t *Turn, name N, stored *plain.Value) V {
 	if err != nil {
 		durable.ItemsOf(t).Fail(partition.CodeInvalid, c.stored.name, "item %.100q can't be read as %v: %v", textOf(name), reflect.TypeFor[V](), err)
 	}
-	codec.NoteItem(turn.MemoryOf(t), func() plain.Place { return c.placeOf(name) }, value, stored.JSON())
+	codec.NoteItem(turn.MemoryOf(inner(t)), func() plain.Place { return c.placeOf(name) }, value, stored.JSON())
 	return value
 }

@@ -84,7 +84,7 @@ func decodePlain[T any](t *plain.Type, message proto.Message) (T, error) {
 func decodeInTurn[T any](t *Turn, of *plain.Type, message proto.Message) (T, error) {
 	value, err := decodePlain[T](of, message)
 	if text, _ := of.TextOf(message); err == nil {
-		plain.For[T]().NoteMessage(turn.MemoryOf(t), value, text)
+		plain.For[T]().NoteMessage(turn.MemoryOf(inner(t)), value, text)
 	}
 	return value, err
 }

@@ -164,7 +164,7 @@ func (k *Typed[S]) readState(stored []byte) (*S, error) {
 
 // encodeState returns before if the turn has changed nothing, which makes it a read.
 func (k *Typed[S]) encodeState(t *Turn, state *plain.Edit[S], before []byte) ([]byte, error) {
-	removed := turn.RemovedOf(t) // which Kind.With may have added to
+	removed := turn.RemovedOf(inner(t)) // which Kind.With may have added to
 	if removed == nil {
 		removed = k.settings.Removed
 	}

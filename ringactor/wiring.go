@@ -80,6 +80,7 @@ func (r *Reconfigure) Settings() (replicationFactor int, failoverGrace, replacem
 }
 
 // DrainAttempts is for package node, which sends it to [actors.NameAttempts] while it drains.
+// Apps don't need it.
 type DrainAttempts = attempts.Drain
 
 // EnsureDefaults sets the fields that are zero to their defaults.

@@ -6,11 +6,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // WorkOption configures one call or activity, in Turn.CallWith and Turn.RunWith.
-type WorkOption = turn.Option
+type WorkOption = durable.WorkOption
 
 // Named gives a call or an activity a name of up to 256 bytes of UTF-8. Turn.Cause returns it in the turn
 // that handles the outcome, and Turn.CancelRun takes it. Several may have the same name.

@@ -1,4 +1,5 @@
-// Package swimactor is the membership actor, [actors.NameSwim] on every node: a thin shell around the pure protocol in
+// Package swimactor, which apps need only to run membership without a node, is the membership actor,
+// [actors.NameSwim] on every node: a thin shell around the pure protocol in
 // [github.com/hupe1980/rivven-cluster/swimactor/swim].
 //
 // The actor passes its messages to the protocol core as inputs, and performs the effects that the core returns:

@@ -1,6 +1,4 @@
-// Package access decides who may use the admin API of a node, and records what they do.
-//
-// Apps don't need this package: it is part of the implementation of node.
+// Package access, which apps don't need, decides who may use the admin API of a node, and records what they do.
 //
 //	tokens, err := access.OpenTokens("tokens", log)      // reads the file again when it changes
 //	principal, ok := tokens.Authenticate(bearerToken)

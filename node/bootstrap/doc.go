@@ -1,7 +1,6 @@
-// Package bootstrap makes a node part of a cluster. At the first start it forms a new cluster with the configured peers, adopts the
-// configuration of a cluster that they formed while this node was down, or joins an existing cluster as a learner.
-//
-// Apps don't need this package: it is part of the implementation of node.
+// Package bootstrap, which apps don't need, makes a node part of a cluster. At the first start it forms a new
+// cluster with the configured peers, adopts the configuration of a cluster that they formed while this node was
+// down, or joins an existing cluster as a learner.
 //
 // Spawn the actor with the [Props] of a [Config], and start the node's groups when Config.Report receives [*Ready].
 //

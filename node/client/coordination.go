@@ -135,7 +135,7 @@ func coordError(err error) error {
 func sortOf(e *Error) error {
 	switch {
 	case e.Code == CodeConditionFailed && e.Condition != nil:
-		return &coordapi.ConditionError{Index: *e.Condition, Message: e.Message}
+		return &coord.ConditionError{Index: *e.Condition, Message: e.Message}
 	case errors.Is(e, errUnknownRoute):
 		return coordapi.ErrUnsupported
 	case e.Code.isTemporary(), e.Code == CodeTimeout:

@@ -1,4 +1,5 @@
-// Package client is the HTTP client of a node's admin API. The server in package admin uses the same types for requests and answers.
+// Package client, which apps need only to reach a cluster from outside, is the HTTP client of a node's admin
+// API. The server in package admin uses the same types for requests and answers.
 //
 // [New] returns a [Client] for the addresses of any nodes of a cluster. Its methods ask the first node that answers. Each request is one method.
 //
@@ -13,7 +14,7 @@
 //	support               Backup, DebugBundle, CheckPerformance, SetLogLevel
 //
 // Most answers about durable kinds and limits, such as [Pending], are aliases. Their fields are documented
-// in package [github.com/hupe1980/rivven-cluster/internal/status/inspectwire].
+// in package [github.com/hupe1980/rivven-cluster/actors/inspection].
 //
 // Guarantees:
 //

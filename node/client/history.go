@@ -5,17 +5,20 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // History is a page of the last turns of a key, the newest first.
-type History = inspectwire.History
+// For its fields, see [inspection.History].
+type History = inspection.History
 
 // Turn is a turn that has changed something. A message or an answer above 4 KiB has only its type.
-type Turn = inspectwire.Turn
+// For its fields, see [inspection.Turn].
+type Turn = inspection.Turn
 
 // Effect is something that a turn has asked for.
-type Effect = inspectwire.Effect
+// For its fields, see [inspection.Effect].
+type Effect = inspection.Effect
 
 // HistoryOptions are the options of [Durable.History].
 type HistoryOptions struct {

@@ -6,32 +6,34 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // Indexes describes the indexes of a kind.
-type Indexes = inspectwire.Indexes
+// For its fields, see [inspection.Indexes].
+type Indexes = inspection.Indexes
 
 // Index is one version of an index, in all partitions together.
-type Index = inspectwire.Index
+// For its fields, see [inspection.Index].
+type Index = inspection.Index
 
 // IndexState says whether an index answers queries, and if not, why.
-type IndexState = inspectwire.IndexState
+type IndexState = inspection.IndexState
 
 // The states of an index.
 const (
-	IndexReady          = inspectwire.IndexReady
-	IndexRebuilding     = inspectwire.IndexRebuilding     // it answers meanwhile
-	IndexCatchingUp     = inspectwire.IndexCatchingUp     // with stale keys; queries wait for that
-	IndexFilling        = inspectwire.IndexFilling        // it is new, or has a new version
-	IndexFailing        = inspectwire.IndexFailing        // its function fails on stored states
-	IndexPartlyDeployed = inspectwire.IndexPartlyDeployed // the programs of some leaders lack it
-	IndexUnused         = inspectwire.IndexUnused         // those of all do, so it is removed within an hour
-	IndexRemoving       = inspectwire.IndexRemoving
+	IndexReady          = inspection.IndexReady
+	IndexRebuilding     = inspection.IndexRebuilding     // it answers meanwhile
+	IndexCatchingUp     = inspection.IndexCatchingUp     // with stale keys; queries wait for that
+	IndexFilling        = inspection.IndexFilling        // it is new, or has a new version
+	IndexFailing        = inspection.IndexFailing        // its function fails on stored states
+	IndexPartlyDeployed = inspection.IndexPartlyDeployed // the programs of some leaders lack it
+	IndexUnused         = inspection.IndexUnused         // those of all do, so it is removed within an hour
+	IndexRemoving       = inspection.IndexRemoving
 
 	// Only a unique index has these two.
-	IndexFailed  = inspectwire.IndexFailed  // keys have the same value
-	IndexMissing = inspectwire.IndexMissing // the programs of all leaders lack it, so they refuse changes
+	IndexFailed  = inspection.IndexFailed  // keys have the same value
+	IndexMissing = inspection.IndexMissing // the programs of all leaders lack it, so they refuse changes
 )
 
 // Indexes lists the indexes of the kind.
@@ -62,10 +64,12 @@ func (q IndexQuery) conditions() url.Values {
 }
 
 // IndexEntries is a page of a query.
-type IndexEntries = inspectwire.IndexEntries
+// For its fields, see [inspection.IndexEntries].
+type IndexEntries = inspection.IndexEntries
 
 // IndexEntry is an entry of an index, with the state of its key.
-type IndexEntry = inspectwire.IndexEntry
+// For its fields, see [inspection.IndexEntry].
+type IndexEntry = inspection.IndexEntry
 
 func errNoIndex() error { return &Error{Code: CodeInvalid, Message: "the name of the index is empty"} }
 
@@ -106,10 +110,12 @@ func (d Durable) Count(ctx context.Context, index string, q IndexQuery) (uint64,
 }
 
 // IndexVerified is a page of a verification.
-type IndexVerified = inspectwire.IndexVerified
+// For its fields, see [inspection.IndexVerified].
+type IndexVerified = inspection.IndexVerified
 
 // IndexFault is a key whose entries don't fit its state, or on whose state the function of the index fails.
-type IndexFault = inspectwire.IndexFault
+// For its fields, see [inspection.IndexFault].
+type IndexFault = inspection.IndexFault
 
 // VerifyIndex lets the leaders compute the entries of the next keys again, and compare them with the stored
 // ones. It changes nothing. after is the Next of the page before.

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // Durable looks into one durable kind. All its reads but Stats need the permission to read states,
@@ -20,13 +20,16 @@ type Durable struct {
 func (c *Client) Durable(kind string) Durable { return Durable{c, "/v1/kinds/" + segment(kind)} }
 
 // Payload is a state or a message of an app.
-type Payload = inspectwire.Payload
+// For its fields, see [inspection.Payload].
+type Payload = inspection.Payload
 
 // Keys is a page of the keys that have a state, items or reminders, in the order of their bytes.
-type Keys = inspectwire.Keys
+// For its fields, see [inspection.Keys].
+type Keys = inspection.Keys
 
 // KeySize is a key with the size of its encoded state, and the number of its items.
-type KeySize = inspectwire.KeySize
+// For its fields, see [inspection.KeySize].
+type KeySize = inspection.KeySize
 
 // Keys returns a page of keys: by default up to 100, and at most 1,000. It is never stale.
 func (d Durable) Keys(ctx context.Context, o ListOptions) (*Keys, error) {
@@ -34,8 +37,9 @@ func (d Durable) Keys(ctx context.Context, o ListOptions) (*Keys, error) {
 	return get[Keys](ctx, d.client, d.path+"/keys", o.query())
 }
 
-// Key is what a key has.
-type Key = inspectwire.Key
+// Key describes one actor: its state, items and pending work.
+// For its fields, see [inspection.Key].
+type Key = inspection.Key
 
 // Key returns what a key has. It fails with CodeNotFound if that is nothing.
 func (d Durable) Key(ctx context.Context, key string) (*Key, error) {
@@ -57,7 +61,7 @@ func (d Durable) DeleteKey(ctx context.Context, key string) error {
 func errNoKey() error { return &Error{Code: CodeInvalid, Message: "the key is empty"} }
 
 // Place says what a [Pending] is.
-type Place = inspectwire.Place
+type Place = inspection.Place
 
 // The places.
 const (
@@ -73,7 +77,7 @@ const (
 )
 
 // WorkState says what a [Pending] is waiting for.
-type WorkState = inspectwire.WorkState
+type WorkState = inspection.WorkState
 
 // The states. A dead letter has none.
 const (
@@ -87,13 +91,16 @@ const (
 )
 
 // Pending is an open message, an open activity, a dead letter or a reminder of a key.
-type Pending = inspectwire.Pending
+// For its fields, see [inspection.Pending].
+type Pending = inspection.Pending
 
 // KeyAddress is a key of a kind.
-type KeyAddress = inspectwire.KeyAddress
+// For its fields, see [inspection.KeyAddress].
+type KeyAddress = inspection.KeyAddress
 
 // PendingPage is a page of pending work. It may be empty although others follow.
-type PendingPage = inspectwire.PendingPage
+// For its fields, see [inspection.PendingPage].
+type PendingPage = inspection.PendingPage
 
 // PendingFilter selects pending work. An empty field selects all.
 type PendingFilter struct {
@@ -177,14 +184,17 @@ func (d Durable) resolve(ctx context.Context, action string, query url.Values) (
 }
 
 // KindStats has what a kind holds, and what its leaders have done in the last 30 to 65 seconds.
-type KindStats = inspectwire.KindStats
+// For its fields, see [inspection.KindStats].
+type KindStats = inspection.KindStats
 
 // KindRates are numbers per second.
-type KindRates = inspectwire.KindRates
+// For its fields, see [inspection.KindRates].
+type KindRates = inspection.KindRates
 
 // KindLatency has percentiles of the time from a request's arrival at the leader to its answer, in
 // microseconds. They are up to a quarter too high, and 0 without requests.
-type KindLatency = inspectwire.KindLatency
+// For its fields, see [inspection.KindLatency].
+type KindLatency = inspection.KindLatency
 
 // Stats returns the figures of the partitions that answer within three seconds.
 func (d Durable) Stats(ctx context.Context) (*KindStats, error) {
@@ -192,10 +202,12 @@ func (d Durable) Stats(ctx context.Context) (*KindStats, error) {
 }
 
 // HotKeys has up to ten keys with the most turns, the hottest first.
-type HotKeys = inspectwire.HotKeys
+// For its fields, see [inspection.HotKeys].
+type HotKeys = inspection.HotKeys
 
 // HotKey is a key with an estimate of its turns.
-type HotKey = inspectwire.HotKey
+// For its fields, see [inspection.HotKey].
+type HotKey = inspection.HotKey
 
 // HotKeys returns the hottest keys of the time that [KindStats] is about.
 func (d Durable) HotKeys(ctx context.Context) (*HotKeys, error) {

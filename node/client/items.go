@@ -4,17 +4,20 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // Collection describes the items that a key has under one name.
-type Collection = inspectwire.Collection
+// For its fields, see [inspection.Collection].
+type Collection = inspection.Collection
 
 // Item is a value in a collection. Value and Base64 are those of a [Payload].
-type Item = inspectwire.Item
+// For its fields, see [inspection.Item].
+type Item = inspection.Item
 
 // Items is a page of a collection, in the order of the names.
-type Items = inspectwire.Items
+// For its fields, see [inspection.Items].
+type Items = inspection.Items
 
 // ItemOptions are the options of [Durable.Items].
 type ItemOptions struct {

@@ -4,20 +4,24 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // Limits is the list of the limits that apps have declared for the whole cluster.
-type Limits = inspectwire.Limits
+// For its fields, see [inspection.Limits].
+type Limits = inspection.Limits
 
 // Limit is a limit for the attempts of activities, as ringactor.Limit declares it.
-type Limit = inspectwire.Limit
+// For its fields, see [inspection.Limit].
+type Limit = inspection.Limit
 
 // LimitValues are the bounds of a limit. Zero sets none.
-type LimitValues = inspectwire.LimitValues
+// For its fields, see [inspection.LimitValues].
+type LimitValues = inspection.LimitValues
 
 // LimitUsage is what the nodes have reported last.
-type LimitUsage = inspectwire.LimitUsage
+// For its fields, see [inspection.LimitUsage].
+type LimitUsage = inspection.LimitUsage
 
 // Limits lists the limits with their use.
 func (c *Client) Limits(ctx context.Context) (*Limits, error) {

@@ -6,17 +6,20 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // KeyLock says that a key has run its turn of a transaction, and waits for the decision.
-type KeyLock = inspectwire.KeyLock
+// For its fields, see [inspection.KeyLock].
+type KeyLock = inspection.KeyLock
 
 // LockMember is a key of a transaction, with its kind.
-type LockMember = inspectwire.LockMember
+// For its fields, see [inspection.LockMember].
+type LockMember = inspection.LockMember
 
 // KeyLocks is a page of locked keys, in the order of their bytes.
-type KeyLocks = inspectwire.KeyLocks
+// For its fields, see [inspection.KeyLocks].
+type KeyLocks = inspection.KeyLocks
 
 // KeyLockOptions are the options of [Durable.Locks].
 type KeyLockOptions struct {

@@ -7,11 +7,12 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // PauseSet is the outcome of pausing or resuming.
-type PauseSet = inspectwire.PauseSet
+// For its fields, see [inspection.PauseSet].
+type PauseSet = inspection.PauseSet
 
 // Pause stops the turns of all keys of the kind until [Durable.Resume]. Requests then fail without an
 // effect, while messages, results, reminders and activities wait. Attempts that are running go on.
@@ -43,10 +44,12 @@ func (d Durable) setPause(ctx context.Context, action string, query url.Values) 
 }
 
 // Pause is the pause of a key or of its kind.
-type Pause = inspectwire.Pause
+// For its fields, see [inspection.Pause].
+type Pause = inspection.Pause
 
 // Pauses is a page of the keys that are paused one by one, in the order of their bytes.
-type Pauses = inspectwire.Pauses
+// For its fields, see [inspection.Pauses].
+type Pauses = inspection.Pauses
 
 // Pauses returns the paused keys after one: by default up to 100, and at most 1,000.
 func (d Durable) Pauses(ctx context.Context, after string, limit int) (*Pauses, error) {
@@ -54,7 +57,8 @@ func (d Durable) Pauses(ctx context.Context, after string, limit int) (*Pauses, 
 }
 
 // KindPaused says what is paused in a kind.
-type KindPaused = inspectwire.KindPaused
+// For its fields, see [inspection.KindPaused].
+type KindPaused = inspection.KindPaused
 
 // PurgeOptions are the options of [Durable.Purge] and [Durable.PurgeKey].
 type PurgeOptions struct {
@@ -64,7 +68,8 @@ type PurgeOptions struct {
 }
 
 // Purged says what a purge has done.
-type Purged = inspectwire.Purged
+// For its fields, see [inspection.Purged].
+type Purged = inspection.Purged
 
 // Purge removes the pending work of all keys of the kind for good, with the messages that are on their way
 // to them. States, items and events stay. The keys are not told, but other keys that have called them get a

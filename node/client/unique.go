@@ -6,14 +6,16 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 )
 
 // UniqueIndex is a unique index, in all partitions together.
-type UniqueIndex = inspectwire.UniqueIndex
+// For its fields, see [inspection.UniqueIndex].
+type UniqueIndex = inspection.UniqueIndex
 
 // UniqueFault is a key whose state doesn't agree with a unique index.
-type UniqueFault = inspectwire.UniqueFault
+// For its fields, see [inspection.UniqueFault].
+type UniqueFault = inspection.UniqueFault
 
 // askUnique sends a request about a unique index.
 func askUnique[T any](ctx context.Context, d Durable, method, index, action string, query url.Values) (*T, error) {
@@ -36,7 +38,8 @@ func (d Durable) Lookup(ctx context.Context, index, value string) (key string, _
 }
 
 // Duplicates is a page of the keys that keep a unique index from becoming ready, in the order of their bytes.
-type Duplicates = inspectwire.Duplicates
+// For its fields, see [inspection.Duplicates].
+type Duplicates = inspection.Duplicates
 
 // Duplicates returns those after a key: by default up to 100, and at most 1,000.
 func (d Durable) Duplicates(ctx context.Context, index, after string, limit int) (*Duplicates, error) {
@@ -44,7 +47,8 @@ func (d Durable) Duplicates(ctx context.Context, index, after string, limit int)
 }
 
 // UniqueCheck is a page of the comparison of a unique index with the states.
-type UniqueCheck = inspectwire.UniqueCheck
+// For its fields, see [inspection.UniqueCheck].
+type UniqueCheck = inspection.UniqueCheck
 
 // VerifyUnique checks for the next values that their owners have them, and after those for the next keys that they own
 // their values. It changes nothing, but locks each key for a moment. after is the Next of the page before.

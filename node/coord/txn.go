@@ -2,23 +2,42 @@ package coord
 
 import (
 	"context"
+	"errors"
 
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
-type (
-	// Txn is a transaction. If all conditions in its field If are true, it applies the operations in
-	// Then in order, at one revision. Otherwise it changes nothing.
-	Txn = coordapi.Txn
-	// Condition is made by [HasRevision], [HasValue], [Exists], [Missing], [Held] or [Lock.Held].
-	Condition = coordapi.Condition
-	// Op is made by [Put], [PutWithLease], [Delete] or [DeletePrefix].
-	Op = coordapi.Op
-	// TxnResult has the Revision of a transaction, and the number of keys that it has Deleted.
-	TxnResult = coordapi.TxnResult
-	// ConditionError has the Index of the first condition that was false.
-	ConditionError = coordapi.ConditionError
-)
+// Txn is a transaction. It changes nothing unless all of its conditions are true.
+type Txn struct {
+	// If lists the conditions.
+	If []Condition
+	// Then lists the operations, which are applied in order and at one revision.
+	Then []Op
+}
+
+// Condition is made by [HasRevision], [HasValue], [Exists], [Missing], [Held] or [Lock.Held].
+// Apps don't need its fields.
+type Condition = coordapi.Condition
+
+// Op is made by [Put], [PutWithLease], [Delete] or [DeletePrefix]. Apps don't need its fields.
+type Op = coordapi.Op
+
+// TxnResult is the result of a transaction whose conditions were true.
+type TxnResult struct {
+	Revision uint64 // of all its changes
+	Deleted  int    // the number of keys that it has deleted
+}
+
+// ConditionError is the error of a transaction with a false condition.
+type ConditionError struct {
+	Index   int // of the first false condition in Txn.If
+	Message string
+}
+
+func (e *ConditionError) Error() string { return e.Message }
+
+// Unwrap returns [ErrConditionFailed].
+func (e *ConditionError) Unwrap() error { return ErrConditionFailed }
 
 // HasRevision is true if the last write of a key has the revision. 0 means that it doesn't exist.
 func HasRevision(key string, revision uint64) Condition {
@@ -58,7 +77,13 @@ func Delete(key string) Op { return Op{Type: coordapi.OpDelete, Key: key} }
 func DeletePrefix(prefix string) Op { return Op{Type: coordapi.OpDeletePrefix, Key: prefix} }
 
 // Txn applies a transaction at most once. If a condition is false, the error is a *[ConditionError].
-func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) { return c.backend.Txn(ctx, t) }
+func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
+	result, err := c.backend.Txn(ctx, coordapi.Txn(t))
+	if failed, ok := errors.AsType[*coordapi.ConditionError](err); ok {
+		err = (*ConditionError)(failed)
+	}
+	return TxnResult(result), err
+}
 
 // Put sets a key, and returns the revision of the write.
 func (c *Client) Put(ctx context.Context, key string, value []byte) (uint64, error) {

@@ -1,7 +1,5 @@
-// Package enroll gives nodes their certificates through a running cluster, while the key of the certificate authority (CA) stays with the
-// operator.
-//
-// Apps don't need this package: it is part of the implementation of node.
+// Package enroll, which apps don't need, gives nodes their certificates through a running cluster, while the
+// key of the certificate authority (CA) stays with the operator.
 //
 // A new machine needs a [JoinToken]. The operator's program issues the certificate, seals it with the token and leaves it with a node:
 //

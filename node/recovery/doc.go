@@ -1,5 +1,6 @@
-// Package recovery backs up and restores a cluster, and recovers one that has lost the majority of its nodes. Everything works offline on
-// files and streams, except [Writer], which a running node's admin API uses. The command rivven-node calls this package for its commands
+// Package recovery, which apps need only for backup tools of their own, backs up and restores a cluster, and
+// recovers one that has lost the majority of its nodes. Everything works offline on files and streams, except
+// [Writer], which a running node's admin API uses. The command rivven-node calls this package for its commands
 // backup, restore and recover.
 //
 //	backup    the snapshots of all groups ─▶ Writer ─▶ checksummed stream ─▶ Inspect

@@ -1,4 +1,3 @@
-// Package rawnode contains what RawNode of go.etcd.io/raft reads and writes: [Storage] shows it the durable log of a group, and [NewLogger] returns its logger.
-//
-// Apps don't need this package: it is part of the implementation of raftactor.
+// Package rawnode, which apps don't need, contains what RawNode of go.etcd.io/raft reads and writes: [Storage]
+// shows it the durable log of a group, and [NewLogger] returns its logger.
 package rawnode

@@ -38,7 +38,7 @@ type Config struct {
 }
 
 func (cfg Config) partition() turn.Partition {
-	return turn.Partition{Group: cfg.Group, Handler: cfg.Handler, Settings: cfg.Settings.WithDefaults(), IDRetention: cmp.Or(cfg.IDRetention, IDRetention)}
+	return turn.Partition{Group: cfg.Group, Handler: cfg.Handler.inner(), Settings: cfg.Settings.WithDefaults(), IDRetention: cmp.Or(cfg.IDRetention, IDRetention)}
 }
 
 // Props returns the props of the server, whose id is [actors.DurablePrefix] and the name of the group.

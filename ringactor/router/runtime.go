@@ -26,15 +26,17 @@ func forRouter(kind, key string, content any) (any, *partition.Failed) {
 		return newPull(kind, key, *m, false)
 	case *watch.NextOrProgress:
 		return newPull(kind, key, watch.Next(*m), true)
+	case watch.Request:
+		return newPull(kind, key, m.ForRouter(), false)
 	}
 	return newCall(kind, key, content)
 }
 
 func newPull(kind, key string, m watch.Next, progress bool) (*watch.Pull, *partition.Failed) {
 	if m.AllKeys {
-		return &watch.Pull{Kind: kind, After: m.After, Progress: progress}, nil
+		return &watch.Pull{Kind: kind, After: m.After, Progress: progress, Convert: m.Convert}, nil
 	}
-	return &watch.Pull{Kind: kind, Key: key, After: m.After, Progress: progress}, checkKey(kind, key)
+	return &watch.Pull{Kind: kind, Key: key, After: m.After, Progress: progress, Convert: m.Convert}, checkKey(kind, key)
 }
 
 // acceptOfRuntime answers a request of the runtime that needs no partition, or can't have the one

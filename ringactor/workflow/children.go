@@ -62,7 +62,7 @@ func (j *journal) startChild(s freshStep, isNewWork bool) {
 	input, _ := encodeInput(s.message) // the replay has checked it
 	m := join{Purpose: toStart, Input: input, Origin: seedFrom(binary.BigEndian.Uint64(token[:])), Unique: j.d.uniqueChildren}
 	if !isNewWork {
-		turn.Forget(j.t, name)
+		turn.Forget(inner(j.t), name)
 		m.Purpose = toRetry
 	}
 	if s.Lost {
@@ -158,7 +158,7 @@ func (j *journal) report(reused bool) proto.Message {
 
 // lingers reports whether work that the run or its children have given up may still take effect.
 func (j *journal) lingers() bool {
-	return j.t != nil && slices.ContainsFunc(turn.WorkOf(j.t), func(w turn.Work) bool {
+	return j.t != nil && slices.ContainsFunc(turn.WorkOf(inner(j.t)), func(w turn.Work) bool {
 		return w.Stage == turn.Lingering || w.Stage == turn.Open && j.Phase == Killed || strings.HasPrefix(w.Name, settlePrefix)
 	})
 }

@@ -143,7 +143,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 		return resultOf[Out](run, result)
 	}
 	begin := func(t *ringactor.Turn, run *state) error {
-		return d.open(t, run).begin(turn.EncodedMessageOf(t), 0).orNil() // a newer program may have sent fields that a later leader will need
+		return d.open(t, run).begin(turn.EncodedMessageOf(inner(t)), 0).orNil() // a newer program may have sent fields that a later leader will need
 	}
 	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) { return nothing{}, begin(t, run) })
 	w.execute = ringactor.Handle(d.kind, executeName, func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
@@ -153,7 +153,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 		return answer(t, run, executeName)
 	})
 	ringactor.Handle(d.kind, againName, func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
-		if err := d.open(t, run).beginAgain(turn.EncodedMessageOf(t)); err != nil {
+		if err := d.open(t, run).beginAgain(turn.EncodedMessageOf(inner(t))); err != nil {
 			return out, err
 		}
 		return answer(t, run, executeName)

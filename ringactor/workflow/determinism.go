@@ -45,7 +45,7 @@ func (j *journal) probe(w *Run, found func(other *Run) bool) bool {
 // checkInTest fails a test whose function is not deterministic. It looks closely at the end of a journal,
 // where a replay has all its steps.
 func (j *journal) checkInTest(w *Run) {
-	test := turn.TestOf(j.t)
+	test := turn.TestOf(inner(j.t))
 	if test == nil || w.foreignWaits.Load() > 0 || w.needsCut {
 		return
 	}
@@ -126,7 +126,7 @@ func movedText(s step) string {
 
 // build is 0 in a simulation, where one executable plays all versions of an app.
 func (j *journal) build() uint32 {
-	if turn.TestOf(j.t) != nil && !turn.IsLocal(j.t) {
+	if turn.TestOf(inner(j.t)) != nil && !turn.IsLocal(inner(j.t)) {
 		return 0
 	}
 	return program.Build

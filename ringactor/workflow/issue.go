@@ -128,7 +128,7 @@ func (j *journal) awaitAgain(s freshStep) {
 		j.add(arrival{Sort: outcome, Step: s.number, Value: a.Value, Error: a.Error, Refused: a.Refused})
 		return
 	}
-	isOpen := turn.AwaitAgain(j.t, j.workName(s.number), s.options...)
+	isOpen := turn.AwaitAgain(inner(j.t), j.workName(s.number), s.options...)
 	if !isOpen {
 		j.failAsLost(s)
 	}

@@ -243,7 +243,7 @@ type journal struct {
 }
 
 func (d *definition) open(t *ringactor.Turn, run *state) *journal {
-	return &journal{d: d, t: t, id: t.Key(), state: run, isUpgraded: turn.HasLevelRuns(t) || run.Seed != 0}
+	return &journal{d: d, t: t, id: t.Key(), state: run, isUpgraded: turn.HasLevelRuns(inner(t)) || run.Seed != 0}
 }
 
 func (j *journal) load() {
@@ -304,3 +304,6 @@ func (j *journal) outcomes() []*arrival {
 	}
 	return all
 }
+
+// inner returns the runtime's view of a turn.
+func inner(t *ringactor.Turn) *turn.Turn { return (*turn.Turn)(t) }

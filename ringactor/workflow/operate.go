@@ -35,14 +35,14 @@ func (j *journal) onCancel() error {
 	if !j.Cancelled {
 		j.add(arrival{Sort: cancelled})
 	}
-	turn.Urge(j.t)
+	turn.Urge(inner(j.t))
 	j.advance()
 	return nil
 }
 
 func (j *journal) onKill() error {
 	if j.needsUndoing() && senderOf(j.t) == "" {
-		turn.Urge(j.t)
+		turn.Urge(inner(j.t))
 		j.GivenUp = true
 		j.expireIn(j.d.retention)
 	}
@@ -58,10 +58,10 @@ func (j *journal) onKill() error {
 		case s.Sort == Child:
 			j.commandChild(s, killName)
 		case s.Sort == Called && j.isUpgraded: // a parent then waits for the call's turn, and not for its answer
-			turn.AwaitAgain(j.t, j.workName(number), ringactor.Timeout(0))
+			turn.AwaitAgain(inner(j.t), j.workName(number), ringactor.Timeout(0))
 		}
 	}
-	turn.Urge(j.t)
+	turn.Urge(inner(j.t))
 	j.end(nil, ErrKilled, nil)
 	return nil
 }
@@ -103,7 +103,7 @@ func (j *journal) failedToUndo() []*future {
 }
 
 func (j *journal) retryCompensations(failed []*future) error {
-	open := turn.WorkOf(j.t)
+	open := turn.WorkOf(inner(j.t))
 	if !slices.ContainsFunc(failed, func(f *future) bool { return f.step < 0 || j.canRepeat(f.step, open) }) {
 		return j.cannotRepeat(failed[0].step)
 	}
@@ -116,7 +116,7 @@ func (j *journal) retryCompensations(failed []*future) error {
 // those, so none is forgotten. It changes nothing if it fails.
 func (j *journal) retrySteps() error {
 	var failures []int
-	open := turn.WorkOf(j.t)
+	open := turn.WorkOf(inner(j.t))
 	for i, a := range j.arrivals {
 		if j.Phase == Failed && a.Sort == outcome && a.Error != nil && !a.Error.Is(ErrCancelled) && a.Steps == j.Steps {
 			if !j.canRepeat(a.Step, open) {
@@ -167,12 +167,12 @@ func (j *journal) stranded() []int {
 		return nil
 	}
 	isOpen := map[string]bool{}
-	for _, w := range turn.WorkOf(j.t) {
+	for _, w := range turn.WorkOf(inner(j.t)) {
 		isOpen[w.Name] = isOpen[w.Name] || w.Stage == turn.Open
 	}
 	return slices.DeleteFunc(j.openSteps(), func(number int) bool {
 		s, name := j.steps[number], j.workName(number)
-		return s.Again || isOpen[name] || s.Sort == Timer && turn.HasReminder(j.t, name)
+		return s.Again || isOpen[name] || s.Sort == Timer && turn.HasReminder(inner(j.t), name)
 	})
 }
 

@@ -57,11 +57,14 @@ func (d *definition) onOther(t *ringactor.Turn, run *state, message proto.Messag
 
 func newsIn(t *ringactor.Turn, message proto.Message) (n news, err error) {
 	n.name = t.Cause()
-	if n.Arrived, err = turn.ArrivedIn(t, message); err != nil {
+	if failure, ok := message.(*ringactor.Failure); ok {
+		message = (*turn.Failure)(failure)
+	}
+	if n.Arrived, err = turn.ArrivedIn(inner(t), message); err != nil {
 		return n, err
 	}
 	switch m := n.Message.(type) {
-	case *ringactor.Failure:
+	case *turn.Failure:
 		n.report, n.cutOff = report{Error: newError(m.Reason, m.Text), Refused: n.Refused}, m.Reason == lost || m.Reason == purged
 		n.isDropped = m.Reason == dropped && !n.Refused
 	case *transactions.Results:
@@ -87,7 +90,7 @@ func (j *journal) takeNews(number int, n news) bool {
 	j.load()
 	s := j.steps[number]
 	if s.Sort == Activity { // a parked run doesn't get as far as this step
-		j.remember(s.Name, turn.ResultFormOf(j.t, s.Name))
+		j.remember(s.Name, turn.ResultFormOf(inner(j.t), s.Name))
 	}
 	a := j.fitted(arrival{Sort: outcome, Step: number, Value: n.report.Result, Error: n.report.Error, Refused: n.report.Refused && !s.Joins})
 	switch {
@@ -159,10 +162,10 @@ func (j *journal) remindChild(number int) {
 // forgetDeferred stops listening for late answers that the journal has no place for: those of earlier
 // generations, or all.
 func (j *journal) forgetDeferred(all bool) {
-	for _, w := range turn.WorkOf(j.t) {
+	for _, w := range turn.WorkOf(inner(j.t)) {
 		_, isCurrent := j.stepOf(w.Name)
 		if all || w.Stage == turn.Deferred && !isCurrent && !strings.HasPrefix(w.Name, settlePrefix) {
-			turn.Forget(j.t, w.Name)
+			turn.Forget(inner(j.t), w.Name)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (d *definition) onSchedule(t *ringactor.Turn, key *state, wanted state) (no
 	if key.Cron == "" && wanted.Cron == "" {
 		return nothing{}, nil
 	}
-	due, isSet := turn.DueTimeOf(t, scheduleReminder)
+	due, isSet := turn.DueTimeOf(inner(t), scheduleReminder)
 	if isSet && due.After(t.Time()) && key.Cron == wanted.Cron && bytes.Equal(key.Input, wanted.Input) {
 		key.setNext(t, due)
 		d.open(t, key).remember(inputSource, d.input)
@@ -137,7 +137,7 @@ func (d *definition) onTick(t *ringactor.Turn, key *state) error {
 // resumeSchedule records the times that an operator has dropped or purged, and lets the schedule go on.
 func (d *definition) resumeSchedule(t *ringactor.Turn, key *state) error {
 	if times := key.Timetable; times != nil {
-		work, unconfirmed := turn.WorkOf(t), times.Unconfirmed
+		work, unconfirmed := turn.WorkOf(inner(t)), times.Unconfirmed
 		times.Unconfirmed = nil
 		for _, due := range unconfirmed {
 			if slices.Contains(work, turn.Work{Name: due.Format(dueLayout), Stage: turn.Open}) {
@@ -148,7 +148,7 @@ func (d *definition) resumeSchedule(t *ringactor.Turn, key *state) error {
 		}
 	}
 	switch {
-	case turn.HasReminder(t, scheduleReminder):
+	case turn.HasReminder(inner(t), scheduleReminder):
 	case key.Cron != "":
 		if err := d.catchUp(t, key); err != nil {
 			return err
@@ -163,9 +163,9 @@ func (d *definition) resumeSchedule(t *ringactor.Turn, key *state) error {
 // catchUp accounts for all times that have come. The last one gets a run, unless an operator has removed
 // the reminder.
 func (d *definition) catchUp(t *ringactor.Turn, key *state) error {
-	first, isSet := turn.DueTimeOf(t, scheduleReminder)
+	first, isSet := turn.DueTimeOf(inner(t), scheduleReminder)
 	now := t.Time()
-	if turn.IsForReminder(t) && first.After(now) { // clocks drift
+	if turn.IsForReminder(inner(t)) && first.After(now) { // clocks drift
 		now = first
 	}
 	if key.Timetable != nil {
@@ -249,7 +249,7 @@ func (d *definition) removeSchedule(t *ringactor.Turn, key *state) {
 
 // setNext stores the next due time, if the feature level allows that.
 func (s *state) setNext(t *ringactor.Turn, next time.Time) {
-	if s.Timetable == nil && turn.HasLevelRuns(t) {
+	if s.Timetable == nil && turn.HasLevelRuns(inner(t)) {
 		s.Timetable = &timetable{}
 	}
 	if s.Timetable != nil {
@@ -266,7 +266,7 @@ func (s *state) skipTimes(first, until time.Time, reason string) {
 }
 
 func (times *timetable) recordFailedStart(t *ringactor.Turn, due time.Time, reason string) {
-	turn.Forget(t, due.Format(dueLayout)) // a schedule has no use for a late answer
+	turn.Forget(inner(t), due.Format(dueLayout)) // a schedule has no use for a late answer
 	times.record(Skip{First: due, Last: due, Count: 1, Reason: reason})
 }
 

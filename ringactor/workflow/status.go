@@ -73,7 +73,7 @@ func (j *journal) note(text string) bool {
 // noteMistake also tells the test, if there is one.
 func (j *journal) noteMistake(text string) {
 	isNew := j.note(text)
-	if test := turn.TestOf(j.t); test != nil && isNew {
+	if test := turn.TestOf(inner(j.t)); test != nil && isNew {
 		test.Remark(j.about(text))
 	}
 }
@@ -95,7 +95,7 @@ func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []St
 		return nil, j.notFound()
 	}
 	j.load()
-	failing, errorBytes := turn.FailingOf(t), shownErrorBytes/max(j.Steps, 1)
+	failing, errorBytes := turn.FailingOf(inner(t)), shownErrorBytes/max(j.Steps, 1)
 	textBytes := min(shownBytes, errorBytes)
 	for number, a := range j.outcomes() {
 		s, attempts := j.steps[number], failing[j.workName(number)]

@@ -83,7 +83,7 @@ func (w *Run) start(number int, s step, what work) uint32 {
 		fresh.hash = hashOf(w.checked(fresh))
 	}
 	if t := w.journal.t; t != nil && s.Sort == Activity {
-		if err := turn.CheckStart(t, fresh.message); err != nil {
+		if err := turn.CheckStart(inner(t), fresh.message); err != nil {
 			w.park("%v", err)
 		}
 	}

@@ -133,7 +133,7 @@ func (j *journal) takeStock(w *Run) {
 	}
 	j.Stage, j.InputBytes = w.stage, j.InputBytes+w.freshBytes
 	if j.Seed == 0 {
-		j.Seed = seedFrom(turn.RandomNumber(j.t))
+		j.Seed = seedFrom(turn.RandomNumber(inner(j.t)))
 	}
 	if build := j.build(); build != j.Build && len(w.taken) > j.Steps {
 		j.Build, j.BuildSince = build, j.Steps
@@ -232,7 +232,7 @@ func senderOf(t *ringactor.Turn) string {
 }
 
 func (j *journal) signal(name string) error {
-	value := turn.EncodedMessageOf(j.t)
+	value := turn.EncodedMessageOf(inner(j.t))
 	switch {
 	case j.Phase == "":
 		return j.notFound()
@@ -281,7 +281,7 @@ func (j *journal) onResume() error {
 		j.answerWaiters()
 	case j.needsUndoing():
 		return &ringactor.Error{Code: partition.CodeUnavailable, Message: settings.Uncompensated + ": " + j.NotUndone.Text}
-	case j.Phase.hasEnded() && !turn.HasReminders(j.t):
+	case j.Phase.hasEnded() && !turn.HasReminders(inner(j.t)):
 		j.expireIn(j.Ended.Add(j.d.retention).Sub(j.t.Time()))
 	}
 	return nil

@@ -10,21 +10,11 @@ import (
 	"slices"
 )
 
-// A Bucket stores objects under names whose parts are separated by slashes. It is safe for concurrent
-// use. Its methods may block, and give up when their context ends or the store stays silent. After an
-// error, a change may still take effect at any later time. Errors are shown to anybody, so they must not
-// contain credentials.
+// A Bucket stores objects by name. node.Bucket documents what an implementation must do.
 type Bucket interface {
-	// Put stores an object as a whole. It appears in Get and List once Put has returned. A name is used
-	// again only for the same data.
 	Put(ctx context.Context, name string, data []byte) error
-	// Get returns length bytes from an offset, or fewer if the object ends before. If there is no such
-	// object, the error wraps [io/fs.ErrNotExist].
 	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
-	// List returns what is directly in a folder and has a name above after, in ascending order. The
-	// folder is "" or ends with a slash, and one that doesn't exist is empty.
 	List(ctx context.Context, folder, after string) ([]Object, error)
-	// Delete removes objects. It is no error if one doesn't exist.
 	Delete(ctx context.Context, names []string) error
 }
 

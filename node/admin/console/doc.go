@@ -1,6 +1,5 @@
-// Package console serves the pages on which a browser shows an app's kinds, keys and runs, and the cluster that they run on.
-//
-// Apps don't need this package: it is part of the implementation of node.
+// Package console, which apps don't need, serves the pages on which a browser shows an app's kinds, keys and
+// runs, and the cluster that they run on.
 //
 //	handler = console.Handler(handler) // the page is at /, its files are below /console/
 //

@@ -65,7 +65,8 @@ func readTxn(in io.Reader, file string) (coord.Txn, error) {
 	if err := strictjson.Decode(what, b, &t); err != nil {
 		return coord.Txn{}, err
 	}
-	return t.Decode()
+	decoded, err := t.Decode()
+	return coord.Txn(decoded), err
 }
 
 func (a kvCommands) applyTxn(ctx context.Context, c *client.Client, t coord.Txn) error {

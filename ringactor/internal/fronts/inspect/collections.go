@@ -6,21 +6,21 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-func collectionOf(v *protocol.CollectionView) inspectwire.Collection {
-	return inspectwire.Collection{Name: v.GetName(), Type: v.GetType(), Numbered: v.GetNumbered(), Count: v.GetCount(), Bytes: v.GetBytes()}
+func collectionOf(v *protocol.CollectionView) inspection.Collection {
+	return inspection.Collection{Name: v.GetName(), Type: v.GetType(), Numbered: v.GetNumbered(), Count: v.GetCount(), Bytes: v.GetBytes()}
 }
 
-func itemOf(v *protocol.NamedValue) inspectwire.Item {
-	return inspectwire.Item{Name: v.GetName(), Value: v.GetValue().GetJson(), Base64: v.GetValue().GetBinary()}
+func itemOf(v *protocol.NamedValue) inspection.Item {
+	return inspection.Item{Name: v.GetName(), Value: v.GetValue().GetJson(), Base64: v.GetValue().GetBinary()}
 }
 
 // Items returns in order the next items of a collection. It fails with partition.ErrNotFound if the
 // key has none in it.
-func (k Kind) Items(ctx context.Context, key, collection, after string, limit uint32) (*inspectwire.Items, error) {
+func (k Kind) Items(ctx context.Context, key, collection, after string, limit uint32) (*inspection.Items, error) {
 	if err := cmp.Or(checkText("key", key), checkText("collection", collection), checkText("after", after)); err != nil {
 		return nil, err
 	}
@@ -29,15 +29,15 @@ func (k Kind) Items(ctx context.Context, key, collection, after string, limit ui
 	if err != nil {
 		return nil, err
 	}
-	return &inspectwire.Items{Collection: collectionOf(page), Items: listOf(page.GetItems(), itemOf), More: page.GetMore()}, nil
+	return &inspection.Items{Collection: collectionOf(page), Items: listOf(page.GetItems(), itemOf), More: page.GetMore()}, nil
 }
 
 // LineCollection is items of one collection in a Line.
 type LineCollection struct {
-	Name     string             `json:"name"`
-	Type     string             `json:"type"`
-	Numbered bool               `json:"numbered,omitempty"`
-	Items    []inspectwire.Item `json:"items"`
+	Name     string            `json:"name"`
+	Type     string            `json:"type"`
+	Numbered bool              `json:"numbered,omitempty"`
+	Items    []inspection.Item `json:"items"`
 }
 
 func lineCollections(to *[]*protocol.CollectionView) field {

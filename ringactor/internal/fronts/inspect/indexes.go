@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -18,14 +18,14 @@ import (
 
 // indexTally adds up what the partitions say of one version of an index.
 type indexTally struct {
-	inspectwire.Index
+	inspection.Index
 
 	// These count partitions.
 	declared, filled, walking, removing int
 }
 
 // Indexes lists the indexes that a partition or the program of its leader has, by name and version.
-func (k Kind) Indexes(ctx context.Context) (*inspectwire.Indexes, error) {
+func (k Kind) Indexes(ctx context.Context) (*inspection.Indexes, error) {
 	out, _, err := k.sortedIndexes(ctx)
 	if err != nil {
 		return nil, err
@@ -35,12 +35,12 @@ func (k Kind) Indexes(ctx context.Context) (*inspectwire.Indexes, error) {
 }
 
 // sortedIndexes leaves out the unique ones. It also returns the newest version of the state that a leader has.
-func (k Kind) sortedIndexes(ctx context.Context) (_ *inspectwire.Indexes, stateVersion uint32, _ error) {
+func (k Kind) sortedIndexes(ctx context.Context) (_ *inspection.Indexes, stateVersion uint32, _ error) {
 	lists, err := k.reach.Indexes(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
-	out := &inspectwire.Indexes{Indexes: []inspectwire.Index{}}
+	out := &inspection.Indexes{Indexes: []inspection.Index{}}
 	for _, list := range lists {
 		stateVersion = max(stateVersion, list.GetStateVersion())
 	}
@@ -48,7 +48,7 @@ func (k Kind) sortedIndexes(ctx context.Context) (_ *inspectwire.Indexes, stateV
 	for _, list := range lists {
 		out.ExpireAfterMs = max(out.ExpireAfterMs, list.GetExpireAfterMs())
 		for _, view := range list.GetIndexes() {
-			added := indexTally{Index: inspectwire.Index{Name: view.GetName(), Version: view.GetVersion()}}
+			added := indexTally{Index: inspection.Index{Name: view.GetName(), Version: view.GetVersion()}}
 			i, found := slices.BinarySearchFunc(tallies, added, func(a, b indexTally) int {
 				return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
 			})
@@ -84,29 +84,29 @@ func (x *indexTally) add(view *protocol.IndexView) {
 }
 
 // state names what most needs to be known.
-func (x *indexTally) state(partitions int) inspectwire.IndexState {
+func (x *indexTally) state(partitions int) inspection.IndexState {
 	switch {
 	case x.declared == 0 && x.removing > 0:
-		return inspectwire.IndexRemoving
+		return inspection.IndexRemoving
 	case x.declared == 0:
-		return inspectwire.IndexUnused
+		return inspection.IndexUnused
 	case x.declared < partitions:
-		return inspectwire.IndexPartlyDeployed
+		return inspection.IndexPartlyDeployed
 	case x.FailedKeys > 0:
-		return inspectwire.IndexFailing
+		return inspection.IndexFailing
 	case x.filled < partitions:
-		return inspectwire.IndexFilling
+		return inspection.IndexFilling
 	case x.StaleKeys > 0:
-		return inspectwire.IndexCatchingUp
+		return inspection.IndexCatchingUp
 	case x.walking > 0:
-		return inspectwire.IndexRebuilding
+		return inspection.IndexRebuilding
 	}
-	return inspectwire.IndexReady
+	return inspection.IndexReady
 }
 
 // isUndeclared reports whether the programs of all leaders lack an index.
-func isUndeclared(x inspectwire.Index) bool {
-	return x.State == inspectwire.IndexUnused || x.State == inspectwire.IndexRemoving
+func isUndeclared(x inspection.Index) bool {
+	return x.State == inspection.IndexUnused || x.State == inspection.IndexRemoving
 }
 
 // IndexQuery is a query as an operator has typed it.
@@ -160,7 +160,7 @@ func (q IndexQuery) open(ctx context.Context) (whole, rest reach.Query, _ *bound
 }
 
 // Entries returns the next entries.
-func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspectwire.IndexEntries, error) {
+func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspection.IndexEntries, error) {
 	whole, rest, b, err := q.open(ctx)
 	if err != nil {
 		return nil, err
@@ -169,12 +169,12 @@ func (q IndexQuery) Entries(ctx context.Context, limit uint32) (*inspectwire.Ind
 	if err != nil {
 		return nil, q.k.reach.WithProgress(ctx, whole, err)
 	}
-	return &inspectwire.IndexEntries{Entries: listOf(hits, entryOf), Next: b.cursor(whole.Cursor(last))}, nil
+	return &inspection.IndexEntries{Entries: listOf(hits, entryOf), Next: b.cursor(whole.Cursor(last))}, nil
 }
 
-func entryOf(hit *reach.Hit) inspectwire.IndexEntry {
+func entryOf(hit *reach.Hit) inspection.IndexEntry {
 	position := string(hit.GetPosition())
-	return inspectwire.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.ShownAt(position), State: payloadOf(hit.GetShown())}
+	return inspection.IndexEntry{Key: indexes.KeyAt(position), Values: indexes.ShownAt(position), State: payloadOf(hit.GetShown())}
 }
 
 // IndexCount is the number of entries of a query.
@@ -196,12 +196,12 @@ func (q IndexQuery) Count(ctx context.Context) (*IndexCount, error) {
 }
 
 // VerifyIndex lets the leaders compare the entries of the next keys with their states.
-func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspectwire.IndexVerified, error) {
+func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspection.IndexVerified, error) {
 	at, err := k.bookmarkOf(cursor)
 	if err = cmp.Or(err, checkText("index", name)); err != nil {
 		return nil, err
 	}
-	out := &inspectwire.IndexVerified{Faults: []inspectwire.IndexFault{}}
+	out := &inspection.IndexVerified{Faults: []inspection.IndexFault{}}
 	for asked := 0; at != nil && asked < pageRequests && len(out.Faults) < defaultLimit; asked++ {
 		step, err := askAt(ctx, &k, at, func(from *protocol.Bookmark) (*protocol.IndexVerified, error) {
 			return reach.Read[*protocol.IndexVerified](ctx, k.reach, from.GetPartition(), &protocol.VerifyIndex{Name: name, After: from.GetKey()})
@@ -211,7 +211,7 @@ func (k Kind) VerifyIndex(ctx context.Context, name, cursor string) (*inspectwir
 		}
 		out.Keys += step.GetKeys()
 		for _, fault := range step.GetFaults() {
-			out.Faults = append(out.Faults, inspectwire.IndexFault{Key: fault.GetKey(), Problem: fault.GetProblem()})
+			out.Faults = append(out.Faults, inspection.IndexFault{Key: fault.GetKey(), Problem: fault.GetProblem()})
 		}
 		var next *protocol.Bookmark
 		if step.GetLast() != "" {

@@ -12,9 +12,9 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -40,23 +40,23 @@ func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error)
 }
 
 // payloadOf returns nil for the state of a key that has none.
-func payloadOf(p *protocol.Payload) *inspectwire.Payload {
+func payloadOf(p *protocol.Payload) *inspection.Payload {
 	if p == nil || len(p.GetJson()) == 0 && p.Binary == nil {
 		return nil
 	}
-	return &inspectwire.Payload{Type: p.GetType(), Value: p.GetJson(), Base64: p.Binary}
+	return &inspection.Payload{Type: p.GetType(), Value: p.GetJson(), Base64: p.Binary}
 }
 
 // messageOf is payloadOf for a message, of which only the type may be known.
-func messageOf(p *protocol.Payload) *inspectwire.Payload {
+func messageOf(p *protocol.Payload) *inspection.Payload {
 	if p == nil {
 		return nil
 	}
-	return cmp.Or(payloadOf(p), &inspectwire.Payload{Type: p.GetType()})
+	return cmp.Or(payloadOf(p), &inspection.Payload{Type: p.GetType()})
 }
 
 // Keys returns in order the next keys that have a state, items or reminders.
-func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*inspectwire.Keys, error) {
+func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*inspection.Keys, error) {
 	if err := cmp.Or(checkText("prefix", prefix), checkText("after", after)); err != nil {
 		return nil, err
 	}
@@ -68,10 +68,10 @@ func (k Kind) Keys(ctx context.Context, prefix, after string, limit uint32) (*in
 		return nil, err
 	}
 	keys, more := merge(lists, (*protocol.KeyList).GetKeys, limit)
-	sizeOf := func(key *protocol.KeySize) inspectwire.KeySize {
-		return inspectwire.KeySize{Key: key.GetKey(), Bytes: int(key.GetBytes()), Items: key.GetItems()}
+	sizeOf := func(key *protocol.KeySize) inspection.KeySize {
+		return inspection.KeySize{Key: key.GetKey(), Bytes: int(key.GetBytes()), Items: key.GetItems()}
 	}
-	return &inspectwire.Keys{Keys: listOf(keys, sizeOf), More: more}, nil
+	return &inspection.Keys{Keys: listOf(keys, sizeOf), More: more}, nil
 }
 
 // readAll reads from all partitions. request is told how many there are.
@@ -102,7 +102,7 @@ func merge[L interface{ GetMore() bool }, E interface{ GetKey() string }](lists 
 }
 
 // Key describes a key. It fails with partition.ErrNotFound if that has nothing.
-func (k Kind) Key(ctx context.Context, key string) (*inspectwire.Key, error) {
+func (k Kind) Key(ctx context.Context, key string) (*inspection.Key, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (k Kind) Key(ctx context.Context, key string) (*inspectwire.Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &inspectwire.Key{
+	out := &inspection.Key{
 		Key: key, Partition: k.reach.Of(key), State: payloadOf(state),
 		Collections: listOf(list.GetCollections(), collectionOf), Pending: pending.Pending, Next: pending.Next,
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limiter"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -29,19 +29,19 @@ type Limits struct{ System *actor.ActorSystem }
 func (Limits) KeyPrefix() string { return limits.NotePrefix }
 
 // Describe asks the actors of the limits that have these keys.
-func (l Limits) Describe(ctx context.Context, keys []*metadata.ConfigEntry) inspectwire.Limits {
+func (l Limits) Describe(ctx context.Context, keys []*metadata.ConfigEntry) inspection.Limits {
 	ctx, cancel := context.WithTimeout(ctx, usagePatience)
 	defer cancel()
-	out := make([]inspectwire.Limit, len(keys))
+	out := make([]inspection.Limit, len(keys))
 	fanout.Wait(len(keys), atOnce, func(i int) error {
 		out[i] = l.describe(ctx, strings.TrimPrefix(keys[i].GetKey(), limits.NotePrefix), keys[i].GetValue())
 		return nil
 	})
-	return inspectwire.Limits{Limits: out}
+	return inspection.Limits{Limits: out}
 }
 
 // describe falls back on the values that the limit's key stores.
-func (l Limits) describe(ctx context.Context, name string, stored []byte) inspectwire.Limit {
+func (l Limits) describe(ctx context.Context, name string, stored []byte) inspection.Limit {
 	out, err := l.ask(ctx, name, &limits.Describe{})
 	if err != nil {
 		note, _ := limits.ParseNote(stored) // its fault would be the actor's, too
@@ -52,42 +52,42 @@ func (l Limits) describe(ctx context.Context, name string, stored []byte) inspec
 }
 
 // Override sets the values that aren't zero in place of the program's, until they are reset.
-func (l Limits) Override(ctx context.Context, name string, v inspectwire.LimitValues) (inspectwire.Limit, error) {
+func (l Limits) Override(ctx context.Context, name string, v inspection.LimitValues) (inspection.Limit, error) {
 	rule := limits.Rule{Running: v.Running, PerTenant: v.PerTenant, Starts: v.Rate, Per: time.Duration(max(min(v.PerMillis, 1<<40), -1)) * time.Millisecond}
 	err := rule.Validate()
 	if rule == (limits.Rule{}) {
 		err = errors.New("give at least one value that isn't 0")
 	}
 	if err != nil {
-		return inspectwire.Limit{}, &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf("limit %q: %v", name, err)}
+		return inspection.Limit{}, &partition.Error{Code: partition.CodeInvalid, Message: fmt.Sprintf("limit %q: %v", name, err)}
 	}
 	return l.ask(ctx, name, &limits.Override{Values: rule.Values()})
 }
 
 // Reset goes back to the program's values.
-func (l Limits) Reset(ctx context.Context, name string) (inspectwire.Limit, error) {
+func (l Limits) Reset(ctx context.Context, name string) (inspection.Limit, error) {
 	return l.ask(ctx, name, &limits.Override{Replace: true})
 }
 
-func (l Limits) ask(ctx context.Context, name string, request proto.Message) (inspectwire.Limit, error) {
+func (l Limits) ask(ctx context.Context, name string, request proto.Message) (inspection.Limit, error) {
 	u, err := partition.Reply[*limits.Usage](router.Request(ctx, l.System, limiter.Kind, name, request))
 	if e, ok := errors.AsType[*partition.Error](err); ok && e.Code == partition.CodeRefused { // it is moving
 		err = &partition.Error{Code: partition.CodeUnavailable, Message: e.Message}
 	}
 	if err != nil {
-		return inspectwire.Limit{}, err
+		return inspection.Limit{}, err
 	}
 	out := limitOf(name, u.GetDeclared().Rule(), u.GetOverride().Rule())
-	out.Usage = &inspectwire.LimitUsage{Running: u.GetRunning(), Started: u.GetStarts(), Waiting: u.GetWaiting(), Tenants: u.GetTenants()}
+	out.Usage = &inspection.LimitUsage{Running: u.GetRunning(), Started: u.GetStarts(), Waiting: u.GetWaiting(), Tenants: u.GetTenants()}
 	if len(u.GetAwaited()) > 0 {
 		out.Problem = fmt.Sprintf("its actor has moved, and waits up to %v to hear from the nodes %v", limits.Authority+limits.Lease, u.GetAwaited())
 	}
 	return out, nil
 }
 
-func limitOf(name string, declared, override limits.Rule) inspectwire.Limit {
-	values := func(r limits.Rule) inspectwire.LimitValues {
-		return inspectwire.LimitValues{Running: r.Running, PerTenant: r.PerTenant, Rate: r.Starts, PerMillis: r.Per.Milliseconds()}
+func limitOf(name string, declared, override limits.Rule) inspection.Limit {
+	values := func(r limits.Rule) inspection.LimitValues {
+		return inspection.LimitValues{Running: r.Running, PerTenant: r.PerTenant, Rate: r.Starts, PerMillis: r.Per.Milliseconds()}
 	}
-	return inspectwire.Limit{Name: name, InForce: values(declared.With(override)), Declared: values(declared), Override: values(override)}
+	return inspection.Limit{Name: name, InForce: values(declared.With(override)), Declared: values(declared), Override: values(override)}
 }

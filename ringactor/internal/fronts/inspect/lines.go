@@ -15,28 +15,28 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // Line is a line of an export. Its JSON is a format: files are kept.
 type Line struct {
-	Key         string               `json:"key"`
-	Continues   bool                 `json:"continues,omitempty"`
-	State       *inspectwire.Payload `json:"state,omitempty"`
-	Reminders   []Reminder           `json:"reminders,omitempty"`
-	Collections []LineCollection     `json:"collections,omitempty"`
+	Key         string              `json:"key"`
+	Continues   bool                `json:"continues,omitempty"`
+	State       *inspection.Payload `json:"state,omitempty"`
+	Reminders   []Reminder          `json:"reminders,omitempty"`
+	Collections []LineCollection    `json:"collections,omitempty"`
 }
 
 // Reminder is a reminder in a Line.
 type Reminder struct {
-	Name     string               `json:"name,omitempty"`
-	Due      time.Time            `json:"due"`
-	Relative bool                 `json:"relative,omitempty"`
-	EveryMs  int64                `json:"every_ms,omitempty"`
-	Cron     string               `json:"cron,omitempty"`
-	Message  *inspectwire.Payload `json:"message"`
+	Name     string              `json:"name,omitempty"`
+	Due      time.Time           `json:"due"`
+	Relative bool                `json:"relative,omitempty"`
+	EveryMs  int64               `json:"every_ms,omitempty"`
+	Cron     string              `json:"cron,omitempty"`
+	Message  *inspection.Payload `json:"message"`
 }
 
 func lineOf(record *protocol.KeyRecord) Line {

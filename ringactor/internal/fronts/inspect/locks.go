@@ -6,19 +6,19 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-func lockOf(v *protocol.LockView) inspectwire.KeyLock {
-	lock := inspectwire.KeyLock{Key: v.GetKey(), Transaction: v.GetTransaction(), Since: timeOf(v.GetSinceMs()), InDoubt: v.GetInDoubt(), State: payloadOf(v.GetState())}
+func lockOf(v *protocol.LockView) inspection.KeyLock {
+	lock := inspection.KeyLock{Key: v.GetKey(), Transaction: v.GetTransaction(), Since: timeOf(v.GetSinceMs()), InDoubt: v.GetInDoubt(), State: payloadOf(v.GetState())}
 	lock.Deletes = v.GetState() != nil && lock.State == nil
 	for i, m := range v.GetMembers() {
-		lock.Members = append(lock.Members, inspectwire.LockMember{Kind: m.GetKind(), Key: m.GetKey()})
+		lock.Members = append(lock.Members, inspection.LockMember{Kind: m.GetKind(), Key: m.GetKey()})
 		if i == int(v.GetAt())+1 {
 			lock.WaitsFor = lock.Members[i]
 		}
@@ -28,23 +28,23 @@ func lockOf(v *protocol.LockView) inspectwire.KeyLock {
 
 // Locks returns in order the next locked keys, or only those whose transaction is in doubt. It goes on without the
 // partitions that don't answer, because those are the usual reason why keys of the others stay locked.
-func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint32) (*inspectwire.KeyLocks, error) {
+func (k Kind) Locks(ctx context.Context, inDoubt bool, after string, limit uint32) (*inspection.KeyLocks, error) {
 	if err := checkText("after", after); err != nil {
 		return nil, err
 	}
 	limit = pageLimit(limit)
 	lists, unanswered, err := gather[*protocol.LockList](ctx, &k, &protocol.ListLocks{After: after, Limit: limit, InDoubt: inDoubt})
 	if reach.IsUnknownRequest(err) { // while such a leader exists, no transaction begins
-		return &inspectwire.KeyLocks{Locks: []inspectwire.KeyLock{}, Unanswered: []uint32{}}, nil
+		return &inspection.KeyLocks{Locks: []inspection.KeyLock{}, Unanswered: []uint32{}}, nil
 	} else if err != nil {
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.LockList).GetLocks, limit)
-	return &inspectwire.KeyLocks{Locks: listOf(views, lockOf), More: more, Unanswered: unanswered}, nil
+	return &inspection.KeyLocks{Locks: listOf(views, lockOf), More: more, Unanswered: unanswered}, nil
 }
 
 // LockOf returns the lock of a key, nil if it has none.
-func (k Kind) LockOf(ctx context.Context, key string) (*inspectwire.KeyLock, error) {
+func (k Kind) LockOf(ctx context.Context, key string) (*inspection.KeyLock, error) {
 	list, err := readAt[*protocol.LockList](ctx, &k, key, &protocol.ListLocks{Key: key})
 	if err != nil || len(list.GetLocks()) == 0 {
 		return nil, err

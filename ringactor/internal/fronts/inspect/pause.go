@@ -6,25 +6,25 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // SetPause pauses or resumes a key, or with "" the whole kind. After an error some of the kind's
 // partitions may have changed, and it can be repeated.
-func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*inspectwire.PauseSet, error) {
+func (k Kind) SetPause(ctx context.Context, key string, paused bool) (*inspection.PauseSet, error) {
 	return k.setPause(ctx, &protocol.SetPause{Key: key, Paused: paused})
 }
 
 // setPause needs no care for splits but to begin again after one: a child gets the pause of its parent.
-func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspectwire.PauseSet, error) {
+func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspection.PauseSet, error) {
 	if err := checkText("key", m.GetKey()); err != nil {
 		return nil, err
 	}
-	out := &inspectwire.PauseSet{}
-	_, err := reach.Retry(ctx, &k.reach, func() (*inspectwire.PauseSet, error) {
+	out := &inspection.PauseSet{}
+	_, err := reach.Retry(ctx, &k.reach, func() (*inspection.PauseSet, error) {
 		partitions := k.reach.All()
 		if m.GetKey() != "" {
 			partitions = []uint32{k.reach.Of(m.GetKey())}
@@ -46,12 +46,12 @@ func (k *Kind) setPause(ctx context.Context, m *protocol.SetPause) (*inspectwire
 	return nil, err
 }
 
-func pauseOf(v *protocol.PauseView) inspectwire.Pause {
-	return inspectwire.Pause{Key: v.GetKey(), Since: timeOf(v.GetSinceMs()), ForPurge: v.GetForPurge()}
+func pauseOf(v *protocol.PauseView) inspection.Pause {
+	return inspection.Pause{Key: v.GetKey(), Since: timeOf(v.GetSinceMs()), ForPurge: v.GetForPurge()}
 }
 
 // Pauses returns in order the next keys that are paused one by one.
-func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*inspectwire.Pauses, error) {
+func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*inspection.Pauses, error) {
 	if err := checkText("after", after); err != nil {
 		return nil, err
 	}
@@ -61,10 +61,10 @@ func (k Kind) Pauses(ctx context.Context, after string, limit uint32) (*inspectw
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.PauseList).GetPauses, limit)
-	return &inspectwire.Pauses{Pauses: listOf(views, pauseOf), More: more}, nil
+	return &inspection.Pauses{Pauses: listOf(views, pauseOf), More: more}, nil
 }
 
-func pausedOf(all []*protocol.Stats) (out inspectwire.KindPaused) {
+func pausedOf(all []*protocol.Stats) (out inspection.KindPaused) {
 	for _, p := range all {
 		out.Keys += p.GetPausedKeys()
 		if p == nil || p.PausedSinceMs == nil {

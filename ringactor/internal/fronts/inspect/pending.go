@@ -7,21 +7,21 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-func pendingOf(index uint32, v *protocol.PendingView) inspectwire.Pending {
-	it := inspectwire.Pending{
-		ID: cmp.Or(v.GetId(), idOf(index, v.GetRef())), Place: inspectwire.Place(v.GetPlace()), Key: v.GetKey(),
-		Message: *cmp.Or(messageOf(v.GetMessage()), &inspectwire.Payload{}), Call: v.GetCall(),
-		State: inspectwire.WorkState(v.GetState()), Node: v.GetNode(), Tenant: v.GetTenant(), RequestID: v.GetRequestId(),
+func pendingOf(index uint32, v *protocol.PendingView) inspection.Pending {
+	it := inspection.Pending{
+		ID: cmp.Or(v.GetId(), idOf(index, v.GetRef())), Place: inspection.Place(v.GetPlace()), Key: v.GetKey(),
+		Message: *cmp.Or(messageOf(v.GetMessage()), &inspection.Payload{}), Call: v.GetCall(),
+		State: inspection.WorkState(v.GetState()), Node: v.GetNode(), Tenant: v.GetTenant(), RequestID: v.GetRequestId(),
 		ActivityID: v.GetActivityId(), Name: v.GetName(), EveryMs: v.GetEveryMs(), Cron: v.GetCron(),
 		Stuck: v.GetStuck(), Failures: int(v.GetFailures()), Error: v.GetError(),
 	}
-	if other := (&inspectwire.KeyAddress{Kind: v.GetOtherKind(), Key: v.GetOtherKey()}); v.GetOutgoing() {
+	if other := (&inspection.KeyAddress{Kind: v.GetOtherKind(), Key: v.GetOtherKey()}); v.GetOutgoing() {
 		it.To = other
 	} else if other.Kind != "" {
 		it.From = other
@@ -88,12 +88,12 @@ func (s Selection) encode(stuck bool) *protocol.Selection {
 }
 
 // Pending returns a page of what is selected, or of what is stuck among that.
-func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit uint32) (*inspectwire.PendingPage, error) {
+func (s Selection) Pending(ctx context.Context, stuck bool, cursor string, limit uint32) (*inspection.PendingPage, error) {
 	at, err := s.begin(cursor)
 	if err != nil {
 		return nil, err
 	}
-	out, left, size := &inspectwire.PendingPage{Pending: []inspectwire.Pending{}}, int(pageLimit(limit)), 0
+	out, left, size := &inspection.PendingPage{Pending: []inspection.Pending{}}, int(pageLimit(limit)), 0
 	for n := 0; n < pageRequests && at != nil && left > 0 && size < pageBytes; n++ {
 		list, err := askSelected(ctx, &s, at, func(from *protocol.Bookmark) (*protocol.PendingList, error) {
 			request := &protocol.ListPending{Selection: s.encode(stuck), After: from.GetAfter(), Limit: uint32(left)}

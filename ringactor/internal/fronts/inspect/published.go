@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
 )
@@ -20,9 +20,9 @@ type Published struct {
 
 // Event is something that a key has published.
 type Event struct {
-	Sequence uint64               `json:"sequence"`
-	Time     time.Time            `json:"time"`
-	Message  *inspectwire.Payload `json:"message"`
+	Sequence uint64              `json:"sequence"`
+	Time     time.Time           `json:"time"`
+	Message  *inspection.Payload `json:"message"`
 }
 
 // Published returns the last events of a key whose sequence numbers are below before, or the last of all if that is 0.

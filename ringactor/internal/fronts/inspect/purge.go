@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -50,7 +50,7 @@ func (k Kind) Purge(key string, keepReminders bool, listSenders func() ([]string
 
 // Purged says what one page of a purge has removed, and where to continue.
 type Purged struct {
-	inspectwire.Purged
+	inspection.Purged
 	Next string `json:"next,omitempty"`
 }
 
@@ -67,7 +67,7 @@ type purge struct {
 // Continue takes the next steps of the purge. The first page has no cursor.
 func (x Purge) Continue(ctx context.Context, cursor string) (*Purged, error) {
 	p := &purge{Purge: x, cursor: &protocol.PurgeCursor{}, out: &Purged{}}
-	p.out.Purged = inspectwire.Purged{Removed: map[inspectwire.Place]uint64{}, Unreached: []string{}, Paused: true}
+	p.out.Purged = inspection.Purged{Removed: map[inspection.Place]uint64{}, Unreached: []string{}, Paused: true}
 	encoded, err := base64.RawURLEncoding.DecodeString(cursor)
 	if err != nil || p.cursor.UnmarshalVT(encoded) != nil || !p.hasValidCursor() {
 		return nil, invalid(`after is %.50q, want the "next" of the page before`, cursor)
@@ -238,7 +238,7 @@ func (p *purge) walk(ctx context.Context, k *Kind, ask func(from *protocol.Bookm
 		}
 		for i, count := range answer.GetRemoved() {
 			if count > 0 && i < len(messages.AllPlaceNames) {
-				p.out.Removed[inspectwire.Place(messages.AllPlaceNames[i])] += uint64(count)
+				p.out.Removed[inspection.Place(messages.AllPlaceNames[i])] += uint64(count)
 			}
 		}
 		switch next := answer.GetNext(); {

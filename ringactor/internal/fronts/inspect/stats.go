@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -52,19 +52,19 @@ func perSecond(count uint64, of *protocol.Stats) float64 {
 }
 
 // Stats sums the figures of the partitions that answer.
-func (k Kind) Stats(ctx context.Context) (*inspectwire.KindStats, error) {
+func (k Kind) Stats(ctx context.Context) (*inspection.KindStats, error) {
 	all, unanswered, err := gather[*protocol.Stats](ctx, &k, &protocol.GetStats{})
 	if err != nil {
 		return nil, err
 	}
-	out := &inspectwire.KindStats{Pending: map[inspectwire.Place]uint64{}, Unanswered: unanswered, Paused: pausedOf(all)}
+	out := &inspection.KindStats{Pending: map[inspection.Place]uint64{}, Unanswered: unanswered, Paused: pausedOf(all)}
 	var latencies [protocol.LatencyBuckets]float64
 	for _, p := range all {
 		out.Keys += p.GetKeys()
 		out.Items += p.GetStoredItems()
 		out.Bytes += p.GetBytes()
 		for i, count := range p.GetPending()[:min(len(p.GetPending()), len(messages.PlaceNames))] {
-			out.Pending[inspectwire.Place(messages.PlaceNames[i])] += count
+			out.Pending[inspection.Place(messages.PlaceNames[i])] += count
 		}
 		for i, count := range p.GetLatencies()[:min(len(p.GetLatencies()), len(latencies))] {
 			latencies[i] += perSecond(count, p)
@@ -75,7 +75,7 @@ func (k Kind) Stats(ctx context.Context) (*inspectwire.KindStats, error) {
 		out.PerSecond.Reminders += perSecond(p.GetReminders(), p)
 		out.PerSecond.Activities += perSecond(p.GetActivities(), p)
 	}
-	out.Latency = inspectwire.KindLatency{P50: percentile(latencies[:], 0.5), P90: percentile(latencies[:], 0.9), P99: percentile(latencies[:], 0.99)}
+	out.Latency = inspection.KindLatency{P50: percentile(latencies[:], 0.5), P90: percentile(latencies[:], 0.9), P99: percentile(latencies[:], 0.99)}
 	return out, nil
 }
 
@@ -94,18 +94,18 @@ func percentile(histogram []float64, share float64) int64 {
 }
 
 // HotKeys returns the hottest keys of the partitions that answer.
-func (k Kind) HotKeys(ctx context.Context) (*inspectwire.HotKeys, error) {
+func (k Kind) HotKeys(ctx context.Context) (*inspection.HotKeys, error) {
 	all, unanswered, err := gather[*protocol.Stats](ctx, &k, &protocol.GetStats{})
 	if err != nil {
 		return nil, err
 	}
-	out := &inspectwire.HotKeys{Keys: []inspectwire.HotKey{}, Unanswered: unanswered}
+	out := &inspection.HotKeys{Keys: []inspection.HotKey{}, Unanswered: unanswered}
 	for _, p := range all {
 		for _, key := range p.GetHotKeys() {
-			out.Keys = append(out.Keys, inspectwire.HotKey{Key: key.GetKey(), Partition: k.reach.Of(key.GetKey()), PerSecond: perSecond(key.GetTurns(), p)})
+			out.Keys = append(out.Keys, inspection.HotKey{Key: key.GetKey(), Partition: k.reach.Of(key.GetKey()), PerSecond: perSecond(key.GetTurns(), p)})
 		}
 	}
-	slices.SortFunc(out.Keys, func(a, b inspectwire.HotKey) int {
+	slices.SortFunc(out.Keys, func(a, b inspection.HotKey) int {
 		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), strings.Compare(a.Key, b.Key))
 	})
 	out.Keys = out.Keys[:min(len(out.Keys), hottest)]

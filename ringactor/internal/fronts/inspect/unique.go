@@ -12,16 +12,16 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // Uniques returns the unique indexes in the order of their names.
-func (k Kind) Uniques(ctx context.Context) ([]inspectwire.UniqueIndex, error) {
+func (k Kind) Uniques(ctx context.Context) ([]inspection.UniqueIndex, error) {
 	lists, err := k.reach.Uniques(ctx)
 	var names []string
 	for _, list := range lists {
@@ -30,21 +30,21 @@ func (k Kind) Uniques(ctx context.Context) ([]inspectwire.UniqueIndex, error) {
 		}
 	}
 	slices.Sort(names)
-	all := []inspectwire.UniqueIndex{}
+	all := []inspection.UniqueIndex{}
 	for _, name := range slices.Compact(names) {
 		s := reach.StateOf(name, lists)
-		u := inspectwire.UniqueIndex{Name: name, Version: s.Version, State: inspectwire.IndexReady, Examined: s.Examined, Keys: s.Keys, Duplicates: s.Conflicts}
+		u := inspection.UniqueIndex{Name: name, Version: s.Version, State: inspection.IndexReady, Examined: s.Examined, Keys: s.Keys, Duplicates: s.Conflicts}
 		switch {
 		case s.Retired > 0:
-			u.State = inspectwire.IndexRemoving
+			u.State = inspection.IndexRemoving
 		case s.Known == 0:
-			u.State = inspectwire.IndexMissing
+			u.State = inspection.IndexMissing
 		case s.Known < s.Partitions:
-			u.State = inspectwire.IndexPartlyDeployed
+			u.State = inspection.IndexPartlyDeployed
 		case s.Filled < s.Partitions:
-			u.State = inspectwire.IndexFilling
+			u.State = inspection.IndexFilling
 		case s.Conflicts > 0:
-			u.State = inspectwire.IndexFailed
+			u.State = inspection.IndexFailed
 		}
 		all = append(all, u)
 	}
@@ -54,13 +54,13 @@ func (k Kind) Uniques(ctx context.Context) ([]inspectwire.UniqueIndex, error) {
 // checkUnique fails with partition.ErrNotFound unless the kind has a unique index of that name.
 func (k Kind) checkUnique(ctx context.Context, index string) error {
 	all, err := k.Uniques(ctx)
-	if err != nil || slices.ContainsFunc(all, func(u inspectwire.UniqueIndex) bool { return u.Name == index }) {
+	if err != nil || slices.ContainsFunc(all, func(u inspection.UniqueIndex) bool { return u.Name == index }) {
 		return err
 	}
 	return k.noSuchUnique(index, all)
 }
 
-func (k Kind) noSuchUnique(index string, all []inspectwire.UniqueIndex) error {
+func (k Kind) noSuchUnique(index string, all []inspection.UniqueIndex) error {
 	var names []string
 	for _, u := range all {
 		names = append(names, u.Name)
@@ -86,7 +86,7 @@ func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
 }
 
 // Duplicates returns in order the next such keys.
-func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32) (*inspectwire.Duplicates, error) {
+func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32) (*inspection.Duplicates, error) {
 	if err := cmp.Or(checkText("after", after), k.checkUnique(ctx, index)); err != nil {
 		return nil, err
 	}
@@ -96,10 +96,10 @@ func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32)
 		return nil, err
 	}
 	views, more := merge(lists, (*protocol.ConflictList).GetConflicts, limit)
-	out := &inspectwire.Duplicates{Duplicates: make([]inspectwire.UniqueFault, len(views)), More: more}
+	out := &inspection.Duplicates{Duplicates: make([]inspection.UniqueFault, len(views)), More: more}
 	fanout.Wait(len(views), atOnce, func(i int) error {
 		d := &out.Duplicates[i]
-		*d = inspectwire.UniqueFault{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
+		*d = inspection.UniqueFault{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
 		if d.Value != "" {
 			d.Owner, _ = k.reach.Owner(ctx, index, d.Value, claims.Edition{}) // the list is of use without it
 		}
@@ -115,10 +115,10 @@ func (k Kind) RetireUnique(ctx context.Context, index string) error {
 		return err
 	}
 	// The partitions would refuse one by one, after the others have begun.
-	switch i := slices.IndexFunc(all, func(u inspectwire.UniqueIndex) bool { return u.Name == index }); {
+	switch i := slices.IndexFunc(all, func(u inspection.UniqueIndex) bool { return u.Name == index }); {
 	case i < 0:
 		return k.noSuchUnique(index, all)
-	case all[i].State != inspectwire.IndexMissing && all[i].State != inspectwire.IndexRemoving:
+	case all[i].State != inspection.IndexMissing && all[i].State != inspection.IndexRemoving:
 		return failf(partition.CodeRefused, "the program of a leader has the unique index %q, and would add it again: deploy one without it, or with RemovedUnique", index)
 	}
 	if err := k.checkReleases(ctx); err != nil {
@@ -163,7 +163,7 @@ const (
 
 // CheckUnique does the next step of a check, which begins with an empty cursor. It first asks the owner of each value
 // whether it has that, and then each key whether it owns its value. With repair it corrects what differs.
-func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor string) (*inspectwire.UniqueCheck, error) {
+func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor string) (*inspection.UniqueCheck, error) {
 	cursor = cmp.Or(cursor, checksValues)
 	stage := cursor[:1]
 	after, err := base64.RawURLEncoding.DecodeString(cursor[1:])
@@ -181,7 +181,7 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 		}
 	}
 	var page []*protocol.KeyState
-	out := &inspectwire.UniqueCheck{Differences: []inspectwire.UniqueFault{}}
+	out := &inspection.UniqueCheck{Differences: []inspection.UniqueFault{}}
 	if stage == checksValues {
 		out.Next = checksKeys
 	}
@@ -194,21 +194,21 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 			break
 		}
 	}
-	found := make([]inspectwire.UniqueFault, len(page))
+	found := make([]inspection.UniqueFault, len(page))
 	err = cmp.Or(fanout.Wait(len(page), atOnce, func(i int) (err error) {
 		found[i].Key = page[i].GetKey()
 		if stage == checksValues {
-			found[i] = inspectwire.UniqueFault{Key: claims.OwnerIn(page[i].GetState()), Value: strings.TrimPrefix(page[i].GetKey(), prefix)}
+			found[i] = inspection.UniqueFault{Key: claims.OwnerIn(page[i].GetState()), Value: strings.TrimPrefix(page[i].GetKey(), prefix)}
 		}
 		return k.checkClaim(ctx, &protocol.CheckClaim{Index: index, Value: found[i].Value, Repair: repair}, &found[i])
 	})...)
 	out.Checked = len(page)
-	out.Differences = append(out.Differences, slices.DeleteFunc(found, func(d inspectwire.UniqueFault) bool { return d.Problem == "" })...)
+	out.Differences = append(out.Differences, slices.DeleteFunc(found, func(d inspection.UniqueFault) bool { return d.Problem == "" })...)
 	return out, err
 }
 
 // checkClaim gives d a problem if its key has one.
-func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *inspectwire.UniqueFault) error {
+func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *inspection.UniqueFault) error {
 	answer, err := reach.AskKey[proto.Message](ctx, k.reach, d.Key, &protocol.ForKey{Change: &protocol.ForKey_Check{Check: m}})
 	switch owner, differs := answer.(*claims.Owner); {
 	case protocol.RefusalReason(err) == claims.Reason(m.GetIndex()):

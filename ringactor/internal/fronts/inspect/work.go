@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/status/inspectwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -15,12 +15,12 @@ import (
 const shownTurns = 5
 
 // hasNoWork ignores the pause of the kind, which every key has.
-func hasNoWork(w *inspectwire.Key) bool {
+func hasNoWork(w *inspection.Key) bool {
 	return (w.Paused == nil || w.Paused.Key == "") && w.Calls == nil && w.Deferred == nil && len(w.History) == 0 && w.Lock == nil
 }
 
 // addWork adds what a key waits for, who waits for it, and what it has done lately.
-func (k Kind) addWork(ctx context.Context, out *inspectwire.Key) error {
+func (k Kind) addWork(ctx context.Context, out *inspection.Key) error {
 	pause, err := readAt[*protocol.PauseList](ctx, &k, out.Key, &protocol.ListPauses{Key: out.Key})
 	if errors.Is(err, partition.ErrInvalid) { // an older leader doesn't know the request, and has none of this
 		return nil
@@ -30,7 +30,7 @@ func (k Kind) addWork(ctx context.Context, out *inspectwire.Key) error {
 	for _, view := range pause.GetPauses() {
 		out.Paused = new(pauseOf(view))
 	}
-	open := func(place string) (*inspectwire.PendingPage, error) {
+	open := func(place string) (*inspection.PendingPage, error) {
 		page, err := k.Select(out.Key, place, "").Pending(ctx, false, "", 0)
 		if err != nil || len(page.Pending) == 0 && page.Next == "" {
 			return nil, err
@@ -56,7 +56,7 @@ func (k Kind) addWork(ctx context.Context, out *inspectwire.Key) error {
 }
 
 // History returns the turns of a key with numbers below before, or the last ones for 0. The newest is first.
-func (k Kind) History(ctx context.Context, key string, before uint64, limit uint32) (*inspectwire.History, error) {
+func (k Kind) History(ctx context.Context, key string, before uint64, limit uint32) (*inspection.History, error) {
 	if err := checkText("key", key); err != nil {
 		return nil, err
 	}
@@ -64,24 +64,24 @@ func (k Kind) History(ctx context.Context, key string, before uint64, limit uint
 	if err != nil {
 		return nil, err
 	}
-	return &inspectwire.History{Turns: listOf(page.GetTurns(), turnOf), More: page.GetMore(), KeptTurns: int(page.GetKeptTurns()), KeptMs: page.GetKeptMs()}, nil
+	return &inspection.History{Turns: listOf(page.GetTurns(), turnOf), More: page.GetMore(), KeptTurns: int(page.GetKeptTurns()), KeptMs: page.GetKeptMs()}, nil
 }
 
-func turnOf(v *protocol.TurnView) inspectwire.Turn {
-	return inspectwire.Turn{
+func turnOf(v *protocol.TurnView) inspection.Turn {
+	return inspection.Turn{
 		Number: v.GetNumber(), Time: timeOf(v.GetTimeMs()), Trigger: v.GetTrigger(), From: addressOf(v.GetSenderKind(), v.GetSenderKey()), Name: v.GetName(),
-		Message: *cmp.Or(messageOf(v.GetMessage()), &inspectwire.Payload{}), Answer: messageOf(v.GetAnswer()), Deferred: v.GetDeferred(),
+		Message: *cmp.Or(messageOf(v.GetMessage()), &inspection.Payload{}), Answer: messageOf(v.GetAnswer()), Deferred: v.GetDeferred(),
 		ChangedState: v.GetChangedState(), ChangedItems: v.GetChangedItems(), Effects: listOf(v.GetEffects(), effectOf), EffectCount: int(v.GetEffectCount()),
 	}
 }
 
-func effectOf(e *protocol.EffectView) inspectwire.Effect {
-	return inspectwire.Effect{Action: e.GetAction(), Type: e.GetType(), To: addressOf(e.GetKind(), e.GetKey()), Name: e.GetName()}
+func effectOf(e *protocol.EffectView) inspection.Effect {
+	return inspection.Effect{Action: e.GetAction(), Type: e.GetType(), To: addressOf(e.GetKind(), e.GetKey()), Name: e.GetName()}
 }
 
-func addressOf(kind, key string) *inspectwire.KeyAddress {
+func addressOf(kind, key string) *inspection.KeyAddress {
 	if kind == "" {
 		return nil
 	}
-	return &inspectwire.KeyAddress{Kind: kind, Key: key}
+	return &inspection.KeyAddress{Kind: kind, Key: key}
 }

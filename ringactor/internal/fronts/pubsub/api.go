@@ -62,10 +62,11 @@ func WireTypes() []proto.Message { return []proto.Message{&Interest{}, &Known{},
 type Command struct {
 	publication *Publication // nil for the commands of a subscriber
 
-	subject    string
-	subscriber *actor.PID
-	process    actor.Process // nil to unsubscribe
-	mailbox    actor.Mailbox
+	subject      string
+	subscriber   *actor.PID
+	process      actor.Process // nil to unsubscribe
+	mailbox      actor.Mailbox
+	confirmation any
 }
 
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
@@ -74,19 +75,13 @@ func (*Command) IgnoreDeadLetterLogging() {}
 // IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
 func (*Publications) IgnoreDeadLetterLogging() {}
 
-// Subscribed tells an actor that the other nodes know its subscription. Local message.
-type Subscribed struct{ Subject string }
-
-// IgnoreDeadLetterLogging keeps it out of protoactor's log if the subscriber has stopped.
-func (*Subscribed) IgnoreDeadLetterLogging() {}
-
-// Subscribe subscribes the actor of a context.
-func Subscribe(ctx actor.Context, subject string) error {
+// Subscribe subscribes the actor of a context, and sends it the confirmation once the other nodes know.
+func Subscribe(ctx actor.Context, subject string, confirmation any) error {
 	process, _ := ctx.ActorSystem().ProcessRegistry.GetLocal(ctx.Self().GetId())
 	if _, runs := process.(*actor.ActorProcess); !runs {
 		return failed(partition.CodeInvalid, "an actor that has stopped can't subscribe").AsError()
 	}
-	return send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self(), process: process, mailbox: actors.MailboxOf(ctx)})
+	return send(ctx.ActorSystem(), &Command{subject: subject, subscriber: ctx.Self(), process: process, confirmation: confirmation, mailbox: actors.MailboxOf(ctx)})
 }
 
 // Unsubscribe ends a subscription of the actor of a context.

@@ -65,7 +65,7 @@ type subscribers struct{ all []*subscriber }
 // unconfirmed is a subscription that waits until all members have a version of the interest.
 type unconfirmed struct {
 	pid      *actor.PID
-	subject  string
+	message  any
 	version  uint64
 	deadline time.Duration
 }
@@ -224,7 +224,7 @@ func (b *broker) subscribe(ctx actor.Context, c *Command) {
 		of.all = append(of.all, s)
 		b.subscriptions++
 	}
-	b.unconfirmed = append(b.unconfirmed, unconfirmed{s.pid, c.subject, b.interest.version, b.env.Boot() + confirmWithin})
+	b.unconfirmed = append(b.unconfirmed, unconfirmed{s.pid, c.confirmation, b.interest.version, b.env.Boot() + confirmWithin})
 }
 
 func (s *subscriber) has(subject string) bool {
@@ -299,7 +299,7 @@ func (b *broker) confirm(ctx actor.Context) {
 			b.confirmAlarm.Set(ctx, u.deadline, &confirmDue{})
 			return
 		}
-		ctx.Send(u.pid, &Subscribed{Subject: u.subject})
+		ctx.Send(u.pid, u.message)
 		b.unconfirmed = b.unconfirmed[1:]
 	}
 	b.unconfirmed = nil

@@ -61,6 +61,7 @@ type watcher struct {
 	kind    *kind
 	key     string // empty for the whole kind
 	sender  *actor.PID
+	convert func(*Page) any // see Next
 	timer   actors.Timer
 	period  time.Duration // of the timer
 	waited  time.Duration
@@ -122,7 +123,7 @@ func (h *hub) accept(ctx actor.Context, m *Pull) {
 		h.describe(ctx, k)
 	}
 	h.lastID++
-	w := &watcher{id: h.lastID, kind: k, key: m.Key, sender: ctx.Sender(), period: maxWait, after: m.After, at: at}
+	w := &watcher{id: h.lastID, kind: k, key: m.Key, sender: ctx.Sender(), convert: m.Convert, period: maxWait, after: m.After, at: at}
 	if m.Progress {
 		w.period = progressInterval
 	}
@@ -207,6 +208,9 @@ func (h *hub) answer(ctx actor.Context, w *watcher, answer any) {
 	w.leave()
 	delete(h.watchers, w.id)
 	h.waiting.Set(float64(len(h.watchers)))
+	if page, ok := answer.(*Page); ok && w.convert != nil {
+		answer = w.convert(page)
+	}
 	ctx.Send(w.sender, answer)
 }
 

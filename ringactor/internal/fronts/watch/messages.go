@@ -9,35 +9,44 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
 )
 
-// Event is ringactor.Event.
+// Event is documented as ringactor.Event.
 type Event struct {
 	Key      string
 	Sequence uint64
 	Time     time.Time
 	Message  proto.Message
+	Bookmark
+}
 
+// Bookmark is the position of an event. Its cursor is encoded only when somebody asks for it.
+type Bookmark struct {
 	before *position // of its page
 	at     place
 }
 
 // Cursor returns the position behind the event.
-func (e Event) Cursor() Cursor {
-	if e.before == nil {
+func (b Bookmark) Cursor() Cursor {
+	if b.before == nil {
 		return ""
 	}
-	return e.before.with(e.at).cursor()
+	return b.before.with(b.at).cursor()
 }
 
-// Next is ringactor.NextEvents. Local message.
+// Next asks for the next [Page] of events. Local message.
 type Next struct {
 	After   Cursor
 	AllKeys bool
+	// Convert, unless it is nil, turns the page into the message that the sender expects.
+	Convert func(*Page) any
 }
+
+// Request is a *ringactor.NextEvents, whose package the router can't import.
+type Request interface{ ForRouter() Next }
 
 // NextOrProgress is a Next that is also answered when only the cursor has moved. Local message.
 type NextOrProgress Next
 
-// Page is ringactor.Events. Local message.
+// Page answers [Next]. Apps receive it as ringactor.Events. Local message.
 type Page struct {
 	Events []Event
 	Cursor Cursor
@@ -50,6 +59,7 @@ type Pull struct {
 	After Cursor
 	// Progress asks for an empty page within progressInterval if the cursor has moved.
 	Progress bool
+	Convert  func(*Page) any // see Next
 }
 
 // Published tells the hub that a partition has new events. Local message.
@@ -74,7 +84,7 @@ func newPage(before position, partition uint32, events []*events.Event, end *eve
 		}
 		page.Events[i] = Event{
 			Key: e.GetKey(), Sequence: e.GetNumber(), Time: time.UnixMilli(e.GetTimeMs()), Message: message,
-			before: &before, at: place{partition, end.GetEpoch(), e.GetNumber()},
+			Bookmark: Bookmark{before: &before, at: place{partition, end.GetEpoch(), e.GetNumber()}},
 		}
 	}
 	return page

@@ -12,11 +12,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
-// Handler runs one request. state is the encoded state of the key, empty if it has none; next is the new one. After an error nothing changes. The server may call it
-// more than once for a request, but only one call takes effect.
+// Handler runs one request, as durable.Handler describes.
 type Handler func(t *Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error)
 
-// Turn is one call of a handler: the key and the time of the request, and the effects that the handler requests in addition to the new state.
+// Turn collects the effects of one call of a handler. Apps see it as durable.Turn, which documents the methods.
 type Turn struct {
 	key       string
 	now       time.Time
@@ -57,29 +56,20 @@ type Turn struct {
 // New returns a turn, for tests that call a handler. Its key has no items.
 func New(key string, now time.Time) *Turn { return &Turn{key: key, now: now} }
 
-// Key returns the key that the request is for.
+// Key implements durable.Turn.Key.
 func (t *Turn) Key() string { return t.key }
 
-// Time returns the time of the request with a resolution of a millisecond. Use it instead of
-// time.Now. It is that of the leader's clock, or that of most replicas if the leader's differs from
-// theirs by more than a second.
-//
-// It never goes back behind a turn that changed something, and stands still while the clocks are
-// behind that. The time of a read or a refusal is not stored: the next leader may begin before it
-// by as much as their clocks differ.
+// Time implements durable.Turn.Time.
 func (t *Turn) Time() time.Time { return t.now }
 
-// Delete removes the key's state, its items, its reminders and its history. A later request finds the key as if it
-// had never been used, unless this turn goes on to put items or set reminders. Its messages and
-// activities go on, and its events stay for their time. The requests that it has deferred and that this
-// turn doesn't answer are rejected, with the reason "deleted".
+// Delete implements durable.Turn.Delete.
 func (t *Turn) Delete() {
 	t.deleted, t.orphaned = true, t.deferred != nil
 	t.CancelReminders()
 	t.clearItems()
 }
 
-// Deleted reports whether the handler called Delete.
+// Deleted implements durable.Turn.Deleted.
 func (t *Turn) Deleted() bool { return t.deleted }
 
 // fail makes the turn fail when the handler returns.

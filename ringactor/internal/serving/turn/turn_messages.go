@@ -2,58 +2,46 @@ package turn
 
 import "google.golang.org/protobuf/proto"
 
-// Message is a message that a handler has sent to another key.
+// Message is documented as durable.TurnMessage.
 type Message struct {
 	Kind    string
 	Key     string
 	Message proto.Message
-	// Call is true if the handler used [Turn.Call].
-	Call bool
+	Call    bool
 }
 
-// Send sends a message to a key of a durable kind, once the turn is committed. It takes effect
-// exactly once, and after the earlier messages from this key to that one. Its answer is discarded.
-//
-// If the receiver refuses it, or the kind doesn't exist, it becomes a dead letter, which operators
-// see. After any other error of the receiver it is tried again, and holds up the later messages
-// between the two keys. A message has at most 1 MiB, and is encoded when the handler returns. If
-// you give the same message to a turn more than once, each use has the value that it had at that call.
+// Send implements durable.Turn.Send.
 func (t *Turn) Send(kind, key string, message proto.Message) {
 	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: t.given.add(message)})
 }
 
-// Call is like [Turn.Send], but exactly one message comes back to this key: the receiver's answer,
-// which is an *emptypb.Empty if it returned nil, or a *[Failure] in place of the dead letter.
-// If this key refuses that message, an operator has to retry a dead letter first.
+// Call implements durable.Turn.Call.
 func (t *Turn) Call(kind, key string, message proto.Message) {
 	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: t.given.add(message), Call: true})
 }
 
-// Sender returns the key that has sent the message of this turn, or whose answer or failure it is.
-// Both results are empty for a request from outside, a reminder and the result of an activity.
+// Sender implements durable.Turn.Sender.
 func (t *Turn) Sender() (kind, key string) { return t.senderKind, t.senderKey }
 
-// Run starts the kind's activity for the type of message, once the turn is committed. The activity
-// runs at least once. Exactly one message comes back to this key: its result, which is an
-// *emptypb.Empty if it returned nil, or a *[Failure].
+// Run implements durable.Turn.Run.
 func (t *Turn) Run(message proto.Message) { t.started = append(t.started, t.given.add(message)) }
 
-// Publish adds an event to those of the key. Watchers see it once the turn is committed.
+// Publish implements durable.Turn.Publish.
 func (t *Turn) Publish(event proto.Message) { t.published = append(t.published, t.given.add(event)) }
 
-// Sent returns the messages that the handler has sent in this turn.
+// Sent implements durable.Turn.Sent.
 func (t *Turn) Sent() []Message {
 	t.settle()
 	return t.sent
 }
 
-// Started returns the messages that the handler has given to [Turn.Run] in this turn.
+// Started implements durable.Turn.Started.
 func (t *Turn) Started() []proto.Message {
 	t.settle()
 	return t.started
 }
 
-// Published returns the events that the handler has published in this turn.
+// Published implements durable.Turn.Published.
 func (t *Turn) Published() []proto.Message {
 	t.settle()
 	return t.published

@@ -10,25 +10,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
 )
 
-// Reminder is a reminder that a handler has set.
+// Reminder is documented as durable.TurnReminder.
 type Reminder struct {
 	At      time.Time
 	Message proto.Message
-	// Name is empty for a reminder of After and At. Every or Cron is set if it repeats.
-	Name  string
-	Every time.Duration
-	Cron  string
+	Name    string
+	Every   time.Duration
+	Cron    string
 }
 
-// After sends a message to this key after d. The reminder is part of the state: it survives every restart and takes effect once. If the handler returns an error for it or panics, the message is
-// sent again after a second, then after two, and so on up to five minutes.
-//
-// The delay is elapsed time, so setting a clock doesn't change it. Time during which the cluster
-// was down counts. A message has at most 1 MiB, and is encoded when the handler returns.
+// After implements durable.Turn.After.
 func (t *Turn) After(d time.Duration, message proto.Message) { t.remind(t.now.Add(d), message, true) }
 
-// At sends a message to this key at a time of the wall clock, or at once if that has passed.
-// Otherwise it is like [Turn.After].
+// At implements durable.Turn.At.
 func (t *Turn) At(at time.Time, message proto.Message) { t.remind(at, message, false) }
 
 func (t *Turn) remind(at time.Time, message proto.Message, relative bool) {
@@ -36,32 +30,29 @@ func (t *Turn) remind(at time.Time, message proto.Message, relative bool) {
 	t.reminders = append(t.reminders, Reminder{At: at, Message: t.given.add(message)})
 }
 
-// CancelReminders cancels all reminders of the key that have not been delivered, also those that this turn has set so far.
+// CancelReminders implements durable.Turn.CancelReminders.
 func (t *Turn) CancelReminders() {
 	t.cancelled = true
 	t.reminders, t.relative = nil, nil
 }
 
-// Reminders returns the reminders that the handler has set in this turn.
+// Reminders implements durable.Turn.Reminders.
 func (t *Turn) Reminders() []Reminder {
 	t.settle()
 	return t.reminders
 }
 
-// Remind is [Turn.After] for a reminder with a name, which has 1 to 256 bytes of UTF-8. It replaces
-// the key's reminder of that name.
+// Remind implements durable.Turn.Remind.
 func (t *Turn) Remind(name string, d time.Duration, message proto.Message) {
 	t.remindNamed(Reminder{Name: name, At: t.now.Add(d), Message: message}, true)
 }
 
-// RemindAt is like [Turn.Remind], at a time of the wall clock.
+// RemindAt implements durable.Turn.RemindAt.
 func (t *Turn) RemindAt(name string, at time.Time, message proto.Message) {
 	t.remindNamed(Reminder{Name: name, At: at, Message: message}, false)
 }
 
-// Every is like [Turn.Remind], but the reminder repeats until it is cancelled or replaced. The
-// interval is at least a millisecond. If several times have passed, as while the cluster was down,
-// the message comes once for all of them. Setting it again starts the interval again, even if it is overdue.
+// Every implements durable.Turn.Every.
 func (t *Turn) Every(name string, interval time.Duration, message proto.Message) {
 	if interval < time.Millisecond {
 		t.fail("the reminder %q has the interval %v: want at least 1ms", name, interval)
@@ -70,13 +61,7 @@ func (t *Turn) Every(name string, interval time.Duration, message proto.Message)
 	t.remindNamed(Reminder{Name: name, At: t.now.Add(interval), Message: message, Every: interval}, true)
 }
 
-// Cron is like [Turn.Every], at the times of a cron expression with five fields, such as
-// "30 9 * * MON-FRI" or "@daily". They are in UTC, unless the expression begins with a zone, as in
-// "CRON_TZ=Europe/Berlin 30 9 * * *". Unless the minute or the hour has a wildcard, a time that the
-// clocks skip comes right after the gap, and a time that they repeat comes only the first time.
-//
-// Setting it again with the same expression keeps a time that is overdue, which then gets the new
-// message. To discard that time, call [Turn.Cancel] first.
+// Cron implements durable.Turn.Cron.
 func (t *Turn) Cron(name, expression string, message proto.Message) {
 	at, err := reminders.NextCron(expression, t.now)
 	if err != nil {
@@ -91,7 +76,7 @@ func (t *Turn) Cron(name, expression string, message proto.Message) {
 	t.renewed[name] = renews
 }
 
-// Cancel cancels the key's reminder with a name, if it has one.
+// Cancel implements durable.Turn.Cancel.
 func (t *Turn) Cancel(name string) {
 	if name == "" || len(name) > reminders.MaxName || !utf8.ValidString(name) {
 		t.fail("a reminder has the name %.300q: want 1 to %d bytes of UTF-8", name, reminders.MaxName)

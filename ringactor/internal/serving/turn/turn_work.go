@@ -31,8 +31,7 @@ func Timeout(d time.Duration) Option { return Option{func(w *work) { w.timeout, 
 // Tenant is ringactor.Tenant.
 func Tenant(tenant string) Option { return Option{func(w *work) { w.tenant = tenant }} }
 
-// CallWith is [Turn.Call] with options: ringactor.Named and ringactor.Timeout. The message has the value
-// that it has now.
+// CallWith implements durable.Turn.CallWith.
 func (t *Turn) CallWith(kind, key string, message proto.Message, options ...Option) {
 	if w := t.configure(&t.sentWith, len(t.sent), options); w.tenant != "" {
 		t.fail("a call to key %.100q has a tenant, which only activities have", key)
@@ -40,8 +39,7 @@ func (t *Turn) CallWith(kind, key string, message proto.Message, options ...Opti
 	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: t.given.now(message), Call: true})
 }
 
-// RunWith is [Turn.Run] with options: ringactor.Named, ringactor.Timeout and ringactor.Tenant. The
-// message has the value that it has now.
+// RunWith implements durable.Turn.RunWith.
 func (t *Turn) RunWith(message proto.Message, options ...Option) {
 	t.configure(&t.startedWith, len(t.started), options)
 	t.started = append(t.started, t.given.now(message))
@@ -86,9 +84,7 @@ func (t *Turn) checkName(what, text string) {
 	}
 }
 
-// CancelRun cancels the key's unfinished activities that have a name, also those that this turn has
-// started so far. The context of a running attempt ends. For each, the key still gets exactly one
-// message: a *[Failure] with the reason "cancelled", or the result if that was quicker.
+// CancelRun implements durable.Turn.CancelRun.
 func (t *Turn) CancelRun(name string) {
 	if name == "" {
 		t.fail("CancelRun needs the name that the activity was given with ringactor.Named")
@@ -102,6 +98,5 @@ func (t *Turn) CancelRun(name string) {
 	}
 }
 
-// Cause returns the name of the call or the activity whose answer, result or [Failure] this turn
-// handles. It is empty in all other turns, and if that work had no name.
+// Cause implements durable.Turn.Cause.
 func (t *Turn) Cause() string { return t.cause }

@@ -31,14 +31,14 @@ import (
 // all that the partition has in the table and in its index, for all keys.
 var tagged = ringactor.Durable("tagged", func(t *ringactor.Turn, _ *wrapperspb.BoolValue, m proto.Message) (proto.Message, error) {
 	if command, ok := m.(*wrapperspb.StringValue); ok {
-		handleTag(t, command.GetValue())
+		handleTag((*turn.Turn)(t), command.GetValue())
 		return command, nil
 	}
 	var lines []string
-	for found := range tags.Range(turn.TxOf(t), "", "") {
+	for found := range tags.Range(turn.TxOf((*turn.Turn)(t)), "", "") {
 		lines = append(lines, fmt.Sprintf("table: %s has %s", found.GetKey(), found.GetState()))
 	}
-	for at := range byLabel.Rows(turn.TxOf(t)).Range("", "") {
+	for at := range byLabel.Rows(turn.TxOf((*turn.Turn)(t))).Range("", "") {
 		label := table.Text(at)
 		lines = append(lines, fmt.Sprintf("index: %s has %s", at[len(table.Prefix(label)):], label))
 	}

@@ -1,4 +1,4 @@
-package inspectwire
+package inspection
 
 // Limits is the list of the limits that apps have declared for the whole cluster.
 type Limits struct {

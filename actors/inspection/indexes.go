@@ -1,4 +1,4 @@
-package inspectwire
+package inspection
 
 // Indexes describes the indexes of a kind.
 type Indexes struct {

@@ -1,4 +1,4 @@
-package inspectwire
+package inspection
 
 import (
 	"encoding/json"
@@ -33,7 +33,7 @@ type KeySize struct {
 	Items uint64 `json:"items"`
 }
 
-// Key is what a key has.
+// Key describes one actor: its state, items and pending work.
 type Key struct {
 	Key         string       `json:"key"`
 	Partition   uint32       `json:"partition"`

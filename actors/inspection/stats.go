@@ -1,4 +1,4 @@
-package inspectwire
+package inspection
 
 import "time"
 
