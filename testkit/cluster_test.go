@@ -8,12 +8,15 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
 	"github.com/hupe1980/rivven-cluster/testkit"
 )
+
+var metaActor = actors.RaftName(actors.GroupMeta)
 
 // TestCluster runs another cluster with every seed: its size, limits, load and faults are drawn. Behind the faults everybody is back and agrees, the
 // cluster goes on, and what clients were told is linearizable.

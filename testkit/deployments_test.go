@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
 // The invariants of TestDeployments.
@@ -70,7 +71,7 @@ type shopClient func(context.Context, shopNode) error
 
 func (s *shopWorld) start(w *testkit.World) {
 	s.World, s.rand = w, w.Rand("shop")
-	w.LowerLimits(0)
+	inside.Of(w).LowerLimits(0)
 	members := newMemberModel(s)
 	emails, credits := emailModel{members}, creditModel{members}
 	baskets, guests, runs := &basketModel{shopWorld: s}, &guestModel{shopWorld: s}, &purchaseModel{memberModel: members}

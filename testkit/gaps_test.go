@@ -83,15 +83,6 @@ func VaryGaps(r *rand.Rand, s *Scenario) {
 	s.Limits.Raft = func(c *raftactor.Config) { c.SnapshotTrailing = 1 }
 }
 
-// try calls f until it succeeds.
-func (w *World) try(name string, f func() error) {
-	err := f()
-	for end := w.Now() + time.Minute; err != nil && w.Now() < end && w.Failure() == nil && !w.Stopped(); err = f() {
-		w.RunFor(300 * time.Millisecond)
-	}
-	w.Require(name, err == nil, "%v", err)
-}
-
 func (g gaps) sendFromAllKeys() {
 	g.askAllKeys(g.sender, wrapperspb.Int64(1))
 	g.RunFor(10 * time.Second) // the messages are confirmed
@@ -127,16 +118,6 @@ func (g gaps) askAllKeys(kind ringactor.Kind, message proto.Message) {
 			return result
 		})
 	}
-}
-
-func (g gaps) readBackup() (parts []*node.BackupPart) {
-	g.try("backup: one succeeds", func() error {
-		ended, result := false, errors.New("it has not ended")
-		g.Node(1).readBackup(0, nil, func(all []*node.BackupPart, err error) { parts, result, ended = all, err, true })
-		g.RunUntil(func() bool { return ended }, time.Minute)
-		return result
-	})
-	return parts
 }
 
 // split returns when each node has one partition.

@@ -22,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
 // TestHunt has scenarios that press on one part each. They pass; package mutants breaks the code and wants them to fail.
@@ -44,7 +45,6 @@ func TestHunt(t *testing.T) {
 	t.Run("elections", func(t *testing.T) { testkit.Run(t, electionsHunt()) })
 	t.Run("durable", func(t *testing.T) { testkit.Run(t, durableHunt()) })
 	t.Run("timeouts", func(t *testing.T) { testkit.Run(t, timeoutsHunt()) })
-	t.Run("repeats", func(t *testing.T) { testkit.Run(t, repeatsHunt()) })
 	t.Run("calls", func(t *testing.T) { testkit.Run(t, randomDurable(varyCalls)) })
 	t.Run("bank", func(t *testing.T) { testkit.Run(t, randomDurable(varyBank)) })
 	t.Run("splits", func(t *testing.T) { testkit.Run(t, randomDurable(varySplits)) })
@@ -53,22 +53,16 @@ func TestHunt(t *testing.T) {
 	t.Run("transactions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyTransactions, Parallel: true}) })
 	t.Run("decisions", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLostDecisions}) })
 	t.Run("holds", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryLateHold}) })
-	t.Run("locks", TestScenarioADecisionOvertakesAFullInbox)
-	t.Run("successor", TestScenarioWaitingCallMissesTheNextKindOfItsName)
 	t.Run("indexes", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyIndexes, Parallel: true}) })
 	t.Run("deployments", TestDeployments)
 	t.Run("checkpoints", func(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) })
 	t.Run("gaps", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryGaps}) })
 	t.Run("points", func(t *testing.T) { testkit.Run(t, randomDurable(varyPoints)) })
 	t.Run("expiry", func(t *testing.T) { testkit.Run(t, randomDurable(varyLongChains)) })
-	t.Run("bucket", TestBudgetComesBeforeRestorePoints)
 	t.Run("fills", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: testkit.VaryFills}) })
-	t.Run("room", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyRoom}) })
 	t.Run("coordination", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyCoordination}) })
 	t.Run("outages", func(t *testing.T) { testkit.Run(t, outagesHunt()) })
-	t.Run("backlogs", func(t *testing.T) { testkit.Run(t, backlogsHunt()) })
 	t.Run("ordinary", func(t *testing.T) { testkit.Run(t, testkit.Scenario{Vary: varyOrdinary}) })
-	t.Run("limits", func(t *testing.T) { testkit.Run(t, limitsHunt()) })
 }
 
 var lossy = testkit.NetModel{
@@ -128,7 +122,7 @@ func installsHunt() testkit.Scenario {
 		Configure: func(_ int, cfg *node.Config) { cfg.Raft.SnapshotThreshold = 1000 },
 		Setup: func(w *testkit.World) {
 			w.Linearizable(testkit.KVModel)
-			leader := formed(w)
+			leader := stage.Formed(w)
 			behind := w.NodesWithout(leader)[0]
 			reading, reads := false, 0
 			w.On(testkit.Match{Message: (*raftactor.Step)(nil), Node: behind.ID()}, func(e testkit.Event) {
@@ -388,7 +382,7 @@ func liarHunt() testkit.Scenario {
 			})
 			tell := func(u *wire.Update) {
 				for i := 2; i < 4; i++ {
-					w.Node(i).Deliver(liar, actors.NameSwim, gossip(u))
+					w.Node(i).Deliver(liar, actors.NameSwim, stage.Gossip(u))
 				}
 			}
 			var first, honest *wire.Record
@@ -429,7 +423,7 @@ func liarHunt() testkit.Scenario {
 				w.At(at, ask)
 				w.At(at+10*time.Millisecond, func() {
 					// An accusation makes the victim say something newer.
-					victim.Deliver(liar, actors.NameSwim, gossip(&wire.Update{
+					victim.Deliver(liar, actors.NameSwim, stage.Gossip(&wire.Update{
 						State: uint32(membership.StateSuspect), Id: honest.GetId(), Generation: honest.GetGeneration(), Incarnation: honest.GetIncarnation(),
 					}))
 					ask()
@@ -472,7 +466,7 @@ func removedHunt() testkit.Scenario {
 	return testkit.Scenario{
 		Nodes: 5, For: 5 * time.Second, Net: lossy, OnReady: spawnCounter,
 		Setup: func(w *testkit.World) {
-			formed(w)
+			stage.Formed(w)
 			w.RunFor(2 * time.Second)
 			stays, removed := w.Node(1), w.NodesWithout(w.Node(1))[:3]
 			for _, n := range removed {
@@ -506,13 +500,13 @@ func demotionsHunt() testkit.Scenario {
 	return testkit.Scenario{
 		For: time.Second, Net: lossy, Vary: func(r *rand.Rand, s *testkit.Scenario) { s.Nodes = 3 + 2*r.IntN(2) },
 		Setup: func(w *testkit.World) {
-			leader := formed(w)
+			leader := stage.Formed(w)
 			others := w.NodesWithout(leader)
 			others[0].Crash(testkit.KeepPageCache)
 			w.RunFor(time.Second)
 			var err error
 			for _, n := range others[1:] {
-				_, err = consensus.Reply[*consensus.MembershipChanged](leader.Ask(metaActor, &consensus.ChangeMembership{Changes: []*consensus.Change{demotion(n)}}, 5*time.Second))
+				_, err = consensus.Reply[*consensus.MembershipChanged](leader.Ask(metaActor, &consensus.ChangeMembership{Changes: []*consensus.Change{stage.Demotion(n)}}, 5*time.Second))
 				voters := len(leader.Status().GetVoters())
 				w.Require("raft: a change keeps the quorum", voters > 2, "after the demotion of node %d there are %d voters, and one of them is down", n.ID(), voters)
 			}

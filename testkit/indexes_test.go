@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
 const (
@@ -159,7 +160,7 @@ func memoKey(i int) string { return string(rune('A' + i)) }
 
 func (b *board) start(w *testkit.World) {
 	b.World, b.rand = w, w.Rand("board")
-	w.LowerLimits(0)
+	inside.Of(w).LowerLimits(0)
 	for i := range b.begun {
 		b.open++
 		w.After(time.Second, func() { b.write(i) })

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"reflect"
@@ -29,6 +28,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/memory"
 )
 
 const (
@@ -40,43 +40,6 @@ const (
 	pointGoesOn = "points: the schedule goes on"
 )
 
-// objects is a bucket that never fails and takes no time.
-type objects map[string][]byte
-
-func (o objects) Put(_ context.Context, name string, data []byte) error {
-	o[name] = data
-	return nil
-}
-
-func (o objects) Get(_ context.Context, name string, offset, length int64) ([]byte, error) {
-	data, ok := o[name]
-	if !ok {
-		return nil, fs.ErrNotExist
-	}
-	return data[min(offset, int64(len(data))):min(offset+length, int64(len(data)))], nil
-}
-
-func (o objects) List(_ context.Context, folder, after string) (listed []node.BucketObject, _ error) {
-	for _, name := range slices.Sorted(maps.Keys(o)) {
-		rest, inside := strings.CutPrefix(name, folder)
-		entry := node.BucketObject{Name: rest, Size: int64(len(o[name]))}
-		if i := strings.IndexByte(rest, '/'); i >= 0 {
-			entry = node.BucketObject{Name: rest[:i+1]}
-		}
-		if inside && entry.Name > after {
-			listed = append(listed, entry)
-		}
-	}
-	return slices.Compact(listed), nil
-}
-
-func (o objects) Delete(_ context.Context, names []string) error {
-	for _, name := range names {
-		delete(o, name)
-	}
-	return nil
-}
-
 // schedule watches the bucket of a cluster that takes backups by itself.
 type schedule struct {
 	*World
@@ -85,7 +48,7 @@ type schedule struct {
 	failures float64       // the share of requests that fail
 	delay    time.Duration // the mean of a request
 
-	stored  objects
+	stored  memory.Bucket
 	cuts    map[int]*point    // the last that has begun, by node
 	written map[string]*point // by the name of the manifest
 	listed  []*point
@@ -108,7 +71,7 @@ func AddPoints(r *rand.Rand, s *Scenario) {
 	h := &schedule{
 		rand: r, settings: config.Backup{To: "s3://simulated", Every: every, Keep: every * time.Duration(1+r.IntN(4))},
 		failures: 0.1 * float64(r.IntN(3)), delay: time.Millisecond << r.IntN(8),
-		stored: objects{}, cuts: map[int]*point{}, written: map[string]*point{},
+		stored: memory.Bucket{}, cuts: map[int]*point{}, written: map[string]*point{},
 	}
 	if s.Workload.Backups == 0 { // the others have backups on demand, too
 		s.Workload.Backups = time.Hour
@@ -122,49 +85,6 @@ func AddPoints(r *rand.Rand, s *Scenario) {
 		}
 		w.After(0, func() { w.Eventually(pointGoesOn, 2*time.Minute, h.finish) }) // after the workload's
 	}
-}
-
-// restartWithSchedule gives all nodes a schedule, and each its view of the bucket.
-func (w *World) restartWithSchedule(settings config.Backup, open func(*Node, *actor.ActorSystem) node.Bucket) {
-	w.moreOptions = func(n *Node, system *actor.ActorSystem, cfg *node.Config) []node.Option {
-		cfg.Backup = settings
-		return []node.Option{node.WithBuckets(func(string) (node.Bucket, error) { return open(n, system), nil })}
-	}
-	for _, n := range w.Nodes() {
-		if n.Up() {
-			n.Crash(KeepPageCache)
-			n.Restart()
-		}
-	}
-}
-
-// FullBucket refuses all writes while Full is set.
-type FullBucket struct {
-	objects
-	Full bool
-}
-
-// AddFullBucket gives a world a schedule of backups to a bucket that is full.
-func AddFullBucket(w *World) *FullBucket {
-	b := &FullBucket{objects: objects{}, Full: true}
-	w.checks.endsIdle = false
-	w.restartWithSchedule(config.Backup{To: "s3://simulated", Every: 5 * time.Second, Keep: time.Hour}, func(*Node, *actor.ActorSystem) node.Bucket { return b })
-	return b
-}
-
-func (b *FullBucket) Put(ctx context.Context, name string, data []byte) error {
-	if b.Full {
-		return errors.New("the bucket is full")
-	}
-	return b.objects.Put(ctx, name, bytes.Clone(data))
-}
-
-// HasPoint returns an error until the bucket lists a point.
-func (b *FullBucket) HasPoint(View) error {
-	if all, err := points.List(context.Background(), b); err != nil || len(all) > 0 {
-		return err
-	}
-	return errors.New("there is no point")
 }
 
 func (h *schedule) start(w *World) {

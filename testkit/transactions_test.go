@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
 // The invariants of TestTransactions.
@@ -283,7 +284,7 @@ func (m *market) draw(number int) (changes []purseChange) {
 
 func (m *market) start(w *testkit.World) {
 	m.World, m.rand = w, w.Rand("market")
-	w.LowerLimits(0)
+	inside.Of(w).LowerLimits(0)
 	for number := 1; number <= m.count; number++ {
 		m.plan(m.drawMoment(), m.draw(number)...)
 	}

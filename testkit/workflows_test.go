@@ -12,6 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
+	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
 // The invariants of TestWorkflows. The first eight are the promises of docs/workflows.md.
@@ -217,7 +219,7 @@ func (f *flows) loseAndRepair() {
 	f.RunUntil(func() bool {
 		return slices.ContainsFunc(f.runs, func(r *flowRun) bool { return r.parent != nil && r.attended })
 	}, f.period/2)
-	file := f.TakeBackup()
+	file := inside.Of(f.World).TakeBackup()
 	f.RunFor(max(f.period-f.Now(), f.upTo(2*time.Second)))
 	f.Heal()
 	f.Await("kinds: the replicas are the wanted ones", 2*time.Minute, testkit.Placed)
@@ -225,14 +227,14 @@ func (f *flows) loseAndRepair() {
 	if f.Failure() != nil {
 		return
 	}
-	victim := holderOf(f.World, pick(f.rand, f.app.main.Name, f.app.main.Name, f.app.part.Name, f.books.Name))
+	victim := stage.HolderOf(f.World, pick(f.rand, f.app.main.Name, f.app.main.Name, f.app.part.Name, f.books.Name))
 	for p := range f.View().Table().KindPartitions() {
 		if p.GetReplicas()[0].GetNodeId() == victim.NodeID() {
 			f.lost = append(f.lost, p.GetKind())
 		}
 	}
 	f.rewind()
-	repairFromBackup(f.World, victim, file)
+	stage.RepairFromBackup(f.World, victim, file)
 }
 
 // later and repeat start jobs that the world waits for.

@@ -6,12 +6,52 @@ import (
 	"testing"
 )
 
+// effort is how much of the tests a run includes.
+type effort int
+
+const (
+	quick effort = iota
+	medium
+	long
+)
+
+func chosenEffort() effort {
+	switch setting := os.Getenv("RIVVEN_LONG_TESTS"); {
+	case testing.Short():
+		return quick
+	case setting == "1", flag.Lookup("test.run").Value.String() != "":
+		return long
+	case setting == "medium":
+		return medium
+	}
+	return quick
+}
+
 // Long skips a test that takes long, unless RIVVEN_LONG_TESTS is 1 or tests were chosen with -run.
 // With -short it always skips.
 func Long(t testing.TB) {
 	t.Helper()
-	chosen := flag.Lookup("test.run").Value.String() != ""
-	if testing.Short() || !chosen && os.Getenv("RIVVEN_LONG_TESTS") != "1" {
+	if chosenEffort() < long {
 		t.Skip("a long test: set RIVVEN_LONG_TESTS=1 or name it with -run, without -short")
 	}
+}
+
+// Medium is like [Long], but the test also runs if RIVVEN_LONG_TESTS is "medium". Use it for a test
+// that is too slow for a quick run, but fast enough for the race detector.
+func Medium(t testing.TB) {
+	t.Helper()
+	if Quick() {
+		t.Skip("not a quick test: set RIVVEN_LONG_TESTS=medium or name it with -run, without -short")
+	}
+}
+
+// Quick reports whether this run leaves out the tests that call [Medium]. The flags must have been parsed.
+func Quick() bool { return chosenEffort() == quick }
+
+// Scale returns few in a [Quick] run, and full otherwise. Use it for numbers of seeds, rounds or cases.
+func Scale[T any](few, full T) T {
+	if Quick() {
+		return few
+	}
+	return full
 }

@@ -16,7 +16,7 @@ type Mutant struct {
 	Name string
 	// Breaks describes the bug in a sentence.
 	Breaks string
-	// Hunt is the subtest of TestHunt that looks for it.
+	// Hunt is the subtest of TestHunt that looks for it: "bank" in package testkit, or "scenarios/locks" in package scenarios.
 	Hunt string
 	// CaughtBy are the invariants of which one must fail.
 	CaughtBy []string

@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -61,7 +62,7 @@ type table struct {
 	missed   []string
 	far      map[string]int               // seeds by hunt
 	baseline map[string]map[uint64]uint64 // traces of the code as it is, by hunt and seed
-	combined string                       // a binary that holds most mutants, and the code as it is
+	combined map[string]string            // by package, a binary that holds most mutants, and the code as it is
 	apart    map[string]bool              // mutants that need a binary of their own
 }
 
@@ -79,7 +80,12 @@ func TestMutants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	results.combined = build(t, root, overlay)
+	results.combined = make(map[string]string)
+	for _, m := range chosen {
+		if pkg := packageOf(m.Hunt); results.combined[pkg] == "" {
+			results.combined[pkg] = build(t, root, pkg, overlay)
+		}
+	}
 	for _, m := range apart {
 		results.apart[m.Name] = true
 	}
@@ -127,13 +133,13 @@ func choose(t *testing.T) []*mutants.Mutant {
 }
 
 func (r *table) hunt(t *testing.T, root string, m *mutants.Mutant) {
-	binary, active := r.combined, m.Name
+	binary, active := r.combined[packageOf(m.Hunt)], m.Name
 	if r.apart[m.Name] {
 		overlay, err := m.Apply(root, t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}
-		binary, active = build(t, root, overlay), ""
+		binary, active = build(t, root, packageOf(m.Hunt), overlay), ""
 	}
 	f := run(t, binary, active, m.Hunt, m.Seeds, m.Budget)
 	r.mu.Lock()
@@ -162,7 +168,7 @@ func (r *table) hunt(t *testing.T, root string, m *mutants.Mutant) {
 func (r *table) compare(t *testing.T, hunt string, traces map[uint64]uint64) string {
 	t.Helper()
 	if r.baseline[hunt] == nil {
-		r.baseline[hunt] = run(t, r.combined, "", hunt, baselineSeeds, unlimited).traces
+		r.baseline[hunt] = run(t, r.combined[packageOf(hunt)], "", hunt, baselineSeeds, unlimited).traces
 	}
 	same, differ := 0, 0
 	for seed, hash := range r.baseline[hunt] {
@@ -187,7 +193,7 @@ func (r *table) control(t *testing.T) {
 			t.Run(hunt, func(t *testing.T) {
 				t.Parallel()
 				seeds = max(seeds, controlSeeds)
-				f := run(t, r.combined, "", hunt, seeds, unlimited)
+				f := run(t, r.combined[packageOf(hunt)], "", hunt, seeds, unlimited)
 				if f.Invariant != "" {
 					t.Fatalf("hunt %s finds %q in the code as it is, seed %d: %s", hunt, f.Invariant, f.Seed, f.Message)
 				}
@@ -197,15 +203,15 @@ func (r *table) control(t *testing.T) {
 	})
 }
 
-// build compiles the tests of the kit.
-func build(t *testing.T, root, overlay string) string {
+// build compiles the tests of a package.
+func build(t *testing.T, root, pkg, overlay string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "testkit.test")
 	args := []string{"test", "-c", "-ldflags=-w", "-o", binary}
 	if overlay != "" {
 		args = append(args, "-overlay", overlay)
 	}
-	cmd := exec.CommandContext(t.Context(), "go", append(args, "./testkit")...) //nolint:gosec // arguments of the test's own
+	cmd := exec.CommandContext(t.Context(), "go", append(args, pkg)...) //nolint:gosec // arguments of the test's own
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go test -c: %v\n%s", err, out)
@@ -258,9 +264,9 @@ func runBatch(t *testing.T, binary, active, hunt string, first, seeds int) (f fo
 }
 
 // readTraces reads what -testkit.report wrote.
-func readTraces(t *testing.T, path string) map[uint64]uint64 {
+func readTraces(t *testing.T, file string) map[uint64]uint64 {
 	t.Helper()
-	b, err := os.ReadFile(path) //nolint:gosec // a file of the test's own
+	b, err := os.ReadFile(file) //nolint:gosec // a file of the test's own
 	if err != nil && !os.IsNotExist(err) {
 		t.Fatal(err)
 	}
@@ -276,7 +282,10 @@ func readTraces(t *testing.T, path string) map[uint64]uint64 {
 }
 
 // testOf is the test that a hunt is.
-func testOf(hunt string) string { return "TestHunt/" + hunt }
+func testOf(hunt string) string { return "TestHunt/" + path.Base(hunt) }
+
+// packageOf returns the package whose TestHunt contains a hunt.
+func packageOf(hunt string) string { return "./" + path.Join("testkit", path.Dir(hunt)) }
 
 func tail(out []byte) string {
 	const most = 4000

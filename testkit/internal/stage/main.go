@@ -1,0 +1,24 @@
+package stage
+
+import (
+	"errors"
+	"flag"
+	"strings"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
+)
+
+// Main runs the tests of a package. A quick run gives each test one seed and leaves out the saved plans,
+// unless a flag of the kit says what to run.
+func Main(m *testing.M) {
+	flag.Parse()
+	quick := await.Quick()
+	flag.Visit(func(f *flag.Flag) { quick = quick && !strings.HasPrefix(f.Name, "testkit.") })
+	if quick {
+		if err := errors.Join(flag.Set("testkit.seed", "1"), flag.Set("testkit.seeds", "1")); err != nil {
+			panic(err)
+		}
+	}
+	m.Run()
+}
