@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 type op struct {
@@ -112,7 +113,7 @@ func (c *client) done(o op, call time.Duration, got any) {
 // TestSimChaosIsLinearizable mixes partitions, loss, crashes and restarts of processes and of single actors. Everything that was
 // acknowledged is there, and reads are linearizable, from any node.
 func TestSimChaosIsLinearizable(t *testing.T) {
-	seeds := 6
+	seeds := await.Scale(2, 6)
 	if s, err := strconv.Atoi(os.Getenv("RAFT_SEEDS")); err == nil {
 		seeds = s
 	}
@@ -123,7 +124,7 @@ func TestSimChaosIsLinearizable(t *testing.T) {
 
 // TestSimChaosWithQuiescedGroup does the same with a group that quiesces after short pauses.
 func TestSimChaosWithQuiescedGroup(t *testing.T) {
-	seeds := 6
+	seeds := await.Scale(2, 6)
 	if s, err := strconv.Atoi(os.Getenv("RAFT_SEEDS")); err == nil {
 		seeds = s
 	}
@@ -211,7 +212,7 @@ func chaos(t *testing.T, seed uint64, pause time.Duration, config func(*Config))
 // TestSimMembershipChaos changes the members at random while processes come and go. No replica halts or panics, none diverges,
 // and once all is well again the group goes on under a plain configuration.
 func TestSimMembershipChaos(t *testing.T) {
-	seeds := 6
+	seeds := await.Scale(2, 6)
 	if s, err := strconv.Atoi(os.Getenv("RAFT_SEEDS")); err == nil {
 		seeds = s
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // busyCluster returns three voters right after many writes. The leader holds back entries for the follower spare.
@@ -73,7 +74,7 @@ func TestSpareFollowerReplacesOneThatIsSlower(t *testing.T) {
 
 // The spare follower can't win the election, so the other one doesn't wait for it.
 func TestFailoverOfABusyGroup(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range await.Scale[uint64](4, 40) {
 		w, leader, needed, spare := busyCluster(t, 100+seed)
 		w.refuse = true
 		leader.crash()
@@ -86,7 +87,7 @@ func TestFailoverOfABusyGroup(t *testing.T) {
 
 // Each fault comes while the group is busy, which is rare in other simulations.
 func TestBusyGroupUnderFaults(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range await.Scale[uint64](3, 12) {
 		w := cluster(t, 200+seed, 3+int(seed%3), patient)
 		w.filter = func(int, int, proto.Message) bool { return w.rng.IntN(100) > 0 }
 		var acknowledged []string

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // patient has the default times, with which an election timeout takes 1 to 2 s.
@@ -22,7 +23,7 @@ func TestLeaderThatExitedIsReplacedAtOnce(t *testing.T) {
 		"without requests": {3, 450 * time.Millisecond, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(60) {
+			for seed := range await.Scale[uint64](6, 60) {
 				w := cluster(t, 600+seed, c.voters, patient)
 				w.refuse = true
 				old := w.leader()
@@ -50,7 +51,7 @@ func TestLeaderThatExitedIsReplacedAtOnce(t *testing.T) {
 
 // Followers that learn of the exit at different times don't split their votes.
 func TestLateReportsOfAnExitSplitNoVotes(t *testing.T) {
-	for seed := range uint64(800) {
+	for seed := range await.Scale[uint64](40, 800) {
 		w := cluster(t, 660+seed, 3, patient)
 		w.refuse = true
 		old := w.leader()

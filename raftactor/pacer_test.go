@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // slowApply is a hundred times what a commit takes.
@@ -105,7 +106,7 @@ func (n *node) firstWrite() time.Duration {
 }
 
 func TestVoterWithABacklogLeavesTheElectionToTheOther(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range await.Scale[uint64](2, 8) {
 		w, leader, fast, slow := withSlowFollower(t, 80+seed, 200)
 		leader.crash()
 		if took := fast.firstWrite(); took > 300*time.Millisecond || w.leader() != fast || slow.metrics.of("backlog_transfers_total") > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func small(c *Config) { c.SnapshotThreshold, c.SnapshotTrailing = 20, 5 }
@@ -173,7 +174,7 @@ func TestSnapshotWithoutItsDataIsNotStepped(t *testing.T) {
 }
 
 func TestCrashesDuringAnInstallLeaveAConsistentReplica(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range await.Scale[uint64](5, 20) {
 		w := cluster(t, 100+seed, 3, small)
 		lag := w.followers()[0]
 		w.isolate(lag)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -36,7 +37,7 @@ func (*call) Stop(*actor.PID)                   {}
 // if it sees a request again, so an answer from an old stream would contradict the effects.
 func TestDelivery(t *testing.T) {
 	outcomes := map[string]int{}
-	for seed := range uint64(*seeds) {
+	for seed := range uint64(await.Scale(*seeds/4, *seeds)) {
 		runDelivery(t, seed, outcomes)
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)

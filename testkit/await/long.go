@@ -55,3 +55,15 @@ func Scale[T any](few, full T) T {
 	}
 	return full
 }
+
+// Main runs the tests of a package from its TestMain. It turns on -short in a [Quick] run, so that
+// property tests try fewer cases.
+func Main(m *testing.M) {
+	flag.Parse()
+	if Quick() {
+		if err := flag.Set("test.short", "true"); err != nil {
+			panic(err)
+		}
+	}
+	m.Run()
+}

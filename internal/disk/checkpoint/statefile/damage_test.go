@@ -12,8 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
-	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/internal/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var damagedFiles = flag.Int("statefile.damaged", 1000, "how many damaged files TestDamagedFilesGiveNoWrongAnswer reads")
@@ -110,10 +111,10 @@ func useDamaged(t testing.TB, dir string, sound, damaged []byte, m model, r *ran
 }
 
 func TestDamagedFilesGiveNoWrongAnswer(t *testing.T) {
-	dir, found := quickDir(t), 0
+	dir, found, files := quickDir(t), 0, await.Scale(*damagedFiles/10, *damagedFiles)
 	var sound []byte
 	var m model
-	for seed := range uint64(*damagedFiles) {
+	for seed := range uint64(files) {
 		if seed%100 == 0 {
 			sound, m = soundFile(t, seed)
 		}
@@ -126,8 +127,8 @@ func TestDamagedFilesGiveNoWrongAnswer(t *testing.T) {
 			found++
 		}
 	}
-	t.Logf("damage was found in %d of %d files; the others had it in bytes that are not used", found, *damagedFiles)
-	if found < *damagedFiles/4 {
+	t.Logf("damage was found in %d of %d files; the others had it in bytes that are not used", found, files)
+	if found < files/4 {
 		t.Error("the test hardly hits anything")
 	}
 }

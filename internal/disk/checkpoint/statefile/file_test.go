@@ -12,8 +12,9 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const group = "g"
@@ -128,7 +129,7 @@ func scrub(f checkpoint.File) error {
 // that goes on between the commits finds nothing.
 func TestFileEqualsAMap(t *testing.T) {
 	const keys = 400
-	for seed := range uint64(4) {
+	for seed := range await.Scale[uint64](1, 4) {
 		r, dir := rand.New(rand.NewPCG(seed, 2)), quickDir(t)
 		f, m := newFile(t, dir), model{}
 		pinned, pinnedModel, release := f.Tree(), m, func() {}

@@ -15,9 +15,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -399,7 +400,8 @@ func (r *testRouter) next(ctx actor.Context) {
 
 func TestRequestsTakeEffectOnceUnderFaults(t *testing.T) {
 	answered := 0
-	for seed := range uint64(60) {
+	seeds := await.Scale(6, 60)
+	for seed := range uint64(seeds) {
 		c := newCluster(t, seed)
 		c.elect(c.nodes[c.random.IntN(3)])
 		for range 40 {
@@ -426,7 +428,7 @@ func TestRequestsTakeEffectOnceUnderFaults(t *testing.T) {
 		answered += len(c.answers)
 	}
 	t.Logf("%d requests were answered", answered)
-	if answered < 40_000 { // as few as 33,000 if requests that wait for others waited until the next message
+	if answered < 40_000*seeds/60 { // as few as 33,000 if requests that wait for others waited until the next message
 		t.Errorf("only %d requests were answered", answered)
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // sorted is a stored.Tree that counts its reads.
@@ -96,7 +97,7 @@ func compare(t *testing.T, table *Table, model map[string]string, probe string) 
 // Tables equal a map through changes, checkpoints that are written or not, and restarts. So do
 // their earlier copies.
 func TestTablesEqualAMap(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range await.Scale[uint64](30, 200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var tables [2]Table
 		set, models := Set{{1, &tables[0]}, {2, &tables[1]}}, [2]map[string]string{{}, {}}

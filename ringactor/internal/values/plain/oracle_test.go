@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // These tests make their types at run time, so they call what a Codec does.
@@ -294,7 +296,7 @@ func TestTheCodecAgreesWithPackageJSON(t *testing.T) {
 	}
 	slices.SortStableFunc(leaves, func(a, b reflect.StructField) int { return strings.Compare(a.Type.String(), b.Type.String()) })
 	keys := []reflect.Type{reflect.TypeFor[label](), reflect.TypeFor[uint64](), reflect.TypeFor[int8](), reflect.TypeFor[netip.Addr]()}
-	for seed := range uint64(500) {
+	for seed := range await.Scale[uint64](50, 500) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		v := reflect.New(drawType(r, leaves, keys, -1)).Elem()
 		fill(r, v, false)

@@ -1,0 +1,9 @@
+package store_test
+
+import (
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
+)
+
+func TestMain(m *testing.M) { await.Main(m) }
