@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func waitInHandler(release <-chan struct{}) { <-release }
@@ -101,6 +102,7 @@ func (m blockedMachine) Apply(consensus.Entry) (proto.Message, error) {
 }
 
 func TestShutdownReturnsWhileAMachineBlocks(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	ctx, entered := context.WithTimeout(t.Context(), time.Minute)
 	defer entered()

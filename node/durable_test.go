@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A key's state can have the documented size, together with an answer of the same size. A larger one is refused and changes nothing.
@@ -57,6 +58,7 @@ func brokenHandler(*ringactor.Turn, *wrapperspb.Int64Value, proto.Message) (prot
 
 // The log says where a handler has panicked. It has no line for the start of each replica, and one warning for all groups that the last node can't hand over.
 func TestLogOfAKind(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	kind := ringactor.Durable("broken", brokenHandler, ringactor.Partitions(4))
 	out, f := &lockedBuffer{}, newFleet(t, 3)
@@ -85,6 +87,7 @@ func TestLogOfAKind(t *testing.T) {
 }
 
 func TestKindNamesTheReplicasThatAreDown(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range f.nodes {

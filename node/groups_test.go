@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // addCounter spawns an app's own group on a node.
@@ -77,6 +78,7 @@ func TestGroupsAreAddedAndRemovedAtRunTime(t *testing.T) {
 
 // A replica that still has a vote is not removed: not as leader, not as follower, and not after it was stopped.
 func TestGroupIsNotRemovedWhileItsReplicaVotes(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range f.nodes {

@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // blockingApp has one partition whose keys count. The text "block" waits for release first.
@@ -117,6 +118,7 @@ func awaitAtLeast(t *testing.T, what string, count *atomic.Int32, want int32) {
 }
 
 func TestInputsThatBlockAreSetAside(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	a := newBlockingApp(t)
 	a.start(newFleet(t, 1))

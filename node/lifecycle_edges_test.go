@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestStoppedNodeIsNotReady(t *testing.T) {
@@ -56,6 +57,7 @@ func TestReloadReportsThatItResetsTheLogLevel(t *testing.T) {
 }
 
 func TestReloadBeforeTheClusterFormsTakesEffect(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 2)
 	// The controller's setting counts, and either node may become the controller.

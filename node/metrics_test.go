@@ -18,6 +18,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // countSeries returns how many series Prometheus would store, those of buckets included, and all values of labels.
@@ -44,6 +45,7 @@ func countSeries(t *testing.T, registry *prometheus.Registry) (n int, labels map
 
 // The series of a node don't grow with the number of groups that it runs. How many it has for each peer is tested in package remote.
 func TestSeriesAreBounded(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	const partitions, most = 200, 655
 	carts := ringactor.Durable("cart", func(_ *ringactor.Turn, n *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
@@ -72,6 +74,7 @@ func TestSeriesAreBounded(t *testing.T) {
 // Each of hundreds of kinds serves, and has series of its own. The test runs alone, because its
 // groups would keep the nodes of other tests waiting for the processor.
 func TestHundredsOfKinds(t *testing.T) {
+	await.Medium(t)
 	const count, seriesOfAKind = 300, 150
 	kinds := manyKinds(count, 64)
 	f, registry := newFleet(t, 1), prometheus.NewRegistry()

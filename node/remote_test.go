@@ -9,10 +9,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/remote"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The remote uses the network settings of the configuration.
 func TestRemoteFollowsTheConfiguration(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 1)
 	for name, c := range map[string]struct {

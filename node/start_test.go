@@ -22,6 +22,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/ring"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func manyKinds(count, nameLength int) []ringactor.Kind {
@@ -141,6 +142,7 @@ func TestNewPropsFollowANodeThatHasFailed(t *testing.T) {
 }
 
 func TestNodeBeforeAndAfterItIsReady(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	start := func(i int) *node.Node {

@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // spansOf returns the names of the spans of a trace, with the node that has recorded each.
@@ -40,6 +41,7 @@ func spansOf(recorder *tracetest.SpanRecorder, traceID string) (names []string) 
 
 // A client's trace continues through the node that it asks to the log and the state of all replicas.
 func TestTraceFromClientToAllReplicas(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	recorder := tracetest.NewSpanRecorder()

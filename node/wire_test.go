@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // actorIDs returns the sorted ids of all actors on a system, without futures and other processes of protoactor.
@@ -54,6 +55,7 @@ func addTo(t testing.TB, n *node.Node, key string, amount int64) int64 {
 // Every actor of a running node must have a reserved id and an entry in WireTypes. An actor without them would accept any message from
 // other nodes, even Stop.
 func TestEveryActorOfANodeIsReserved(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 2)
 	f.start(0, node.WithKinds(sums))

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // open counts the connections of a kind that a node dialed and that stand.
@@ -221,9 +222,7 @@ func TestGossipAddressOfAnotherNode(t *testing.T) {
 
 // Members that probe each other once a second send the same number of packets in clusters of any size, and keep no main connections.
 func TestProbesCostTheSameAtAnySize(t *testing.T) {
-	if testing.Short() {
-		t.Skip("hundreds of handshakes")
-	}
+	await.Medium(t)
 	cost := make(map[int]float64)
 	for _, nodes := range []int{10, 40} {
 		inLab(t, func(t *testing.T, l *lab) {

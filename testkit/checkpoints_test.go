@@ -6,11 +6,15 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestCheckpoints is TestSplits with checkpoints that follow each other, while disks fail and lose
 // their power. Half of the seeds have real files, of which a power failure leaves what was synced.
-func TestCheckpoints(t *testing.T) { testkit.Run(t, randomDurable(varyCheckpoints)) }
+func TestCheckpoints(t *testing.T) {
+	await.Medium(t)
+	testkit.Run(t, randomDurable(varyCheckpoints))
+}
 
 func varyCheckpoints(r *rand.Rand, s *testkit.Scenario) {
 	varySplits(r, s)

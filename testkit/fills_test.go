@@ -21,6 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -44,6 +45,7 @@ const (
 // are busy during each split, while an export and a watcher pause from before the first one until
 // after the last.
 func TestFills(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	Run(t, Scenario{Vary: VaryFills, Parallel: true})
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestRunsOverlapAndKeepTheirOrder(t *testing.T) {
@@ -39,6 +41,7 @@ func TestNoRunOutlivesItsLoop(t *testing.T) {
 
 // The summary has the combined hash and all counts, and a failure names the lowest seed that fails.
 func TestParallelSeedsHaveTheSameResults(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for mode, result := range map[string]string{"fixed": `(?s)operations ok=.*hash=\w+`, "bug": `seed \d+: .* at step \d+`} {
 		var results []string

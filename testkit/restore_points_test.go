@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestRestorePoints lets a cluster write restore points to a bucket that fails, among all other faults.
@@ -29,6 +30,7 @@ func varyPoints(r *rand.Rand, s *testkit.Scenario) {
 // TestExpiryAcrossChains writes so many points that the chains of all groups begin again. Only then are
 // there objects that an older point needs and the newest one doesn't.
 func TestExpiryAcrossChains(t *testing.T) {
+	await.Medium(t)
 	testkit.Run(t, randomDurable(varyLongChains))
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/raftactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestOnMatches(t *testing.T) {
@@ -155,6 +156,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 
 // TestWorldsSideBySide: worlds of one process don't disturb each other.
 func TestWorldsSideBySide(t *testing.T) {
+	await.Medium(t)
 	var alone [3]uint64
 	for i := range alone {
 		alone[i] = runSeed(t, uint64(i+1), stormy(), runOptions{}).hash //nolint:gosec // counted from 0
@@ -172,6 +174,7 @@ func TestWorldsSideBySide(t *testing.T) {
 
 // TestFaultsReplay: the faults that a run wrote down, those of events too, make the same run again.
 func TestFaultsReplay(t *testing.T) {
+	await.Medium(t)
 	byEvent := 0
 	for seed := uint64(1); seed <= 5; seed++ {
 		s := stormy()
@@ -293,6 +296,7 @@ func onlyPlan(t *testing.T, dir string) savedPlan {
 // TestFailureIsCutDownSavedAndReplayed: of a plan of many faults the one that matters is left; it is saved, is replayed before any
 // seed while the bug is there, and passes once it is fixed.
 func TestFailureIsCutDownSavedAndReplayed(t *testing.T) {
+	await.Medium(t)
 	dir := t.TempDir()
 	out, ok := planted(t, dir, "bug", "-testkit.seeds=20")
 	if ok || !strings.Contains(out, "the number never goes back") || !regexp.MustCompile(`reproduce: .*-testkit\.seed=\d+ `).MatchString(out) {
@@ -369,6 +373,7 @@ func TestFaultOfANodeThatNeverJoined(t *testing.T) {
 }
 
 func TestWhatSometimesHappensMustHappen(t *testing.T) {
+	await.Medium(t)
 	if out, ok := planted(t, t.TempDir(), "sometimes", "-testkit.seeds=20"); ok || !strings.Contains(out, "never happened in 20 seeds: never hit") {
 		t.Fatalf("a Sometimes that never was true passes:\n%s", out)
 	}
@@ -378,6 +383,7 @@ func TestWhatSometimesHappensMustHappen(t *testing.T) {
 }
 
 func TestTwiceFindsWhatIsNotDeterministic(t *testing.T) {
+	await.Medium(t)
 	if out, ok := planted(t, t.TempDir(), "moody", "-testkit.seeds=1", "-testkit.twice"); ok || !strings.Contains(out, "not deterministic") {
 		t.Fatalf("two different traces pass:\n%s", out)
 	}

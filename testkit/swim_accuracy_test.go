@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A hundred members with 10 % of all datagrams lost, and one in ten standing still again and again for up to 3 s, for ten minutes:
 // nobody is declared dead, not even one of those. With fewer seeds asked for than one, half a minute.
 func TestAccuracy(t *testing.T) {
+	await.Medium(t)
 	first, count := swimSeeds(t, 0)
 	length := 10 * time.Minute
 	if count == 0 {

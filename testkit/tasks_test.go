@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var visits = ringactor.Durable("visits", func(_ *ringactor.Turn, count *wrapperspb.Int64Value, _ proto.Message) (proto.Message, error) {
@@ -73,6 +74,7 @@ func visitors(t *testing.T, seed uint64, bubble bool) uint64 {
 }
 
 func TestTasksReplayUnderFaults(t *testing.T) {
+	await.Medium(t)
 	for _, bubble := range []bool{false, true} {
 		for i := range uint64(max(*seedsFlag, 1)) {
 			seed := *seedFlag + i

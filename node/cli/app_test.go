@@ -27,6 +27,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const appPatience = time.Minute
@@ -126,6 +127,7 @@ func fetchText(address string) string {
 }
 
 func TestAppInDevServesOnEachNodeAndKeepsItsState(t *testing.T) {
+	await.Medium(t)
 	taken := httptest.NewServer(http.NotFoundHandler())
 	defer taken.Close()
 	kind, nodes := counters(3), make(chan *cli.Node, 3)
@@ -277,6 +279,7 @@ func TestAppStops(t *testing.T) {
 }
 
 func TestAppFaults(t *testing.T) {
+	await.Medium(t)
 	taken := httptest.NewServer(http.NotFoundHandler())
 	defer taken.Close()
 	failing := cli.App{Name: "shop", Listen: "127.0.0.1:0", Serve: func(context.Context, *cli.Node) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // backupWithoutPartition has metadata that name the group cart.3.0, and nothing else.
@@ -53,6 +54,7 @@ func backupWithoutPartition(t *testing.T) []byte {
 }
 
 func TestCommandsNameAMissingPartition(t *testing.T) {
+	await.Medium(t)
 	backup := backupWithoutPartition(t)
 	earlierVersion := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(backup) }))
 	defer earlierVersion.Close()

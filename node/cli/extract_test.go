@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // extracted is a line without what differs between the keys of one transaction.
@@ -25,6 +26,7 @@ type extracted struct {
 // Each transaction writes one number to the states, items and reminders of three keys. Most points have some
 // that have committed at their last key while the others are still locked.
 func TestExtractHasWholeTransactions(t *testing.T) {
+	await.Medium(t)
 	const callers, points = 24, 3
 	numbers := ringactor.Items[string, *wrapperspb.Int64Value]("numbers")
 	define := func(name string) ringactor.Kind {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The hardest case is a stream that reaches its handler only after the server began to shut down.
@@ -38,6 +39,7 @@ func TestStreamsDontKeepAnAppFromStopping(t *testing.T) {
 }
 
 func TestAnAppsOwnStreamsEndWhenItStops(t *testing.T) {
+	await.Medium(t)
 	kind := counters(1)
 	app := cli.App{Kinds: []ringactor.Kind{kind}, Listen: "127.0.0.1:0"}
 	app.Serve = func(ctx context.Context, n *cli.Node) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestDevShowsItWorks(t *testing.T) {
@@ -54,6 +55,7 @@ func TestDevShowsItWorks(t *testing.T) {
 }
 
 func TestDevKeepsItsStateAndShowsATable(t *testing.T) {
+	await.Medium(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	cluster := regexp.MustCompile(`cluster ([0-9a-f]{32}), leader 1`)
 	var ids []string
@@ -179,6 +181,7 @@ func TestRunUntilInterrupted(t *testing.T) {
 }
 
 func TestRunOnADirectoryInUseFails(t *testing.T) {
+	await.Medium(t)
 	dir := t.TempDir()
 	if _, stderr, exit := run(t, "dev", "--admin-port", "0", "--nodes", "1", "--data-dir", dir, "--exit-after", "1ms", "-o", "json"); exit != 0 {
 		t.Fatal(stderr)

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestCommandsShowAndSteerRuns(t *testing.T) {
@@ -126,6 +127,7 @@ func TestCommandListsTheSkipsOfASchedule(t *testing.T) {
 }
 
 func TestCommandsSayWhatHasBecomeOfARun(t *testing.T) {
+	await.Medium(t)
 	const fault = `the bank says <b>no</b>\u001b[2J\u202e`
 	trips := shoptest.StartTrips(t)
 	t.Run("cancelled", func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // splittingWriter lets a kind split after each of the first pages of its export.
@@ -41,6 +42,7 @@ func commandsFor(t *testing.T, shop *shoptest.Shop) func(line string, wantExit i
 }
 
 func TestCommandsExplainAndCancelASplitWithoutRoom(t *testing.T) {
+	await.Medium(t)
 	shop := shoptest.StartWithBudget(t, config.Budget{StateMiB: 1})
 	expect := commandsFor(t, shop)
 	shop.Do("a", "note "+strings.Repeat("x", 600<<10))

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // texts is a kind whose states are what was last sent to them.
@@ -109,6 +110,7 @@ func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
 }
 
 func TestCommandsLookAfterUniqueIndexes(t *testing.T) {
+	await.Medium(t)
 	without, with := defineTexts("user"), defineTexts("user")
 	ringactor.Unique(with, "name", func(name *string) string { return *name })
 	shop := shoptest.StartWithKind(t, without.Kind)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/cli"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // formingCluster is the admin API of a node whose cluster forms step by step with each health request.
@@ -116,6 +117,7 @@ func TestWaitForSomeOfTheNodes(t *testing.T) {
 
 // The membership lists a dead node for a day, also after it was removed from the cluster.
 func TestWaitIgnoresADeadNodeOnceItIsRemoved(t *testing.T) {
+	await.Medium(t)
 	nodes := []client.Node{nodeInState(1, client.StateAlive, client.RoleLeader), nodeInState(2, client.StateDead, client.RoleUnknown)}
 	down := []client.Finding{{Cause: client.CauseNodeDown, Nodes: []uint64{2}}}
 	for name, c := range map[string]struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/hupe1980/rivven-cluster/swimactor/swim"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var update = flag.Bool("config.update", false, "rewrite testdata/defaults.yaml")
@@ -308,6 +309,7 @@ func TestElectionRangeWarning(t *testing.T) {
 }
 
 func TestHostileFilesAreBounded(t *testing.T) {
+	await.Medium(t)
 	for name, text := range map[string]string{
 		"too large":    strings.Repeat("#", maxFileBytes+1),
 		"faults":       "cluster: {" + strings.Repeat("a: 1,", 200_000) + "}",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestACallToAnotherKeyParksTheRun(t *testing.T) {
@@ -32,6 +33,7 @@ func TestACallToAnotherKeyParksTheRun(t *testing.T) {
 }
 
 func TestCallersThatPollDoNotHoldUpALargeResult(t *testing.T) {
+	await.Medium(t)
 	r := newRig(t, func(w *workflow.Run, _ int) (string, error) {
 		return strings.Repeat("<", 400<<10), w.Sleep(time.Hour)
 	})

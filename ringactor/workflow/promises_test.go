@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 var (
@@ -281,6 +282,7 @@ func TestTheHarnessFailsAFunctionThatRangesOverAMap(t *testing.T) {
 }
 
 func TestNoLimitBlocksACancellation(t *testing.T) {
+	await.Medium(t)
 	fill := func(w *workflow.Run, steps int) {
 		for range steps {
 			w.After(time.Hour)

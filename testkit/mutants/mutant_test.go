@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/mutants"
 )
 
@@ -101,6 +102,7 @@ func TestApply(t *testing.T) {
 
 // TestCombine compiles and runs a program with two mutants: each is active only where the variable names it.
 func TestCombine(t *testing.T) {
+	await.Medium(t)
 	root, dir := t.TempDir(), t.TempDir()
 	write(t, filepath.Join(root, "go.mod"), "module example.com/sum\n\ngo 1.26\n")
 	write(t, filepath.Join(root, "main.go"), `package main

@@ -21,6 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -99,6 +100,7 @@ func (w budgetWorld) propose(group string, command proto.Message) error {
 }
 
 func TestBudgetBoundsTheLogsOfAllGroups(t *testing.T) {
+	await.Medium(t)
 	withBudgets(t, blobKind(16), nil, func(w budgetWorld) {
 		for i := range 60 { // this group is idle afterwards, and has the longest log
 			w.expect("a key is set", w.propose(actors.GroupMeta, &metadata.SetConfig{Key: "k", Value: make([]byte, blobBytes+i)}), nil)
@@ -129,6 +131,7 @@ func (w budgetWorld) overwrite(i int) {
 
 // Logs are kept for a restore point only as far as the budget allows.
 func TestBudgetComesBeforeRestorePoints(t *testing.T) {
+	await.Medium(t)
 	withBudgets(t, blobKind(4), nil, func(w budgetWorld) {
 		bucket := addFullBucket(w.World)
 		w.RunFor(20 * time.Second)
@@ -142,6 +145,7 @@ func TestBudgetComesBeforeRestorePoints(t *testing.T) {
 
 // With a tiny budget, replicas compact and hold back entries all the time.
 func TestBudgetForLogsUnderFaults(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	testkit.Run(t, testkit.Scenario{
 		For: 15 * time.Second, Chaos: testkit.Mixed,

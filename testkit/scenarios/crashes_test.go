@@ -249,6 +249,7 @@ func TestScenarioCrashingCallFails(t *testing.T) {
 }
 
 func TestScenarioCrashingReminderOrResultIsADeadLetter(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for _, command := range []string{"remind", "result"} {
 		t.Run(command, func(t *testing.T) {
@@ -271,6 +272,7 @@ func TestScenarioCrashingRequestIsRefused(t *testing.T) {
 }
 
 func TestScenarioCrashingOrdinaryActorIsRefused(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for text, fatal := range map[string]any{"set aside": &wrapperspb.StringValue{}, "died while it started": &actor.Started{}} {
 		rooms := func(a *crashingApp, id int) ringactor.Kind {
@@ -337,6 +339,7 @@ func TestScenarioCrashingCommandHaltsOnlyItsGroup(t *testing.T) {
 
 // Each fault hits the node on which the same activity is running.
 func TestScenarioKillsAndPowerFailuresCondemnNothing(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for how, pause := range map[testkit.CrashKind]time.Duration{testkit.LoseUnsynced: 600 * time.Millisecond, testkit.KeepPageCache: 1500 * time.Millisecond} {
 		t.Run(how.String(), func(t *testing.T) {

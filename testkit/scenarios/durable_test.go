@@ -24,6 +24,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // adder is a durable kind with one partition. An Int64Value is added to the key's sum by a function, and the answer is the new sum.
@@ -191,6 +192,7 @@ func TestScenarioUpgradeWithANewMessage(t *testing.T) {
 
 // A node loses its disk after it has voted for an entry. Together with a replica that missed the entry it must not form a majority: the entry was acknowledged.
 func TestScenarioWipedReplicaOfAKeyDoesNotVote(t *testing.T) {
+	await.Medium(t)
 	kind := adder(plus)
 	play(t, testkit.Scenario{Nodes: 6, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)
@@ -228,6 +230,7 @@ func TestScenarioWipedReplicaOfAKeyDoesNotVote(t *testing.T) {
 
 // Two of three replicas are replaced at once, and one of the removed comes back, while requests are answered.
 func TestScenarioReplicasOfAKeyAreReplacedAndComeBack(t *testing.T) {
+	await.Medium(t)
 	kind := adder(plus)
 	play(t, testkit.Scenario{Nodes: 5, Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)
@@ -382,6 +385,7 @@ func TestScenarioLeaderPausedDuringEvaluation(t *testing.T) {
 
 // Replicas receive a state of many keys as a snapshot, while requests change it. Nobody waits for long, and the state is the same everywhere.
 func TestScenarioSnapshotOfManyKeysUnderLoad(t *testing.T) {
+	await.Medium(t)
 	kind := adder(plus)
 	limits := node.Limits{Raft: func(c *raftactor.Config) { c.SnapshotThreshold, c.SnapshotTrailing = 20, 2 }}
 	play(t, testkit.Scenario{Nodes: 4, Kinds: []ringactor.Kind{kind}, Limits: limits}, func(w *testkit.World) {
@@ -427,6 +431,7 @@ func TestScenarioSnapshotOfManyKeysUnderLoad(t *testing.T) {
 
 // protoactor logs a dead letter with its content, and the messages between nodes contain the keys and the states.
 func TestScenarioOutageLogsNoDeadLetters(t *testing.T) {
+	await.Medium(t)
 	kind := adder(plus)
 	kind.Partitions = 6
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
@@ -465,6 +470,7 @@ func TestScenarioOutageLogsNoDeadLetters(t *testing.T) {
 
 // The leader of a partition runs its handlers, so each node should lead its share, also after a restart.
 func TestScenarioLeadersOfAKindAreBalanced(t *testing.T) {
+	await.Medium(t)
 	kind := adder(plus)
 	kind.Partitions = 9
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {

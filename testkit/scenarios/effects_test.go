@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // tally is a kind whose keys add an Int64Value to their sum and publish the new one. For a
@@ -44,6 +45,7 @@ func awaitSum(w *testkit.World, from *testkit.Node, kind ringactor.Kind, key str
 }
 
 func TestScenarioActivitiesEndWithTheirTimeAndTheirLeader(t *testing.T) {
+	await.Medium(t)
 	var running, most int
 	var causes map[error]int
 	hang := true
@@ -138,6 +140,7 @@ func TestScenarioUpgradeWithNewMessagesAndActivitiesLosesNothing(t *testing.T) {
 }
 
 func TestScenarioWatchersMissNothingInAFailover(t *testing.T) {
+	await.Medium(t)
 	kind := tally.With(ringactor.Partitions(2))
 	play(t, testkit.Scenario{Kinds: []ringactor.Kind{kind}}, func(w *testkit.World) {
 		formed(w)

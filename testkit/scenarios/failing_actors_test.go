@@ -112,6 +112,7 @@ func restartSingleton(w *testkit.World, on *testkit.Node) {
 }
 
 func TestScenarioSingletonLeavesTheNodeOnWhichItFails(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for name, kindOn := range map[string]func(*fragile, int) ringactor.Kind{
 		"function": (*fragile).function,
@@ -139,6 +140,7 @@ func TestScenarioSingletonLeavesTheNodeOnWhichItFails(t *testing.T) {
 }
 
 func TestScenarioSingletonThatFailsEverywhereSettles(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	playFragile(t, (*fragile).function, func(w *testkit.World, f *fragile, first *testkit.Node) {
 		f.broken = map[int]bool{first.ID(): true}
@@ -173,6 +175,7 @@ func TestScenarioSingletonReturnsToItsNodeAfterAnHour(t *testing.T) {
 }
 
 func TestScenarioSingletonThatReturnsStays(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	calls := 0
 	playFragile(t, func(f *fragile, id int) ringactor.Kind {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/points"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // shelf is a world with a kind of numbers, whose program a test can replace.
@@ -137,6 +138,7 @@ func (s *shelf) split() {
 func itself(n int64) int64 { return n }
 
 func TestScenarioIndexIsFilledThroughASplitAndACrash(t *testing.T) {
+	await.Medium(t)
 	playShelf(t, func(s *shelf) {
 		const keys = 120
 		s.fill(keys)
@@ -206,6 +208,7 @@ func TestScenarioIndexWaitsForAFunctionThatTakesAllStates(t *testing.T) {
 }
 
 func TestScenarioKeysExpireThroughASplitAndAnOutage(t *testing.T) {
+	await.Medium(t)
 	playShelf(t, func(s *shelf) {
 		const lifetime = time.Minute
 		s.fill(10)

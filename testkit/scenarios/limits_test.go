@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const (
@@ -211,6 +212,7 @@ func moveUnderALimit(w *testkit.World, s *service) {
 }
 
 func TestScenarioLimitHoldsThroughPlannedMoves(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	testkit.Run(t, limitsHunt())
 }
@@ -239,6 +241,7 @@ func TestScenarioTenantWithManyKeysLeavesRoomInALane(t *testing.T) {
 }
 
 func TestScenarioRateOutlastsRestartsAndCrashes(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		(&service{starts: 10, per: time.Minute, takes: time.Second}).playOnce(t, nodes, func(w *testkit.World, s *service) {
@@ -262,6 +265,7 @@ func TestScenarioRateOutlastsRestartsAndCrashes(t *testing.T) {
 }
 
 func TestScenarioAttemptWithoutAPermitEndsBeforeTheNext(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for _, withLimiter := range []bool{false, true} {
 		(&service{running: 2, takes: 40 * time.Second}).play(t, func(w *testkit.World, s *service) {
@@ -285,6 +289,7 @@ func TestScenarioAttemptWithoutAPermitEndsBeforeTheNext(t *testing.T) {
 
 // Only the limit's own partition loses its majority, so nothing but the permits can end the attempts.
 func TestScenarioLostPermitIsNoFailedAttempt(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	(&service{running: 2, takes: 30 * time.Second}).playOnce(t, 3, func(w *testkit.World, s *service) {
 		s.add("a", 1, 2)

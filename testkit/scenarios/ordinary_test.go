@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // rooms records what the actors of a kind do in one world.
@@ -332,6 +333,7 @@ func TestScenarioOrdinaryGraceEnds(t *testing.T) {
 
 // The answers of the leader get lost. First the link returns, then another node takes over.
 func TestScenarioOrdinaryRequestIsNotRepeated(t *testing.T) {
+	await.Medium(t)
 	playRooms(t, testkit.Scenario{Nodes: 4}, nil, func(w *testkit.World, r *rooms, _ *testkit.Node) {
 		move(w, r.kind, 1, 2, 3)
 		from, leader := w.Node(4), leaderOf(w, "room", 0)

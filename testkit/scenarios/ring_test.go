@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const grace = 4 * time.Second
@@ -141,6 +142,7 @@ func TestScenarioDeletionOfDeletedTopic(t *testing.T) {
 // The largest topic there may be is made and deleted in commands that each take a replica little time: the leader keeps its quorum, and readers see
 // all partitions or none.
 func TestScenarioLargestTopic(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{}, func(w *testkit.World) {
 		formed(w)
 		topic(w, "first", 1) // all nodes are registered

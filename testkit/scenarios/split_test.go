@@ -135,6 +135,7 @@ func TestScenarioKindGrowsWithTheCluster(t *testing.T) {
 }
 
 func TestScenarioNoSplitWithoutAGain(t *testing.T) {
+	await.Medium(t)
 	stays := func(t *testing.T, options []ringactor.KindOption, load func(*workers)) {
 		playWorkers(t, options, func(ws *workers) {
 			load(ws)

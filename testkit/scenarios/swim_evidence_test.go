@@ -10,11 +10,13 @@ import (
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/swimactor/wire"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
 // Loss of datagrams, and streams that are late for it, kill nobody.
 func TestScenarioLoss(t *testing.T) {
+	await.Medium(t)
 	for _, loss := range []float64{0.03, 0.10, 0.25} {
 		t.Run(fmt.Sprint(loss), func(t *testing.T) {
 			play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {

@@ -18,6 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
 )
 
@@ -224,6 +225,7 @@ func TestScenarioOperatorsRespectALock(t *testing.T) {
 
 // Keys stay locked when a partition is down, so that is when operators need their list.
 func TestScenarioLocksAreListedWhileAPartitionIsDown(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	kind := ringactor.Durable("words", keepWords, ringactor.Partitions(3), ringactor.Replicas(1))
 	testkit.Run(t, testkit.Scenario{Nodes: 3, For: time.Millisecond, Bubble: true, Kinds: []ringactor.Kind{kind}, Setup: func(w *testkit.World) {

@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // scripted is a kind whose messages are a word and a number. Its reminders add 1.
@@ -135,6 +136,7 @@ func (s turns) finding(cause client.Cause) string {
 }
 
 func TestScenarioTurnsKeepTheirOrderInAFailover(t *testing.T) {
+	await.Medium(t)
 	for name, c := range map[string]struct {
 		messages []string
 		first    int64 // the first answer, 0 for a refusal
@@ -157,6 +159,7 @@ func TestScenarioTurnsKeepTheirOrderInAFailover(t *testing.T) {
 }
 
 func TestScenarioTurnsWithLargeAnswersInAFailover(t *testing.T) {
+	await.Medium(t)
 	playTurns(t, func(s turns) {
 		for _, r := range s.withFailover("a", slices.Repeat([]string{"large-answer 100000"}, 50)...) {
 			s.Require("the answer arrives", r.sum == 100_000, "%+v", r)

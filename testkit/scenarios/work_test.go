@@ -21,6 +21,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // once plays a script for a single seed, because it is large.
@@ -90,6 +91,7 @@ func awaitCount(w *testkit.World, what string, limit time.Duration, count func()
 }
 
 func TestScenarioBroadcastWaitsForRoom(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	const groups, members = 100, 1000
 	reached := map[string]bool{}
@@ -115,6 +117,7 @@ func TestScenarioBroadcastWaitsForRoom(t *testing.T) {
 }
 
 func TestScenarioBacklogOfOnePairStaysWithIt(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	broken := true
 	kind := commanded("relay", func(t *ringactor.Turn, command string) error {
@@ -156,6 +159,7 @@ func TestScenarioBacklogOfOnePairStaysWithIt(t *testing.T) {
 }
 
 func TestScenarioEndlessFanOutLeavesRoomAndEnds(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	var turns int
 	var givenUp time.Duration
@@ -328,6 +332,7 @@ func TestScenarioAttemptsOutlastSplits(t *testing.T) {
 
 // The attempt ignores its context, so only the partition can silence it.
 func TestScenarioAnAttemptThatLosesItsLeaseIsReplacedAndSilenced(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	var emitted []string
 	var ended, replaced time.Duration
@@ -362,6 +367,7 @@ func TestScenarioAnAttemptThatLosesItsLeaseIsReplacedAndSilenced(t *testing.T) {
 }
 
 func TestScenarioDeferredRequestsWaitThroughAFailoverAndASplit(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	const keys, each = 8, 625 // more than a router has in flight
 	kind := ringactor.Durable("gate", func(t *ringactor.Turn, tokens *wrapperspb.StringValue, message proto.Message) (proto.Message, error) {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/internal/boltfile"
-	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/internal/checkpoint"
-	"github.com/hupe1980/rivven-cluster/internal/stored"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

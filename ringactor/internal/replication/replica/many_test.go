@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
@@ -30,7 +31,7 @@ func (w *busyWriter) Write(p []byte) (int, error) {
 // A snapshot contains none of the changes that are made while it is written.
 func TestSnapshotOfManyKeysUnderLoad(t *testing.T) {
 	const perEntry = 10_000
-	keys := *manyKeys
+	keys := await.Scale(20_000, *manyKeys)
 	m := fixture.InMemory(t)
 	last := uint64(0)
 	apply := func(first, count int, state string) {

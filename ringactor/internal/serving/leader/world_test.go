@@ -15,9 +15,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/protocol"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )

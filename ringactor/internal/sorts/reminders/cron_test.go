@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestCronWhenClocksChange(t *testing.T) {
@@ -109,6 +111,9 @@ func TestCronInAllZones(t *testing.T) {
 	first, newYear := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2029, 1, 1, 0, 0, 0, 0, time.UTC)
 	changes := 0
 	for name, zone := range allZones(t) {
+		if await.Quick() && !strings.HasPrefix(name, "Australia/") { // these have the oddest changes
+			continue
+		}
 		compareCron(t, name, zone, newYear.Add(-2*day), newYear.Add(2*day))
 		for at := first; at.Before(newYear); at = at.Add(day) {
 			if readingOf(at.Add(day), zone).Sub(readingOf(at, zone)) != day {
@@ -117,7 +122,7 @@ func TestCronInAllZones(t *testing.T) {
 			}
 		}
 	}
-	if changes < 400 {
+	if changes < await.Scale(20, 400) {
 		t.Errorf("the zones have only %d changes", changes)
 	}
 }
