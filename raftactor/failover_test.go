@@ -87,6 +87,7 @@ func TestNewGroupElectsItsLeaderAtOnce(t *testing.T) {
 
 // Reports about a leader that runs change nothing, even if all followers get them all the time.
 func TestFalseReportsDoNotDisturbTheLeader(t *testing.T) {
+	await.Medium(t)
 	for name, change := range map[string]func(*Config){"active": func(c *Config) { c.QuiesceAfter = -1 }, "quiesced": func(*Config) {}} {
 		t.Run(name, func(t *testing.T) {
 			w := cluster(t, 640, 3, patient, change)

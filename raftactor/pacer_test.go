@@ -116,6 +116,7 @@ func TestVoterWithABacklogLeavesTheElectionToTheOther(t *testing.T) {
 }
 
 func TestOnlyCompleteLogWinsDespiteItsBacklogAndHandsOver(t *testing.T) {
+	await.Medium(t)
 	for _, writes := range []int{200, 2 * campaignBacklogMax} {
 		w, leader, fast, slow := withSlowFollower(t, 75, writes)
 		w.filter = func(_, to int, m proto.Message) bool {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // The messages of one peer that wait for a reserved actor are limited. The messages of other peers are not affected.
@@ -85,6 +86,7 @@ func TestActorsThatANodeSpawnsAreBounded(t *testing.T) {
 
 // A certificate names a node but not its address, so one node could fill the table of peers with addresses.
 func TestAddressesOfANodeAreBounded(t *testing.T) {
+	await.Medium(t)
 	w, a, _ := pair(t)
 	for i := range 4 * nodeAddressesMax {
 		n := w.start(fmt.Sprintf("x:%d", i+1), worldIdentity(9, uint64(i+1)))

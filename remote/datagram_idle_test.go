@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // datagramConn is the id of a node's only datagram connection.
@@ -31,6 +32,7 @@ func datagramConn(t *testing.T, n *testNode) uint64 {
 
 // A datagram connection stays open for three rounds of probes through the largest number of peers.
 func TestDatagramConnectionsOutliveProbeRounds(t *testing.T) {
+	await.Medium(t)
 	for name, c := range map[string]struct {
 		period, idle, quiet time.Duration
 		stays               bool

@@ -23,6 +23,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/internal/wire"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // First packets from clients that never continue: beyond a limit they are answered with a Retry and cost nothing more.
@@ -130,6 +131,7 @@ func (r retriesOnly) ReadFrom(b []byte) (int, net.Addr, error) {
 
 // All handshakes of one host prove their address and then hang. They get a quarter of the limit, and other hosts can still connect.
 func TestAFloodingHostHasItsShare(t *testing.T) {
+	await.Medium(t)
 	inLab(t, func(t *testing.T, l *lab) {
 		const limit = 64
 		n, good := l.start(t, "10.0.0.1", 1, 1, WithLimits(Limits{Handshakes: limit})), l.start(t, "10.0.0.2", 2, 1)
@@ -177,6 +179,7 @@ func TestAFloodingHostHasItsShare(t *testing.T) {
 
 // A node that opens many connections without a Hello loses its own ones, not those of others.
 func TestHalfOpenFlood(t *testing.T) {
+	await.Medium(t)
 	besiege(t, func(s *siege) {
 		conns := make([]*quic.Conn, 3*halfOpenNodeMax)
 		for i := range conns {

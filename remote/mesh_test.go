@@ -9,11 +9,13 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Twenty nodes exchange messages, and one of them stops answering. The queues for it stay within their limits, and the others are not
 // affected.
 func TestMeshWithABlackhole(t *testing.T) {
+	await.Medium(t)
 	const nodes = 20
 	limits := Limits{DefaultBytes: 32 << 10, ControlBytes: 16 << 10, AppendBytes: 64 << 10, BulkBytes: 48 << 10, DatagramBytes: 8 << 10}
 	inLab(t, func(t *testing.T, l *lab) {

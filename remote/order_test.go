@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // orderly sends from one node to some actors of another in every class that keeps order, and holds what arrives to it:
@@ -142,6 +143,7 @@ func (n *testNode) cutConnections(kind transport.Kind, dialed bool) (cut int) {
 
 // Messages arrive in order and at most once over real sockets, while connections of either node break.
 func TestOrderThroughReconnects(t *testing.T) {
+	await.Medium(t)
 	for name, opts := range map[string][]ConfigOption{
 		"lost":             nil,
 		"lost and renewed": {WithConnectionAge(50 * time.Millisecond)},

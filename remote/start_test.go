@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // Programs for protoactor-go's remote ignore the result of Start, so the log must have the reason.
@@ -29,6 +31,7 @@ func TestStartLogsWhyItFailed(t *testing.T) {
 
 // A program may send many messages in a loop before the connection to the peer is open.
 func TestDefaultQueueHoldsALoopOfSmallMessages(t *testing.T) {
+	await.Medium(t)
 	const count = 100_000
 	w, a, b := pair(t)
 	got := b.collect("x")

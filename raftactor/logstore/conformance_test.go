@@ -9,6 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore/storetest"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestMemory(t *testing.T) {
@@ -27,6 +28,7 @@ func TestBolt(t *testing.T) {
 }
 
 func TestBoltWithDefaults(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	storetest.Run(t, func(t *testing.T) *storetest.Target {
 		return boltTarget(t, logstore.BoltOptions{NodeID: 1, DirectoryID: actors.ID{1}, PreallocateBytes: 64 << 10, JournalBytes: 64 << 10})

@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // A state takes as many records as its limit says, refuses one more, and can still be restored.
 // The test has one goroutine, and would take ten times as long with the race detector.
 func TestStateAtItsLimits(t *testing.T) {
+	await.Medium(t)
 	for name, c := range map[string]struct {
 		limit  uint64
 		create func(i uint64) proto.Message

@@ -3,6 +3,8 @@ package swim
 import (
 	"testing"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // An update crosses a quiet cluster within a few network latencies: each member that
@@ -64,6 +66,7 @@ func TestGossipRoundsKeepTheirInterval(t *testing.T) {
 
 // Gossip about live members ends when acks show that all know them; suspicions are gossiped to the limit.
 func TestWhatEverybodyKnowsIsNotSpread(t *testing.T) {
+	await.Medium(t)
 	const count = 300
 	n := newNetwork(t, 53)
 	n.cluster(DefaultLAN(), count)

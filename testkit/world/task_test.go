@@ -15,6 +15,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -305,6 +306,9 @@ func TestWhatCannotWorkFailsTheSeed(t *testing.T) {
 		"stopped clock": {true, task(func(context.Context, *rig) { <-outside }), "stops virtual time"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "stopped clock" { // it takes seconds of real time to notice
+				await.Medium(t)
+			}
 			f := runRig(t, 1, c.bubble, func(r *rig) { c.script(r); r.RunFor(time.Minute) }).Failure()
 			if f == nil || !strings.Contains(f.Message, c.want) || !strings.Contains(f.Message, "task_test.go") {
 				t.Errorf("got %v, want %q and a stack", f, c.want)
