@@ -108,7 +108,8 @@ func decodeWith[P any](k *Kind, decode func(state []byte) (P, error)) {
 // That is like Turn.Delete: the key loses its state, items, reminders and index entries. No handler runs.
 //
 // A change is a turn or an import that changes the key's state or items. Reads don't count. As for a reminder,
-// the time counts while the cluster is down. A paused key doesn't expire until it is resumed.
+// the time counts while the cluster is down. A key doesn't expire while it is paused, or while it waits for an
+// activity or for the reply to a call.
 //
 // Keys that exist when a kind gets the option expire d after that. Another d applies to all keys at once,
 // and without the option, or with 0, none expires any more.
