@@ -23,11 +23,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-var (
-	causeHandlerBlocked = finding.HandlerBlocked.Cause
-	causeIndexFailing   = finding.IndexFailing.Cause
-)
-
 // lastingFailures is after how many failures in a row a message or an activity is reported. They take
 // up to half a minute.
 const lastingFailures = 6

@@ -4,12 +4,13 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
 func (f *findings) indexProblem(tx *store.Tx) actors.Problem {
-	p := actors.Problem{Cause: causeIndexFailing}
+	p := actors.Problem{Cause: finding.IndexFailing.Cause}
 	for _, index := range indexes.CatalogOf(tx).GetIndexes() {
 		if key := index.FirstMarked(tx, f.head.Share, indexes.Failed); key != "" && f.p.Settings.Indexes.Of(index) != nil {
 			p.Message = fmt.Sprintf("the function of index %q fails on stored states, so the index answers no queries", index.GetName())

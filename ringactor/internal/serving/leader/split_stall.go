@@ -9,11 +9,9 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
 )
-
-// causeSplitStuck is the cause of the finding, as package node/client names it.
-const causeSplitStuck = "split_stuck"
 
 // A split is stuck if it has no room, has made no progress for splitPatience, or has begun its copy
 // more than splitAttempts times.
@@ -49,7 +47,7 @@ func (st *stall) follow() {
 // review keeps a finding in the status while this node leads and the split is stuck.
 func (st *stall) review(ctx actor.Context) {
 	st.follow()
-	problem, kind := actors.Problem{Cause: causeSplitStuck, Group: st.name}, st.p.Group.Kind
+	problem, kind := actors.Problem{Cause: finding.SplitStuck.Cause, Group: st.name}, st.p.Group.Kind
 	if !st.leads() {
 		st.progressAt, st.failure, st.noRoom = st.env.Boot(), "", ""
 	} else if why, remedy := st.whyStuck(); why != "" {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -122,7 +123,7 @@ func (w *watchdog) receive(ctx actor.Context) {
 		}
 	case *actor.Stopping:
 		if last, _ := w.left.lastOf(w); last != nil || w.checks >= blockedChecks {
-			actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: causeHandlerBlocked, Group: w.group})
+			actors.ReportProblem(ctx.ActorSystem(), actors.Problem{Cause: finding.HandlerBlocked.Cause, Group: w.group})
 		}
 	}
 }
@@ -155,7 +156,7 @@ func (w *watchdog) report(ctx actor.Context, key string) {
 	w.blocked.Add(1)
 	w.log.Error("the handler blocks its partition", zap.String("key", key), zap.String("stack", stack))
 	actors.ReportProblem(ctx.ActorSystem(), actors.Problem{
-		Cause:    causeHandlerBlocked,
+		Cause:    finding.HandlerBlocked.Cause,
 		Group:    w.group,
 		Message:  "the handler doesn't return, so the partition serves no key: " + w.frames,
 		Private:  fmt.Sprintf("key %.100q", key),
@@ -165,7 +166,7 @@ func (w *watchdog) report(ctx actor.Context, key string) {
 
 // reportLeft keeps the finding for as long as calls that were left behind have not returned.
 func (w *watchdog) reportLeft(ctx actor.Context) {
-	p := actors.Problem{Cause: causeHandlerBlocked, Group: w.group}
+	p := actors.Problem{Cause: finding.HandlerBlocked.Cause, Group: w.group}
 	if last, count := w.left.lastOf(w); last != nil {
 		p.Message = fmt.Sprintf("the handler doesn't return, and the partition goes on without those calls (%d): %s", count, last.frames)
 		p.Private = fmt.Sprintf("key %.100q", last.key)

@@ -93,7 +93,7 @@ func (ex expiry) cameInTime(it *messages.Pending, overdueMs int64) bool {
 	if it.GetPlace() != messages.Inbox || isWaitingPrepare(it) {
 		return false
 	}
-	return it.IsAnswer() || !it.IsFromKey() || it.GetSinceMs() < ex.Entry.TimeMs-overdueMs
+	return it.IsAnswer() || !it.IsFromKey() || it.GetSinceMs() < ex.Entry.Clock.GetWallMs()-overdueMs
 }
 
 // lateMs returns for how long a reminder has been due.

@@ -29,6 +29,17 @@ func TestAMessageThatReachedAPausedKeyInTimeRenewsIt(t *testing.T) {
 	}
 }
 
+func TestAMessageIsInTimeAlthoughTheClocksWereSetBack(t *testing.T) {
+	c := newCarts(t)
+	c.state.TimeMs += (24 * time.Hour).Milliseconds() // so the time of turns stands still
+	c.pause("k", true)
+	c.ask("other", "send k set renewed")
+	c.pass(2 * time.Hour)
+	c.pause("k", false)
+	c.ask("k", "read")
+	c.expectSeen("set renewed", "full")
+}
+
 func TestAKeyOutlivesTheWorkThatItWaitsFor(t *testing.T) {
 	for command, outcome := range map[string]string{"charge": "paid", "call bank defer": "paid", "send k try": "try", "in 1m try": "try"} {
 		for _, isPaused := range []bool{false, true} { // when the outcome comes

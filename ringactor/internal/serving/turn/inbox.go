@@ -116,6 +116,9 @@ func (in inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 // enqueue adds a message to the inbox, after those between the same keys.
 func (in inbox) enqueue(it *messages.Pending) {
 	it.Waits = messages.FirstInInbox(in.tx, it) != nil
+	if in.p.Settings.ExpireAfter > 0 { // a sender whose time is ahead must not make it look late
+		it.SinceMs = min(it.GetSinceMs(), in.Entry.Clock.GetWallMs())
+	}
 	in.add(it)
 }
 

@@ -29,9 +29,11 @@ func (w waiter) exists() bool { return w != waiter{} }
 // IsCatchingUp reports whether a key has the condition gate.CatchingUp, which [waiters.Wake] ends.
 func (ws *waiters) IsCatchingUp(key string) bool { return ws.expiry.firstOverdue(key).exists() }
 
-// LockedFor returns the age of a key's lock.
+// LockedFor returns a lower bound for the age of a key's lock. The time of turns isn't enough for that, because it
+// stands still after the clocks have been set back.
 func (ws *waiters) LockedFor(key string) time.Duration {
-	return time.Duration(ws.Entry.TimeMs-transactions.LockOf(ws.tx, key).GetSinceMs()) * time.Millisecond
+	lock := transactions.LockOf(ws.tx, key)
+	return time.Duration(max(ws.Entry.TimeMs-lock.GetSinceMs(), ws.nowMs()-lock.GetSentMs())) * time.Millisecond
 }
 
 // NeedsKey reports whether a router's request has to wait while its key is locked.
