@@ -26,6 +26,7 @@ func waitInHandler(release <-chan struct{}) { <-release }
 
 // Many blocked handlers are reported, and hold up neither other partitions nor the end of the node.
 func TestBlockedHandlers(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	const partitions = 32
 	var blocked atomic.Int32

@@ -94,6 +94,7 @@ func TestFailedBackupIsTruncated(t *testing.T) {
 }
 
 func TestBackupContainsAllGroupsOrFails(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	w := backupWorld(t, 0)
 	var b bytes.Buffer

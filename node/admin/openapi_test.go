@@ -516,6 +516,9 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		}
 		base := w.url
 		if e.want == http.StatusGatewayTimeout || e.code == client.CodeUnavailable {
+			if await.Quick() { // each of these waits for the timeout
+				continue
+			}
 			base = hastyURL
 		}
 		w.on(e.fault)
@@ -576,7 +579,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 		for status := range op["responses"].(object) {
 			// Events of kinds need real partitions: TestHTTPEvents in package node has these answers.
 			streamed := strings.HasPrefix(operation, "GET /v1/kinds/") && strings.HasSuffix(operation, "/events") && (status == "200" || status == "410")
-			if !seen[operation+" "+status] && !streamed {
+			if !seen[operation+" "+status] && !streamed && !await.Quick() {
 				t.Errorf("%s never answered with the documented status %s", operation, status)
 			}
 		}

@@ -267,6 +267,7 @@ func TestExpiredSessionIsReplaced(t *testing.T) {
 
 // A slow write must stay within its session's window while other writes continue. Otherwise its retry could not be answered.
 func TestSlowWriteStaysWithinItsSessionsWindow(t *testing.T) {
+	await.Medium(t)
 	w := newWorld(t, func(c *admin.Config) { c.RequestTimeout = 8 * time.Second })
 	c := w.client(t)
 	highest := map[uint64]uint64{}

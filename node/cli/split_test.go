@@ -69,6 +69,7 @@ func TestCommandsExplainAndCancelASplitWithoutRoom(t *testing.T) {
 }
 
 func TestCommandsSplitAKind(t *testing.T) {
+	await.Medium(t)
 	shop := shoptest.Start(t)
 	expect := commandsFor(t, shop)
 	for i := range 60 {

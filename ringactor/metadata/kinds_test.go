@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestCreateKind(t *testing.T) {
@@ -174,6 +175,7 @@ func TestCommandsForKindsNeedLevel2(t *testing.T) {
 }
 
 func TestLimitOfKindPartitions(t *testing.T) {
+	await.Medium(t)
 	w := newWorld(t, 1)
 	big := &CreateKind{Type: KindMachine, ReplicationFactor: 1}
 	for range MaxKindPartitions {

@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/stage"
 )
 
@@ -75,6 +76,7 @@ func TestScenarioDeadVoterIsReplaced(t *testing.T) {
 
 // Without anybody to take its place a dead voter stays one: the number of voters doesn't shrink by itself.
 func TestScenarioDeadVoterWithoutReplacementStays(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Configure: impatient}, func(w *testkit.World) {
 		leader := formed(w)
 		others := w.NodesWithout(leader)
@@ -92,6 +94,7 @@ func TestScenarioDeadVoterWithoutReplacementStays(t *testing.T) {
 // The leader of the change dies in the middle of it: its successor ends the joint configuration, and replaces the dead leader too once
 // somebody can take its place.
 func TestScenarioLeaderDiesWhileItReplacesAVoter(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5, Configure: impatient}, func(w *testkit.World) {
 		leader := formed(w)
 		spare := joined(w, leader)
@@ -132,6 +135,7 @@ func TestScenarioLeaderDiesWhileItReplacesAVoter(t *testing.T) {
 
 // A learner that doesn't come back is forgotten, and taken in again if it does after all.
 func TestScenarioDeadLearnerIsForgotten(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Configure: impatient}, func(w *testkit.World) {
 		leader := formed(w)
 		voting := append(w.NodesWithout(leader), leader)

@@ -160,6 +160,7 @@ func TestBudgetForLogsUnderFaults(t *testing.T) {
 }
 
 func TestBudgetRefusesOnlyGrowth(t *testing.T) {
+	await.Medium(t)
 	withBudgets(t, blobKind(4), map[int]bool{1: true, 2: true, 3: true}, func(w budgetWorld) {
 		keys := w.fill(w.addBlob)
 		w.Require("the refused write had no effect", *w.blob(keys, readBlob) == reply{done: true}, "key %d", keys)
@@ -180,6 +181,7 @@ func TestBudgetRefusesOnlyGrowth(t *testing.T) {
 }
 
 func TestBudgetOfAFollower(t *testing.T) {
+	await.Medium(t)
 	withBudgets(t, blobKind(1), map[int]bool{3: true}, func(w budgetWorld) {
 		transfer := &consensus.TransferLeadership{ToReplica: w.Node(1).Replica()}
 		keys := w.fill(func(i int) error {

@@ -370,6 +370,7 @@ func TestScenarioListOfSeveralPagesHasOneRevision(t *testing.T) {
 }
 
 func TestScenarioWatchBeyondTheHistoryIsLost(t *testing.T) {
+	await.Medium(t)
 	playCoordinated(t, testkit.Scenario{Nodes: 1}, func(s coordinated) {
 		c := coordinationOf(s.leader)
 		_, revision, err := c.List(s.ctx, "")

@@ -186,6 +186,7 @@ func (a *crashingApp) resolve(drop bool) {
 }
 
 func TestScenarioSuspectedWorkWaitsForAnOperator(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	for work, cause := range map[string]client.Cause{
 		"activity": client.CauseActivitiesFailing, "message": client.CauseMessagesFailing,
@@ -211,6 +212,7 @@ func TestScenarioSuspectedWorkWaitsForAnOperator(t *testing.T) {
 }
 
 func TestScenarioCrashingActivityFailsOnceItIsDropped(t *testing.T) {
+	await.Medium(t)
 	playCrashes(t, nil, func(a *crashingApp) {
 		for range 5 {
 			mustCommand(a.w, a.w.Node(1), a.kind, "bystander", "innocent")
@@ -230,6 +232,7 @@ func TestScenarioCrashingActivityFailsOnceItIsDropped(t *testing.T) {
 }
 
 func TestScenarioCrashingMessageIsADeadLetter(t *testing.T) {
+	await.Medium(t)
 	playCrashes(t, nil, func(a *crashingApp) {
 		mustCommand(a.w, a.w.Node(1), a.kind, "bystander", "innocent")
 		a.start("sender", "send")
@@ -292,6 +295,7 @@ func TestScenarioCrashingOrdinaryActorIsRefused(t *testing.T) {
 }
 
 func TestScenarioCrashingSingletonIsNotStarted(t *testing.T) {
+	await.Medium(t)
 	playCrashes(t, func(a *crashingApp, id int) ringactor.Kind {
 		return ringactor.SingletonFunc("sweeper", func(ctx context.Context, _ ringactor.Node, _ uint64) error {
 			for !a.finish {
@@ -320,6 +324,7 @@ func (m crashingMachine) Apply(consensus.Entry) (proto.Message, error) {
 }
 
 func TestScenarioCrashingCommandHaltsOnlyItsGroup(t *testing.T) {
+	await.Medium(t)
 	playCrashes(t, func(a *crashingApp, id int) ringactor.Kind {
 		return ringactor.Machine("ledger", func() consensus.Machine {
 			return crashingMachine{metadata.New(), func() { a.die(id, testkit.KeepPageCache) }}

@@ -310,6 +310,7 @@ func TestScenarioLostPermitIsNoFailedAttempt(t *testing.T) {
 }
 
 func TestScenarioOverrideOfALimitOutlastsACrash(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	(&service{running: 2, takes: time.Second}).playOnce(t, 3, func(w *testkit.World, s *service) {
 		s.add("a", 2, 1)
@@ -334,6 +335,7 @@ func TestScenarioOverrideOfALimitOutlastsACrash(t *testing.T) {
 }
 
 func TestScenarioLongWaitForALimitIsReported(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	(&service{starts: 1, per: time.Hour}).playOnce(t, 1, func(w *testkit.World, s *service) {
 		s.add("a", 1, 2)

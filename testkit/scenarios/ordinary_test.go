@@ -288,6 +288,7 @@ func (r *rooms) requireRisingTokens(w *testkit.World, key string, leaders int) {
 
 // The leadership is transferred, the leader stops in good order, and its replica moves away.
 func TestScenarioOrdinaryHandOverLosesNothing(t *testing.T) {
+	await.Medium(t)
 	playRooms(t, testkit.Scenario{Nodes: 5}, nil, func(w *testkit.World, r *rooms, _ *testkit.Node) {
 		move(w, r.kind, 1, 2, 3)
 		from := w.Node(5)
@@ -412,6 +413,7 @@ func TestScenarioOrdinaryServerRestarts(t *testing.T) {
 
 // One node runs the kind. The others have replicas, and only send.
 func TestScenarioOrdinaryKindOnOneNode(t *testing.T) {
+	await.Medium(t)
 	onThird := func(id int) []ringactor.Kind { return make([]ringactor.Kind, id/3) }
 	playRooms(t, testkit.Scenario{KindsOf: onThird}, nil, func(w *testkit.World, r *rooms, leader *testkit.Node) {
 		w.Require("it leads", leader.ID() == 3, "node %d does", leader.ID())

@@ -77,6 +77,7 @@ func unmoved(before map[string]uint64, by uint64) func(testkit.View) error {
 // The leader dies when a request has taken effect and is not answered yet. Sent again to its successor the request must neither fail for what it did itself
 // nor be said to have had no effect.
 func TestScenarioTopicRequestsDuringFailover(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{}, func(w *testkit.World) {
 		formed(w)
 		topic(w, "first", 1) // all nodes are registered
@@ -176,6 +177,7 @@ func TestScenarioLargestTopic(t *testing.T) {
 
 // A node that leads partitions dies: they stay its own for the grace period, and then belong to others in higher epochs.
 func TestScenarioPartitionLeaderDies(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5, Configure: shortGrace}, func(w *testkit.World) {
 		formed(w)
 		together(w, 10*time.Second)
@@ -225,6 +227,7 @@ func TestScenarioPartitionLeaderRestarts(t *testing.T) {
 
 // A death that is reported while the metadata has no leader must not be forgotten: the next leader acts on it.
 func TestScenarioFailureReportedWithoutRaftLeader(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5, Configure: shortGrace}, func(w *testkit.World) {
 		leader := formed(w)
 		together(w, 10*time.Second)

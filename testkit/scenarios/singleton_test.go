@@ -14,6 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // singletonRun is one call of a singleton's function.
@@ -149,6 +150,7 @@ func TestScenarioSingletonGetsItsTokenThroughAnotherNode(t *testing.T) {
 
 // Both make a group whose terms begin again, and the clocks are wrong.
 func TestScenarioSingletonTokensRiseAfterRepairAndDeletion(t *testing.T) {
+	await.Medium(t)
 	playSingleton(t, 5, func(w *testkit.World, s *singletonRuns, _ *singletonRun) {
 		for _, n := range w.Nodes() {
 			n.JumpClock(-time.Hour)
@@ -171,6 +173,7 @@ func TestScenarioSingletonTokensRiseAfterRepairAndDeletion(t *testing.T) {
 }
 
 func TestScenarioSingletonTokensRiseAfterARestore(t *testing.T) {
+	await.Medium(t)
 	s := &singletonRuns{}
 	s.kind = ringactor.SingletonFunc("only", s.run)
 	testkit.Run(t, testkit.Scenario{

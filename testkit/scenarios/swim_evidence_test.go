@@ -37,6 +37,7 @@ func TestScenarioLoss(t *testing.T) {
 
 // Lifeguard's anomaly: nodes that stand still again and again hear nothing meanwhile, and take nobody for dead for it; nor are they.
 func TestScenarioStalledNodesAccuseNobody(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)
@@ -54,6 +55,7 @@ func TestScenarioStalledNodesAccuseNobody(t *testing.T) {
 // A node that sends and hears nobody is the one that is unwell: it says so itself, accuses nobody in public, and is well again once
 // it hears.
 func TestScenarioDeafNode(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)
@@ -76,6 +78,7 @@ func TestScenarioDeafNode(t *testing.T) {
 
 // Where nothing but streams gets through to a node, it is not dead: a ping over the main connection says so.
 func TestScenarioBlockedDatagrams(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)
@@ -148,6 +151,7 @@ func recordOf(w *testkit.World, n *testkit.Node) *wire.Record {
 
 // What a node said of itself before it died does not bring it back, however late it comes.
 func TestScenarioStaleAliveAfterDead(t *testing.T) {
+	await.Medium(t)
 	play(t, testkit.Scenario{Nodes: 5}, func(w *testkit.World) {
 		formed(w)
 		together(w, 5*time.Second)

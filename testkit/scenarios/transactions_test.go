@@ -180,6 +180,7 @@ func TestScenarioTheRequestsOfAnActorOutlastALockInOrder(t *testing.T) {
 }
 
 func TestScenarioOperatorsRespectALock(t *testing.T) {
+	await.Medium(t)
 	playTellers(t, func(x *tellers) {
 		x.must(x.say("a", "before"))
 		x.lock("a")
@@ -282,6 +283,7 @@ func TestScenarioADecisionOvertakesAFullInbox(t *testing.T) {
 }
 
 func TestScenarioADeletedKindAbortsItsTransactions(t *testing.T) {
+	await.Medium(t)
 	playTellers(t, func(x *tellers) {
 		x.lock("a")
 		deleteKind(x.World, x.late)

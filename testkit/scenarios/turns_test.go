@@ -183,6 +183,7 @@ func TestScenarioTurnsOfAReminderAreTooLarge(t *testing.T) {
 }
 
 func TestScenarioTurnsIgnoreTheWrongClockOfTheLeader(t *testing.T) {
+	await.Medium(t)
 	for _, jump := range []time.Duration{24 * time.Hour, -24 * time.Hour} {
 		playTurns(t, func(s turns) {
 			began := s.ask("a", "time")
@@ -228,6 +229,7 @@ func TestScenarioTurnsWhenAllClocksAreSet(t *testing.T) {
 
 // The time during which all nodes were down counts, but not the wrong clock of one of them.
 func TestScenarioTurnsAfterAnOutage(t *testing.T) {
+	await.Medium(t)
 	for wrong := 1; wrong <= 3; wrong++ {
 		playTurns(t, func(s turns) {
 			s.ask("a", "after 600")

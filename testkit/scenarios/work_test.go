@@ -300,6 +300,7 @@ func transferDuringWork(w *testkit.World, s *slowWork) {
 }
 
 func TestScenarioAttemptsOutlastARollingRestart(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	playSlowWork(t, func(w *testkit.World, s *slowWork) {
 		for range 3 {
@@ -316,6 +317,7 @@ func TestScenarioAttemptsOutlastARollingRestart(t *testing.T) {
 }
 
 func TestScenarioAttemptsOutlastSplits(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	playSlowWork(t, func(w *testkit.World, s *slowWork) {
 		s.start(w, w.Node(1))

@@ -20,6 +20,7 @@ import (
 
 // Each of the three signals alone is enough to replace one disk after the other.
 func TestDisksAreReplacedOneAfterTheOther(t *testing.T) {
+	await.Medium(t)
 	for name, missing := range map[string]func(c cluster, replaced, next int) string{
 		"wait":  func(c cluster, _, next int) string { return c.view(next).Redundancy().Missing },
 		"ready": func(c cluster, replaced, _ int) string { return c.unready(replaced) },
@@ -67,6 +68,7 @@ func TestQuiescedGroupsStaySoAndHideNoKill(t *testing.T) {
 }
 
 func TestLostPartitionsLeaveTheNodesReady(t *testing.T) {
+	await.Medium(t)
 	simulate(t, 5, 10, func(c cluster) {
 		c.RunFor(30 * time.Second) // for the balance
 		c.wait(1)
@@ -113,6 +115,7 @@ func TestFailingSnapshots(t *testing.T) {
 }
 
 func TestLogsStayAboveTheirBudget(t *testing.T) {
+	await.Medium(t)
 	simulateWith(t, 3, 1, func(_ int, cfg *node.Config) { cfg.Budget.LogMiB = 8 }, func(c cluster) {
 		c.noSnapshot = true
 		for range 145 {
@@ -184,6 +187,7 @@ func TestReportedProblems(t *testing.T) {
 }
 
 func TestANodeThatIsCutOffAdvisesNoRepair(t *testing.T) {
+	await.Medium(t)
 	simulate(t, 3, 2, func(c cluster) {
 		c.Net().Isolate(3)
 		c.RunFor(time.Minute)

@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestBudgetLeavesOutAllThatSplitsHaveGivenAway(t *testing.T) {
@@ -40,6 +41,7 @@ func TestBudgetLeavesOutAllThatSplitsHaveGivenAway(t *testing.T) {
 }
 
 func TestMemoryIsCloseToTheHeap(t *testing.T) {
+	await.Medium(t)
 	heap := func() float64 {
 		var m runtime.MemStats
 		runtime.GC()

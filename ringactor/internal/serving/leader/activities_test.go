@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // working is a server whose keys start as many activities as a request says. Each activity gets its key.
@@ -85,6 +86,7 @@ func TestAReservedPlaceGoesToAnIdleKeyOfABusyTenant(t *testing.T) {
 }
 
 func TestAllActivitiesOfALongBacklogRunOnce(t *testing.T) {
+	await.Medium(t)
 	const keys, each = 2, scannedAtOnce + 10
 	attempts := 0
 	w := newWorking(t, settings.Activity{}, func(context.Context, string) error {

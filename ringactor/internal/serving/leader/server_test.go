@@ -20,6 +20,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )
 
@@ -39,6 +40,7 @@ func with(f func(*turn.Turn) (proto.Message, error)) options {
 var special = wrapperspb.Bool(true)
 
 func TestIDOutlastsManyOthers(t *testing.T) {
+	await.Medium(t)
 	s := newSolo(t, options{Handler: add})
 	s.replica.Level.Store(2)
 	s.expect("a", "payment-1", 1, 1)
@@ -236,6 +238,7 @@ func TestOverloadedKeyLeavesTimeForOthers(t *testing.T) {
 }
 
 func TestFailingRemindersAreLoggedRarely(t *testing.T) {
+	await.Medium(t)
 	s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {
 		for range 5000 {
 			t.After(0, wrapperspb.String("fail"))

@@ -25,6 +25,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // tagged is a kind that stores nothing but tags. Any other message than a command is answered with
@@ -155,6 +156,7 @@ func (c *cluster) restart() {
 
 // A table needs only its declaration to take part in all that happens to a partition.
 func TestNewSort(t *testing.T) {
+	await.Medium(t)
 	t.Run("restart", func(t *testing.T) { play(t, testkit.Scenario{}, surviveRestarts) })
 	t.Run("snapshot", func(t *testing.T) { play(t, testkit.Scenario{}, surviveTheLossOfEachDisk) })
 	t.Run("split", func(t *testing.T) { play(t, testkit.Scenario{}, surviveASplit) })
