@@ -10,40 +10,14 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
-// Entry is a key with its value.
-type Entry struct {
-	Key      string
-	Value    []byte
-	Revision uint64 // of the last write
-	Lease    uint64 // the id of the lease with which the key ends, or 0
-}
-
-// Update lists the changes of one revision, in the order in which they were made.
-type Update struct {
-	Revision uint64
-	Changes  []Change
-}
-
-// Change is a write or the deletion of a key. For a deletion, only Key and Revision of the entry are set.
-type Change struct {
-	Entry
-	Deleted bool
-}
-
-func updateOf(u coordapi.Update) Update {
-	update := Update{Revision: u.Revision}
-	for _, change := range u.Changes {
-		update.Changes = append(update.Changes, Change{Entry: Entry(change.Entry), Deleted: change.Deleted})
-	}
-	return update
-}
-
-func entriesOf(page coordapi.Page) (entries []Entry) {
-	for _, e := range page.Entries {
-		entries = append(entries, Entry(e))
-	}
-	return entries
-}
+type (
+	// Entry has a Key, its Value, the Revision of its last write, and the id of its Lease or 0.
+	Entry = coordapi.Entry
+	// Update has a Revision and all its Changes, in the order in which they were made.
+	Update = coordapi.Update
+	// Change is the Entry that was written. If Deleted is true, it has only Key and Revision.
+	Change = coordapi.Change
+)
 
 // listAttempts is how often List begins before it gives up on keys that change too fast.
 const listAttempts = 3
@@ -51,10 +25,7 @@ const listAttempts = 3
 var errRestored = coordapi.Errorf(ErrHistoryLost, "the cluster was restored: list the keys again")
 
 // Get returns a key, or [ErrNotFound].
-func (c *Client) Get(ctx context.Context, key string) (Entry, error) {
-	e, err := c.backend.Get(ctx, key)
-	return Entry(e), err
-}
+func (c *Client) Get(ctx context.Context, key string) (Entry, error) { return c.backend.Get(ctx, key) }
 
 // List returns all keys with a prefix in order, as they were at one revision. [Client.Watch]
 // continues from that revision. It fails with [ErrHistoryLost] if the keys take several requests,
@@ -75,7 +46,7 @@ func (c *Client) list(ctx context.Context, prefix string) ([]Entry, uint64, erro
 	if err != nil {
 		return nil, 0, err
 	}
-	entries, revision := entriesOf(first), first.Revision
+	entries, revision := first.Entries, first.Revision
 	for page := first; page.More; {
 		if page, err = c.backend.List(ctx, prefix, entries[len(entries)-1].Key, 0); err != nil {
 			return nil, 0, err
@@ -83,9 +54,9 @@ func (c *Client) list(ctx context.Context, prefix string) ([]Entry, uint64, erro
 		if page.Cluster != first.Cluster {
 			return nil, 0, errRestored
 		}
-		entries, revision = append(entries, entriesOf(page)...), max(revision, page.Revision)
+		entries, revision = append(entries, page.Entries...), max(revision, page.Revision)
 	}
-	var updates []coordapi.Update
+	var updates []Update
 	r := coordapi.ChangesRequest{Prefix: prefix, After: first.Revision, Until: revision, Wait: pollWait}
 	for r.After < revision {
 		changes, err := c.backend.Changes(ctx, r)
@@ -101,7 +72,7 @@ func (c *Client) list(ctx context.Context, prefix string) ([]Entry, uint64, erro
 	return patch(entries, updates), r.After, nil
 }
 
-func patch(entries []Entry, updates []coordapi.Update) []Entry {
+func patch(entries []Entry, updates []Update) []Entry {
 	if len(updates) == 0 {
 		return entries
 	}
@@ -114,7 +85,7 @@ func patch(entries []Entry, updates []coordapi.Update) []Entry {
 			if change.Deleted {
 				delete(byKey, change.Key)
 			} else {
-				byKey[change.Key] = Entry(change.Entry)
+				byKey[change.Key] = change.Entry
 			}
 		}
 	}
@@ -151,7 +122,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Se
 			}
 			for _, update := range changes.Updates {
 				c.handedOut.note(changes.Cluster, update.Revision)
-				if !yield(updateOf(update), nil) {
+				if !yield(update, nil) {
 					return
 				}
 			}
