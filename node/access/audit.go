@@ -43,7 +43,7 @@ type Audit struct {
 	path    string
 	log     *zap.Logger
 	metrics actors.Metrics
-	queue   spool.Queue
+	queue   *spool.Queue
 
 	mu       sync.Mutex
 	failing  bool
@@ -54,7 +54,7 @@ type Audit struct {
 // OpenAudit returns a stream to a file, or to the standard error if path is [Stderr]. The file is opened for each record, so that it can be
 // renamed at any time to start a new one.
 func OpenAudit(path string, log *zap.Logger, metrics actors.Metrics) (*Audit, error) {
-	a := &Audit{path: path, log: log, metrics: metrics}
+	a := &Audit{path: path, log: log, metrics: metrics, queue: &spool.Queue{}}
 	if err := a.append(nil); err != nil {
 		return nil, fmt.Errorf("audit file: %w", err)
 	}
