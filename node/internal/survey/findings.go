@@ -262,9 +262,13 @@ func (v *View) reportedFindings() []client.Finding {
 			if more := left[p.Cause] - 1; more > 0 {
 				where += fmt.Sprintf(" and %d more", more)
 			}
+			kinds := kindsWith(p.Cause, n.problems)
+			if len(kinds) > 1 { // the message and its advice speak only of the first
+				where += ", of the kinds " + clip(strings.Join(kinds, ", "))
+			}
 			delete(left, p.Cause)
 			out = append(out, client.Finding{
-				Cause: client.Cause(clip(p.Cause)), Nodes: []uint64{n.id}, Kinds: kindsWith(p.Cause, n.problems),
+				Cause: client.Cause(clip(p.Cause)), Nodes: []uint64{n.id}, Kinds: kinds,
 				Message: where + ": " + v.message(n, p), NextStep: clip(p.NextStep),
 			})
 		}
