@@ -108,8 +108,9 @@ func decodeWith[P any](k *Kind, decode func(state []byte) (P, error)) {
 // That is like Turn.Delete: the key loses its state, items, reminders and index entries. No handler runs.
 //
 // A change is a turn or an import that changes the key's state or items. Reads don't count. As for a reminder,
-// the time counts while the cluster is down. A key doesn't expire while it is paused, or while it waits for an
-// activity or for the reply to a call.
+// the time counts while the cluster is down or the key is paused. Afterwards, the reminders and messages that
+// came in time run first, and may renew the key. A key also stays while it waits for an activity or a call, or
+// while its handler keeps failing. No handler sees an expired key, but scans and queries may for a moment.
 //
 // Keys that exist when a kind gets the option expire d after that. Another d applies to all keys at once,
 // and without the option, or with 0, none expires any more.

@@ -12,7 +12,7 @@
 //
 //	dev                      a whole cluster in this process, for trying it out
 //	dev stop, kill, restart  take a node of a running dev down, and bring it back
-//	run                      one node, from a YAML file and RIVVEN_ variables
+//	run                      one node, from a YAML file and RIVVEN_ variables; with --pause-app, without the app's code
 //	config check, print      check a configuration; print the one in force, or all settings with their defaults
 //	tls ca, cert             create the cluster's certificate authority and the nodes' certificates
 //	tls token, join          let a new machine fetch its certificate from a running cluster
@@ -28,7 +28,10 @@
 //	peers                    the connections of one node with their queues and losses
 //	events                   what a node has seen happen: members, leaders, moves, topics, keys; --follow continues with new ones
 //	ring                     which node owns a key on the hash ring
-//	kinds                    list and describe kinds of replicated actors, and where their partitions are
+//	kinds                    kinds and their partitions; read, export, pause and delete keys; retry or drop stuck work
+//	indexes, runs, limits    query and rebuild indexes; follow and steer workflows; see and change limits
+//	deploy check             what this build would do to the cluster
+//	repair                   bring back partitions that have lost their majority
 //	partitions explain, plan why replicas are where they are; which would move, and why
 //	topics, kv               create, list and delete topics; read, write and watch the replicated configuration
 //	raft                     the replicas of a Raft group: lag, log, snapshot, disk; transfer leadership, change members

@@ -21,8 +21,8 @@ type Failure struct {
 	//	outbox_full    the queues of the receiver's node have stayed full for ten minutes
 	//	no_such_kind   the kind doesn't exist; if it was deleted, it may have received the message
 	//	attempts       the activity has used up its attempts, which may have had effects
-	//	bad_result     a result or an answer can't be encoded, or is too large although its work has taken effect
-	//	too_large      the receiver's answer or turn would exceed a limit, so the call had no effect
+	//	bad_result     an activity's result or a deferred reply is above 1 MiB, or a result or reply can't be encoded
+	//	too_large      the receiver's reply is above 1 MiB, or its turn exceeds a limit, so the call had no effect
 	//	crashed        the receiver's handler kept ending its process
 	//	blocked        the receiver's handler never returns from the message
 	//	dropped        an operator has dropped it; an activity may have had effects

@@ -6,12 +6,12 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/testkit/await"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // manyKeys is the size of the state in TestSnapshotOfManyKeysUnderLoad: a million keys take ten seconds of processor time.

@@ -12,7 +12,7 @@
 //	message ──┤
 //	reminder ─┼─▶ gate ─▶ expiry ─▶ screen ─▶ handler ─▶ write
 //	step ─────┤                        │                   ▲
-//	import ───┘                        └─ without a handler ┘
+//	import ───┘                        └─ without handler ─┘
 //
 // The gate (package gate) says whether the key has moved, is paused or is locked. It only asks, so whatever it
 // stops has had no effect. The entrance then decides only where its input waits: a request goes back to its
