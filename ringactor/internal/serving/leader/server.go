@@ -218,7 +218,7 @@ func (s *server) start(ctx actor.Context) {
 	s.env, s.log = sys.Env(), sys.Log().Named("durable").With(zap.String("group", s.name))
 	s.metrics = newInstruments(sys.Metrics(), s.p.Group.Kind)
 	s.random, s.crashes = &lockedRandom{source: s.env.Rand("durable/" + s.name)}, crashes.Of(ctx.ActorSystem())
-	s.p.AppPaused = s.crashes.Paused()
+	s.p.AppPaused, s.p.AbsentGrace = s.crashes.Paused(), absentGrace
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))
 	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
 	s.p.Runner, s.p.Low = runner{&s.pipeline, &s.activities, &s.room}, lowered.Of(ctx.ActorSystem())

@@ -40,6 +40,8 @@ type Partition struct {
 	Directory func() keymap.Directory
 	// Decoding is the footprint of the imported records that the node is decoding, in bytes.
 	Decoding *atomic.Int64
+	// AbsentGrace is for how long work waits for a kind that doesn't exist, because a deployment may be about to add it.
+	AbsentGrace time.Duration
 	// AppPaused says that the node runs none of the app's code.
 	AppPaused bool
 	// Jobs has the background work.

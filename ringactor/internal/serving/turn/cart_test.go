@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -67,6 +68,9 @@ func (c *carts) handle(t *Turn, state []byte, m proto.Message) ([]byte, proto.Me
 		t.Send(testGroup.Kind, first, text(message))
 	case "call":
 		t.Call(testGroup.Kind, first, text(message))
+	case "transact":
+		look := consensus.Pack(text("look"))
+		t.Call(testGroup.Kind, "k", &transactions.Transaction{Steps: []*transactions.Step{{Kind: testGroup.Kind, Key: "k", Message: look}, {Kind: first, Key: "k", Message: look, Place: 1}}})
 	case "charge":
 		t.Run(one)
 	case "defer":

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -16,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -176,6 +178,8 @@ func (in inbox) afterAttempt(turn *Request, res result) *messages.Pending {
 		waiting := it.Rescheduled(in.nowMs())
 		waiting.NeedsRoom = true
 		return waiting
+	case res.final && in.waitsForKind(it, res.failed):
+		res.final = false
 	case res.final:
 		res.final = in.refuse(it, res.failed)
 	case it.GetCall() && res.failed.GetCode() == partition.CodeTooLarge: // no further attempt would be smaller
@@ -189,6 +193,19 @@ func (in inbox) afterAttempt(turn *Request, res result) *messages.Pending {
 		return leftToOperator(it, res.failed, in.level)
 	}
 	return in.afterFailure(it, res.failed.GetMessage(), settings.RetryPause, 0)
+}
+
+// waitsForKind reports whether a message is a transaction with a kind that doesn't exist, and its pauses haven't yet
+// added up to the time for which a message to that kind would wait.
+func (in inbox) waitsForKind(it *messages.Pending, why *partition.Failed) bool {
+	if why.GetCode() != partition.CodeNotFound || why.GetReason() != messages.ReasonNoSuchKind || !transactions.Is(it.GetMessage()) {
+		return false
+	}
+	var waited time.Duration
+	for i := 0; i < it.FailedAttempts() && waited < in.p.AbsentGrace; i++ {
+		waited += settings.RetryPause.At(i)
+	}
+	return waited < in.p.AbsentGrace
 }
 
 // refuse ends a call with a Failure, and another message as a dead letter. It returns false if the

@@ -168,3 +168,17 @@ func TestAnAnswerThatIsTooLargeLeavesNothingStuck(t *testing.T) {
 		}
 	}
 }
+
+func TestACalledTransactionWaitsForAKindThatMayBeDeployed(t *testing.T) {
+	c := newCarts(t)
+	c.AbsentGrace = 30 * time.Second
+	c.ask("other", "transact voucher")
+	c.pass(c.AbsentGrace - time.Millisecond)
+	if len(c.failures) > 0 {
+		t.Errorf("it has failed early with %q", c.failures)
+	}
+	c.pass(c.AbsentGrace)
+	if !slices.Equal(c.failures, []string{"no_such_kind"}) {
+		t.Errorf("the failures are %q", c.failures)
+	}
+}
