@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 const modulePath = "github.com/hupe1980/rivven-cluster"
@@ -89,7 +91,7 @@ func TestImportLaw(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
-	for _, goos := range []string{"linux", "darwin", "windows", "freebsd"} { // each has files of its own
+	for _, goos := range await.Scale([]string{"linux"}, []string{"linux", "darwin", "windows", "freebsd"}) { // each has files of its own
 		for _, v := range checkImports(goList(t, goos)) {
 			if s := v.String(); !seen[s] {
 				seen[s] = true

@@ -169,6 +169,7 @@ func TestSlowHandlerHoldsUpOnlyItsKey(t *testing.T) {
 }
 
 func TestPausedNodeRunsNoCodeOfTheApp(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	var singletons atomic.Int32
 	singleton := node.WithKinds(ringactor.SingletonFunc("one", func(ctx context.Context, _ ringactor.Node, _ uint64) error {

@@ -53,6 +53,7 @@ func TestRemoteFollowsTheConfiguration(t *testing.T) {
 
 // The admin API reports the connections of a node, and which peer is down.
 func TestPeersOverTheAdminAPI(t *testing.T) {
+	await.Medium(t)
 	t.Parallel()
 	f := newFleet(t, 3)
 	for i := range 3 {

@@ -28,6 +28,7 @@ import (
 
 // First packets from clients that never continue: beyond a limit they are answered with a Retry and cost nothing more.
 func TestHandshakeFlood(t *testing.T) {
+	await.Medium(t)
 	besiege(t, func(s *siege) {
 		ctx, cancel := context.WithCancel(context.Background())
 		var flood sync.WaitGroup

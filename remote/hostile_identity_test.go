@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/remote/internal/quictransport"
 	"github.com/hupe1980/rivven-cluster/remote/internal/wire"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func TestHostileCertificates(t *testing.T) {
@@ -88,6 +89,7 @@ func (s *siege) hello(change func(*wire.Hello)) []byte {
 }
 
 func TestHostileHellos(t *testing.T) {
+	await.Medium(t)
 	for name, c := range map[string]struct {
 		bytes func(s *siege) []byte
 		want  transport.Code

@@ -53,6 +53,7 @@ func deleteKind(t *testing.T, shop *shoptest.Shop, name string) {
 
 // TestCommandsDecideTransactionsInDoubt deletes the middle kind of a chain, which might have passed the transactions on.
 func TestCommandsDecideTransactionsInDoubt(t *testing.T) {
+	await.Medium(t)
 	accounts, books, carts := defineTexts("account"), defineTexts("book"), defineTexts("cart")
 	points, shop := t.TempDir(), shoptest.StartWithKind(t, books.Kind)
 	books.store(t, shop, "b", "old")

@@ -28,12 +28,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
+// programDir is empty unless a test has needed the program.
+var programDir string
+
 // program builds rivven-node once for all tests.
 var program = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "rivven-e2e-*")
 	if err != nil {
 		return "", err
 	}
+	programDir = dir
 	path := filepath.Join(dir, "rivven-node")
 	out, err := exec.Command("go", "build", "-o", path, "github.com/hupe1980/rivven-cluster/node/rivven-node").CombinedOutput()
 	if err != nil {
@@ -56,9 +60,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	code := m.Run()
-	if path, err := program(); err == nil {
-		_ = os.RemoveAll(filepath.Dir(path))
-	}
+	_ = os.RemoveAll(programDir)
 	os.Exit(code)
 }
 

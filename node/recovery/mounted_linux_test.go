@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/node/recovery"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func succeeds(t *testing.T, err error) {
@@ -21,6 +22,7 @@ func succeeds(t *testing.T, err error) {
 
 // TestMountedSnapshots runs itself again in a mount namespace of its own.
 func TestMountedSnapshots(t *testing.T) {
+	await.Medium(t)
 	const inside = "RIVVEN_TEST_MOUNT_NAMESPACE"
 	if os.Getenv(inside) == "" {
 		if out, err := exec.Command("unshare", "-rm", "true").CombinedOutput(); err != nil {
@@ -39,7 +41,10 @@ func TestMountedSnapshots(t *testing.T) {
 	})
 }
 
-func TestLinkedSnapshots(t *testing.T) { checkSnapshotsElsewhere(t, os.Symlink) }
+func TestLinkedSnapshots(t *testing.T) {
+	await.Medium(t)
+	checkSnapshotsElsewhere(t, os.Symlink)
+}
 
 // checkSnapshotsElsewhere recovers, resets and restores a node whose snapshots have their own disk.
 func checkSnapshotsElsewhere(t *testing.T, attach func(disk, place string) error) {

@@ -365,6 +365,7 @@ func TestRecoveryRefuses(t *testing.T) {
 // TestInterruptedReplacementIsFinished stops between any two renames. A node must not start then, and the next call finishes the
 // recovery.
 func TestInterruptedReplacementIsFinished(t *testing.T) {
+	await.Medium(t)
 	for steps := range 4 {
 		dir := dataDirectory(t)
 		plan, err := recovery.MakePlan(dir, 1, epoch)

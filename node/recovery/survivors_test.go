@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor/members"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // goldenExport is the export of secondNode in the format RVEXPO01. It must never be written again.
@@ -139,6 +140,7 @@ func TestRecoveryReportsItsProgress(t *testing.T) {
 }
 
 func TestRecoveryRefusesWrongExports(t *testing.T) {
+	await.Medium(t)
 	dir, file := firstNode(t), export(t, secondNode(t), 2)
 	if _, err := must(recovery.MakePlan(dir, 1, epoch)).Apply(target(dir)); err == nil || !strings.Contains(err.Error(), "metadata") {
 		t.Errorf("a recovery without the metadata: %v", err)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // TestObsoleteRecordsAreNotMoved writes entries that a snapshot replaces while they are in the journal only.
@@ -44,6 +46,7 @@ func TestObsoleteRecordsMayHaveUndoneOthers(t *testing.T) {
 
 // TestLogsAreTheSameWithoutObsoleteRecords makes random changes, and moves them to the database at random times.
 func TestLogsAreTheSameWithoutObsoleteRecords(t *testing.T) {
+	await.Medium(t)
 	r := openRig(t, testOptions())
 	rapid.Check(t, func(draw *rapid.T) {
 		write := func(w GroupWrite) {
@@ -92,6 +95,7 @@ func TestLogsAreTheSameWithoutObsoleteRecords(t *testing.T) {
 
 // TestNewestRecordsStayInTheJournal fills the journal several times, and kills the store after each move.
 func TestNewestRecordsStayInTheJournal(t *testing.T) {
+	await.Medium(t)
 	for _, compacts := range []bool{false, true} {
 		opts := testOptions()
 		opts.SegmentBytes = 4000

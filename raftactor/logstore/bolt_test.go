@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -23,6 +24,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if await.Quick() { // the models then try fewer cases
+		flag.Set("test.short", "true")
+	}
 	// protoactor counts dead letters in a goroutine that ends by itself within a second.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/asynkron/protoactor-go/actor.NewDeadLetter.NewThrottle.func4.1"),
 		goleak.IgnoreTopFunction("github.com/hupe1980/rivven-cluster/actors/live.(*workers).run")) // idle, they end after a second or two

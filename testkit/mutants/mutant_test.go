@@ -182,6 +182,7 @@ func TestEveryMutantApplies(t *testing.T) {
 	if len(rest) > 8 {
 		t.Errorf("%d mutants need a build of their own: let them edit bodies of functions only", len(rest))
 	}
+	await.Medium(t) // compiling them takes seconds
 	c := newCompiler(t, root)
 	if err := c.check(overlay); err != nil { // find out which it is
 		t.Log(err)

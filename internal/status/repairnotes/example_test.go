@@ -10,7 +10,7 @@ import (
 
 // The keys and values in the output are a stored format.
 func Example() {
-	log := make([]repairnotes.Note, 2) // the kind is created at revision 1
+	log := []repairnotes.Note{{}, {}} // the kind is created at revision 1
 	notes := repairnotes.Notes(func(key string) ([]byte, uint64) {
 		for revision, note := range slices.Backward(log) {
 			if note.Key == key {

@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/raftactor"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/snapshots"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 // oneGroup is a log with a snapshot of cart.6.0.
@@ -43,6 +44,7 @@ func (f *largeFiles) Open(logstore.SnapshotRef) (io.ReadCloser, error) {
 
 // Otherwise the plan takes the node for silent, and advises to name it as lost.
 func TestANodeAnswersWhileItReadsALargeReplicaThatHasHalted(t *testing.T) {
+	await.Medium(t)
 	system, files := actor.NewActorSystem(), &largeFiles{Files: snapshots.NewMemory(), end: make(chan struct{})}
 	live.Install(system)
 	defer system.Shutdown()

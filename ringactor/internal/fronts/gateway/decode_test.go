@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway/testpb"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
 func postEverything(body string) *http.Request {
@@ -47,6 +48,7 @@ func TestCallsThatDecodeToTooMuchAreRefusedCheaply(t *testing.T) {
 }
 
 func TestLargeCallsOfTheUsualSortAreServed(t *testing.T) {
+	await.Medium(t)
 	for _, body := range []string{
 		`{"renamed":"` + strings.Repeat("{},", 690_000) + `"}`,
 		`{"doubles":[` + strings.Repeat("0,", 1_000_000) + "0]}",
