@@ -205,7 +205,7 @@ func handlerFrames(stack string) string {
 	base := func(path string) string { return path[strings.LastIndexByte(path, '/')+1:] }
 	var frames []string
 	lines := strings.Split(stack, "\n") // a heading, then a function and its file for each call
-	for i := 1; i+1 < len(lines) && !strings.HasPrefix(lines[i], enterAppName+"("); i += 2 {
+	for i := 1; i+1 < len(lines) && !strings.Contains(lines[i], enterAppFrame); i += 2 {
 		function := base(lines[i][:max(strings.LastIndexByte(lines[i], '('), 0)])
 		file, _, _ := strings.Cut(base(lines[i+1]), " ")
 		frames = append(frames, function+" ("+file+")")

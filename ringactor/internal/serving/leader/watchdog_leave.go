@@ -3,7 +3,6 @@ package leader
 import (
 	"errors"
 	"math/rand/v2"
-	"reflect"
 	"runtime"
 	"sync"
 	"time"
@@ -53,8 +52,8 @@ func (w *watcher) enterApp(call func()) {
 	call()
 }
 
-// enterAppName is what stacks call that function. All frames inside of it are the app's.
-var enterAppName = runtime.FuncForPC(reflect.ValueOf((*watcher).enterApp).Pointer()).Name()
+// enterAppFrame is how a stack shows that function. All frames inside of it are the app's.
+const enterAppFrame = ".(*watcher).enterApp("
 
 // appCall is a call of the app's code that can be left behind.
 type appCall struct {
