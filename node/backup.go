@@ -31,9 +31,9 @@ type BackupPart = backup.Part
 // Bucket stores the backups that a cluster takes on a schedule.
 //
 // A Bucket stores objects under names whose parts are separated by slashes. It is safe for concurrent
-// use. Its methods may block, and give up when their context ends or the store stays silent. After an
-// error, a change may still take effect at any later time. Errors are shown to anybody, so they must not
-// contain credentials.
+// use. Its methods may block, and must give up when their context ends, which it does after 15 minutes
+// at the latest. The node repeats what has failed, so they needn't. After an error, a change may still
+// take effect at any later time. Errors are shown to anybody, so they must not contain credentials.
 type Bucket interface {
 	// Put stores an object as a whole. It appears in Get and List once Put has returned. A name is used
 	// again only for the same data.
@@ -72,6 +72,7 @@ func (o *options) schedule(cfg Config) (s *backup.Schedule, err error) {
 		err = errors.New("this program has no client for S3: give the node the option node.WithBuckets(s3.Open), or use a directory")
 	case bucket.IsURL(b.To):
 		s.Bucket, err = o.buckets(b.To)
+		s.Bucket = bucket.Limited(s.Bucket)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("backup.to: %w", err)

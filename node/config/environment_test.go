@@ -26,6 +26,11 @@ func TestVariablesAreHonouredRefusedOrReported(t *testing.T) {
 		{"RIVVEN_DATA_DIR=data/$(POD_NAME)", "not expanded", ""},
 		{"RIVVEN_DATA_DIR=data\r", "invisible", ""},
 		{"RIVVEN_ADMIN_AUDIT_FILE=stderr\r", "invisible", ""},
+		{"RIVVEN_BACKUP_TO=~/x", "not expanded", ""},
+		{"RIVVEN_BACKUP_TO=$BACKUPS/x", "not expanded", ""},
+		{"RIVVEN_BACKUP_TO=~/used", "", "exactly this name"},
+		{"RIVVEN_BACKUP_TO=s3://backups?endpoint=https://store.example&addressing=host", "", ""},
+		{"RIVVEN_BACKUP_TO=s3://backups?endpoint=http://127.0.0.1&addressing=host", "not an IP address", ""},
 		{"RIVVEN_DATA_DIR=~/used", "", "exactly this name"},
 	} {
 		cfg, err := Parse("", nil, strings.Split("RIVVEN_NODE_ID=1 RIVVEN_BIND_ADDRESS=127.0.0.1:1 "+c.variables, " ")...)

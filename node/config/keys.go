@@ -72,7 +72,7 @@ var settings = []setting{
 	{"admin.token_file", func(c *Config) any { return &c.Admin.TokenFile }, "The file with the tokens that requests to the admin API must carry, one per line: ROLE NAME TOKEN. The roles are\nadmin and read-only; \"rivven-node access create\" makes such lines. The file is read again when it changes.", "/etc/rivven/tokens"},
 	{"admin.audit_file", func(c *Config) any { return &c.Admin.AuditFile }, "The file that records who changed what through the admin API, and refused requests, as JSON lines; or \"stderr\".", "/var/log/rivven/audit.jsonl"},
 
-	{"backup.to", func(c *Config) any { return &c.Backup.To }, "Where the cluster writes its restore points: a directory, or\ns3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=instance, whose options can be left out. Default: nowhere.", "s3://backups/prod"},
+	{"backup.to", func(c *Config) any { return &c.Backup.To }, "Where the cluster writes its restore points: a directory, or\ns3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance, with any of these options. Default: nowhere.", "s3://backups/prod"},
 	{"backup.every", func(c *Config) any { return (*period)(&c.Backup.Every) }, "The time between two restore points. Default: 5m.", "1m"},
 	{"backup.keep", func(c *Config) any { return (*period)(&c.Backup.Keep) }, "How far back the restore points reach. Default: 168h.", "720h"},
 	{"backup.encrypt_to", func(c *Config) any { return &c.Backup.EncryptTo }, "The public keys for which backups are encrypted; \"rivven-node backup keygen\" makes one. Default: no encryption.", "[age1...]"},

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 )
 
 var (
@@ -22,6 +24,7 @@ type oddPath struct {
 
 func (c Config) oddPaths() []oddPath {
 	var out []oddPath
+	destination, _ := bucket.Parse(c.Backup.To) // Backup.check reports the error
 	for _, p := range []struct{ key, path string }{
 		{"data_dir", c.DataDir},
 		{"tls.ca", c.TLS.CA},
@@ -29,6 +32,7 @@ func (c Config) oddPaths() []oddPath {
 		{"tls.key", c.TLS.Key},
 		{"admin.token_file", c.Admin.TokenFile},
 		{"admin.audit_file", c.Admin.AuditFile},
+		{"backup.to", destination.Directory},
 	} {
 		own := strings.TrimPrefix(p.path, filepath.Join(c.DataDir, "tls")) // data_dir is reported once
 		var why string

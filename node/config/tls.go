@@ -1,7 +1,6 @@
 package config
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
 )
@@ -42,7 +42,7 @@ func (e missingFile) Is(target error) bool { return target == fs.ErrNotExist }
 
 func (c Config) checkCertificate(now time.Time) error {
 	renew := c.renewHint()
-	pair, err := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key)
+	pair, err := keyfile.LoadPair(c.TLS.Cert, c.TLS.Key)
 	if err != nil {
 		return fmt.Errorf("tls.cert %s with tls.key %s: %w\n%s", c.TLS.Cert, c.TLS.Key, err, renew)
 	}
@@ -51,7 +51,7 @@ func (c Config) checkCertificate(now time.Time) error {
 		return fmt.Errorf("tls.ca: %w", err)
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(b) {
+	if !roots.AppendCertsFromPEM(keyfile.Clean(b)) {
 		return fmt.Errorf("tls.ca: %s has no certificate in PEM", c.TLS.CA)
 	}
 	domain, id, err := certs.NodeOfCertificate(&pair)
@@ -87,7 +87,7 @@ const warningTime = 30 * 24 * time.Hour
 // TLSWarnings returns a warning if the certificate has expired, or expires within 30 days after
 // the time now. It returns none if the files can't be read: see [Config.CheckTLSFiles].
 func (c Config) TLSWarnings(now time.Time) []string {
-	pair, err := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key)
+	pair, err := keyfile.LoadPair(c.TLS.Cert, c.TLS.Key)
 	if err != nil {
 		return nil
 	}
@@ -112,6 +112,7 @@ func (c Config) endsWithCA(leaf *x509.Certificate) bool {
 	if err != nil {
 		return false
 	}
+	rest = keyfile.Clean(rest)
 	for {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {

@@ -96,3 +96,30 @@ func TestCheckTLSFilesRefusesWhatNoPeerWouldAccept(t *testing.T) {
 		})
 	}
 }
+
+func TestTLSFilesWithByteOrderMarks(t *testing.T) {
+	t.Chdir(t.TempDir())
+	now := time.Now()
+	ca, err := certs.NewCA("rivven", now, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := ca.IssueNode(4, now, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, key, err := certs.EncodeNode(pair)
+	caKey, caErr := ca.KeyPEM()
+	for name, b := range map[string][]byte{"ca": ca.CertificatePEM(), "ca-key": caKey, "cert": cert, "key": key} {
+		err = errors.Join(err, caErr, os.WriteFile(name, append([]byte("\ufeff"), b...), 0o600))
+	}
+	c := Config{ID: 4, TLS: TLS{CA: "ca", Cert: "cert", Key: "key"}}
+	c.ensureDefaults(lanHost)
+	source := certs.FromFiles("ca", "cert", "key")
+	_, rootsErr := source.Roots()
+	_, pairErr := source.Certificate()
+	_, caErr = certs.LoadCA("ca", "ca-key")
+	if err := errors.Join(err, c.CheckTLSFiles(now), rootsErr, pairErr, caErr); err != nil {
+		t.Error(err)
+	}
+}

@@ -11,12 +11,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -29,8 +28,10 @@ import (
 const (
 	// requestTimeout lets an object of 12 MiB pass at 50 KiB a second.
 	requestTimeout = 5 * time.Minute
-	attempts       = 3
-	deletesAtOnce  = 1000
+	// maxSilence is how long an answer may stall before it counts as broken off.
+	maxSilence    = 30 * time.Second
+	attempts      = 3
+	deletesAtOnce = 1000
 )
 
 var errNoCredentials = errors.New("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
@@ -38,11 +39,14 @@ var errNoCredentials = errors.New("there are no credentials: set AWS_ACCESS_KEY_
 
 // Open returns the bucket of a destination, without contacting it:
 //
-//	s3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=instance
+//	s3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance
 //
 // All but the bucket is optional. The endpoint and the region default to AWS_ENDPOINT_URL_S3 or
 // AWS_ENDPOINT_URL, and AWS_REGION. Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
 // or else from the shared credentials file. Only credentials=instance asks the cloud instance for them.
+// addressing=host puts the name of the bucket into the host name, and addressing=path into the path.
+//
+// A download or a listing that breaks off, or stalls for 30 s, goes on where it stopped.
 func Open(destination string) (node.Bucket, error) {
 	d, err := bucket.Parse(destination)
 	if err == nil && d.Bucket == "" {
@@ -54,17 +58,34 @@ func Open(destination string) (node.Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &store{Destination: d, credentials: credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})}
+	transport, err := minio.DefaultTransport(d.Endpoint.Scheme == "https")
+	if err != nil {
+		return nil, err
+	}
+	s, err := newStore(d, watchedTransport{transport, maxSilence})
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+var lookups = map[bucket.Addressing]minio.BucketLookupType{
+	"": minio.BucketLookupAuto, bucket.InHost: minio.BucketLookupDNS, bucket.InPath: minio.BucketLookupPath,
+}
+
+func newStore(d bucket.Destination, transport http.RoundTripper) (s *store, err error) {
+	if err := d.CheckAddressing(); err != nil { // the endpoint may come from the environment
+		return nil, err
+	}
+	s = &store{Destination: d, credentials: credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})}
 	if d.Instance {
 		s.credentials = credentials.NewIAM("")
 	}
 	s.client, err = minio.New(d.Endpoint.Host, &minio.Options{
 		Creds: s.credentials, Secure: d.Endpoint.Scheme == "https", Region: cmp.Or(d.Region, os.Getenv("AWS_REGION")), MaxRetries: attempts,
+		Transport: transport, BucketLookup: lookups[d.Addressing],
 	})
-	if err != nil {
-		return nil, err
-	}
-	return s, nil
+	return s, err
 }
 
 type store struct {
@@ -96,7 +117,7 @@ func (s *store) explain(err error) error {
 		if request, ok := errors.AsType[*url.Error](err); ok {
 			err = request.Err // the URL is so long that the status would cut off the cause
 		}
-		return fmt.Errorf("the store at %s can't be reached: %w", s.Endpoint.Host, err)
+		return bucket.Outage(fmt.Errorf("the store at %s can't be reached: %w", s.Endpoint.Host, err))
 	}
 	switch answer.Code {
 	case "NoSuchKey":
@@ -108,64 +129,29 @@ func (s *store) explain(err error) error {
 	case "AccessDenied":
 		return fmt.Errorf("the store at %s denies access to the bucket %s: check the credentials, and that they may list, read, write and delete", s.Endpoint.Host, s.Bucket)
 	}
-	return fmt.Errorf("the store at %s answers with the status %d and the code %.60q", s.Endpoint.Host, answer.StatusCode, answer.Code)
+	status := answer.StatusCode
+	err = fmt.Errorf("the store at %s answers with the status %d and the code %.60q", s.Endpoint.Host, status, answer.Code)
+	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || answer.Code == "RequestTimeout" {
+		return bucket.Outage(err)
+	}
+	return err
 }
 
 func (s *store) Put(ctx context.Context, name string, data []byte) error {
-	return s.do(ctx, func(ctx context.Context) error {
+	err := s.do(ctx, func(ctx context.Context) error {
 		options := minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true}
 		_, err := s.client.PutObject(ctx, s.Bucket, s.Prefix+name, bytes.NewReader(data), int64(len(data)), options)
 		return err
 	})
-}
-
-func (s *store) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
-	var options minio.GetObjectOptions
-	if err := options.SetRange(offset, offset+length-1); err != nil {
-		return nil, err
+	if err == nil || bucket.IsOutage(err) {
+		return err
 	}
-	err = s.do(ctx, func(ctx context.Context) error {
-		body, info, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.Bucket, s.Prefix+name, options)
-		if minio.ToErrorResponse(err).Code == "InvalidRange" { // the object ends before the offset
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if info.Size >= 0 {
-			length = min(length, info.Size)
-		}
-		data = make([]byte, length)
-		_, err = io.ReadFull(body, data)
-		return errors.Join(err, body.Close())
-	})
-	return data, err
-}
-
-func (s *store) List(ctx context.Context, folder, after string) (objects []node.BucketObject, err error) {
-	options := minio.ListObjectsOptions{Prefix: s.Prefix + folder}
-	if after != "" {
-		options.StartAfter = options.Prefix + after
+	// A store that never replaces objects also refuses a write that is repeated because its answer was lost.
+	stored, readErr := s.Get(ctx, name, 0, int64(len(data))+1)
+	if readErr == nil && bytes.Equal(stored, data) {
+		return nil
 	}
-	err = s.do(ctx, func(ctx context.Context) error {
-		for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
-			if o.Err != nil {
-				return o.Err
-			}
-			if name := strings.TrimPrefix(o.Key, options.Prefix); name > after {
-				objects = append(objects, node.BucketObject{Name: name, Size: o.Size})
-			}
-		}
-		return ctx.Err() // a listing that it ends is incomplete
-	})
-	if errors.Is(err, fs.ErrNotExist) { // some stores say so of an empty folder
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	slices.SortFunc(objects, func(a, b node.BucketObject) int { return strings.Compare(a.Name, b.Name) }) // folders come after the objects of a page
-	return objects, nil
+	return err
 }
 
 func (s *store) Delete(ctx context.Context, names []string) error {
@@ -182,8 +168,10 @@ func (s *store) Delete(ctx context.Context, names []string) error {
 				}
 			}
 			return cmp.Or(err, ctx.Err())
-		}); err != nil {
+		}); bucket.IsOutage(err) {
 			return err
+		} else if err != nil {
+			return fmt.Errorf("%w; a retention rule may also forbid deleting", err)
 		}
 	}
 	return nil

@@ -18,6 +18,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 )
 
 // The validity of certificates if the caller passes 0.
@@ -167,7 +169,7 @@ func (ca *CA) KeyPEM() ([]byte, error) { return keyPEM(ca.key) }
 
 // ParseCA reads a CA from its certificate and key in PEM.
 func ParseCA(certificate, key []byte) (*CA, error) {
-	pair, err := tls.X509KeyPair(certificate, key)
+	pair, err := keyfile.Pair(certificate, key)
 	if err != nil {
 		return nil, fmt.Errorf("reading the CA: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/remote/internal/shorten"
 )
 
@@ -36,14 +37,14 @@ func FromFiles(ca, certificate, key string) Source {
 			return nil, err
 		}
 		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(b) {
+		if !pool.AppendCertsFromPEM(keyfile.Clean(b)) {
 			return nil, fmt.Errorf("%s has no certificate in PEM", ca)
 		}
 		return pool, nil
 	}}
 	var before *tls.Certificate
 	pair := &reloaded[*tls.Certificate]{files: []string{certificate, key}, load: func() (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(certificate, key)
+		pair, err := keyfile.LoadPair(certificate, key)
 		if err == nil && before != nil {
 			err = checkReplacement(before, &pair, time.Now())
 		}

@@ -22,11 +22,11 @@ var deterministic = []string{
 // exempt lists files that the simulator replaces, or that it does not run.
 var exempt = []string{
 	"actors/live/**", "actors/goroutine.go", // clocks, random sources and waiting of the real world
-	"remote/internal/quictransport/**", "remote/certs/**", // behind the seam of transports
+	"remote/internal/quictransport/**", "remote/certs/**", "internal/text/keyfile/**", // behind the seam of transports
 	"raftactor/logstore/bolt*.go", "raftactor/internal/snapshots/directory.go", // behind logstore.Store and the seam of snapshots
 	"raftactor/logstore/journal/**", "raftactor/logstore/internal/**", // behind logstore.Store too
 	"internal/disk/boltfile/**", "internal/disk/filesystem/**", "internal/disk/checkpoint/statefile/**", // behind logstore.Store and checkpoint.Disk
-	"internal/backups/bucket/directory.go",                                                                                   // behind bucket.Bucket
+	"internal/backups/bucket/directory.go", "internal/backups/bucket/outage.go", // behind bucket.Bucket
 	"raftactor/logstore/storetest/**",                                                                                        // tests stores that do real I/O
 	"ringactor/internal/replication/fixture/**",                                                                              // keeps the states of tests in real files
 	"testkit/run.go", "testkit/parallel.go", "testkit/report.go", "testkit/node.go", "testkit/soak/**", "testkit/mutants/**", // start worlds, and measure them by the wall clock

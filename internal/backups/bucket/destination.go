@@ -3,6 +3,7 @@ package bucket
 import (
 	"errors"
 	"maps"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -11,7 +12,7 @@ import (
 
 // Destination is where backups go: a directory, or
 //
-//	s3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=instance
+//	s3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance
 type Destination struct {
 	Directory string // "" for a bucket
 
@@ -21,7 +22,18 @@ type Destination struct {
 	Region   string
 	// Instance takes the credentials of the cloud instance, and not those of variables and files.
 	Instance bool
+	// Addressing is "" if the client chooses by the endpoint.
+	Addressing Addressing
 }
+
+// Addressing says where a request names its bucket.
+type Addressing string
+
+// The values of the option "addressing".
+const (
+	InHost Addressing = "host"
+	InPath Addressing = "path"
+)
 
 var (
 	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
@@ -84,9 +96,22 @@ func (d *Destination) setOptions(query string) error {
 			d.Region = value
 		case name == "credentials" && value == "instance":
 			d.Instance = true
+		case name == "addressing" && (Addressing(value) == InHost || Addressing(value) == InPath):
+			d.Addressing = Addressing(value)
 		default:
-			return errors.New("the options are endpoint=URL, region=NAME and credentials=instance")
+			return errors.New("the options are endpoint=URL, region=NAME, addressing=host or path, and credentials=instance")
 		}
+	}
+	return d.CheckAddressing()
+}
+
+// CheckAddressing fails if the name of the bucket is to be put in front of an IP address.
+func (d *Destination) CheckAddressing() error {
+	if d.Addressing != InHost || d.Endpoint == nil {
+		return nil
+	}
+	if _, err := netip.ParseAddr(d.Endpoint.Hostname()); err == nil {
+		return errors.New("addressing=host needs an endpoint with a host name, not an IP address")
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (d Directory) path(name string) (string, error) {
 	// The error doesn't wrap the cause, which would pass for a missing object.
 	switch info, err := os.Stat(string(d)); {
 	case err != nil:
-		return "", fmt.Errorf("the directory %s does not exist or can't be read: create or mount it", d)
+		return "", Outage(fmt.Errorf("the directory %s does not exist or can't be read: create or mount it", d))
 	case !info.IsDir():
 		return "", fmt.Errorf(`%s is a file, and restore points need a directory or a bucket: for a file of "backup save", use "backup inspect" or "backup restore"`, d)
 	}

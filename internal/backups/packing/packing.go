@@ -62,7 +62,7 @@ func ParseRecipients(texts []string) (Recipients, error) {
 	for i, text := range texts {
 		parsed, err := age.ParseRecipients(strings.NewReader(text))
 		switch {
-		case strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-"):
+		case strings.Contains(strings.ToUpper(text), privatePrefix):
 			return nil, fmt.Errorf("key %d is a private key: keep that elsewhere, and give its public key, which begins with age1", i+1)
 		case err != nil || len(parsed) != 1 || strings.ContainsAny(text, " \r\n"):
 			return nil, fmt.Errorf("key %d is no public key of age: \"rivven-node backup keygen\" makes one", i+1)
@@ -127,15 +127,6 @@ func (s *stream) Close() (err error) {
 
 // Keys are private keys.
 type Keys []age.Identity
-
-// ReadKeys reads a file of age-keygen. Its errors quote none of it.
-func ReadKeys(r io.Reader) (Keys, error) {
-	keys, err := age.ParseIdentities(r)
-	if err != nil {
-		return nil, errors.New("it is no file with private keys of age, which begin with AGE-SECRET-KEY-")
-	}
-	return keys, nil
-}
 
 func (k Keys) decrypt(r io.Reader) (io.Reader, error) {
 	if len(k) == 0 {

@@ -78,3 +78,37 @@ func TestErrorsQuoteNoKey(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyFilesAsEditorsSaveThem(t *testing.T) {
+	key := newKey(t)
+	packed, err := packing.Recipients{key.Recipient()}.Pack(nil, []byte("a state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := "# a comment\n" + key.String() + "\n"
+	wide := strings.Join(strings.Split(file, ""), "\x00")
+	for name, text := range map[string]string{
+		"byte order mark":        "\ufeff" + file,
+		"two such files joined":  "\ufeff" + newKey(t).String() + "\r\n\ufeff" + file,
+		"UTF-16, little endian":  "\xff\xfe" + wide + "\x00",
+		"UTF-16, big endian":     "\xfe\xff\x00" + wide,
+		"carriage returns alone": strings.ReplaceAll(file, "\n", "\r"),
+		"spaces around lines":    strings.ReplaceAll(" "+file, "\n", "\u00a0 \n\t"),
+	} {
+		keys, err := packing.ReadKeys(strings.NewReader(text))
+		if plain, _ := keys.Unpack(packed); string(plain) != "a state" {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for text, want := range map[string]string{
+		key.Recipient().String():              "line 1 is a public key",
+		"# a comment\r\n" + key.String()[:40]: "line 2 is incomplete or mistyped",
+		"my key\n" + file:                     "line 1 is neither",
+		string(packed):                        "encrypted itself",
+		"# a comment":                         "no private key",
+	} {
+		if _, err := packing.ReadKeys(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

@@ -110,7 +110,7 @@ cluster:
 
   backup:
     # Where the cluster writes its restore points: a directory, or
-    # s3://BUCKET/PREFIX?endpoint=URL&region=NAME&credentials=instance, whose options can be left out. Default: nowhere.
+    # s3://BUCKET/PREFIX?endpoint=URL&region=NAME&addressing=host&credentials=instance, with any of these options. Default: nowhere.
     # to: s3://backups/prod
     # The time between two restore points. Default: 5m.
     # every: 1m

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
@@ -114,7 +115,7 @@ func (o *Connection) Open() (*client.Client, error) {
 			return nil, Usage("read the CA certificate: %w", err)
 		}
 		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
-		if !cfg.TLS.RootCAs.AppendCertsFromPEM(b) {
+		if !cfg.TLS.RootCAs.AppendCertsFromPEM(keyfile.Clean(b)) {
 			return nil, Usage("%s has no certificate in PEM", ca)
 		}
 	}

@@ -36,7 +36,7 @@ func (a program) backupList() *cobra.Command {
 		Long: `List the restore points at DESTINATION, the oldest first. It is written like the
 setting backup.to. This needs neither a running cluster nor a private key.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			b, err := saved.OpenBucket(args[0])
+			b, err := saved.WaitingBucket(a.Program, args[0])
 			if err != nil {
 				return err
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
@@ -97,6 +98,7 @@ func loadCA(dir string) (*authority, error) {
 	if out.bundle, err = os.ReadFile(file); err != nil { //nolint:gosec // a path of the caller's own
 		return nil, fmt.Errorf("read the CA: %w", err)
 	}
+	out.bundle = keyfile.Clean(out.bundle)
 	out.roots.AppendCertsFromPEM(out.bundle)
 	return out, nil
 }

@@ -2,7 +2,6 @@ package offline
 
 import (
 	"bytes"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/cli/internal/command"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 	"github.com/hupe1980/rivven-cluster/remote/certs"
@@ -162,7 +162,7 @@ func NodeFiles(ca *certs.CA, id uint64, dir string, o CertOptions) ([]string, er
 
 // certifiedHosts returns the names and addresses in the certificate of a directory, none where there is no such certificate.
 func certifiedHosts(dir string) []string {
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, certFile), filepath.Join(dir, keyFile))
+	pair, err := keyfile.LoadPair(filepath.Join(dir, certFile), filepath.Join(dir, keyFile))
 	if err != nil {
 		return nil
 	}
@@ -188,7 +188,7 @@ func writeNew(dir string, files ...newFile) ([]string, error) {
 		path := filepath.Join(dir, f.name)
 		present, err := wholefile.Read(path)
 		switch {
-		case err == nil && bytes.Contains(present, f.data):
+		case err == nil && bytes.Contains(keyfile.Clean(present), keyfile.Clean(f.data)):
 		case !errors.Is(err, fs.ErrNotExist) && !f.replace:
 			return nil, fmt.Errorf("%s exists and is kept: remove it, or choose another directory with --out", path)
 		default:

@@ -2,7 +2,6 @@ package offline
 
 import (
 	"bytes"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
@@ -58,7 +58,7 @@ func copyCertificate(sources [3]string, dir string) (written []string, err error
 			written = append(written, path)
 		}
 	}
-	if _, err := tls.X509KeyPair(data[1], data[2]); err != nil {
+	if _, err := keyfile.Pair(data[1], data[2]); err != nil {
 		return nil, fmt.Errorf("%s with %s: %w", sources[1], sources[2], err)
 	}
 	if err := wholefile.MakeDir(dir); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/hupe1980/rivven-cluster/internal/text/keyfile"
 	"github.com/hupe1980/rivven-cluster/node/internal/wholefile"
 )
 
@@ -70,7 +71,7 @@ func (getenv variables) tls() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		if cfg.RootCAs = x509.NewCertPool(); !cfg.RootCAs.AppendCertsFromPEM(b) {
+		if cfg.RootCAs = x509.NewCertPool(); !cfg.RootCAs.AppendCertsFromPEM(keyfile.Clean(b)) {
 			return nil, fmt.Errorf("%s: %s has no certificate in PEM", name, file)
 		}
 	}
@@ -81,7 +82,7 @@ func (getenv variables) tls() (*tls.Config, error) {
 	}
 	// Each connection reads the files, because they may have been renewed.
 	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(certificate, key)
+		pair, err := keyfile.LoadPair(certificate, key)
 		if err != nil {
 			return nil, fmt.Errorf("%s with %s: %w", certificateName, keyName, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +22,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 )
+
+const outageNoticeEvery = 10 * time.Second
 
 // TimeLayout is RFC 3339 with milliseconds.
 const TimeLayout = "2006-01-02T15:04:05.000Z07:00"
@@ -71,6 +74,24 @@ func OpenBucket(destination string) (b bucket.Bucket, err error) {
 		return nil, command.Usage("the destination: %w", err)
 	}
 	return b, nil
+}
+
+// WaitingBucket opens a destination for a command that reads much, and so waits for the end of an outage.
+func WaitingBucket(program *command.Program, destination string) (bucket.Bucket, error) {
+	b, err := OpenBucket(destination)
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	var last time.Time
+	return bucket.Patient(b, func(err error, left time.Duration) {
+		mu.Lock()
+		defer mu.Unlock()
+		if program.Output == command.FormatTable && time.Since(last) >= outageNoticeEvery {
+			last = time.Now()
+			_, _ = fmt.Fprintf(program.Err, "%s; trying again for %v\n", command.Escape(err.Error()), left.Round(time.Second)) // the work goes on without it
+		}
+	}), nil
 }
 
 func (s *Source) keys() (packing.Keys, error) {
@@ -128,7 +149,7 @@ func (s *Source) Open(ctx context.Context, program *command.Program, destination
 			return nil, command.Usage("give either --at or --point")
 		}
 	}
-	b, err := OpenBucket(destination)
+	b, err := WaitingBucket(program, destination)
 	if err != nil {
 		return nil, err
 	}
