@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
@@ -36,13 +37,14 @@ import (
 // Nothing waits in a harness. A request whose deferred reply has not come by then fails with
 // [ErrUnknownOutcome], and gets the reply when you repeat it with its id later.
 //
-// A watch ends after the last event so far. The harness has no faults, actors or machine kinds;
-// package testkit has. Safe for concurrent use.
+// A watch ends after the last event so far. [NewHarnessWith] adds faults, and activities that take time. The
+// harness has no actors or machine kinds; package testkit has. Safe for concurrent use.
 type Harness struct {
 	t      TestingT
 	driver sync.Mutex // held by the call that runs activities
 	mu     sync.Mutex // guards local, and is released while an activity runs
 	local  *durable.Local
+	test   boundary.Test
 	system func() *actor.ActorSystem
 }
 
@@ -58,6 +60,11 @@ type TestingT interface {
 // is not deterministic.
 func NewHarness(t TestingT, kinds ...Kind) *Harness {
 	t.Helper()
+	return newHarness(t, time.Time{}, kinds)
+}
+
+func newHarness(t TestingT, start time.Time, kinds []Kind) *Harness {
+	t.Helper()
 	cfg := Config{NodeID: 1, Kinds: kinds}
 	cfg.EnsureDefaults()
 	faults := []error{cfg.Validate()}
@@ -72,10 +79,13 @@ func NewHarness(t TestingT, kinds ...Kind) *Harness {
 	if err := errors.Join(faults...); err != nil {
 		t.Errorf("NewHarness: %v", err)
 	}
-	start := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
+	if start.IsZero() {
+		start = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
+	}
 	system := sync.OnceValue(func() *actor.ActorSystem { return actor.NewActorSystem() })
 	h := &Harness{t: t, local: durable.NewLocal(start, configs), system: system}
-	turn.ReportTo(h.local, turn.Test{Fail: func(text string) { t.Errorf("%s", text) }, Remark: h.log})
+	h.test = boundary.Test{Fail: func(text string) { t.Errorf("%s", text) }, Remark: h.log}
+	turn.ReportTo(h.local, h.test)
 	return h
 }
 
@@ -139,6 +149,10 @@ func (h *Harness) request(ctx context.Context, kind, key string, message proto.M
 		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", ErrUnavailable, kind, key, err)
 	}
 	defer h.drive(ctx)()
+	return h.withFaults(ctx, boundary.Actor{Kind: kind, Key: key}, message, func() (proto.Message, error) { return h.send(kind, key, message, options) })
+}
+
+func (h *Harness) send(kind, key string, message proto.Message, options []RequestOption) (proto.Message, error) {
 	answer, err := router.RequestLocal(h.local, kind, key, message, options...)
 	h.advance(0)
 	if deferred, ok := answer.(*protocol.Deferred); ok {

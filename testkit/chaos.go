@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 )
@@ -48,16 +49,21 @@ type Plan struct {
 	// OnEvent is the probability, each time that a node is about to handle a vote or an append, that the sender or the node itself crashes at
 	// that moment. While a snapshot is sent it is higher, and half of the faults cut the link instead.
 	OnEvent float64
+	// Boundary is the probability of each fault at the app's boundary, where the kit does often what the guarantees
+	// allow: a request is handled but reported as unknown, a handler runs twice, an activity's result is lost or
+	// comes after its timeout, two attempts overlap, or all attempts fail although they have done their work.
+	// Callers pause and attempts start late five times as often. 0 switches all of this off.
+	Boundary float64
 	// Down is how long a crashed node stays down.
 	Down Dist
 	// Fixed, if not nil, are the faults themselves.
 	Fixed []Fault
 }
 
-// Mixed is a plan with all kinds of faults that a cluster must survive. No fault takes the disks of a majority.
+// Mixed is a plan with all kinds of faults that a cluster and its app must survive. No fault takes the disks of a majority.
 var Mixed = Plan{
 	Crash: 6 * time.Second, Pause: 8 * time.Second, Partition: 9 * time.Second, Cut: 7 * time.Second, Flap: 15 * time.Second,
-	Skew: 20 * time.Second, Stall: 12 * time.Second, SyncFail: 25 * time.Second, OnEvent: 0.0005,
+	Skew: 20 * time.Second, Stall: 12 * time.Second, SyncFail: 25 * time.Second, OnEvent: 0.0005, Boundary: 0.05,
 	Down: Dist{Min: 50 * time.Millisecond, Tail: 2 * time.Second, Max: 8 * time.Second},
 }
 
@@ -73,9 +79,15 @@ type Fault struct {
 	// Event is the step before which an event-triggered fault happened; 0 for one that a time triggers. It is made again before that
 	// step, or once At has passed.
 	Event uint64 `json:"event,omitempty"`
+	// Site names the request, turn or attempt that a fault at the app's boundary hits. Such a fault happens there,
+	// whatever the time and the node.
+	Site string `json:"site,omitempty"`
 }
 
 func (f Fault) String() string {
+	if f.Site != "" {
+		return f.Kind + " at " + f.Site
+	}
 	return fmt.Sprintf("%s node %d other %d for %v arg %d", f.Kind, f.Node, f.Other, f.During, f.Arg)
 }
 
@@ -152,7 +164,8 @@ type chaos struct {
 	healedAt   time.Duration
 	drainRand  *rand.Rand
 	clocks     []*wrongClock
-	damaged    *damagedDisk // nil for none
+	damaged    *damagedDisk     // nil for none
+	atBoundary *boundary.Faults // nil for none
 }
 
 // inject starts one fault. It skips a fault that would leave fewer running nodes than a majority.
@@ -162,6 +175,7 @@ func (c *chaos) inject(f Fault) {
 		return // the plan was cut down, and the node has not joined
 	}
 	n := w.Node(f.Node)
+	w.story.addFault(f)
 	switch f.Kind {
 	case "crash":
 		if c.canSpare(n) {
@@ -408,6 +422,7 @@ func (c *chaos) partition(f Fault) {
 func (w *World) Heal(core ...int) {
 	w.Record(Event{Kind: "heal"})
 	w.chaos.faultsOver, w.chaos.healedAt = true, w.Now()
+	w.chaos.healBoundary()
 	w.chaos.correctClocks()
 	w.chaos.mend(w.chaos.damaged)
 	w.raiseLimits()
@@ -427,6 +442,9 @@ func (w *World) Heal(core ...int) {
 
 // schedule schedules one fault, by time or by step.
 func (c *chaos) schedule(f Fault) {
+	if f.isAtBoundary() || f.Kind == rollout {
+		return // it has no time of its own
+	}
 	if f.Event > 0 {
 		c.byStep = append(c.byStep, f)
 		return

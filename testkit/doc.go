@@ -3,6 +3,9 @@
 // simulated network and simulated disks into which it injects faults. The same seed gives the same trace on
 // every machine, so every failure can be repeated.
 //
+// To test an app's kinds and workflows, start with [AppScenario]. For plain actors, or for faults of your own
+// choice, write a [Scenario]:
+//
 //	func TestCart(t *testing.T) {
 //		testkit.Run(t, testkit.Scenario{
 //			Nodes: 3, For: 30 * time.Second, Chaos: testkit.Mixed,
@@ -22,7 +25,7 @@
 // # Where to find what
 //
 //   - Actors of the test: [Node.Spawn], [World.Probe] with [ExpectMsg], [Node.Ask].
-//   - Code that blocks: Scenario.Serve, [Node.Go], [Sleep].
+//   - Code that blocks: Scenario.Serve, [Node.Go], World.Go, [Sleep].
 //   - Nodes and leaders: [World.Node], [World.Leader], [World.AwaitLeader], [World.NodesWithout], [World.AddNode].
 //   - Faults: Scenario.Chaos, [World.Net] for links, [Node.Disk] for disks, [Node.Crash], [Node.Pause], [World.Heal].
 //   - Load: Scenario.Workload, [World.Load], [World.Traffic], [World.Drive] for operations of the test.
@@ -62,11 +65,12 @@
 //
 // # When a seed fails
 //
-// The report names the invariant, the step and the values that differ, and shows the last warnings of the nodes and the last events of those that
-// are involved. The faults are reduced to those that matter and saved under testdata/testkit, from where every later run replays them first;
-// a .log file beside them contains the whole report. The last line reproduces exactly the reported run:
+// The faults are reduced to those that matter and saved under testdata/testkit, from where every later run replays them first.
+// The report describes the run with only those faults. It shows the requests, turns and attempts of the keys that the failure names
+// or, for a cluster without an app, the last warnings and events of the nodes. A .log file beside the faults contains both, for all
+// keys. The last line reproduces exactly the reported run:
 //
-//	reproduce: go test example.com/shop -run '^TestCart$' -testkit.seed=17 -testkit.seeds=1 -testkit.stop=48211 -testkit.trace
+//	reproduce: go test example.com/shop -run '^TestCart$' -testkit.plan=testdata/testkit/TestCart-17.json
 //
 // # Flags
 //

@@ -118,7 +118,9 @@ func (ch *checks) checkHealth() {
 			return
 		}
 		kind := table.Kind(p.GetKind())
-		ch.checkVoters(kind.Group(p).Name(), p)
+		ch.soon(healthIsTrue, func() error {
+			return ch.checkVoters(kind.Group(p).Name(), w.View().Table().KindPartition(p.GetKind(), p.GetPartition()))
+		})
 		if sum := load.SumKind(kind.GetPartitions()); w.sums != nil && kind.GetName() == sum.Name || w.calls != nil && kind.GetName() == load.CallsKind {
 			ch.checkSumAnswers(w.nodes[int(p.GetPartition())%len(w.nodes)], kind, p)
 		}
@@ -126,21 +128,25 @@ func (ch *checks) checkHealth() {
 }
 
 // checkVoters asks the wanted replicas of a partition themselves.
-func (ch *checks) checkVoters(group string, p *metadata.KindPartition) {
+func (ch *checks) checkVoters(group string, p *metadata.KindPartition) error {
 	w := ch.world
 	for _, r := range p.GetReplicas() {
 		n := w.NodeOf(r.GetReplica())
 		if n == nil {
-			w.Fail(healthIsTrue, "group %s wants a replica on a disk that node %d has lost", group, r.GetNodeId())
-			return
+			return fmt.Errorf("group %s wants a replica on a disk that node %d has lost", group, r.GetNodeId())
 		}
 		st, err := n.groupStatus(group)
+		if err != nil {
+			return fmt.Errorf("group %s on node %d: %w", group, n.ID(), err)
+		}
 		unwanted := slices.ContainsFunc(st.GetVoters(), func(v *consensus.Peer) bool {
 			return !slices.ContainsFunc(p.GetReplicas(), func(r *metadata.KindReplica) bool { return r.GetReplica() == v.GetReplica() })
 		})
-		ok := st.GetHalted() == "" && !unwanted && len(st.GetVoters()) == len(p.GetReplicas())
-		w.Require(healthIsTrue, ok, "group %s should have the voters %v, and node %d says: %v, %v", group, p.GetReplicas(), n.ID(), st, err)
+		if st.GetHalted() != "" || unwanted || len(st.GetVoters()) != len(p.GetReplicas()) {
+			return fmt.Errorf("group %s should have the voters %v, and node %d says: %v", group, p.GetReplicas(), n.ID(), st)
+		}
 	}
+	return nil
 }
 
 // keyOf returns a key of a partition.

@@ -16,6 +16,8 @@ const (
 	idleFor = 3 * time.Second
 	// idleWithin is how long a cluster without load and faults may take to become idle.
 	idleWithin = 90 * time.Second
+	// soonWithin is how long an idle cluster may take for a change that it has just begun.
+	soonWithin = 10 * time.Second
 )
 
 // EndsIdle adds a check at the end of the run. After the load has ended, the cluster must become idle: all logs end at the same index and
@@ -45,11 +47,27 @@ func (ch *checks) checkIdle() {
 	digests := make(map[uint64]digest)
 	for _, n := range w.nodes {
 		if w.Failure() == nil && n.Up() {
-			ch.checkReady(n)
-			ch.checkLog(n)
-			ch.checkState(n, digests)
+			ch.soon("every node is ready", func() error { return ch.checkReady(n) })
+			ch.soon("the log is short", func() error { return checkLog(n) })
+			ch.soon("every node is ready", func() error { return ch.checkState(n, digests) })
 			ch.checkSnapshots(n)
 		}
+	}
+}
+
+// soon fails the seed unless check succeeds within a short time. One look isn't enough even at an idle cluster,
+// which may promote a learner or move a leader at any moment.
+func (ch *checks) soon(name string, check func() error) { ch.within(name, soonWithin, check) }
+
+// within calls try, which may run the world, until it succeeds. It fails the seed if that takes too long.
+func (ch *checks) within(name string, limit time.Duration, try func() error) {
+	w := ch.world
+	for end := w.Now() + limit; w.Failure() == nil && !w.Stopped(); w.RunFor(time.Second) {
+		err := try()
+		if err == nil {
+			return
+		}
+		w.Require(name, w.Now() < end, "not within %v: %v", limit, err)
 	}
 }
 
@@ -60,19 +78,19 @@ type digest struct {
 }
 
 // checkState compares the metadata of nodes that have applied the same entries.
-func (ch *checks) checkState(n *Node, digests map[uint64]digest) {
+func (ch *checks) checkState(n *Node, digests map[uint64]digest) error {
 	w := ch.world
 	answer, err := n.Ask(meta, consensus.NewStaleQuery(&metadata.GetDigest{}), time.Second)
 	state, err := consensus.Reply[*metadata.StateDigest](answer, err)
 	if err != nil {
-		w.Fail("every node is ready", "node %d does not answer a query at the end: %v", n.ID(), err)
-		return
+		return fmt.Errorf("node %d does not answer a query at the end: %w", n.ID(), err)
 	}
 	index := indexOf(answer)
 	if first, known := digests[index]; known && first.value != state.GetDigest() {
 		w.Fail("raft: one state at an index", "the metadata of node %d and node %d differ at index %d", first.node, n.ID(), index)
 	}
 	digests[index] = digest{n.ID(), state.GetDigest()}
+	return nil
 }
 
 // activity describes what must not change while the cluster is idle. It returns an error while nodes, replicas or messages are behind.
@@ -117,12 +135,13 @@ func (ch *checks) activity() (string, error) {
 }
 
 // checkReady checks the conditions of a node's readiness.
-func (ch *checks) checkReady(n *Node) {
+func (ch *checks) checkReady(n *Node) error {
 	w := ch.world
 	s := n.Status()
 	if s.GetHalted() != "" || s.GetLeader() == nil || s.GetApplied() < s.GetCommit() || w.observed.group(actors.GroupMeta).Last() > s.GetApplied() {
-		w.Fail("every node is ready", "node %d says at the end: %s", n.ID(), s)
+		return fmt.Errorf("node %d says at the end: %s", n.ID(), s)
 	}
+	return nil
 }
 
 // checkSnapshots checks that all replicas of a node still take snapshots, also if they are asked at the same time.
@@ -148,13 +167,14 @@ func (n *Node) takeSnapshots(limit time.Duration, begun func(group string), ende
 }
 
 // checkLog checks that snapshots keep the log short. The limit is three thresholds, because a failed snapshot is repeated only after another threshold.
-func (ch *checks) checkLog(n *Node) {
+func checkLog(n *Node) error {
 	s := n.disk.State(actors.GroupMeta)
 	since := s.LastIndex
 	if s.Snapshot != nil {
 		since -= s.Snapshot.Index
 	}
 	if since > 3*n.threshold {
-		ch.world.Fail("the log is short", "node %d has %d entries since its last snapshot, and should take one every %d", n.ID(), since, n.threshold)
+		return fmt.Errorf("node %d has %d entries since its last snapshot, and should take one every %d", n.ID(), since, n.threshold)
 	}
+	return nil
 }

@@ -157,13 +157,4 @@ func (ch *checks) checkAnswers(p *metadata.KindPartition, nodes ...*Node) {
 }
 
 // repeat calls try until it succeeds, and fails the world if that takes too long.
-func (ch *checks) repeat(try func() error) {
-	w := ch.world
-	for end := w.Now() + servesWithin; w.Failure() == nil && !w.Stopped(); w.RunFor(time.Second) {
-		err := try()
-		if err == nil {
-			return
-		}
-		w.Require(majorityServes, w.Now() < end, "not within %v: %v", servesWithin, err)
-	}
-}
+func (ch *checks) repeat(try func() error) { ch.within(majorityServes, servesWithin, try) }

@@ -45,6 +45,9 @@ func (w *World) Sessions(clients int, perSecond float64) {
 // kindsOf returns the kinds that a node runs.
 func (w *World) kindsOf(n *Node) []ringactor.Kind {
 	kinds := slices.Clone(w.scenario.Kinds)
+	if w.app != nil {
+		kinds = append(kinds, w.app.kindsOf(n)...)
+	}
 	if w.scenario.KindsOf != nil {
 		kinds = append(kinds, w.scenario.KindsOf(n.ID())...)
 	}

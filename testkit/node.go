@@ -9,7 +9,6 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/process/program"
 	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/testkit/disk"
@@ -96,7 +95,7 @@ func (n *Node) start() {
 	w := n.world
 	system := n.host.Boot(actors.WithLogger(w.log.logger(n)))
 	system.Extensions.Register(w.load.Limits)
-	system.Extensions.Register(&program.Test{Fail: func(text string) { w.Fail("workflows are deterministic", "%s", text) }})
+	system.Extensions.Register(w.newTest(n, system))
 	life := n.host.Life()
 	cfg := node.Config{
 		ID: n.NodeID(), NodeName: "n" + strconv.Itoa(n.ID()), Bind: n.Address(), Advertise: n.Address(), DataDir: "disk",

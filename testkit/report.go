@@ -64,27 +64,37 @@ func reportFailure(t *testing.T, s Scenario, r result) {
 	if *stopFlag > 0 { // a run that is looked at again: everything is saved already
 		t.Fatalf("seed %d: %s", r.seed, r.report)
 	}
-	faults := r.injected
-	if *shrinkFlag && len(faults) > 0 && r.failure.Invariant != world.Blocked { // each try may take seconds
-		faults = shrink(t, s, r)
-	}
-	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Invariant: r.failure.Invariant, Message: r.failure.Message, Faults: faults}, r.log)
-	t.Fatalf("seed %d: %s\nfaults: %d, cut down to %d, saved as %s with a .log of the whole run\nreproduce: %s",
-		r.seed, r.report, len(r.injected), len(faults), path, reproduce(t.Name(), r))
+	t.Fatal(explain(t, s, r))
 }
 
-// reproduce is the command that runs the reported seed again, up to the step that failed.
-func reproduce(test string, r result) string {
+// explain shrinks and saves the faults of a failure, and returns the report of the run that has only those.
+func explain(t *testing.T, s Scenario, r result) string {
+	shrunk, replays := r, false
+	if *shrinkFlag && r.failure.Invariant != world.Blocked { // each try may take seconds
+		shrunk, replays = shrink(t, s, r)
+	}
+	f := shrunk.failure
+	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Invariant: f.Invariant, Message: f.Message, Faults: shrunk.injected}, shrunk.log)
+	flags := fmt.Sprintf("-testkit.seed=%d -testkit.seeds=1", r.seed)
+	if replays {
+		flags = "-testkit.plan=" + path
+	} else if r.vary > 0 {
+		flags += fmt.Sprintf(" -testkit.vary=%d", r.vary)
+	}
+	return fmt.Sprintf("seed %d: %sfaults: %d, cut down to %d, saved as %s beside a .log of the run\nreproduce: %s",
+		r.seed, shrunk.report, len(r.injected), len(shrunk.injected), path, reproduce(t.Name(), flags, shrunk))
+}
+
+// reproduce is the command that repeats the run that flags select. Unless that has a story, it prints every turn up to the failure.
+func reproduce(test, flags string, r result) string {
 	parts := strings.Split(test, "/")
 	for i, p := range parts {
 		parts[i] = "^" + regexp.QuoteMeta(p) + "$"
 	}
-	vary := ""
-	if r.vary > 0 {
-		vary = fmt.Sprintf(" -testkit.vary=%d", r.vary)
+	if !r.hasStory {
+		flags += fmt.Sprintf(" -testkit.stop=%d -testkit.trace", r.failure.Step)
 	}
-	return fmt.Sprintf("go test %s -run '%s' -testkit.seed=%d -testkit.seeds=1%s -testkit.stop=%d -testkit.trace",
-		packagePath(), strings.Join(parts, "/"), r.seed, vary, r.failure.Step)
+	return fmt.Sprintf("go test %s -run '%s' %s", packagePath(), strings.Join(parts, "/"), flags)
 }
 
 // packagePath is that of the package whose test runs.
@@ -93,36 +103,6 @@ func packagePath() string {
 		return strings.TrimSuffix(info.Path, ".test")
 	}
 	return "."
-}
-
-// shrink removes faults for as long as the same invariant fails (delta debugging).
-func shrink(t *testing.T, s Scenario, r result) []Fault {
-	const attempts = 64
-	tries := 0
-	fails := func(faults []Fault) bool {
-		tries++
-		again := runSeed(t, r.seed, s, runOptions{faults: append([]Fault{}, faults...), vary: r.vary})
-		return again.failure != nil && again.failure.Invariant == r.failure.Invariant
-	}
-	faults := slices.Clone(r.injected)
-	if !fails(faults) {
-		return faults // the failure depends on more than the faults
-	}
-	for size := (len(faults) + 1) / 2; size >= 1 && tries < attempts; {
-		smaller := false
-		for at := 0; at < len(faults) && tries < attempts; {
-			rest := slices.Delete(slices.Clone(faults), at, min(at+size, len(faults)))
-			if fails(rest) {
-				faults, smaller = rest, true
-			} else {
-				at += size
-			}
-		}
-		if !smaller || size > len(faults) {
-			size /= 2
-		}
-	}
-	return faults
 }
 
 // seedReport is a line of the file that -testkit.report names.
@@ -195,7 +175,7 @@ func readPlan(t *testing.T, file string) savedPlan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := io.ReadAll(io.LimitReader(f, 1<<20))
+	b, err := io.ReadAll(io.LimitReader(f, 64<<20))
 	var p savedPlan
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = json.Unmarshal(b, &p)
@@ -219,8 +199,7 @@ func replay(t *testing.T, s Scenario, files ...string) {
 	}
 	for r := range inOrder(t, s.workers(), len(plans), func() bool { return true }, run) {
 		if r.failure != nil {
-			t.Fatalf("saved plan %s fails again: %s\nreproduce: go test %s -run '^%s$' -testkit.plan=%s -testkit.stop=%d -testkit.trace",
-				files[0], r.report, packagePath(), t.Name(), files[0], r.failure.Step)
+			t.Fatalf("saved plan %s fails again: %sreproduce: %s", files[0], r.report, reproduce(t.Name(), "-testkit.plan="+files[0], r))
 		}
 		files = files[1:]
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
 	"github.com/hupe1980/rivven-cluster/testkit/world"
 )
@@ -48,6 +49,9 @@ type result struct {
 	succeeded []int // in a sum: the operations of each seed that ended with OK
 	injected  []Fault
 	failure   *world.Failure
+	leftovers []string         // of the first seed that has any
+	named     []boundary.Actor // by the failure
+	hasStory  bool
 	report    string // why and where it failed
 	log       string // the same with everything that is kept of the run
 }
@@ -83,7 +87,7 @@ func Run(t *testing.T, s Scenario) {
 	case failed.again != failed.hash:
 		t.Fatalf("seed %d is not deterministic: traces %016x and %016x; %s", failed.seed, failed.hash, failed.again, divergence(t, failed.seed, s))
 	default:
-		total.print(t, time.Since(began), len(total.succeeded) == count && count >= 20, s.ActorsOnly)
+		total.print(t, time.Since(began), len(total.succeeded) == count && count >= 20, s.ActorsOnly || s.newApp != nil)
 	}
 }
 
@@ -122,6 +126,9 @@ func isSet(name string) (set bool) {
 func (total *result) add(r result) {
 	total.hash = total.hash*1099511628211 ^ r.hash
 	total.succeeded = append(total.succeeded, r.ended[OK])
+	if total.leftovers == nil {
+		total.seed, total.leftovers = r.seed, r.leftovers
+	}
 	total.steps += r.steps
 	total.simulated += r.simulated
 	for k, v := range r.faults {
@@ -140,7 +147,7 @@ func (total *result) addEnded(ended [3]int) {
 	}
 }
 
-func (total *result) print(t *testing.T, took time.Duration, demand, actorsOnly bool) {
+func (total *result) print(t *testing.T, took time.Duration, demand, needsNoSnapshots bool) {
 	t.Helper()
 	seeds, median := len(total.succeeded), 0
 	if slices.Sort(total.succeeded); seeds > 0 {
@@ -150,8 +157,11 @@ func (total *result) print(t *testing.T, took time.Duration, demand, actorsOnly 
 		total.simulated.Seconds()/took.Seconds())
 	t.Logf("operations ok=%d failed=%d unknown=%d, median ok=%d", total.ended[OK], total.ended[Failed], total.ended[Unknown], median)
 	t.Logf("faults %s", counted(total.faults))
-	if !actorsOnly && total.faults[snapshotRestored] == 0 {
+	if !needsNoSnapshots && total.faults[snapshotRestored] == 0 {
 		t.Log("warning: no replica ever started or continued from a snapshot, so that code was not tested: let the scenario run longer, write more, or lower Raft.SnapshotThreshold")
+	}
+	if len(total.leftovers) > 0 {
+		t.Logf("seed %d has left work for an operator: %s", total.seed, firstOf(total.leftovers))
 	}
 	var never []string
 	for _, name := range slices.Sorted(maps.Keys(total.sometimes)) {
@@ -197,6 +207,7 @@ func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
 	s.lowLimits = s.lowLimits && !o.usualLimits
 	if o.faults != nil {
 		s.Chaos = Plan{Fixed: o.faults}
+		s.deploysLast = !slices.ContainsFunc(o.faults, func(f Fault) bool { return f.Kind == rollout })
 	}
 	tuneGC()
 	world.WithSeededCrypto(seed, func() {
@@ -208,6 +219,9 @@ func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
 			c.Print = func(line string) { _, _ = fmt.Fprintln(os.Stdout, line) }
 		}
 		w := newWorld(t, s, c)
+		if s.newApp != nil || o.faults != nil || *stopFlag > 0 {
+			w.story = &story{world: w}
+		}
 		if s.Bubble {
 			w.RunInBubble(t, w.run)
 		} else {
@@ -240,8 +254,15 @@ func divergence(t testing.TB, seed uint64, s Scenario) string {
 // run runs a world from its first turn to its last check.
 func (w *World) run() {
 	defer w.Close()
+	if w.scenario.newApp != nil {
+		w.app = newAppRun(w)
+	}
 	w.start()
 	w.observed.watch()
+	if w.app != nil {
+		w.app.start()
+	}
+	w.chaos.atBoundary.Enter(boundary.On)
 	for _, f := range w.scenario.Chaos.draw(w) {
 		w.chaos.schedule(f)
 	}
@@ -258,6 +279,9 @@ func (w *World) run() {
 	w.RunFor(w.scenario.For)
 	if w.Failure() == nil && !w.chaos.faultsOver {
 		w.Heal()
+	}
+	if w.app != nil {
+		w.app.finish()
 	}
 	for _, e := range w.checks.eventually {
 		w.checks.await(e)
@@ -285,12 +309,23 @@ func (w *World) run() {
 	if w.Stopped() {
 		w.Fail("stopped", "as -testkit.stop asks for")
 	}
+	if w.Failure() == nil {
+		work, _ := w.unfinishedWork()
+		w.leftovers = leftoversOf(work, ParkedRuns|DeadLetters|LockedKeys|FailingWork)
+	}
 }
 
 func (w *World) result() result {
 	r := result{
 		seed: w.Seed(), hash: w.Hash(), steps: w.Steps(), simulated: w.Now(), faults: w.Counts(), sometimes: w.sometimes,
-		injected: w.chaos.injected, failure: w.Failure(),
+		injected: w.chaos.injected, failure: w.Failure(), leftovers: w.leftovers,
+	}
+	for _, f := range w.chaos.atBoundary.Injected() {
+		r.injected = append(r.injected, Fault{At: f.At, Kind: string(f.Sort), Site: f.Site, During: f.Delay})
+		r.faults[string(f.Sort)]++
+	}
+	if w.app != nil {
+		r.addEnded(w.app.ended)
 	}
 	for _, id := range w.clientIDs {
 		r.addEnded(w.clients[id].ended)
@@ -306,6 +341,7 @@ func (w *World) result() result {
 	}
 	if r.failure != nil {
 		r.report, r.log = w.report(60), w.report(1<<20)
+		w.story.addTo(&r)
 	}
 	return r
 }

@@ -299,7 +299,7 @@ func TestFailureIsCutDownSavedAndReplayed(t *testing.T) {
 	await.Medium(t)
 	dir := t.TempDir()
 	out, ok := planted(t, dir, "bug", "-testkit.seeds=20")
-	if ok || !strings.Contains(out, "the number never goes back") || !regexp.MustCompile(`reproduce: .*-testkit\.seed=\d+ `).MatchString(out) {
+	if ok || !strings.Contains(out, "the number never goes back") || !regexp.MustCompile(`reproduce: .*-testkit\.plan=\S+ `).MatchString(out) {
 		t.Fatalf("the planted bug was not found or not reported:\n%s", out)
 	}
 	p := onlyPlan(t, dir)
@@ -314,7 +314,7 @@ func TestFailureIsCutDownSavedAndReplayed(t *testing.T) {
 		t.Fatalf("the saved plan fails without the bug:\n%s", out)
 	}
 	line := regexp.MustCompile(`reproduce: go test (\S+) -run '\^TestPlanted\$' (.*)`).FindStringSubmatch(out)
-	reported := regexp.MustCompile(`seed \d+: the number never goes back at step \d+`).FindString(out)
+	reported := regexp.MustCompile(`the number never goes back at step \d+`).FindString(out)
 	if line == nil || line[1] != "github.com/hupe1980/rivven-cluster/testkit" || reported == "" {
 		t.Fatalf("no line that reproduces it:\n%s", out)
 	}

@@ -2,9 +2,11 @@ package testkit
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/node"
 )
 
@@ -26,13 +28,19 @@ func (n *Node) Go(name string, task func(ctx context.Context, n *node.Node) erro
 				return
 			}
 		}
-		if err := task(ctx, n.running); err != nil && ctx.Err() == nil {
+		if err := task(boundary.WithCaller(ctx, fmt.Sprintf("%s on node %d", name, n.ID())), n.running); err != nil && ctx.Err() == nil {
 			n.world.Fail("no task fails", "task %s of node %d: %v", name, n.ID(), err)
 		}
 	})
 }
 
 // Sleep waits for d of virtual time, and returns an error if ctx ends first. It is for tasks and
-// activities, with their context or one that derives from it, and needs no [Scenario.Bubble]. With
-// any other context it uses a timer of package time.
-func Sleep(ctx context.Context, d time.Duration) error { return live.Sleep(ctx, nil, d) }
+// activities, with their context or one that derives from it, and needs no [Scenario.Bubble]. It also
+// works for the activities in a harness of [ringactor.NewHarnessWith]. With any other context it uses a
+// timer of package time.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if sleep := boundary.SleepOf(ctx); sleep != nil {
+		return sleep(ctx, d)
+	}
+	return live.Sleep(ctx, nil, d)
+}

@@ -84,15 +84,18 @@ type Scenario struct {
 	// ActorsOnly is for apps without a cluster: the nodes run the actors that the scenario spawns and what connects them, but no Raft, membership or
 	// partitions.
 	ActorsOnly bool
-	// AllowPanics lets actors panic; otherwise a panic that does not wrap actors.ErrFatal fails the seed.
+	// AllowPanics lets actors, tasks, handlers, activities and workflows panic. Otherwise a panic fails the seed, unless
+	// it wraps actors.ErrFatal or becomes the error of a request. In an [AppScenario] the latter fails it too.
 	AllowPanics bool
 	// Parallel lets [Run] run as many seeds at the same time as go test's -parallel allows, with the
 	// same results. The scenario's functions must then share no variables between seeds: make those
 	// in Vary or Setup. It has no effect with Bubble.
 	Parallel bool
 
-	notesCrashes bool // the nodes have crash notes, and so set work aside
-	lowLimits    bool // the seed may also lower limits that have no setting
+	newApp       func(*World) App // nil unless AppScenario has made it
+	deploysLast  bool             // the saved plan of an App lacks the rollout
+	notesCrashes bool             // the nodes have crash notes, and so set work aside
+	lowLimits    bool             // the seed may also lower limits that have no setting
 }
 
 func (s *Scenario) setDefaults() {
@@ -127,6 +130,10 @@ type World struct {
 	bank      *load.Bank
 	backups   *backups
 	reader    reader
+	app       *appRun // nil unless the scenario is an AppScenario
+	story     *story  // nil unless the run may be reported
+	servers   map[*Node]servers
+	leftovers []string // at the end of the run
 
 	applyTimes map[int]time.Duration // by node: what its state machines take for a message, beside the model's time
 
@@ -150,6 +157,7 @@ func newWorld(t testing.TB, s Scenario, c world.Config) *World {
 	if s.Workload.Accounts > 0 {
 		w.bank = load.NewBank(&w.load, s.Workload.Accounts)
 	}
+	w.servers, w.chaos.atBoundary = map[*Node]servers{}, s.Chaos.boundaryFaults(w)
 	w.log = newProductLog(w)
 	w.chaos.drainRand = w.SeededRand("drain")
 	w.net = network.New(w.World, s.Net)

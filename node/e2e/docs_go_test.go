@@ -23,7 +23,7 @@ var namedGoBlocks = map[string]int{
 	"docs/getting-started.md": 3,
 	"docs/http.md":            1,
 	"docs/protobuf.md":        1,
-	"docs/testing.md":         2,
+	"docs/testing.md":         4,
 	"docs/workflows.md":       1,
 }
 

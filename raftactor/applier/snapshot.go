@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/raftactor/logstore"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -60,6 +61,7 @@ func (a *applier) capture(ctx actor.Context) {
 	defer func() {
 		if p := recover(); p != nil {
 			out.Data, out.Err = nil, fmt.Errorf("Snapshot panicked: %v", p)
+			boundary.TestOf(ctx.ActorSystem()).Recovered(boundary.Actor{Kind: "state machine", Key: ctx.Parent().GetId()}, out.Err.Error())
 		}
 		ctx.Send(ctx.Parent(), out)
 	}()

@@ -14,6 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
 // Option changes a request.
@@ -93,8 +95,20 @@ func operate[T proto.Message](ctx context.Context, as *actor.ActorSystem, op ope
 	return result, nil
 }
 
-// ask waits for the router's answer.
+// ask is askRouter, under the faults of a simulation if there is one.
 func ask(ctx context.Context, as *actor.ActorSystem, q *request) (proto.Message, error) {
+	test := boundary.TestOf(as)
+	if test == nil {
+		return askRouter(ctx, as, q)
+	}
+	return turn.TestedRequest{
+		To: boundary.Actor{Kind: q.kind, Key: q.key}, Message: q.content, ID: q.id, IsQuery: q.operation == query,
+		Send: func() (proto.Message, error) { return askRouter(ctx, as, q) },
+	}.Run(ctx, test)
+}
+
+// askRouter waits for the router's answer.
+func askRouter(ctx context.Context, as *actor.ActorSystem, q *request) (proto.Message, error) {
 	q.timeout = live.Remaining(ctx, DefaultTimeout)
 	q.timeout -= min(q.timeout/10, 100*time.Millisecond) // the router's answer says more than the end of ctx
 	if q.timeout <= 0 || ctx.Err() != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/pubsub"
@@ -247,6 +248,8 @@ func (r *router) reportDrained(ctx actor.Context) {
 func (r *router) respond(ctx actor.Context, q *request, answer proto.Message) {
 	if q.sender != nil {
 		ctx.Send(q.sender, answer)
+	} else if failure, _ := answer.(*partition.Failed); failure.GetCode() == partition.CodePanicked {
+		boundary.TestOf(ctx.ActorSystem()).Panicked(boundary.Panic{Actor: boundary.Actor{Kind: q.kind, Key: q.key}, Text: failure.GetMessage()})
 	}
 }
 

@@ -22,6 +22,7 @@ func (j *journal) issue(s freshStep) {
 	if isNewWork {
 		j.identify(&s, isNew)
 	}
+	j.tellStep(&s)
 	since := j.Arrivals
 	switch name := j.workName(s.number); {
 	case s.Sort == Timer && s.Lost:

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 )
 
 // suspension is the value of the panic that unwinds the function.
@@ -19,6 +21,7 @@ func (w *Run) guard(call func()) {
 		defer w.taking.Unlock()
 		if fault := recover(); fault != nil && !w.stopped.Load() {
 			w.problem = fmt.Sprintf("the function panicked before step %d: %v", len(w.taken), fault)
+			w.journal.test().Recovered(boundary.Actor{Kind: w.journal.d.kind.Name, Key: w.journal.id}, w.problem)
 		}
 		w.stopped.Store(true)
 	}()

@@ -108,6 +108,7 @@ func (j *journal) park(problem string) {
 		j.sendResume()
 	}
 	j.Phase, j.Problem = Parked, shortened(problem, maxErrorText)
+	j.tellPhase()
 }
 
 func (j *journal) sendResume() { j.d.resume.Send(j.t, j.id, nothing{}) }
@@ -169,6 +170,7 @@ func (j *journal) end(result []byte, failure, notUndone *Error) {
 	default:
 		j.Phase = Failed
 	}
+	j.tellPhase()
 	j.answerWaiters()
 	j.answerSettlers()
 	j.t.CancelReminders()

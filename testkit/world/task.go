@@ -60,7 +60,12 @@ type task struct {
 	awaitsDone bool          // it waits in <-ctx.Done()
 }
 
-func (t *task) String() string { return fmt.Sprintf("task %s of node %d", t.name, t.env.host.id) }
+func (t *task) String() string {
+	if t.env.host == t.env.host.world.outside {
+		return "task " + t.name
+	}
+	return fmt.Sprintf("task %s of node %d", t.name, t.env.host.id)
+}
 
 // taskStarts is what the trace shows for the first turn of a task.
 type taskStarts struct{}
@@ -75,6 +80,18 @@ func (h *Host) Go(name string, work func(context.Context)) {
 	if e != nil {
 		h.world.do(name, func() { e.start(e.newTask(name, 0), 0, work, false) })
 	}
+}
+
+// Go starts work as a task outside of all hosts, like a program on a machine that never fails. It waits as
+// [Host.Go] describes, and its context ends with the world.
+func (w *World) Go(name string, work func(context.Context)) {
+	w.do(name, func() {
+		if w.outside == nil {
+			w.outside = &Host{world: w}
+			w.outside.Boot()
+		}
+		w.outside.Go(name, work)
+	})
 }
 
 // Go implements actors.Go.
@@ -276,6 +293,9 @@ func (w *World) Close() {
 	w.tasks.ending.Store(true)
 	for _, h := range w.hosts {
 		h.env.end()
+	}
+	if w.outside != nil {
+		w.outside.env.end()
 	}
 	w.endTasks()
 }

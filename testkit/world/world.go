@@ -40,6 +40,7 @@ type World struct {
 	inTurn   *Host // nil between two turns
 	pick     *rand.Rand
 	hosts    []*Host
+	outside  *Host // runs the tasks of World.Go; nil until the first
 	trace    *trace
 	bubble   *bubble // nil outside bubble mode
 	counts   map[string]int

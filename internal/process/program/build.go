@@ -1,3 +1,4 @@
+// Package program says which build of a program is running.
 package program
 
 import (

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -147,6 +148,7 @@ func spawnPartitionActor(ctx actor.Context, id string, k TopicKind, p *metadata.
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("panic: %v", reason)
+			boundary.TestOf(ctx.ActorSystem()).Recovered(boundary.Actor{Kind: k.Name, Key: fmt.Sprint(p.Partition)}, err.Error())
 		}
 	}()
 	props := k.Props(p.Partition, p.LeaderEpoch)

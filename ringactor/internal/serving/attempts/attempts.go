@@ -49,7 +49,7 @@ type Running struct {
 	owner    atomic.Pointer[actor.PID] // is told when the function returns
 	outcome  atomic.Pointer[turn.Outcome]
 	finished atomic.Bool
-	revoked  atomic.Bool // its permit was, before the function returned
+	revoked  atomic.Bool // its permit was, before the function returned, or a test has lost its outcome
 }
 
 // Returned tells the owner of an attempt that its function has returned. Local message.
@@ -89,7 +89,7 @@ func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Per
 		}
 		outcome := turn.Outcome{Failed: protocol.Failedf(partition.CodePanicked, "the activity ended its goroutine")}
 		defer func() {
-			a.revoked.Store(permit.Release())
+			a.revoked.Store(permit.Release() || outcome.Lost)
 			run.Return()
 			// A new owner looks at the outcome after it has named itself, so one of the two finds the other.
 			a.outcome.Store(&outcome)

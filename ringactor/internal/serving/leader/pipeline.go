@@ -291,6 +291,7 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 func (p *pipeline) answer(ctx actor.Context, b *batch) {
 	p.pulse.Progress()
 	p.screen.answered(b)
+	b.Confirm()
 	for _, h := range b.Panicked {
 		p.findings.notePanic(h)
 	}

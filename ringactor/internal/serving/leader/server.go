@@ -11,9 +11,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/internal/process/program"
 	"github.com/hupe1980/rivven-cluster/internal/status/serving"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
@@ -223,9 +223,7 @@ func (s *server) start(ctx actor.Context) {
 	s.p.Origin, s.p.Directory, s.p.Decoding = epochs.Origin(s.cluster.ID, s.name), s.cluster.Directory, &s.cluster.decoding
 	s.p.Runner, s.p.Low = runner{&s.pipeline, &s.activities, &s.room}, lowered.Of(ctx.ActorSystem())
 	s.routers.maxOpen = s.p.Low.Int(lowered.OpenRequests, s.routers.maxOpen)
-	if test := program.TestOf(ctx.ActorSystem()); test != nil {
-		s.p.Test = &turn.Test{Fail: test.Fail, Remark: func(text string) { s.log.Info("a workflow may have a mistake", zap.String("remark", text)) }}
-	}
+	s.joinTest(boundary.TestOf(ctx.ActorSystem()))
 	self := ctx.Self()
 	s.activities.onPermits = func() { sys.Root.Send(self, &permitsReady{}) }
 	serving.PulsesOf(ctx.ActorSystem()).Add(s.name, &s.pulse)

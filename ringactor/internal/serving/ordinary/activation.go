@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 )
 
@@ -71,6 +72,7 @@ func (s *server) activate(ctx actor.Context, k *key) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("its producer panicked: %v", reason)
+			boundary.TestOf(ctx.ActorSystem()).Recovered(boundary.Actor{Kind: s.id.Kind, Key: k.name}, err.Error())
 		}
 	}()
 	a := &activation{
@@ -224,5 +226,6 @@ func (c *activationContext) logPanic() {
 		c.of.metrics.failures.Add(1)
 		actors.Of(c).Log().Named("ordinary").Warn("an actor panicked while it stopped",
 			zap.String("kind", c.of.identity.Kind), zap.String("key", c.of.identity.Key), zap.String("reason", fmt.Sprint(reason)))
+		boundary.TestOf(c.ActorSystem()).Recovered(boundary.Actor{Kind: c.of.identity.Kind, Key: c.of.identity.Key}, fmt.Sprint("the actor panicked while it stopped: ", reason))
 	}
 }

@@ -26,11 +26,19 @@ type Outcome struct {
 	Final    bool   // another attempt would end in the same way
 	Stack    string // if it has panicked
 	SetAside bool   // there was no attempt, and the next one is up to an operator
+	Lost     bool   // a test has discarded the outcome, so the attempt is repeated without counting
 }
 
 // RunActivity makes one attempt, and blocks for it. It runs all code of the application, and turns
 // a panic into a failure.
-func RunActivity(ctx context.Context, a *Attempt) (o Outcome) {
+func RunActivity(ctx context.Context, a *Attempt) Outcome {
+	if a.Test != nil {
+		return runTested(ctx, a)
+	}
+	return callActivity(ctx, a)
+}
+
+func callActivity(ctx context.Context, a *Attempt) (o Outcome) {
 	s, it := a.Settings, a.Activity
 	defer func() {
 		if fault := recover(); fault != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
@@ -32,6 +33,9 @@ type Attempt struct {
 	Lingers bool
 	// Send has a report evaluated as a request to the activity's key, and blocks for that.
 	Send func(context.Context, *protocol.Report) error
+	// Test is nil outside of tests. TimeLeft is the time until the activity's deadline, and positive only if it has one.
+	Test     *boundary.Test
+	TimeLeft time.Duration
 }
 
 type attemptKey struct{}

@@ -7,6 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
@@ -52,7 +53,7 @@ type Partition struct {
 	Watch  func(call func())
 	Runner Runner
 	Low    *lowered.Limits
-	Test   *Test // nil outside of tests
+	Test   *boundary.Test // nil outside of tests
 }
 
 // Runner is the one who evaluates batches: a leader, or a [Local].
@@ -146,6 +147,7 @@ type Batch struct {
 	epoch  *epochs.Epoch             // nil until it is needed
 
 	derived Derived
+	told    told
 }
 
 // NewBatch returns a batch without requests.

@@ -78,9 +78,9 @@ func (b *Batch) call(r *Request, v Verdict) result {
 	return b.write(r, &e)
 }
 
-// guarded runs all code of the application, which includes the methods of its messages and errors,
+// callHandler runs all code of the application, which includes the methods of its messages and errors,
 // and turns a panic into a failure.
-func (b *Batch) guarded(r *Request) (e changes, res result) {
+func (b *Batch) callHandler(r *Request) (e changes, res result) {
 	var message proto.Message
 	turn := New(r.Key, time.UnixMilli(b.Entry.TimeMs))
 	turn.batch, turn.request = b, r

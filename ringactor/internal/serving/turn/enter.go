@@ -41,6 +41,7 @@ func (b *Batch) enter(r *Request, e gate.Entrance) Verdict {
 // screen comes right before the app's code gets an input.
 func (b *Batch) screen(r *Request) Verdict {
 	b.p.Runner.BeginTurn(r)
+	b.told.input = r
 	if b.p.Screen == nil || !b.p.hasAppCode() {
 		return Verdict{}
 	}

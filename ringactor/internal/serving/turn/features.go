@@ -1,6 +1,8 @@
 package turn
 
 import (
+	"errors"
+
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -110,6 +112,9 @@ func (h host) CallApp(f func() error) (err error) {
 		call()
 	} else {
 		h.p.Watch(call)
+	}
+	if panicked, ok := errors.AsType[*panicError](err); ok {
+		h.reportPanic(h.told.input, "an index: "+panicked.Error(), panicked.stack)
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
@@ -45,10 +46,11 @@ type Local struct {
 	number    uint64 // of the last request
 	level     uint32 // the feature level
 	// running is the activity that is being run. One that calls back must not start further ones.
-	running localAttempt
-	windows map[string]*limits.Window // by the name of the limit
-	test    Test
-	remarks []string
+	running  *localAttempt
+	attempts []*localAttempt           // the one that runs, and those that sleep
+	windows  map[string]*limits.Window // by the name of the limit
+	test     boundary.Test
+	remarks  []string
 }
 
 type localKind struct {
@@ -64,7 +66,7 @@ type localKind struct {
 func NewLocal(now time.Time, kinds []Partition) *Local {
 	l := &Local{kinds: map[string]*localKind{}, nowMs: now.UnixMilli(), startedMs: now.UnixMilli(), level: math.MaxUint32, windows: map[string]*limits.Window{}}
 	runner := localRunner{l, rand.New(rand.NewPCG(1, 1))} //nolint:gosec // tests replay
-	ReportTo(l, Test{Fail: func(string) {}, Remark: func(string) {}})
+	ReportTo(l, boundary.Test{Fail: func(string) {}, Remark: func(string) {}})
 	for _, p := range kinds {
 		p.Test = &l.test
 		p.Directory, p.Decoding, p.Runner = func() keymap.Directory { return localDirectory{l} }, &atomic.Int64{}, runner
@@ -77,11 +79,12 @@ func NewLocal(now time.Time, kinds []Partition) *Local {
 }
 
 // ReportTo names the test in which a Local runs. [Local.Stuck] has the remarks, too.
-func ReportTo(l *Local, test Test) {
-	l.test = Test{Fail: test.Fail, Remark: func(text string) {
+func ReportTo(l *Local, test boundary.Test) {
+	l.test = test
+	l.test.Remark = func(text string) {
 		l.remarks = append(l.remarks, text)
 		test.Remark(text)
-	}}
+	}
 }
 
 // beginTerm starts the jobs of a kind, and takes one step of each that is due.
@@ -221,8 +224,10 @@ func (l *Local) apply(k *localKind, b *Batch) {
 	if b.PausesChanged {
 		k.Jobs.NotePauses()
 	}
-	if k == l.running.kind && slices.Contains(b.Released, l.running.activity.GetNumber()) {
-		l.running.cancel()
+	for _, a := range l.attempts {
+		if a.kind == k && slices.Contains(b.Released, a.activity.GetNumber()) {
+			a.cancel(nil)
+		}
 	}
 }
 
@@ -299,7 +304,7 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			break
 		}
 		for lane := range messages.ActivityLanes(tx) {
-			if it := messages.FirstScheduled(tx, lane); l.startMs(k, it) < atMs && l.running.kind == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
+			if it := l.nextToStart(k, lane); it != nil && l.startMs(k, it) < atMs && l.running == nil && !awaited.For(tx, it).IsOverdue(l.nowMs) {
 				atMs, step = l.startMs(k, it), func() { l.runActivity(ctx, k, it) }
 			}
 		}
@@ -312,6 +317,11 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 			if due := l.nowMs + (wait + time.Millisecond - 1).Milliseconds(); due < atMs {
 				atMs, step = due, func() { l.step(k, task) }
 			}
+		}
+	}
+	for _, a := range l.attempts {
+		if due := a.dueMs(l.nowMs); due < atMs && l.running == nil {
+			atMs, step = due, func() { l.proceed(a) }
 		}
 	}
 	return atMs, step

@@ -26,15 +26,16 @@ func WithLock(ctx context.Context, held sync.Locker) context.Context {
 // IsFromActivity reports whether a call comes from an activity that was run with the lock: it has the
 // activity's context, or is on the goroutine of an activity.
 func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
-	if ctx.Value(lockKey{}) == lock {
-		return true
-	}
+	return ctx.Value(lockKey{}) == lock || isOnActivityGoroutine()
+}
+
+func isOnActivityGoroutine() bool {
 	var callers [1024]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
 	for more := true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if strings.HasSuffix(frame.Function, "/turn.RunActivity") {
+		if strings.HasSuffix(frame.Function, "/turn.RunActivity") || strings.HasSuffix(frame.Function, "/turn.callActivity") {
 			return true
 		}
 	}
@@ -43,35 +44,41 @@ func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
 
 func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pending) {
 	l.countStart(k, it)
-	outcome := l.attempt(ctx, k, it)
-	l.commit(k, func(b *Batch) {
-		b.Work.NoteLateReturn(it.GetKey(), (&Attempt{Activity: it}).LateReport(outcome))
-		b.Work.Conclude(&Request{}, it, outcome)
-	})
+	attempt := l.newAttempt(ctx, k, it)
+	var outcome Outcome
+	a := l.addAttempt(ctx, k, it, k.Settings.Activity(it.GetMessage()).Timeout, func(ctx context.Context) { outcome = RunActivity(ctx, attempt) })
+	a.conclude = func() {
+		l.commit(k, func(b *Batch) {
+			b.Work.NoteLateReturn(it.GetKey(), attempt.LateReport(outcome))
+			if !outcome.Lost {
+				b.Work.Conclude(&Request{}, it, outcome)
+			}
+		})
+	}
+	l.proceed(a)
+}
+
+// attemptOf returns the attempt of an activity that has not returned, or nil.
+func (l *Local) attemptOf(it *messages.Pending) *localAttempt {
+	for _, a := range l.attempts {
+		if a.activity.GetId() == it.GetId() && a.activity.GetNumber() == it.GetNumber() {
+			return a
+		}
+	}
+	return nil
 }
 
 func (r localRunner) Running(it *messages.Pending) Running {
-	if a := r.l.running; a.activity.GetId() == it.GetId() && a.activity.GetNumber() == it.GetNumber() {
+	if a := r.l.attemptOf(it); a != nil {
 		return Running{Left: a.kind.Settings.Activity(it.GetMessage()).Timeout}
 	}
 	return Running{}
 }
 
-type localAttempt struct {
-	kind     *localKind
-	activity *messages.Pending
-	cancel   func()
-}
-
-func (l *Local) attempt(ctx context.Context, k *localKind, it *messages.Pending) Outcome {
-	ctx, cancel := context.WithCancel(ctx)
-	l.running = localAttempt{k, it, cancel}
-	defer func() {
-		cancel()
-		l.running = localAttempt{}
-	}()
+func (l *Local) newAttempt(ctx context.Context, k *localKind, it *messages.Pending) *Attempt {
 	held, isLocked := ctx.Value(lockKey{}).(sync.Locker)
-	a := &Attempt{Kind: k.Group.Kind, Node: 1, Settings: &k.Settings, Activity: it, Progress: awaited.For(k.state.Tx(), it).GetProgress()}
+	waited := awaited.For(k.state.Tx(), it)
+	a := &Attempt{Kind: k.Group.Kind, Node: 1, Settings: &k.Settings, Activity: it, Progress: waited.GetProgress(), Test: &l.test, TimeLeft: waited.TimeLeft(l.nowMs)}
 	a.Send = func(ctx context.Context, report *protocol.Report) error {
 		if isLocked {
 			held.Lock()
@@ -85,9 +92,5 @@ func (l *Local) attempt(ctx context.Context, k *localKind, it *messages.Pending)
 		}
 		return nil
 	}
-	if isLocked {
-		held.Unlock()
-		defer held.Lock()
-	}
-	return RunActivity(ctx, a)
+	return a
 }

@@ -7,7 +7,36 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 )
 
-// A Local runs one attempt at a time, so only the rate of a limit can hold an activity back.
+// nextToStart returns the first activity of a lane that the sleeping attempts don't hold back, or nil.
+func (l *Local) nextToStart(k *localKind, lane string) *messages.Pending {
+	tx := k.state.Tx()
+	for number := range messages.Scheduled(tx, lane) {
+		if it := messages.Get(tx, number); l.attemptOf(it) == nil && l.hasSlot(k, it) {
+			return it
+		}
+	}
+	return nil
+}
+
+// hasSlot reports whether the Concurrency and the limit of an activity allow another attempt.
+func (l *Local) hasSlot(k *localKind, it *messages.Pending) bool {
+	activity := k.Settings.Activity(it.GetMessage())
+	var inLane, underLimit, ofTenant int
+	for _, a := range l.attempts {
+		if a.kind == k && a.activity.GetMessage().GetTypeUrl() == it.GetMessage().GetTypeUrl() {
+			inLane++
+		}
+		if limit := a.kind.Settings.Activity(a.activity.GetMessage()).Limit; limit != nil && activity.Limit != nil && limit.Name == activity.Limit.Name {
+			underLimit++
+			if a.activity.GetTenant() == it.GetTenant() {
+				ofTenant++
+			}
+		}
+	}
+	isBelow := func(count, most int) bool { return most <= 0 || count < most }
+	return isBelow(inLane, activity.Concurrency) &&
+		(activity.Limit == nil || isBelow(underLimit, activity.Limit.Rule.Running) && isBelow(ofTenant, activity.Limit.Rule.PerTenant))
+}
 
 // rateOf returns the rate that an activity is under, and its window. That is nil if there is no rate.
 func (l *Local) rateOf(k *localKind, it *messages.Pending) (limits.Rule, *limits.Window) {

@@ -25,15 +25,6 @@ func WithID(id string) Option { return Option{func(w *work) { w.id = id }} }
 // Urge lets a turn pass long queues and the budget of the state, because it ends work.
 func Urge(t *Turn) { t.urgent = true }
 
-// Test is the test in which a partition runs.
-type Test struct {
-	// Fail fails the test. Remark tells it of something that is allowed, but probably a mistake.
-	Fail, Remark func(text string)
-}
-
-// TestOf returns nil outside of a harness and a simulation.
-func TestOf(t *Turn) *Test { return t.batch.p.Test }
-
 // Arrived describes the outcome that a turn handles.
 type Arrived struct {
 	// Message is the result or the *Failure. It is nil if a late message has neither.

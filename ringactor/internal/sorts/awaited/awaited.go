@@ -11,6 +11,7 @@ package awaited
 import (
 	"cmp"
 	"iter"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -49,6 +50,14 @@ func (x *Awaited) IsCall() bool { return x.GetOtherKind() != "" }
 
 // Lingers reports whether the work was given up, but may still take effect.
 func (x *Awaited) Lingers() bool { return x.GetLingering() != nil }
+
+// TimeLeft returns the time until the deadline, and 0 if there is none. nowMs is the partition's elapsed time.
+func (x *Awaited) TimeLeft(nowMs int64) time.Duration {
+	if x.GetDeadlineMs() == 0 {
+		return 0
+	}
+	return time.Duration(x.GetDeadlineMs()-nowMs) * time.Millisecond
+}
 
 // IsOverdue reports whether the deadline has come. nowMs is the partition's elapsed time.
 func (x *Awaited) IsOverdue(nowMs int64) bool {

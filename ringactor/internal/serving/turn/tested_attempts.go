@@ -1,0 +1,139 @@
+package turn
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+const (
+	// formerLeaderNotices is how long an overlapping attempt runs before its context ends.
+	formerLeaderNotices = 2 * time.Second
+	overlapPoll         = 50 * time.Millisecond
+	holdPoll            = time.Second
+)
+
+// testedAttempt is an attempt in a harness or a simulation.
+type testedAttempt struct {
+	*Attempt
+	actor boundary.Actor
+	name  string // of the activity
+}
+
+// runTested makes an attempt under the faults of its test, and tells the test about it.
+func runTested(ctx context.Context, attempt *Attempt) Outcome {
+	a := testedAttempt{attempt, boundary.Actor{Kind: attempt.Kind, Key: attempt.Activity.GetKey()}, nameOf(attempt.Activity.GetMessage())}
+	slow := a.Test.Faults.Draw(a.occasion("the start of "), boundary.SlowAttempt)
+	if slow.Sort != "" {
+		a.tellFault("%s is delayed by %v", a.name, slow.Delay)
+		err := a.Test.Sleep(ctx, slow.Delay)
+		if err != nil {
+			return a.failure(err)
+		}
+	}
+	fault := a.Test.Faults.DrawForActivity(a.Activity.GetId(), a.occasion("an attempt of "), a.possibleFaults()...)
+	if fault.Sort == boundary.Overlap {
+		return a.overlap(ctx)
+	}
+	o := a.call(ctx)
+	switch fault.Sort {
+	case boundary.LostResult:
+		a.tellFault("the result of %s is lost, as when a leader fails", a.name)
+		return Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "a fault of the test has lost the result"), Lost: true}
+	case boundary.Outage:
+		a.tellFault("the answers to %s keep getting lost, so the attempt fails", a.name)
+		return Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "a fault of the test has lost the answer")}
+	case boundary.LateResult:
+		a.tellFault("the result of %s arrives only after its timeout", a.name)
+		_ = a.hold(ctx, fault) // it is returned all the same
+	case boundary.TimedOut:
+		a.tellFault("the answer to %s doesn't arrive, so the attempt times out", a.name)
+		err := a.hold(ctx, fault)
+		if err != nil {
+			return a.failure(err)
+		}
+	}
+	return o
+}
+
+func (a testedAttempt) occasion(what string) boundary.Occasion {
+	return boundary.Occasion{Actor: a.actor, What: what + a.name, Content: a.Activity.GetMessage().GetValue()}
+}
+
+func (a testedAttempt) possibleFaults() []boundary.Sort {
+	if a.Test.Faults == nil {
+		return nil
+	}
+	activity := a.Settings.Activity(a.Activity.GetMessage())
+	sorts := []boundary.Sort{boundary.LostResult, boundary.LateResult, boundary.TimedOut}
+	if activity.Limit == nil { // a limit also counts the attempts of former leaders
+		sorts = append(sorts, boundary.Overlap)
+	}
+	if activity.Attempts > 0 || a.TimeLeft > 0 && a.TimeLeft <= a.Test.Faults.Longest { // otherwise it would only take time
+		sorts = append(sorts, boundary.Outage)
+	}
+	return sorts
+}
+
+func (a testedAttempt) tellFault(format string, args ...any) {
+	a.Test.Tell(boundary.Line{Actor: a.actor, IsFault: true}, format, args...)
+}
+
+func (a testedAttempt) failure(err error) Outcome {
+	return Outcome{Failed: protocol.FailedFrom(a.actor.Key, err)}
+}
+
+// call calls the activity's function.
+func (a testedAttempt) call(ctx context.Context) Outcome {
+	line := boundary.Line{Actor: a.actor}
+	a.Test.Tell(line, "attempt of %v with the id %.8s", shown{a.Activity.GetMessage()}, a.Activity.GetId())
+	o := callActivity(boundary.WithCaller(ctx, a.name+" of "+a.actor.String()), a.Attempt)
+	if o.Failed == nil {
+		a.Test.Tell(line, "attempt returns %v", shown{o.Result})
+	} else {
+		a.Test.Tell(line, "attempt of %s fails: %s", a.name, o.Failed.GetMessage())
+	}
+	if o.Stack != "" {
+		a.Test.Panicked(boundary.Panic{Actor: a.actor, Text: a.name + ": " + o.Failed.GetMessage(), Stack: o.Stack})
+	}
+	return o
+}
+
+// hold waits until the fault is over, and returns an error if ctx ends before that.
+func (a testedAttempt) hold(ctx context.Context, fault boundary.Fault) error {
+	for {
+		lasts := a.Test.Faults.Prolong(fault)
+		if !lasts {
+			return nil
+		}
+		err := a.Test.Sleep(ctx, holdPoll)
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// overlap calls the function twice at the same time. The second call stands for the attempt of a former leader, so
+// its reports are refused and its outcome is ignored. The attempt waits for both, because compensations would too.
+func (a testedAttempt) overlap(ctx context.Context) Outcome {
+	former := testedAttempt{new(*a.Attempt), a.actor, a.name}
+	former.Send = func(context.Context, *protocol.Report) error { return protocol.Superseded.AsError() }
+	var returned atomic.Bool
+	a.Test.Go(min(formerLeaderNotices, a.Settings.Activity(a.Activity.GetMessage()).Timeout), func(formerCtx context.Context) {
+		defer returned.Store(true)
+		a.tellFault("%s also runs on a former leader, so two attempts overlap", a.name)
+		former.call(formerCtx)
+	})
+	o := a.call(ctx)
+	for !returned.Load() {
+		err := a.Test.Sleep(context.WithoutCancel(ctx), overlapPoll)
+		if err != nil {
+			break
+		}
+	}
+	return o
+}

@@ -1,0 +1,178 @@
+package turn
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+)
+
+// TestOf returns nil outside of a harness and a simulation.
+func TestOf(t *Turn) *boundary.Test { return t.batch.p.Test }
+
+// told is what a batch keeps for its test.
+type told struct {
+	input *Request // that the app's code has got last
+	deeds []string // of the present turn
+	lines []*boundary.Line
+}
+
+// Tell adds to what a test that listens learns about a turn.
+func Tell(t *Turn, deed string) { t.batch.told.deeds = append(t.batch.told.deeds, deed) }
+
+// Confirm tells the test, if there is one, that the turns of the batch are committed.
+func (b *Batch) Confirm() {
+	for _, line := range b.told.lines {
+		line.Unconfirmed = false
+	}
+}
+
+// guarded is [Batch.callHandler]. In a test it may call the handler twice, and it tells the test about the turn.
+func (b *Batch) guarded(r *Request) (changes, result) {
+	test := b.p.Test
+	if test == nil {
+		return b.callHandler(r)
+	}
+	actor := boundary.Actor{Kind: b.p.Group.Kind, Key: r.Key}
+	fault := test.Faults.Draw(boundary.Occasion{Actor: actor, What: "a turn for " + nameOf(r.Message)}, boundary.RepeatedTurn)
+	if fault.Sort != "" {
+		test.Tell(boundary.Line{Actor: actor, IsFault: true}, "the handler runs twice for %s, and only the second call counts", nameOf(r.Message))
+		b.callHandler(r)
+	}
+	b.told.deeds = nil
+	e, res := b.callHandler(r)
+	if test.Listens() && b.p.hasAppCode() {
+		b.tellTurn(actor, r, &e, res)
+	}
+	if res.stack != "" {
+		b.reportPanic(r, nameOf(r.Message)+": "+res.failed.GetMessage(), res.stack)
+	}
+	return e, res
+}
+
+// reportPanic tells the test, if there is one, that the app's code has panicked on an input, which may be nil.
+func (b *Batch) reportPanic(r *Request, text, stack string) {
+	p := boundary.Panic{Actor: boundary.Actor{Kind: b.p.Group.Kind}, Text: text, Stack: stack}
+	if r != nil {
+		p.Key, p.HasCaller = r.Key, r.Caller != nil || r.IsStep
+	}
+	b.p.Test.Panicked(p)
+}
+
+func (b *Batch) tellTurn(actor boundary.Actor, r *Request, e *changes, res result) {
+	deeds := []string{"fails: " + res.failed.GetMessage()}
+	if res.failed == nil {
+		deeds = append(b.deedsOf(e), b.told.deeds...)
+	}
+	isRead, staysParked := len(deeds) == 0 && r.Caller != nil, res.failed != nil && r.Message.MessageName() == b.p.Settings.Workflow.Resume
+	if isRead || staysParked { // other lines say all there is to say
+		return
+	}
+	text := "turn for " + shown{r.Message}.String()
+	switch {
+	case r.IsStep:
+		text += " in a transaction"
+	case r.Delivered != nil:
+		text += ", a reminder"
+	case r.Pending.IsFromKey():
+		text += fmt.Sprintf(" from %s/%s", r.Pending.GetOtherKind(), r.Pending.GetOtherKey())
+	}
+	if len(deeds) > 0 {
+		text += ": " + strings.Join(deeds, "; ")
+	}
+	line := &boundary.Line{Actor: actor, Text: text, Unconfirmed: res.failed == nil}
+	b.told.lines = append(b.told.lines, line)
+	b.p.Test.OnLine(line)
+}
+
+// deedsOf describes the changes of a turn. The state, the items and the reminders of a workflow are the runtime's.
+func (b *Batch) deedsOf(e *changes) (deeds []string) {
+	add := func(format string, args ...any) { deeds = append(deeds, fmt.Sprintf(format, args...)) }
+	s := &b.p.Settings
+	for _, it := range e.pending {
+		switch {
+		case it.GetPlace() == messages.Activities:
+			add("starts %v", shown{it.GetMessage()})
+		case it.GetMessage().MessageName() != s.Workflow.Resume:
+			add("sends %v to %s/%s", shown{it.GetMessage()}, it.GetOtherKind(), it.GetOtherKey())
+		}
+	}
+	if s.Workflow.Is() {
+		return deeds
+	}
+	for _, r := range e.added {
+		add("sets the reminder %v", shown{r.GetMessage()})
+	}
+	for _, event := range e.events {
+		add("publishes %v", shown{event.GetMessage()})
+	}
+	if len(e.draft.Changes()) > 0 {
+		add("changes items")
+	}
+	if e.deleted {
+		add("deletes the key")
+	} else if s.State != nil && !bytes.Equal(e.before, e.after) {
+		add("stores %v", shown{settings.Named(s.State.Descriptor().FullName(), e.after)})
+	}
+	return deeds
+}
+
+// nameOf returns the name that the app has given to a message, such as Add or Add.Result.
+func nameOf(m *anypb.Any) string {
+	name := m.MessageName()
+	if name.Name() == "Result" {
+		return string(name.Parent().Name()) + ".Result"
+	}
+	return string(name.Name())
+}
+
+// maxShown is how many characters of a value a test shows.
+const maxShown = 120
+
+// shown formats a message with its content.
+type shown struct{ packed *anypb.Any }
+
+func (s shown) String() string {
+	if s.packed == nil {
+		return "nothing"
+	}
+	var parts []string
+	message, _ := consensus.Unpack(s.packed) // an unknown type has only its name
+	switch m := message.(type) {
+	case nil:
+	case *plain.Value:
+		if text := string(m.JSON()); text != "{}" {
+			parts = append(parts, text)
+		}
+	case *messages.Failure:
+		return fmt.Sprintf("the failure of %s (%s)", nameOf(m.GetMessage()), m.GetReason())
+	case *messages.Late:
+		return fmt.Sprintf("the end of a step that was given up, with %v", shown{m.GetOutcome()})
+	case *transactions.Transaction:
+		for _, step := range m.GetSteps() {
+			parts = append(parts, fmt.Sprintf("%v to %s/%s", shown{step.GetMessage()}, step.GetKind(), step.GetKey()))
+		}
+	case *transactions.Results:
+		for _, answer := range m.GetAnswers() {
+			parts = append(parts, shown{answer}.String())
+		}
+	default:
+		parts = append(parts, strings.ReplaceAll(fmt.Sprint(m), "  ", " ")) // protobuf varies its spaces
+	}
+	content := strings.Join(parts, ", ")
+	if cut := fmt.Sprintf("%.*s", maxShown, content); cut != content {
+		content = cut + "…"
+	}
+	return nameOf(s.packed) + "(" + content + ")"
+}
+
+// Show formats a message for a test.
+func Show(m *anypb.Any) string { return shown{m}.String() }
