@@ -13,7 +13,7 @@ func (n *Node) spoolDiagnostics() {
 	}
 	log, lines := spool.Zap(n.system.Log())
 	actors.WithLogger(log)(n.system)
-	actorLog, actorLines := spool.Slog(n.system.Logger()) // whoever sends a dead letter writes to it
+	actorLog, actorLines := spool.Slog(n.system.Logger()) // protoactor logs a dead letter on the goroutine of its sender
 	actors.SetProtoactorLogger(n.System(), actorLog)
 	if n.opts.tracing != nil {
 		var spans *spool.Queue

@@ -7,7 +7,7 @@ import (
 )
 
 // mailbox has the signals that a replay has come across. A signal stays unread until a wait hands it to the
-// function, so a future that loses a race, or that nobody waits for, takes nothing away.
+// function, so a future that loses a race, or is never awaited, doesn't consume one.
 type mailbox struct {
 	unread    []unreadSignal // the oldest first
 	receivers []*future      // that a cancellation of the run ends

@@ -153,7 +153,7 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	return e, err
 }
 
-// encodeAnswer leaves out an answer that nobody waits for, so that it can't fail its turn.
+// encodeAnswer skips the answer if the request has no caller, so that an encoding error can't fail the turn.
 func encodeAnswer(r *Request, answer proto.Message) (*anypb.Any, error) {
 	if !r.hasCaller() {
 		return nil, nil
