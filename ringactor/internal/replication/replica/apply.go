@@ -29,7 +29,7 @@ const ReasonStale = "stale"
 // also be of the term in which it was evaluated: a deposed leader may have missed a read that its
 // successor has answered since.
 func (s State) Apply(term uint64, e *entry.Entry) (State, error) {
-	if e.GetTerm() != term || e.GetBase() != s.Last {
+	if !s.fits(term, e) {
 		return s, &consensus.Refusal{Reason: ReasonStale, Message: fmt.Sprintf("the requests were evaluated on entry %x in term %d, the state is at entry %x in term %d",
 			e.GetBase(), e.GetTerm(), s.Last, term)}
 	}
@@ -45,6 +45,10 @@ func (s State) Apply(term uint64, e *entry.Entry) (State, error) {
 	items.Apply(&s.tables, e.GetItems())
 	requestids.Expire(&s.tables, s.ElapsedMs(), s.Clock != nil)
 	return s, nil
+}
+
+func (s *State) fits(term uint64, e *entry.Entry) bool {
+	return e.GetTerm() == term && e.GetBase() == s.Last
 }
 
 // applyRecords applies all changes of an entry or a part but those of items. The order is a format:

@@ -81,7 +81,7 @@ func (x sums) load(tx *store.Tx, payload []byte) (rest []byte, err error) {
 func (m *machine) Open(base *stored.Version, head []byte) error {
 	s, err := openState(base, head)
 	if err == nil {
-		m.publish(s)
+		m.publish(m.onNewFooting(s))
 	}
 	return err
 }
@@ -117,14 +117,14 @@ func (*machine) Export(base *stored.Version, head []byte, to io.Writer) error {
 func (m *machine) Freeze() (head []byte, changes stored.Changes) {
 	s := m.state
 	changes = s.tables.Freeze()
-	m.store(s)
+	m.store(m.onNewFooting(s))
 	return s.head(), changes
 }
 
 func (m *machine) Rebase(base *stored.Version) {
 	s := m.state
 	s.tables.Rebase(base)
-	m.store(s)
+	m.store(m.onNewFooting(s))
 }
 
 func (m *machine) Unwritten() (bytes uint64, changes int) { return m.state.tables.Unwritten() }

@@ -44,7 +44,7 @@ func (m *machine) Apply(e consensus.Entry) (proto.Message, error) {
 		m.store(next) // the partition's clock has not moved
 		return held, nil
 	}
-	next, err := m.state.Apply(e.Term, results)
+	next, err := m.after(e.Term, results)
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +94,6 @@ func (m *machine) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	m.publish(s)
+	m.publish(m.onNewFooting(s))
 	return nil
 }

@@ -18,7 +18,7 @@ var _ fetch.Machine = (*machine)(nil)
 // expired ids and cleared items, are read when it is applied, by the leader too.
 func (m *machine) ColdReads(command proto.Message) []fetch.Read {
 	e, ok := command.(*entry.Entry)
-	if !ok {
+	if !ok || m.replica.offers.has(e) { // a leader has read it all
 		return nil
 	}
 	p := store.Prefetch{Tx: m.replica.State().Tx()} // unlike m.state, this one never changes

@@ -26,6 +26,8 @@ type Replica struct {
 	env       atomic.Pointer[actors.Env]       // nil until a server has started
 	appliedAt atomic.Int64
 	givenAway atomic.Int64
+	footings  atomic.Uint64
+	offers    offers
 }
 
 var empty = &State{}

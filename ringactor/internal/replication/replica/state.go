@@ -17,10 +17,16 @@ type State struct {
 	Share  *keymap.Share // nil until the partition takes part in a split
 
 	tables store.Tx
+	// footing is no part of the state. It changes whenever the machine puts its tables on something else.
+	footing uint64
 }
 
 // Tx returns the records. Change only a fork of them, unless the state is your own copy.
 func (s *State) Tx() *store.Tx { return &s.tables }
+
+// SameFooting reports whether two states of one replica continue from the same checkpoint, and with
+// the same changes frozen.
+func (s *State) SameFooting(other *State) bool { return s.footing == other.footing }
 
 // Bytes estimates the memory of all records.
 func (s *State) Bytes() int64 { return s.tables.Bytes() }

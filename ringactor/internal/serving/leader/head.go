@@ -6,38 +6,24 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
 )
 
-// shareAfter is the number of entries after which a server that always has some in flight builds
-// its head again.
-const shareAfter = 16
-
 var errHoldsChanged = errors.New("a hold has begun or ended")
 
-// shareState builds the head on the replica's state. Each has its own copy of the records that
-// were written since, so a leader would otherwise hold its state twice.
-func (p *pipeline) shareState() {
-	p.unshared++
-	if len(p.inFlight) == 0 || p.unshared >= shareAfter {
-		p.rebuildHead()
-	}
-}
-
-// followCheckpoint builds the head again after a checkpoint, because the one before it can soon no
-// longer be read.
+// followCheckpoint builds the head again when a checkpoint has begun or ended. The replica takes no
+// states from the old head, and the checkpoint below that can soon no longer be read.
 func (p *pipeline) followCheckpoint() {
-	if p.serving && p.replica.State().Tx().Base() != p.head.Tx().Base() {
-		p.rebuildHead()
+	applied := p.replica.State()
+	if !p.serving || applied.SameFooting(&p.head) {
+		return
 	}
-}
-
-func (p *pipeline) rebuildHead() {
-	state := *p.replica.State()
+	state := *applied
 	for _, b := range p.inFlight {
-		if b.Entry.Base == state.Last {
-			state, _ = state.Apply(p.term, b.Entry) // after an error it stays behind the head
+		if next, err := state.Apply(p.term, b.Entry); err == nil { // otherwise it is applied already, or never will be
+			state = next
+			p.replica.Offer(b.Entry, state)
 		}
 	}
 	if state.Last == p.head.Last {
-		p.head, p.unshared = state, 0
+		p.head = state
 	}
 }
 

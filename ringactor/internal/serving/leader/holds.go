@@ -34,7 +34,6 @@ func (p *pipeline) proposeHold(ctx actor.Context, m *holds.Hold) {
 			p.restart(ctx, err, retryDelay)
 			return
 		}
-		p.shareState()
 		p.advance(ctx)
 	})
 }

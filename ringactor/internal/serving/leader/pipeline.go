@@ -52,8 +52,7 @@ type pipeline struct {
 	worked    time.Duration // in the handler since the server last yielded
 	yielded   bool          // it evaluates nothing until it receives resume
 	// refused is set from a refusal until an entry takes effect. The next refusal is followed by a pause.
-	refused  bool
-	unshared int // entries since the head was built on the replica's state
+	refused bool
 
 	holdsInFlight int // that the head has, and the group has not answered
 }
@@ -232,6 +231,7 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 		return
 	}
 	p.head, p.entryNeeded = next, false
+	p.replica.Offer(b.Entry, next)
 	p.room.count(&p.head)
 	p.splits.passOn(b.Entry)
 	p.replica.Unsettled.Store(p.term)
@@ -282,7 +282,6 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 	if len(p.inFlight) == 0 {
 		p.replica.Unsettled.Store(0)
 	}
-	p.shareState()
 	p.answerReads(ctx)
 	p.advance(ctx)
 }

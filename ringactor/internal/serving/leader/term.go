@@ -84,6 +84,7 @@ func (s *server) restart(ctx actor.Context, err error, delay time.Duration) {
 func (s *server) forgetInFlight() {
 	s.resets++
 	s.serving, s.inFlight = false, nil
+	s.replica.Withdraw()
 	s.pipeline.forgetInFlight()
 	s.screen.forget()
 	s.reminders.alarm.Stop()

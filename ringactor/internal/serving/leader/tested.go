@@ -32,6 +32,7 @@ func (s *server) joinTest(test *boundary.Test) {
 		p.StatusMessage = string(workflow.Resume.Parent().Append("Status"))
 	}
 	test.OnPartition(s.name, p)
+	s.replica.VerifyOffers()
 }
 
 // unfinishedWork leaves out repeating reminders unless they fail, because those never finish.

@@ -105,6 +105,26 @@ func (tx *Tx) WillFree(bytes int64) { tx.journal.freed += bytes }
 // Sum returns the sums of a family.
 func (tx *Tx) Sum(f Family) Sum { return tx.sums[f] }
 
+// A Summary is equal for two Tx that have the same records and counters, and hardly ever otherwise.
+type Summary struct {
+	rows     [maxTables]int
+	resident [maxResident]int
+	counters [maxCounters]uint64
+	sums     [families]Sum
+}
+
+// Summary reads no record.
+func (tx *Tx) Summary() Summary {
+	s := Summary{counters: tx.counters, sums: tx.sums}
+	for slot := range s.rows {
+		s.rows[slot] = tx.rows(slot).Len()
+	}
+	for slot := range s.resident {
+		s.resident[slot] = tx.resident[slot].Len()
+	}
+	return s
+}
+
 // Bytes estimates the memory of all records, wherever they are.
 func (tx *Tx) Bytes() (bytes int64) {
 	for _, sum := range tx.sums[:Derived] {

@@ -1,0 +1,94 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+)
+
+// A leader's server knows the state after an entry before it proposes the entry. It offers that state
+// to its own replica, which then needn't apply the entry, and shares the records with the server.
+
+// offers has a state for each entry that the server has in flight.
+type offers struct {
+	mu     sync.Mutex
+	all    []offer
+	verify bool
+}
+
+type offer struct {
+	term, base uint64 // of the entry
+	after      *State
+}
+
+// Offer gives the replica the state after an entry, in place of any earlier offer for that entry.
+func (r *Replica) Offer(e *entry.Entry, after State) {
+	o := &r.offers
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if i := o.index(e); i >= 0 {
+		o.all[i].after = &after
+	} else {
+		o.all = append(o.all, offer{e.GetTerm(), e.GetBase(), &after})
+	}
+}
+
+// Withdraw forgets all offers.
+func (r *Replica) Withdraw() {
+	r.offers.mu.Lock()
+	defer r.offers.mu.Unlock()
+	r.offers.all = nil
+}
+
+// VerifyOffers makes the replica apply each entry after all, and panic if the offer differs. It is
+// for simulations.
+func (r *Replica) VerifyOffers() {
+	r.offers.mu.Lock()
+	defer r.offers.mu.Unlock()
+	r.offers.verify = true
+}
+
+func (o *offers) index(e *entry.Entry) int {
+	return slices.IndexFunc(o.all, func(x offer) bool {
+		return x.after.Last == e.GetId() && x.base == e.GetBase() && x.term == e.GetTerm()
+	})
+}
+
+func (o *offers) has(e *entry.Entry) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.index(e) >= 0
+}
+
+// take returns the offer for an entry, or nil. It forgets that one and those before it.
+func (o *offers) take(e *entry.Entry) (after *State, verify bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if i := o.index(e); i >= 0 {
+		after = o.all[i].after
+		o.all = slices.Delete(o.all, 0, i+1)
+	}
+	return after, o.verify
+}
+
+// after is [State.Apply] for the machine's state.
+func (m *machine) after(term uint64, e *entry.Entry) (State, error) {
+	offered, verify := m.replica.offers.take(e)
+	if offered == nil || !offered.SameFooting(&m.state) || !m.state.fits(term, e) {
+		return m.state.Apply(term, e)
+	}
+	if verify {
+		applied, _ := m.state.Apply(term, e) // it fits
+		if offered.Digest() != applied.Digest() || offered.TimeMs != applied.TimeMs || offered.tables.Summary() != applied.tables.Summary() {
+			panic(fmt.Sprintf("the leader's server has another state after entry %x than its replica: %+v, not %+v", e.GetId(), offered.tables.Summary(), applied.tables.Summary()))
+		}
+	}
+	return *offered, nil
+}
+
+func (m *machine) onNewFooting(s State) State {
+	s.footing = m.replica.footings.Add(1)
+	return s
+}
