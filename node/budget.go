@@ -32,7 +32,7 @@ type budgetLimits struct {
 	cache  uint64
 }
 
-// Half of the cache is for changes that no checkpoint has yet, and half for pages of state files.
+// Half of the cache is for changes that no checkpoint has yet, and half for blocks of state files.
 func (l budgetLimits) changes() uint64 { return l.cache / 2 }
 func (l budgetLimits) pages() uint64   { return l.cache / 2 }
 
@@ -66,6 +66,8 @@ type budgetMonitor struct {
 	logs     budgetReport
 	state    budgetReport
 	logsFull int // checks in a row
+
+	unconverted int // state files at the last check
 
 	usedLog     actors.Gauge
 	usedState   actors.Gauge
@@ -125,7 +127,11 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 	m.budget.SetDiskFull(cramped)
 	m.noteDiskFree()
 	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
+	conversion := m.followConversion()
 	switch {
+	case conversion.Lacking > 0:
+		m.report(&m.state, fmt.Sprintf("its disk lacks %d MiB to convert its state files to the new format, so the conversion waits: %s", conversion.Lacking>>20+1, refusesGrowth),
+			"delete data, add nodes, or give the node more disk")
 	case cramped:
 		m.report(&m.state, "its disk has only the room that checkpoints need: "+refusesGrowth, "delete data, add nodes, or give the node more disk")
 	case ofMemory != "" && state < cmp.Or(m.limits.state, math.MaxUint64):
@@ -134,6 +140,23 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 		m.report(&m.state, ofState, "delete data, add nodes, or restart the node with more disk, or with a higher budget.state_mib")
 	}
 	m.node.system.Env().After(budgetInterval, ctx.Self(), &budgetCheck{})
+}
+
+// followConversion logs the progress of converting state files.
+func (m *budgetMonitor) followConversion() (c checkpoint.Conversion) {
+	if m.store != nil {
+		c = m.store.Conversion()
+	}
+	switch {
+	case c.Files == m.unconverted || c.Files > 0 && !c.Begun:
+		return c
+	case c.Files > 0:
+		m.node.system.Log().Named("node").Info("converting state files", zap.Int("files_left", c.Files), zap.Uint64("mib_left", c.Bytes>>20))
+	default:
+		m.node.system.Log().Named("node").Info("state files converted")
+	}
+	m.unconverted = c.Files
+	return c
 }
 
 func (m *budgetMonitor) noteDiskFree() {

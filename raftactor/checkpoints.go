@@ -22,8 +22,8 @@ const (
 	// checkpointLogFactor times the changes. That bounds what a restart replays.
 	checkpointLogBytes  = 2 << 20
 	checkpointLogFactor = 4
-	// checkpointChanges bounds the memory of a checkpoint's transaction, which holds a page for each
-	// changed record. At twice as many, entries wait.
+	// checkpointChanges bounds the trees of changes in memory, in which each change costs more as they
+	// grow. At twice as many, entries wait.
 	checkpointChanges = 8192
 	// freedBytes is the least that deletes must free before they alone cause a checkpoint.
 	freedBytes = 256 << 10

@@ -14,6 +14,8 @@ type HostGroups struct {
 	// OnDisk says that states may move to disk, because no node goes back to a version that keeps
 	// them in memory.
 	OnDisk bool
+	// SortedFiles says the same of the sorted format of state files.
+	SortedFiles bool
 }
 
 // HostedGroup is what is wanted of a group.

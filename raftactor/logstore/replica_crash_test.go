@@ -76,6 +76,7 @@ func startReplica(dir string, log logstore.Store, onDisk bool) (*soleReplica, er
 	if err = errors.Join(err, diskErr); err != nil {
 		return nil, err
 	}
+	disk.Shrink()
 	r.Files, r.states = files, checkpoint.New(disk, r.replica.NewMachine().(stored.Exporter), actors.NoMetrics)
 	if onDisk {
 		r.states.Enable()
@@ -150,7 +151,7 @@ func snapshotOf(s durable.State) []byte {
 }
 
 // recordReplica lets a replica write snapshots, move its state to disk at a restart, write
-// checkpoints, and replace its state file with a smaller copy.
+// checkpoints, convert its state file, and merge.
 func recordReplica(t *testing.T, rng *rand.Rand) *replicaHistory {
 	opts := crashOptions()
 	opts.Synchronous, opts.WriteBackLag = true, rng.IntN(3)
@@ -177,24 +178,27 @@ func recordReplica(t *testing.T, rng *rand.Rand) *replicaHistory {
 				e.Keys = append(e.Keys, &durable.Key{Key: key, State: bytes.Repeat([]byte{byte(e.Id)}, rng.IntN(3)*400)})
 				e.Ids = append(e.Ids, &durable.RequestID{Key: key, Id: fmt.Append(nil, rng.IntN(3))})
 			}
-			if i == 15 || i == 22 { // the file grows, and is then mostly free
-				e.Keys = append(e.Keys, &durable.Key{Key: "large", State: make([]byte, (22-i)*50_000)})
+			if i == 20 || i == 27 { // the file grows, and is then mostly garbage
+				e.Keys = append(e.Keys, &durable.Key{Key: "large", State: make([]byte, (27-i)*5000)})
 			}
 			model, _ = model.Apply(e.Term, e)
 			h.states = append(h.states, snapshotOf(model))
 			if _, err := consensus.Reply[*consensus.Proposed](r.ask(consensus.NewPropose(e)), nil); err != nil {
 				t.Fatal(err)
 			}
-			if acked++; i == 30 {
-				r.run(40*time.Second, func() bool { return false })
+			if acked++; i == 12 || i == 33 {
+				r.states.UseSorted()
+				r.run(10*time.Second, func() bool { return false })
 			}
 		}
 		if err := r.close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if last := slices.Collect(maps.Keys(h.moments[len(h.moments)-1].files)); len(last) != 1 || strings.HasSuffix(last[0], ".1.db") {
-		t.Fatalf("the history ends with %q, want only a state file that has replaced the first", last)
+	if last := slices.Collect(maps.Keys(h.moments[len(h.moments)-1].files)); slices.ContainsFunc(last, func(name string) bool {
+		return !strings.HasSuffix(name, ".state") && !strings.HasSuffix(name, ".seg") || strings.HasSuffix(name, ".1.seg")
+	}) {
+		t.Fatalf("the history ends with %q, want only sorted files that were merged", last)
 	}
 	return h
 }

@@ -24,6 +24,7 @@ func (f *fileStore) stateDisk(d *Disk) checkpoint.Disk {
 		d.fail(err)
 		return stateDisk{d, d.host.Life()}
 	}
+	states.Shrink()
 	states.ObserveSyncs(func(path string) {
 		if err := f.synced.note(filepath.Join(f.dir, stateDirectory), path); err != nil {
 			d.fail(err)
@@ -47,11 +48,15 @@ func (*realStates) Temp() (checkpoint.Temp, error) { return &tempFile{}, nil }
 
 func (s *realStates) Open(group string) (checkpoint.File, error) { return s.wrap(s.Disk.Open(group)) }
 
-func (s *realStates) Create(group string) (checkpoint.File, error) {
+// Create makes some files paged, as an older release would have left them. The copy of such a file can be paged again.
+func (s *realStates) Create(group string, format checkpoint.Format) (checkpoint.File, error) {
 	if s.dir != s.store.dir {
 		return nil, logstore.ErrStopped
 	}
-	return s.wrap(s.Disk.Create(group))
+	if s.disk.rand.cache.IntN(3) == 0 {
+		format = checkpoint.Paged
+	}
+	return s.wrap(s.Disk.Create(group, format))
 }
 
 func (s *realStates) wrap(file checkpoint.File, err error) (checkpoint.File, error) {
@@ -64,22 +69,29 @@ func (s *realStates) wrap(file checkpoint.File, err error) (checkpoint.File, err
 
 type realState struct {
 	checkpoint.File
-	disk    *Disk
-	commits uint64
+	disk *Disk
 }
 
 func (f *realState) Write(changes stored.Changes, head []byte) error {
 	if err := f.disk.drawPostponed(); err != nil {
 		return err
 	}
-	f.commits++
 	f.disk.host.World().Count("checkpoint")
 	return f.File.Write(changes, head)
 }
 
 func (f *realState) Size() checkpoint.Size {
-	records := f.File.Size().Records
-	return checkpoint.Size{File: records + f.commits*stateWaste, Records: records}
+	size := f.File.Size()
+	size.File, size.Unused = size.Records, 0
+	return size
+}
+
+func (f *realState) Merge(c checkpoint.Conditions) (bool, error) {
+	worked, err := f.File.Merge(c)
+	if worked {
+		f.disk.host.World().Count("merge")
+	}
+	return worked, err
 }
 
 func (f *realState) Tree() stored.Tree { return realTree{f.File.Tree(), f.disk} }
@@ -90,6 +102,8 @@ type realTree struct {
 }
 
 func (t realTree) Warm(string) bool { return t.disk.drawWarm() }
+
+func (t realTree) WarmSpan(stored.Span) bool { return t.disk.drawWarm() }
 
 // closeStates closes the state files of a process that has ended.
 func (f *fileStore) closeStates() {
@@ -119,7 +133,7 @@ func (f *fileStore) copyStates(to map[string]*stateCommit) error {
 			continue
 		}
 		c := &stateCommit{head: file.Head()}
-		to[group], err = c, errors.Join(file.Tree().Scan("", func(k, v []byte) bool {
+		to[group], err = c, errors.Join(file.Tree().Scan(stored.From(""), func(k, v []byte) bool {
 			c.records = append(c.records, stored.Change{Key: string(k), Value: v})
 			return true
 		}), file.Close())

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
@@ -14,9 +11,10 @@ import (
 
 // stateCommit is one commit of a state file. It never changes.
 type stateCommit struct {
-	records []stored.Change // in order
+	records stored.List
 	head    []byte
-	size    checkpoint.Size
+	bytes   uint64
+	commits int // since the file was published
 }
 
 // stateDisk is the disk's state files as one life sees them. It is the model of package statefile:
@@ -53,7 +51,7 @@ func (s stateDisk) Open(group string) (checkpoint.File, error) {
 	return nil, nil
 }
 
-func (s stateDisk) Create(group string) (checkpoint.File, error) {
+func (s stateDisk) Create(group string, _ checkpoint.Format) (checkpoint.File, error) {
 	return &stateFile{stateDisk: s, group: group, last: &stateCommit{}}, nil
 }
 
@@ -90,10 +88,25 @@ type stateFile struct {
 	last      *stateCommit
 }
 
-func (f *stateFile) Tree() stored.Tree     { return stateTree{f, f.last.records} }
-func (f *stateFile) Head() []byte          { return f.last.head }
-func (f *stateFile) Size() checkpoint.Size { return f.last.size }
-func (f *stateFile) Close() error          { return nil }
+func (f *stateFile) Tree() stored.Tree { return stateTree{f, f.last.records} }
+func (f *stateFile) Head() []byte      { return f.last.head }
+func (*stateFile) DropPrevious()       {}
+func (f *stateFile) Close() error      { return nil }
+
+func (f *stateFile) Size() checkpoint.Size {
+	return checkpoint.Size{File: f.last.bytes, Records: f.last.bytes}
+}
+
+// Format makes a file outdated after a few commits, so that worlds often convert files.
+func (f *stateFile) Format() checkpoint.Format {
+	const lasts = 8
+	if f.last.commits > lasts {
+		return checkpoint.Paged
+	}
+	return checkpoint.Sorted
+}
+
+func (*stateFile) Merge(checkpoint.Conditions) (bool, error) { return false, nil }
 
 func (f *stateFile) Pin(func() (checkpoint.Temp, error)) (stored.Tree, func()) {
 	return f.Tree(), func() {}
@@ -109,9 +122,6 @@ func (f *stateFile) check() error {
 	return nil
 }
 
-// stateWaste is what each commit adds to the size of a file, so that files are often copied.
-const stateWaste = 32 << 10
-
 func (f *stateFile) Write(changes stored.Changes, head []byte) error {
 	if err := f.check(); err != nil {
 		return err
@@ -119,15 +129,16 @@ func (f *stateFile) Write(changes stored.Changes, head []byte) error {
 	if err := f.disk.drawPostponed(); err != nil {
 		return err
 	}
-	next := &stateCommit{records: merge(f.last.records, changes), head: head}
-	for _, r := range next.records {
-		next.size.Records += uint64(len(r.Key) + len(r.Value))
+	before, records := f.last, f.last.records.With(changes)
+	f.last = &stateCommit{records: records, head: head, bytes: uint64(records.Size())}
+	if !f.published {
+		return nil
 	}
-	next.size.File = max(f.last.size.File, next.size.Records) + stateWaste
-	if f.last = next; f.published {
-		return f.store()
+	if growth := records.Size() - before.records.Size(); growth != changes.Growth {
+		panic(fmt.Sprintf("a checkpoint says that it adds %d bytes, and adds %d", changes.Growth, growth))
 	}
-	return nil
+	f.last.commits = before.commits + 1
+	return f.store()
 }
 
 // drawPostponed returns the error of a checkpoint that finds no room.
@@ -137,31 +148,6 @@ func (d *Disk) drawPostponed() error {
 	}
 	d.host.World().Count("checkpoint failed")
 	return fmt.Errorf("%w: no space left", checkpoint.ErrPostponed)
-}
-
-func merge(old []stored.Change, changes stored.Changes) []stored.Change {
-	byKey := map[string]stored.Change{}
-	for c := range changes {
-		if _, twice := byKey[c.Key]; twice {
-			panic(fmt.Sprintf("a checkpoint changes the key %q twice", c.Key))
-		}
-		byKey[c.Key] = c
-	}
-	merged := make([]stored.Change, 0, len(old)+len(byKey))
-	for _, key := range slices.Sorted(maps.Keys(byKey)) {
-		i, found := search(old, key)
-		if merged = append(merged, old[:i]...); found {
-			i++
-		}
-		if old = old[i:]; !byKey[key].Deleted {
-			merged = append(merged, byKey[key])
-		}
-	}
-	return append(merged, old...)
-}
-
-func search(records []stored.Change, key string) (int, bool) {
-	return slices.BinarySearchFunc(records, key, func(r stored.Change, key string) int { return strings.Compare(r.Key, key) })
 }
 
 func (f *stateFile) Publish() error {
@@ -188,35 +174,28 @@ func (f *stateFile) store() error {
 
 type stateTree struct {
 	file    *stateFile
-	records []stored.Change
+	records stored.List
 }
 
-func (t stateTree) at(i int) (k, v []byte, err error) {
-	if err := t.file.check(); err != nil || i < 0 || i >= len(t.records) {
-		return nil, nil, err
+func (t stateTree) Get(key string) (value []byte, ok bool, err error) {
+	if err := t.file.check(); err != nil {
+		return nil, false, err
 	}
-	return []byte(t.records[i].Key), t.records[i].Value, nil
+	return t.records.Get(key)
 }
 
-func (t stateTree) From(key string) (k, v []byte, err error) {
-	i, _ := search(t.records, key)
-	return t.at(i)
-}
-
-func (t stateTree) Before(key string) (k, v []byte, err error) {
-	i, _ := search(t.records, key)
-	return t.at(i - 1)
-}
-
-func (t stateTree) Walk(from string, visit func(k, v []byte) bool) error { return t.Scan(from, visit) }
-
-func (t stateTree) Scan(from string, visit func(k, v []byte) bool) error {
-	for i, _ := search(t.records, from); ; i++ {
-		if k, v, err := t.at(i); k == nil || !visit(k, v) {
-			return err
-		}
+func (t stateTree) Walk(span stored.Span, visit func(k, v []byte) bool) error {
+	if err := t.file.check(); err != nil {
+		return err
 	}
+	return t.records.Walk(span, visit)
 }
+
+func (t stateTree) Scan(span stored.Span, visit func(k, v []byte) bool) error {
+	return t.Walk(span, visit)
+}
+
+func (t stateTree) WarmSpan(stored.Span) bool { return t.file.disk.drawWarm() }
 
 func (t stateTree) Warm(string) bool { return t.file.disk.drawWarm() }
 

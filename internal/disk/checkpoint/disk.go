@@ -13,7 +13,7 @@ type Disk interface {
 	// Open returns the file of a group, nil if it has none.
 	Open(group string) (File, error)
 	// Create begins a file without records. It isn't the group's until Publish.
-	Create(group string) (File, error)
+	Create(group string, format Format) (File, error)
 	// Remove removes the file of a group, which must not be open. It is no error if there is none.
 	Remove(group string) error
 	// Temp returns an empty file that ends with Close, or with the process.
@@ -22,6 +22,17 @@ type Disk interface {
 	Free() (uint64, bool)
 }
 
+// A Format is a way to store a [File].
+type Format uint8
+
+// The formats.
+const (
+	// Paged is one bbolt file. It is used while a node may go back to a version that reads no other.
+	Paged Format = iota
+	// Sorted is layers of sorted files that never change.
+	Sorted
+)
+
 // A Temp is a temporary file.
 type Temp interface {
 	io.Writer
@@ -29,37 +40,55 @@ type Temp interface {
 	io.ReadSeekCloser
 }
 
-// A File has the records of one group, and a head. Its methods are called one at a time.
+// A File has the records of one group, and a head. Its methods are called one at a time, except for Merge.
 type File interface {
+	// Format returns how the file is stored.
+	Format() Format
 	// Tree returns the records of the last commit. They can be read until the second Write after it
 	// begins.
 	Tree() stored.Tree
+	// DropPrevious ends the Tree before the last commit at once.
+	DropPrevious()
 	// Head returns the head of the last commit.
 	Head() []byte
 	// Write commits changes and a head, all or nothing. After Publish the commit is durable. After
 	// an error that wraps [ErrPostponed] nothing has changed; after any other the file must be closed.
 	Write(changes stored.Changes, head []byte) error
 	// Pin returns the present Tree, which stays readable until release is called, also after Close. It
-	// keeps what later commits replace in a file from create. If that fails, its reads fail with
+	// may keep what later commits replace in a file from create. If that fails, its reads fail with
 	// [ErrUnpinned]. release counts as a method of the File.
 	Pin(create func() (Temp, error)) (tree stored.Tree, release func())
 	// Publish makes the file durable, and then the group's file in place of any other.
 	Publish() error
 	// Scrub verifies about so many further bytes of records, and reports whether it has reached the
-	// end. Then it has also compared their number and sum with what was written, and begins again.
+	// end. Then it has also verified the head, and begins again.
 	Scrub(bytes int) (done bool, err error)
+	// Merge does one bounded step of the work that keeps the file small and quick to read, and reports
+	// whether there was any. It may run beside the other methods. Its errors are like those of Write.
+	Merge(Conditions) (worked bool, err error)
 	// Size returns the sizes after the last commit.
 	Size() Size
 	// Close closes the file, and removes it unless it is the group's.
 	Close() error
 }
 
+// Conditions say how eagerly a file is merged.
+type Conditions struct {
+	Room    uint64 // the bytes by which it may grow meanwhile
+	Idle    bool   // it has had no checkpoint for a while
+	Cramped bool   // the node refuses growth until it has more room
+}
+
 // Size has the sizes of a file in bytes.
 type Size struct {
 	File    uint64 // on the disk
-	Used    uint64 // without the free pages
-	Records uint64 // that the records need in full pages
-	Written uint64 // by the last commit
+	Unused  uint64 // the free pages of a Paged file
+	Records uint64 // the sum of stored.SizeOf
+	// Previous and Pinned are further bytes on the disk, which only the Tree before the last commit
+	// needs, or only pins.
+	Previous, Pinned uint64
+	// Layers is the number of places in which a search has to look.
+	Layers int
 }
 
 // ErrPostponed is wrapped by the error of a write that may succeed later, because the disk is full.

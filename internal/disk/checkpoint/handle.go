@@ -108,7 +108,7 @@ func (h *Handle) Discard() error { return h.locked((*group).discard) }
 // and the records.
 func (h *Handle) Import(next Checkpoint, m stored.Machine, snapshot io.Reader) (last *Checkpoint, err error) {
 	s := h.group.store
-	file, err := s.disk.Create(h.group.name)
+	file, err := s.create(h.group.name)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (h *Handle) Import(next Checkpoint, m stored.Machine, snapshot io.Reader) (
 
 // publish makes a file with all records the first one of the group. It closes it after an error.
 func (g *group) publish(file File, next *Checkpoint) error {
-	err := file.Write(slices.Values([]stored.Change{}), next.encode())
+	err := file.Write(stored.Changes{}, next.encode())
 	if err == nil {
 		err = file.Publish()
 	}
@@ -211,7 +211,8 @@ func (g *group) write(c *Commit) error {
 	}
 	switch {
 	case err == nil:
-		g.upkeep.written, g.upkeep.changed = true, true
+		g.upkeep.written = true
+		g.store.noteWritten(g)
 		g.extendCopy(c.changes)
 	case !errors.Is(err, ErrPostponed):
 		err = g.damaged(err)
@@ -224,12 +225,12 @@ const partBytes = 2 << 20
 
 // writeFirst writes a state that was all in memory, and so may be large.
 func (g *group) writeFirst(c *Commit) error {
-	file, err := g.store.disk.Create(g.name)
+	file, err := g.store.create(g.name)
 	if err != nil {
 		return err
 	}
 	var next part
-	for change := range c.changes {
+	for change := range c.changes.All() {
 		if !next.add(change) {
 			if err := next.writeTo(file); err != nil {
 				return errors.Join(err, file.Close())
@@ -242,9 +243,9 @@ func (g *group) writeFirst(c *Commit) error {
 	return g.publish(file, &c.next)
 }
 
-// part collects changes for one transaction.
+// part collects new records for one transaction.
 type part struct {
-	changes []stored.Change
+	changes stored.List
 	bytes   int
 }
 
@@ -259,5 +260,5 @@ func (p *part) add(c stored.Change) bool {
 func (p *part) writeTo(file File) error {
 	changes := p.changes
 	*p = part{}
-	return file.Write(slices.Values(changes), nil)
+	return file.Write(stored.Changes{Sorted: slices.Values(changes), Growth: changes.Size()}, nil)
 }

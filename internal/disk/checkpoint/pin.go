@@ -19,6 +19,7 @@ type pin struct {
 	release  func()      // nil once it has ended; the group's lock guards it
 	kept     bool        // it outlasts the group's file
 	detached atomic.Bool // that file was discarded
+	givenUp  atomic.Bool // it has taken too much room
 }
 
 func (s *Store) pin(ref *logbase.SnapshotRef, kept bool) (*pin, error) {
@@ -65,6 +66,18 @@ func (g *group) unpin(p *pin) {
 	}
 }
 
+// giveUpKept ends the pins of backups. A backup can be tried again, while a checkpoint that fails
+// makes its partition refuse writes.
+func (g *group) giveUpKept() {
+	for _, p := range slices.Clone(g.pins) {
+		if p.kept {
+			p.givenUp.Store(true)
+			g.unpin(p)
+			g.store.scratch.refused.Add(1)
+		}
+	}
+}
+
 // WriteTo writes the data of the checkpoint's snapshot.
 func (p *pin) WriteTo(to io.Writer) (int64, error) {
 	size := new(byteCount)
@@ -74,6 +87,9 @@ func (p *pin) WriteTo(to io.Writer) (int64, error) {
 		if fault := stored.Catch(func() { err = p.group.store.export.Export(p.Records, p.Head, to) }); fault != nil {
 			err = fault
 		}
+	}
+	if err != nil && p.givenUp.Load() {
+		err = fmt.Errorf("%w: %w", ErrUnpinned, errNoRoom)
 	}
 	return int64(*size), err
 }

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 
 	"github.com/hupe1980/rivven-cluster/actors"
@@ -14,7 +15,7 @@ const scratchStep = 256 << 10
 // errNoRoom is the error of a temporary file that would take the disk's reserve.
 var errNoRoom = errors.New("the disk has only the room that checkpoints need: delete data, or give the node more disk")
 
-// scratch counts the bytes of temporary files: snapshots, pages that pins have saved, and copies.
+// scratch counts the bytes of temporary files: snapshots, what pins keep, and copies.
 // They may use all of the disk but the reserve. So that they also work on a disk that is nearly full,
 // together they may always have a quarter of the reserve, and one snapshot may have any size.
 type scratch struct {
@@ -45,7 +46,7 @@ func (s *Store) Free() (uint64, bool) {
 }
 
 // Cramped reports whether the disk has too little room for states to grow. It must keep the reserve,
-// and room for a copy of the largest state, which both a smaller file and a snapshot need. Temporary
+// and room for a copy of the largest state, which a snapshot and a conversion need. Temporary
 // files are what that room is for, so they don't make the disk cramped.
 func (s *Store) Cramped() bool {
 	room, c := roomForCopy(s.largest.Load()), &s.scratch
@@ -53,6 +54,28 @@ func (s *Store) Cramped() bool {
 	defer c.mu.Unlock()
 	free, known := c.disk.Free()
 	return known && free+min(c.bytes, room+c.reserve/4) < room+c.reserve
+}
+
+func (s *Store) freeBytes() uint64 {
+	if free, known := s.disk.Free(); known {
+		return free
+	}
+	return math.MaxUint64
+}
+
+// overflows reports whether the temporary files take more of the reserve than they may.
+func (c *scratch) overflows(free uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return free < c.reserve && c.bytes > c.reserve/4
+}
+
+// roomToMerge returns what the disk has beyond its reserve. Only merges give room back, so they may
+// always use half of what is free.
+func (c *scratch) roomToMerge(free uint64) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return max(free-min(free, c.reserve), free/2)
 }
 
 func roomForCopy(records uint64) uint64 { return records + records/2 }
@@ -79,6 +102,12 @@ func (c *scratch) add(bytes int64) {
 	defer c.mu.Unlock()
 	c.bytes += uint64(bytes)
 	c.size.Set(float64(c.bytes))
+}
+
+// set changes a size that is counted.
+func (c *scratch) set(counted *uint64, bytes uint64) {
+	c.add(int64(bytes) - int64(*counted))
+	*counted = bytes
 }
 
 // temp is a temporary file that is counted.

@@ -26,12 +26,15 @@ type Store struct {
 	meter  meters
 
 	enabled atomic.Bool
+	sorted  atomic.Bool   // see UseSorted
 	largest atomic.Uint64 // the highest Size.Records at the last Tend
 
-	mu     sync.Mutex
-	groups []*group // in the order in which they were first used
-	byName map[string]*group
-	closed bool
+	mu         sync.Mutex
+	groups     []*group // in the order in which they were first used
+	byName     map[string]*group
+	closed     bool
+	written    []merger // the files that have got a checkpoint since the last Tend
+	conversion Conversion
 
 	scratch scratch
 	tending tending
@@ -39,12 +42,13 @@ type Store struct {
 
 type meters struct {
 	checkpoints actors.Counter
-	compactions actors.Counter
 	damaged     actors.Counter
 	fileBytes   actors.Gauge
+	layers      actors.Gauge
+	unconverted actors.Gauge
 	exported    actors.Counter
 	imported    actors.Counter
-	compacted   actors.Counter
+	converted   actors.Counter
 	scrubbed    actors.Counter
 }
 
@@ -55,16 +59,17 @@ func New(disk Disk, export stored.Exporter, m actors.Metrics) *Store {
 	}
 	s := &Store{disk: disk, export: export, byName: map[string]*group{}, meter: meters{
 		checkpoints: m.Counter("rivven_state_checkpoints_total", "Checkpoints that were written to state files."),
-		compactions: m.Counter("rivven_state_compactions_total", "State files that were replaced with a smaller copy."),
 		damaged:     m.Counter("rivven_state_damaged_total", "State files in which damage was found."),
 		fileBytes:   m.Gauge("rivven_state_file_bytes", "Size of the state files of running replicas."),
+		layers:      m.Gauge("rivven_state_layers", "The highest number of layers in a state file."),
+		unconverted: m.Gauge("rivven_state_unconverted_bytes", "Records that are still in state files of the format before feature level 5."),
 		exported:    streamed("export"),
 		imported:    streamed("import"),
-		compacted:   streamed("compaction"),
+		converted:   streamed("conversion"),
 		scrubbed:    streamed("scrub"),
 	}}
 	s.scratch.disk = disk
-	s.scratch.size = m.Gauge("rivven_state_temporary_bytes", "Size of temporary files: snapshots, smaller copies of state files, and pages that a backup still needs.")
+	s.scratch.size = m.Gauge("rivven_state_temporary_bytes", "Size of temporary files: snapshots, a state file that is being converted, and what only a backup still needs.")
 	s.scratch.refused = m.Counter("rivven_state_temporary_refused_total", "Temporary files that were given up because they would have taken the disk's reserve.")
 	return s
 }
@@ -91,6 +96,17 @@ func (s *Store) Enable() {
 			g.wakeOwner()
 		}
 	}
+}
+
+// UseSorted makes new files [Sorted], and begins to convert the others. Like Enable, it is called when
+// no node may go back to a version that can't read them.
+func (s *Store) UseSorted() { s.sorted.Store(true) }
+
+func (s *Store) create(group string) (File, error) {
+	if s.sorted.Load() {
+		return s.disk.Create(group, Sorted)
+	}
+	return s.disk.Create(group, Paged)
 }
 
 func (s *Store) all() []*group {
@@ -242,6 +258,7 @@ func (g *group) close() (err error) {
 		g.unpin(g.pins[0])
 	}
 	g.abandonCopy()
+	g.store.scratch.set(&g.upkeep.held, 0)
 	if g.file != nil {
 		err = g.file.Close()
 	}

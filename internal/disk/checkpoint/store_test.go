@@ -27,7 +27,7 @@ func check(t *testing.T, err error) {
 
 // node is a store with real files, on a disk that has a capacity and counts what is done to it.
 type node struct {
-	checkpoint.Disk
+	*statefile.Disk
 	t        *testing.T
 	dir      string
 	capacity uint64 // 0: unknown
@@ -36,19 +36,40 @@ type node struct {
 	created  map[string]int // files, by group
 }
 
-func newNode(t *testing.T) *node {
-	n := &node{t: t, dir: t.TempDir(), created: map[string]int{}, now: time.Second}
+func newNode(t *testing.T) *node { return openNode(t, memoryDir(t)) }
+
+// memoryDir is in memory where that is possible, because each checkpoint is synced.
+func memoryDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "checkpoint")
+	if err != nil {
+		dir = t.TempDir()
+	}
+	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
+	return dir
+}
+
+func openNode(t *testing.T, dir string) *node {
+	n := &node{t: t, dir: dir, created: map[string]int{}, now: time.Second}
 	var err error
-	n.Disk, err = statefile.OpenDisk(n.dir, nil, 64<<10, actors.NoMetrics)
+	n.Disk, err = statefile.OpenDisk(n.dir, []string{"g"}, 64<<10, actors.NoMetrics)
 	check(t, err)
 	n.store = checkpoint.New(n, n, actors.NoMetrics)
 	t.Cleanup(func() { check(t, n.store.Close()) })
 	return n
 }
 
-func (n *node) Create(group string) (checkpoint.File, error) {
+func inBothFormats(t *testing.T, test func(*testing.T, *node)) {
+	t.Run("paged", func(t *testing.T) { test(t, newNode(t)) })
+	t.Run("sorted", func(t *testing.T) {
+		n := newNode(t)
+		n.store.UseSorted()
+		test(t, n)
+	})
+}
+
+func (n *node) Create(group string, format checkpoint.Format) (checkpoint.File, error) {
 	n.created[group]++
-	return n.Disk.Create(group)
+	return n.Disk.Create(group, format)
 }
 
 func (n *node) Free() (uint64, bool) {
@@ -66,7 +87,7 @@ func (n *node) size(pattern string) (bytes uint64) {
 }
 
 func (*node) Export(base *stored.Version, _ []byte, to io.Writer) (err error) {
-	base.Scan("", func(k, v []byte) bool {
+	base.Scan(stored.From(""), func(k, v []byte) bool {
 		_, err = to.Write(slices.Concat(k, v))
 		return err == nil
 	})
@@ -88,30 +109,34 @@ func (files) Open(logbase.SnapshotRef) (io.ReadCloser, error) { return nil, os.E
 // group is a machine whose next checkpoint has the changes that a test gives it.
 type group struct {
 	stored.Machine
-	node     *node
-	handle   *checkpoint.Handle
-	base     *stored.Version
-	ref      logbase.SnapshotRef
-	keyBytes int
-	changes  []stored.Change
+	node    *node
+	handle  *checkpoint.Handle
+	base    *stored.Version
+	ref     logbase.SnapshotRef
+	changes stored.Changes
+	model   stored.List
 }
 
-func (n *node) group(name string, keyBytes int) *group {
+func (n *node) group(name string) *group {
 	handle, err := n.store.Open(name, func() {})
 	check(n.t, err)
-	return &group{node: n, handle: handle, ref: logbase.SnapshotRef{Group: name}, keyBytes: keyBytes}
+	return &group{node: n, handle: handle, ref: logbase.SnapshotRef{Group: name}}
 }
 
-func (g *group) Freeze() ([]byte, stored.Changes) { return nil, slices.Values(g.changes) }
+func (g *group) Freeze() ([]byte, stored.Changes) { return nil, g.changes }
 
 // set writes a checkpoint that gives keys values of a size, or deletes them if that is 0.
 func (g *group) set(first, count, size int) {
 	g.node.t.Helper()
 	g.ref.Index++
-	g.changes = nil
+	var changes []stored.Change
 	for i := range count {
-		g.changes = append(g.changes, stored.Change{Key: fmt.Sprintf("k%0*d", g.keyBytes-1, first+i), Value: bytes.Repeat([]byte{byte(g.ref.Index)}, size), Deleted: size == 0})
+		changes = append(changes, stored.Change{Key: fmt.Sprintf("k%09d", first+i), Value: bytes.Repeat([]byte{byte(g.ref.Index)}, size), Deleted: size == 0})
 	}
+	before := g.model.Size()
+	g.changes.Sorted = slices.Values(changes)
+	g.model = g.model.With(g.changes)
+	g.changes.Growth = g.model.Size() - before
 	commit := g.handle.Prepare(g, g.base, nil, 1)
 	var err error
 	g.ref, err = commit.Write(g.ref)
@@ -138,151 +163,115 @@ func readAll(data io.ReadCloser) ([]byte, error) {
 	return all, errors.Join(err, data.Close())
 }
 
-// wasteful returns a group whose file has 2 MB, and almost no records.
-func (n *node) wasteful(name string) *group {
-	g := n.group(name, 10)
-	g.set(0, 2000, 1000)
-	g.set(10, 1990, 0)
-	return g
+func TestDeletesGiveRoomBackToAFullDisk(t *testing.T) {
+	inBothFormats(t, func(t *testing.T, n *node) {
+		g := n.group("g")
+		g.set(0, 4000, 1000)
+		g.set(10, 3990, 0)
+		n.capacity = n.size("*") + 100<<10
+		n.store.SetReserve(1 << 20)
+		n.tend(3 * time.Second)
+		if size := n.size("*"); size > 100<<10 || n.store.Cramped() {
+			t.Errorf("the files still have %d bytes", size)
+		}
+	})
 }
 
-// Pages with long keys are so empty that even a new file has three times its records.
-func TestFileThatCannotShrinkIsCopiedOnce(t *testing.T) {
-	n := newNode(t)
-	long := n.group("long", 1000)
-	long.set(0, 2000, 100)
-	n.wasteful("other")
-	n.tend(5 * time.Second)
-	for i := range 5 {
-		long.set(i, 1, 100)
+func TestIdleStoreWritesNothing(t *testing.T) {
+	n, syncs := newNode(t), 0
+	n.ObserveSyncs(func(string) { syncs++ })
+	n.store.UseSorted()
+	g := n.group("g")
+	for i := range 3 {
+		g.set(i, 10, 100)
+	}
+	n.tend(10 * time.Second)
+	syncs = 0
+	for range 3600 {
+		for range 5 { // as the timers of a leader do
+			g.base.Walk(stored.From(""), func(_, _ []byte) bool { return false })
+		}
 		n.tend(time.Second)
 	}
-	if copies := n.created["long"] - 1; copies != 1 {
-		t.Fatalf("the file was copied %d times, want once", copies)
-	}
-	long.set(100, 1900, 0)
-	n.tend(time.Minute)
-	if size := n.size("*"); size > 1<<20 {
-		t.Errorf("both files have %d bytes after most keys were deleted", size)
-	}
-}
-
-// The sweep of a split empties a file over many checkpoints.
-func TestShrinkingFileIsCopiedAtTheEnd(t *testing.T) {
-	for _, cramped := range []bool{false, true} {
-		n := newNode(t)
-		g := n.group("g", 10)
-		g.set(0, 6400, 1000)
-		if cramped {
-			n.capacity = 64 << 20
-			n.store.SetReserve(n.capacity)
-		}
-		for first := 0; first < 6000; first += 400 {
-			n.tend(2 * time.Second)
-			g.set(first, 400, 0)
-		}
-		if early := n.created["g"] - 1; early > 0 != cramped {
-			t.Errorf("cramped %v: %d copies were made while the file was shrinking", cramped, early)
-		}
-		for i := range 10 { // these records don't put the copy off
-			n.tend(time.Second)
-			g.set(0, 400, i%2*1000)
-		}
-		if size := n.size("*"); size > 3<<20 {
-			t.Errorf("cramped %v: the file still has %d bytes", cramped, size)
-		}
-	}
-}
-
-func TestPinnedFileLetsOthersShrink(t *testing.T) {
-	n := newNode(t)
-	first := n.group("first", 10)
-	first.set(0, 12_000, 1000)
-	first.set(3000, 9000, 0)
-	n.wasteful("second")
-	for n.created["first"] == 1 {
-		n.tend(1)
-	}
-	kept := first.keep()
-	n.tend(time.Minute)
-	if size := n.size("second.*"); size > 512<<10 {
-		t.Errorf("the second file has %d bytes", size)
-	}
-	check(t, kept.Close())
-	n.tend(time.Minute)
-	if size := n.size("first.*"); size > 7<<20 || n.created["first"] != 2 {
-		t.Errorf("the first file has %d bytes after %d copies", size, n.created["first"]-1)
+	if syncs > 0 {
+		t.Errorf("%d syncs in an idle hour", syncs)
 	}
 }
 
 func TestKeptSnapshotsTakeRoomOneAtATime(t *testing.T) {
 	const groups, size, reserve = 4, 1 << 20, 1 << 20
-	n := newNode(t)
-	var all []*group
-	var want [][]byte
-	for i := range groups {
-		g := n.group(fmt.Sprint("g", i), 10)
-		g.set(0, size/1000, 1000)
-		all, want = append(all, g), append(want, g.snapshot())
-	}
-	n.tend(time.Second)
-	n.store.SetReserve(reserve)
-	n.capacity = n.size("*") + 2*size + reserve
-	var kept []io.ReadCloser
-	for _, g := range all {
-		kept = append(kept, g.keep())
-		for i := range 3 { // the third one reuses pages of the kept checkpoint
-			g.set(10*i, 10, 1000)
+	inBothFormats(t, func(t *testing.T, n *node) {
+		var all []*group
+		var want [][]byte
+		for i := range groups {
+			g := n.group(fmt.Sprint("g", i))
+			g.set(0, size/1000, 1000)
+			all, want = append(all, g), append(want, g.snapshot())
 		}
-	}
-	for i, data := range kept {
-		first := make([]byte, 1)
-		_, err := data.Read(first)
-		check(t, err)
-		if temporary := n.size("*.tmp"); temporary > 3*size/2 || n.store.Cramped() {
-			t.Errorf("temporary files have %d bytes, and the disk is cramped: %v", temporary, n.store.Cramped())
+		n.tend(time.Second)
+		n.store.SetReserve(reserve)
+		n.capacity = n.size("*") + 2*size + reserve
+		var kept []io.ReadCloser
+		for _, g := range all {
+			kept = append(kept, g.keep())
+			for i := range 3 { // the third one reuses pages of the kept checkpoint
+				g.set(10*i, 10, 1000)
+			}
 		}
-		if rest, err := readAll(data); err != nil || !bytes.Equal(slices.Concat(first, rest), want[i]) {
-			t.Errorf("group %d has another snapshot: %v", i, err)
+		for i, data := range kept {
+			first := make([]byte, 1)
+			_, err := data.Read(first)
+			check(t, err)
+			if temporary := n.size("*.tmp"); temporary > 3*size/2 || n.store.Cramped() {
+				t.Errorf("temporary files have %d bytes, and the disk is cramped: %v", temporary, n.store.Cramped())
+			}
+			if rest, err := readAll(data); err != nil || !bytes.Equal(slices.Concat(first, rest), want[i]) {
+				t.Errorf("group %d has another snapshot: %v", i, err)
+			}
 		}
-	}
-	if temporary := n.size("*.tmp"); temporary > 0 {
-		t.Errorf("%d bytes of temporary files are left", temporary)
-	}
+		if temporary := n.size("*.tmp"); temporary > 0 {
+			t.Errorf("%d bytes of temporary files are left", temporary)
+		}
+	})
 }
 
 func TestKeptSnapshotOutlastsGrowthAndItsReplica(t *testing.T) {
-	n := newNode(t)
-	g := n.group("g", 10)
-	g.set(0, 300, 1000)
-	want, kept := g.snapshot(), g.keep()
-	for i := range 4 {
-		g.set(100+i*10, 2000<<i, 500)
-	}
-	check(t, n.store.Remove("g"))
-	if got, err := readAll(kept); err != nil || !bytes.Equal(got, want) || n.size("*") > 0 {
-		t.Errorf("the snapshot has %d bytes, want %d, and %d are left on the disk: %v", len(got), len(want), n.size("*"), err)
-	}
+	inBothFormats(t, func(t *testing.T, n *node) {
+		g := n.group("g")
+		g.set(0, 300, 1000)
+		want, kept := g.snapshot(), g.keep()
+		for i := range 4 {
+			g.set(100+i*10, 2000<<i, 500)
+		}
+		n.tend(time.Minute)
+		check(t, n.store.Remove("g"))
+		if got, err := readAll(kept); err != nil || !bytes.Equal(got, want) || n.size("*") > 0 {
+			t.Errorf("the snapshot has %d bytes, want %d, and %d are left on the disk: %v", len(got), len(want), n.size("*"), err)
+		}
+	})
 }
 
 // The backup fails, and the partition goes on.
 func TestKeptSnapshotDoesNotTakeTheReserve(t *testing.T) {
-	const reserve = 1 << 20
-	n := newNode(t)
-	g := n.group("g", 10)
-	for range 2 {
-		g.set(0, 2000, 1000)
-	}
-	n.store.SetReserve(reserve)
-	n.capacity = n.size("*") + reserve + reserve/2
-	kept := g.keep()
-	for range 2 {
-		g.set(0, 2000, 1000)
-	}
-	if _, err := readAll(kept); !errors.Is(err, checkpoint.ErrUnpinned) || g.handle.Err() != nil {
-		t.Errorf("the read ends with %v, and the replica is told %v", err, g.handle.Err())
-	}
-	if len(g.snapshot()) < 2000*1000 {
-		t.Error("a disk without room beyond its reserve gives no snapshot")
-	}
+	const reserve = 6 << 20
+	inBothFormats(t, func(t *testing.T, n *node) {
+		g := n.group("g")
+		for range 2 {
+			g.set(0, 2000, 1000)
+		}
+		n.tend(time.Minute)
+		n.store.SetReserve(reserve)
+		n.capacity = n.size("*") + reserve + 1<<20
+		kept := g.keep()
+		for range 2 {
+			g.set(0, 2000, 1000)
+			n.tend(time.Minute)
+		}
+		if _, err := readAll(kept); !errors.Is(err, checkpoint.ErrUnpinned) || g.handle.Err() != nil {
+			t.Errorf("the read ends with %v, and the replica is told %v", err, g.handle.Err())
+		}
+		if len(g.snapshot()) < 2000*1000 {
+			t.Error("a disk without room beyond its reserve gives no snapshot")
+		}
+	})
 }

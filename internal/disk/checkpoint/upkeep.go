@@ -2,10 +2,8 @@ package checkpoint
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 )
 
@@ -13,22 +11,8 @@ const (
 	// tendInterval is the time between two looks at all files.
 	tendInterval = time.Second
 
-	// A file is replaced with a copy when it has more than wasteFactor times what its records need.
-	// bbolt fills its pages by a half to three quarters.
-	wasteFactor = 2.25
-	wasteBytes  = 256 << 10
-	// Long keys and some sizes of values fill pages far less. A file whose last copy needed more than
-	// wasteFactor is copied again only when it has regainFactor times that.
-	regainFactor = 1.25
-	// busyFor is for how long after a checkpoint the free pages for the next one are no waste.
-	busyFor = 30 * time.Second
-	// A file that is losing its records is copied only when it has lost few for shrinkPause: less than
-	// wasteBytes, or than one in shrinkShare. An earlier copy would be of records that are about to go.
-	shrinkPause = 5 * time.Second
-	shrinkShare = 256
-	// copyPause is the time between two parts of a copy, and copyRetry that after a failure.
-	copyPause = 10 * time.Millisecond
-	copyRetry = time.Minute
+	// idleAfter is how long after its last checkpoint a file counts as idle.
+	idleAfter = 5 * time.Second
 
 	// A file is scrubbed firstScrub after it was opened, and then every scrubInterval, in parts.
 	firstScrub    = 10 * time.Minute
@@ -43,32 +27,29 @@ type tending struct {
 	copying   *group
 	copyAt    time.Duration // of its next part
 	scrubbing *group
-	low       *lowered.Limits
 	scrubAt   time.Duration // of its next part
+	merging   merging
+	low       *lowered.Limits
 }
 
 // upkeep is what is done for an open file in the background.
 type upkeep struct {
-	written   bool          // since the last look
-	busyUntil time.Duration // see busyFor
-	copyAt    time.Duration // the earliest time of the next copy
-	scrubAt   time.Duration // 0 before the first look
+	written bool          // since the last look
+	idleAt  time.Duration // see idleAfter
+	scrubAt time.Duration // 0 before the first look
+	mergeAt time.Duration // the earliest time of the next merge
+	held    uint64        // what only older trees need, which is counted as a temporary file
 
-	records      uint64        // Size.Records at the last look without waste, or when it has last shrunk since
-	shrinksUntil time.Duration // see shrinkPause
-
-	changed bool    // by a checkpoint since the last copy began
-	needs   float64 // the bytes that the last copy used for each byte of its records; 0 before the first
-
-	copy     File   // nil unless a copy is being made
-	copiedTo string // it has the records below this key
-	copied   uint64 // the size with which it is counted as a temporary file
+	copy     File          // nil unless the file is being converted
+	copyAt   time.Duration // the earliest time of the next attempt
+	copiedTo string        // the copy has the records below this key
+	copied   uint64        // the size with which it is counted as a temporary file
 }
 
 // LowerLimits must be called by the goroutine that calls [Store.Tend].
 func (s *Store) LowerLimits(low *lowered.Limits) { s.tending.low = low }
 
-// Tend does the next bounded step of copying or scrubbing a file, and returns the time until it is
+// Tend does the next bounded step of merging, converting and scrubbing files, and returns the time until it is
 // to be called again. now is that of a monotonic clock. Only one goroutine may call it at a time.
 func (s *Store) Tend(now time.Duration) time.Duration {
 	t := &s.tending
@@ -86,7 +67,7 @@ func (s *Store) Tend(now time.Duration) time.Duration {
 			t.scrubbing, t.lookAt = nil, min(t.lookAt, t.scrubAt)
 		}
 	}
-	next := t.lookAt
+	next := min(t.lookAt, now+s.merge(now))
 	if t.copying != nil {
 		next = min(next, t.copyAt)
 	}
@@ -108,60 +89,65 @@ func (e *earliest) offer(g *group, due time.Duration) {
 	}
 }
 
-// look measures all files, and chooses the next one to copy and the next one to scrub.
+// survey is what a look finds out about all files.
+type survey struct {
+	free            uint64 // on the disk; the highest number if that is unknown
+	total, largest  uint64
+	layers          int
+	conversion      Conversion
+	toCopy, toScrub earliest
+}
+
+// look measures all files, and chooses the work for the next second.
 func (s *Store) look(now time.Duration) {
-	var total, largest uint64
-	var toCopy, toScrub earliest
-	t := &s.tending
+	t, found := &s.tending, survey{free: s.freeBytes()}
 	for _, g := range s.all() {
-		g.step(now, func(g *group, _ time.Duration) bool {
-			size, u := g.file.Size(), &g.upkeep
-			total, largest = total+size.File, max(largest, size.Records)
-			if u.written {
-				u.written, u.busyUntil = false, now+busyFor
-			}
-			if u.scrubAt == 0 {
-				u.scrubAt = now + t.low.Duration(lowered.ScrubInterval, firstScrub)
-			}
-			wasteful := u.isWasteful(size, now)
-			u.noteRecords(size.Records, wasteful, now)
-			due := wasteful && (now >= u.shrinksUntil || s.Cramped())
-			if now >= u.copyAt && len(g.pins) == 0 && (u.copy != nil || due) {
-				toCopy.offer(g, u.copyAt)
-			}
-			if now >= u.scrubAt {
-				toScrub.offer(g, u.scrubAt)
-			}
-			return true
-		})
+		g.step(now, found.add)
 	}
-	t.copying, t.scrubbing = cmp.Or(t.copying, toCopy.group), cmp.Or(t.scrubbing, toScrub.group)
-	s.largest.Store(largest)
-	s.meter.fileBytes.Set(float64(total))
+	t.copying, t.scrubbing = cmp.Or(t.copying, found.toCopy.group), cmp.Or(t.scrubbing, found.toScrub.group)
+	s.largest.Store(found.largest)
+	s.meter.fileBytes.Set(float64(found.total))
+	s.meter.layers.Set(float64(found.layers))
+	s.meter.unconverted.Set(float64(found.conversion.Bytes))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conversion = found.conversion
 }
 
-// noteRecords finds out whether the file is shrinking. A wasteful file must get smaller each time, so
-// records that come and go can't put its copy off for ever.
-func (u *upkeep) noteRecords(records uint64, wasteful bool, now time.Duration) {
-	shrinks := records+max(wasteBytes, records/shrinkShare) < u.records
-	if shrinks {
-		u.shrinksUntil = now + shrinkPause
+func (s *survey) add(g *group, now time.Duration) (done bool) {
+	size, u, t := g.file.Size(), &g.upkeep, &g.store.tending
+	s.total, s.layers = s.total+size.File, max(s.layers, size.Layers)
+	s.largest = max(s.largest, size.Records+uint64(len(g.file.Head())))
+	if u.written || g.unsettled {
+		u.written, u.idleAt = false, now+idleAfter
 	}
-	if shrinks || !wasteful {
-		u.records = records
+	if u.scrubAt == 0 {
+		u.scrubAt = now + t.low.Duration(lowered.ScrubInterval, firstScrub)
 	}
+	if now >= u.scrubAt {
+		s.toScrub.offer(g, u.scrubAt)
+	}
+	if g.file.Format() == Paged {
+		s.addPaged(g, size, now)
+	} else if size.Layers > 0 && now >= u.mergeAt {
+		t.merging.add(merger{g, g.file, now >= u.idleAt})
+	}
+	g.releaseOldTrees(size, s.free, now)
+	return true
 }
 
-// isWasteful reports whether a copy of the file would be much smaller.
-func (u *upkeep) isWasteful(size Size, now time.Duration) bool {
-	if u.needs != 0 && !u.changed {
-		return false
+// releaseOldTrees gives back the room of what merges have replaced, unless it is still needed.
+func (g *group) releaseOldTrees(size Size, free uint64, now time.Duration) {
+	if lastWrite := g.upkeep.idleAt - idleAfter; size.Previous > 0 && now >= lastWrite+tendInterval {
+		g.previous.Retire()
+		g.file.DropPrevious()
+		size = g.file.Size()
 	}
-	allowed := uint64(max(wasteFactor, regainFactor*u.needs)*float64(size.Records)) + wasteBytes
-	if now < u.busyUntil {
-		allowed += 2 * min(size.Written, size.Records)
+	scratch := &g.store.scratch
+	scratch.set(&g.upkeep.held, size.Previous+size.Pinned)
+	if size.Pinned > 0 && scratch.overflows(free) {
+		g.giveUpKept()
 	}
-	return size.File > allowed
 }
 
 // step calls f if the group has a sound, open file. It reports whether the work on it has ended.
@@ -187,103 +173,4 @@ func (g *group) scrubPart(now time.Duration) (done bool) {
 		g.upkeep.scrubAt = now + low.Duration(lowered.ScrubInterval, scrubInterval)
 	}
 	return done
-}
-
-// copyPart copies further records to a new file, which replaces the old one once it has all.
-// Checkpoints go on meanwhile, and are written to both.
-func (g *group) copyPart(now time.Duration) (done bool) {
-	u := &g.upkeep
-	u.copyAt = now + copyRetry
-	if u.copy == nil {
-		if free, known := g.store.disk.Free(); known && free < roomForCopy(g.file.Size().Records) {
-			return true
-		}
-		file, err := g.store.disk.Create(g.name)
-		if err != nil {
-			return true
-		}
-		u.copy, u.copiedTo, u.changed = file, "", false
-	}
-	var next part
-	from, complete := u.copiedTo, true
-	if stored.Catch(func() {
-		g.last.Records.Scan(from, func(k, v []byte) bool {
-			complete = next.add(stored.Change{Key: string(k), Value: v}) && next.bytes < g.store.tending.low.Int(lowered.CopyPartBytes, partBytes)
-			u.copiedTo = string(k) + "\x00"
-			return complete
-		})
-	}) != nil {
-		g.abandonCopy()
-		return true
-	}
-	g.store.meter.compacted.Add(uint64(next.bytes))
-	if next.bytes > 0 && next.writeTo(u.copy) != nil {
-		g.abandonCopy()
-		return true
-	}
-	g.countCopy(u.copy.Size().File)
-	switch {
-	case !complete:
-		return false
-	case len(g.pins) > 0 || g.unsettled: // other files have their turn meanwhile
-		u.copyAt = now + copyPause
-	default:
-		g.switchToCopy(now)
-	}
-	return true
-}
-
-// countCopy counts the copy as a temporary file of a size.
-func (g *group) countCopy(bytes uint64) {
-	g.store.scratch.add(int64(bytes) - int64(g.upkeep.copied))
-	g.upkeep.copied = bytes
-}
-
-// extendCopy makes the changes of a checkpoint in the part that is copied already.
-func (g *group) extendCopy(changes stored.Changes) {
-	u := &g.upkeep
-	if u.copy == nil {
-		return
-	}
-	copied := func(yield func(stored.Change) bool) {
-		for c := range changes {
-			if c.Key < u.copiedTo && !yield(c) {
-				return
-			}
-		}
-	}
-	var err error
-	if fault := stored.Catch(func() { err = u.copy.Write(copied, nil) }); fault != nil || err != nil {
-		g.abandonCopy()
-	}
-}
-
-// switchToCopy replaces the file. Both have the same checkpoint, so a crash may leave either.
-func (g *group) switchToCopy(now time.Duration) {
-	u := &g.upkeep
-	if u.copy.Write(slices.Values([]stored.Change{}), g.file.Head()) != nil {
-		g.abandonCopy()
-		return
-	}
-	if err := u.copy.Publish(); err != nil {
-		g.abandonCopy()
-		_ = g.damaged(err) // it is unknown which file the next start finds
-		return
-	}
-	g.previous.Retire()
-	g.last.Records.Replace(u.copy.Tree())
-	_ = g.file.Close() // the next start removes it otherwise
-	g.file, u.copy, u.copyAt = u.copy, nil, now
-	g.countCopy(0)
-	size := g.file.Size()
-	u.needs = max(float64(size.Used-min(size.Used, wasteBytes))/float64(max(size.Records, 1)), 1)
-	g.store.meter.compactions.Add(1)
-}
-
-func (g *group) abandonCopy() {
-	if u := &g.upkeep; u.copy != nil {
-		_ = u.copy.Close() // the next start removes it otherwise
-		u.copy, u.changed = nil, true
-		g.countCopy(0)
-	}
 }

@@ -26,8 +26,44 @@ type Change struct {
 	Deleted bool
 }
 
-// Changes has each key at most once. Runs of ascending keys are written fastest.
-type Changes = iter.Seq[Change]
+// Changes are what one commit does to the records. The zero value changes nothing.
+type Changes struct {
+	// Sorted has the changes in the order of their keys, and each key at most once.
+	Sorted iter.Seq[Change]
+	// Growth is by how much they change the sum of [SizeOf] over all records. The machine knows what
+	// it has replaced, so the store needn't read that to find out how much of its files is garbage.
+	Growth int64
+}
+
+// All is Sorted, and also works for the zero value.
+func (c Changes) All() iter.Seq[Change] {
+	if c.Sorted == nil {
+		return func(func(Change) bool) {}
+	}
+	return c.Sorted
+}
+
+// SizeOf returns the size with which a record counts. Files store sums of it, so it is a format.
+func SizeOf(keyBytes, valueBytes int) int64 { return int64(keyBytes + valueBytes + 6) }
+
+// A Span is the keys from From up to To, without To, and the direction in which they are visited.
+type Span struct {
+	From, To string
+	Backward bool
+}
+
+// From returns the span of all keys from one on.
+func From(key string) Span { return Span{From: key, To: Highest} }
+
+// Prefixed returns the span of the keys that have a prefix.
+func Prefixed(prefix string) Span {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] != 0xff {
+			return Span{From: prefix, To: prefix[:i] + string([]byte{prefix[i] + 1})}
+		}
+	}
+	return From(prefix)
+}
 
 // A Machine is a consensus.Machine that can keep its records in a store. The head is all of its
 // state that is no record. Any method that reads records may panic with a [*Fault].
@@ -54,16 +90,16 @@ type Exporter interface {
 // A Tree is the records of one commit. What it returns must not be changed, and stays valid. It is
 // safe for concurrent use.
 type Tree interface {
-	// From returns the first record whose key is not below key, and a nil key if there is none.
-	From(key string) (k, v []byte, err error)
-	// Before returns the last record whose key is below key, and a nil key if there is none.
-	Before(key string) (k, v []byte, err error)
-	// Walk visits the records from a key on until visit returns false.
-	Walk(from string, visit func(k, v []byte) bool) error
-	// Scan is Walk for many records: it neither uses nor fills the cache.
-	Scan(from string, visit func(k, v []byte) bool) error
-	// Warm reports whether From would answer without waiting for the disk.
+	// Get returns the value of a key, and false if there is none.
+	Get(key string) (value []byte, ok bool, err error)
+	// Walk visits the records of a span until visit returns false.
+	Walk(span Span, visit func(k, v []byte) bool) error
+	// Scan is Walk for many records: it doesn't add them to the cache.
+	Scan(span Span, visit func(k, v []byte) bool) error
+	// Warm reports whether Get would answer without waiting for the disk.
 	Warm(key string) bool
+	// WarmSpan reports the same of the first record of a forward Walk.
+	WarmSpan(span Span) bool
 }
 
 // ErrRetired is the fault of a read from a version that later checkpoints have replaced.
@@ -93,8 +129,10 @@ func Catch(f func()) (err error) {
 	return nil
 }
 
-// A Version is the records of one checkpoint. It can be read until the second checkpoint after it
-// begins. Its methods panic with a [*Fault] if they can't read. It is safe for concurrent use.
+// A Version is the records of one checkpoint. Once the machine has moved on to the next one, it
+// can be read for a second, or until a further checkpoint begins.
+//
+// Its methods panic with a [*Fault] if they can't read. It is safe for concurrent use.
 type Version struct {
 	damaged func(error) error
 
@@ -139,33 +177,24 @@ func (v *Version) read(f func(Tree) error) {
 	}
 }
 
-// From is that of [Tree].
-func (v *Version) From(key string) (k, value []byte) {
+// Get is that of [Tree].
+func (v *Version) Get(key string) (value []byte, ok bool) {
 	v.read(func(t Tree) (err error) {
-		k, value, err = t.From(key)
+		value, ok, err = t.Get(key)
 		return err
 	})
-	return k, value
-}
-
-// Before is that of [Tree].
-func (v *Version) Before(key string) (k, value []byte) {
-	v.read(func(t Tree) (err error) {
-		k, value, err = t.Before(key)
-		return err
-	})
-	return k, value
+	return value, ok
 }
 
 // Walk is that of [Tree]. visit must not read the version.
-func (v *Version) Walk(from string, visit func(k, value []byte) bool) {
-	v.read(func(t Tree) error { return t.Walk(from, visit) })
+func (v *Version) Walk(span Span, visit func(k, value []byte) bool) {
+	v.read(func(t Tree) error { return t.Walk(span, visit) })
 }
 
 // Scan is that of [Tree]. visit must not read the version.
-func (v *Version) Scan(from string, visit func(k, value []byte) bool) {
+func (v *Version) Scan(span Span, visit func(k, value []byte) bool) {
 	v.read(func(t Tree) error {
-		return t.Scan(from, func(k, value []byte) bool { return !v.retired.Load() && visit(k, value) })
+		return t.Scan(span, func(k, value []byte) bool { return !v.retired.Load() && visit(k, value) })
 	})
 }
 
@@ -173,6 +202,15 @@ func (v *Version) Scan(from string, visit func(k, value []byte) bool) {
 func (v *Version) Warm(key string) (warm bool) {
 	v.read(func(t Tree) error {
 		warm = t.Warm(key)
+		return nil
+	})
+	return warm
+}
+
+// WarmSpan is that of [Tree].
+func (v *Version) WarmSpan(span Span) (warm bool) {
+	v.read(func(t Tree) error {
+		warm = t.WarmSpan(span)
 		return nil
 	})
 	return warm

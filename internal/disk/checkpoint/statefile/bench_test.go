@@ -19,21 +19,28 @@ const (
 
 func benchKey(i int) string { return fmt.Sprintf("key%09d", i) }
 
-func writeRecords(b *testing.B, f checkpoint.File, numbers []int) {
+// writeRecords includes the merges that follow. sign is 1 for new records, -1 to delete, and 0 to replace.
+func writeRecords(b *testing.B, f checkpoint.File, numbers []int, sign int64) {
+	var changes stored.List
 	value := make([]byte, 1024)
-	check(b, f.Write(func(yield func(stored.Change) bool) {
-		for _, i := range numbers {
-			if !yield(stored.Change{Key: benchKey(i), Value: value}) {
-				return
-			}
-		}
-	}, nil))
+	growth := sign * int64(len(numbers)) * stored.SizeOf(len(benchKey(0)), len(value))
+	if sign < 0 {
+		value = nil
+	}
+	for _, i := range numbers {
+		changes = append(changes, stored.Change{Key: benchKey(i), Value: value, Deleted: sign < 0})
+	}
+	err := f.Write(stored.Changes{Sorted: slices.Values(changes), Growth: growth}, nil)
+	for worked := true; worked && err == nil; {
+		worked, err = f.Merge(checkpoint.Conditions{Room: 1 << 30})
+	}
+	check(b, err)
 }
 
 func filledFile(b *testing.B) checkpoint.File {
 	d, err := OpenDisk(b.TempDir(), []string{group}, 8<<20, actors.NoMetrics)
 	check(b, err)
-	f, err := d.Create(group)
+	f, err := d.Create(group, checkpoint.Sorted)
 	check(b, err)
 	check(b, f.Publish())
 	all := make([]int, benchRecords)
@@ -41,7 +48,7 @@ func filledFile(b *testing.B) checkpoint.File {
 		all[i] = i
 	}
 	for part := range slices.Chunk(all, 4*benchCheckpoint) {
-		writeRecords(b, f, part)
+		writeRecords(b, f, part, 1)
 	}
 	return f
 }
@@ -65,13 +72,7 @@ func BenchmarkSweep(b *testing.B) {
 		f := filledFile(b)
 		b.StartTimer()
 		for part := range slices.Chunk(half, 4*benchCheckpoint) {
-			check(b, f.Write(func(yield func(stored.Change) bool) {
-				for _, i := range part {
-					if !yield(stored.Change{Key: benchKey(i), Deleted: true}) {
-						return
-					}
-				}
-			}, nil))
+			writeRecords(b, f, part, -1)
 		}
 		check(b, f.Close())
 	}
@@ -83,7 +84,7 @@ func BenchmarkFilled(b *testing.B) {
 	defer func() { check(b, f.Close()) }()
 	b.Run("checkpoint", func(b *testing.B) {
 		for b.Loop() {
-			writeRecords(b, f, slices.Sorted(slices.Values(r.Perm(benchRecords)[:benchCheckpoint])))
+			writeRecords(b, f, slices.Sorted(slices.Values(r.Perm(benchRecords)[:benchCheckpoint])), 0)
 		}
 		perRecord(b, benchCheckpoint)
 	})
@@ -91,7 +92,7 @@ func BenchmarkFilled(b *testing.B) {
 		for b.Loop() {
 			key := benchKey(r.IntN(benchRecords))
 			f.Tree().Warm(key)
-			_, _, err := f.Tree().From(key)
+			_, _, err := f.Tree().Get(key)
 			check(b, err)
 		}
 	})
@@ -102,7 +103,7 @@ func BenchmarkFilled(b *testing.B) {
 		}
 		for b.Loop() {
 			for _, key := range keys {
-				_, _, err := f.Tree().From(key)
+				_, _, err := f.Tree().Get(key)
 				check(b, err)
 			}
 		}
@@ -110,7 +111,7 @@ func BenchmarkFilled(b *testing.B) {
 	})
 	b.Run("scan", func(b *testing.B) {
 		for b.Loop() {
-			check(b, f.Tree().Scan("", func(_, _ []byte) bool { return true }))
+			check(b, f.Tree().Scan(stored.From(""), func(_, _ []byte) bool { return true }))
 		}
 		perRecord(b, benchRecords)
 	})

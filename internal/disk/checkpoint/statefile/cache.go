@@ -6,6 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint/statefile/sorted"
 )
 
 // pageOverhead is the memory of a page in the cache beside its bytes.
@@ -14,8 +15,7 @@ const pageOverhead = 160
 // cache has verified pages of all files, and drops those that were not used for longest.
 type cache struct {
 	limit  uint64
-	size   actors.Gauge
-	misses actors.Counter
+	blocks *sorted.Cache // it gets what the pages leave of the limit
 
 	mu    sync.Mutex
 	files map[*file]map[uint64]*list.Element
@@ -30,12 +30,7 @@ type cached struct {
 }
 
 func newCache(limit uint64, m actors.Metrics) *cache {
-	return &cache{
-		limit:  limit,
-		size:   m.Gauge("rivven_state_cache_bytes", "Pages of state files that the node keeps in memory."),
-		misses: m.Counter("rivven_state_cache_misses_total", "Pages of state files that were read from the operating system."),
-		files:  map[*file]map[uint64]*list.Element{},
-	}
+	return &cache{limit: limit * 3 / 4, blocks: sorted.NewCache(limit, m), files: map[*file]map[uint64]*list.Element{}}
 }
 
 func (c *cache) get(f *file, id uint64) boltfile.Page {
@@ -50,7 +45,6 @@ func (c *cache) get(f *file, id uint64) boltfile.Page {
 }
 
 func (c *cache) add(f *file, id uint64, page boltfile.Page) {
-	c.misses.Add(1)
 	if uint64(len(page)) > c.limit/4 {
 		return
 	}
@@ -64,7 +58,7 @@ func (c *cache) add(f *file, id uint64, page boltfile.Page) {
 	for c.bytes += uint64(len(page)) + pageOverhead; c.bytes > c.limit; {
 		c.remove(c.order.Back())
 	}
-	c.size.Set(float64(c.bytes))
+	c.blocks.Lend(c.bytes)
 }
 
 func (c *cache) remove(e *list.Element) {
@@ -78,16 +72,14 @@ func (c *cache) remove(e *list.Element) {
 	}
 }
 
-// committed drops the pages that a commit has freed or has used again, and returns their number.
-func (c *cache) committed(f *file, before, after *boltfile.Commit) (pages uint64) {
+// committed drops the pages that a commit has freed or has used again.
+func (c *cache) committed(f *file, before, after *boltfile.Commit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before.Changed(after, func(id uint64) {
-		pages++
 		c.remove(c.files[f][id])
 	})
-	c.size.Set(float64(c.bytes))
-	return pages
+	c.blocks.Lend(c.bytes)
 }
 
 func (c *cache) closed(f *file) {
@@ -96,5 +88,5 @@ func (c *cache) closed(f *file) {
 	for _, e := range c.files[f] {
 		c.remove(e)
 	}
-	c.size.Set(float64(c.bytes))
+	c.blocks.Lend(c.bytes)
 }

@@ -134,13 +134,13 @@ func TestDamagedFilesGiveNoWrongAnswer(t *testing.T) {
 }
 
 func writeKeys(f *file, deleted bool, keys []string) error {
-	return f.Write(func(yield func(stored.Change) bool) {
+	return f.Write(stored.Changes{Sorted: func(yield func(stored.Change) bool) {
 		for _, key := range keys {
 			if !yield(stored.Change{Key: key, Value: make([]byte, 100), Deleted: deleted}) {
 				return
 			}
 		}
-	}, nil)
+	}}, nil)
 }
 
 func fillFile(t *testing.T, f *file, count, padding int) (keys []string) {
@@ -166,7 +166,7 @@ func TestBranchKeyThatIsTooHighHidesNoLeaf(t *testing.T) {
 	page := image[root.Child(1)*boltfile.PageSize:]
 	page[bytes.Index(page, branch.Key(branch.Len()-1))] = 'l'
 	check(t, os.WriteFile(f.path, image, 0o600))
-	if k, _, err := f.Tree().Before(string(root.Key(2))); err == nil {
+	if k, _, err := f.tree.before(string(root.Key(2))); err == nil {
 		t.Errorf("%.4s comes before %.4s", k, root.Key(2))
 	}
 }
@@ -188,7 +188,7 @@ func TestWriteFindsABranchKeyThatHasBecomeTooHigh(t *testing.T) {
 			f := newFile(t, quickDir(t)).(*file)
 			defer f.Close()
 			fillFile(t, f, c.keys, 1)
-			check(t, f.Tree().Walk("", func(_, _ []byte) bool { return true })) // it fills the cache
+			check(t, f.Tree().Walk(stored.From(""), func(_, _ []byte) bool { return true })) // it fills the cache
 			id := f.tree.rootID
 			if f.tree.height > 1 {
 				id = f.tree.root.Child(1)
@@ -257,7 +257,7 @@ func TestScrubFindsALostWrite(t *testing.T) {
 	path := f.(*file).path
 	image, err := os.ReadFile(path)
 	check(t, err)
-	for c := range changes {
+	for c := range changes.All() {
 		if len(c.Value) > 0 {
 			key, other := []byte(c.Key), bytes.Repeat([]byte{'x'}, len(c.Value))
 			image = bytes.ReplaceAll(image, seal(key, c.Value), seal(key, other))

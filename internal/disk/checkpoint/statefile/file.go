@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"go.etcd.io/bbolt"
 
@@ -22,11 +21,10 @@ type file struct {
 	path   string
 	data   *os.File // for reading
 
-	tree    *tree
-	head    []byte
-	totals  totals
-	written uint64 // bytes, by the last commit
-	synced  int64  // the size of an unpublished file at its last sync
+	tree   *tree
+	head   []byte
+	totals totals
+	synced int64 // the size of an unpublished file at its last sync
 
 	db   *bbolt.DB // nil unless it is written
 	pins []*pin
@@ -69,8 +67,7 @@ func (f *file) readCommit() error {
 		return err
 	}
 	if f.tree != nil {
-		changed := f.disk.cache.committed(f, f.tree.commit, commit)
-		f.written = (changed*boltfile.PageSize + uint64(commit.Bytes()-f.tree.commit.Bytes())) / 2
+		f.disk.cache.committed(f, f.tree.commit, commit)
 	}
 	t, err := newTree(f, commit)
 	if err == nil {
@@ -84,9 +81,17 @@ func (f *file) Tree() stored.Tree { return f.tree }
 func (f *file) Head() []byte { return f.head }
 
 func (f *file) Size() checkpoint.Size {
+	overhead := uint64(elementBytes + checksumBytes - stored.SizeOf(0, 0))
 	c := f.tree.commit
-	return checkpoint.Size{File: uint64(c.Bytes()), Used: uint64(c.UsedBytes()), Records: f.totals.bytes + uint64(len(f.head)), Written: f.written}
+	return checkpoint.Size{File: uint64(c.Bytes()), Unused: uint64(c.Bytes() - c.UsedBytes()), Records: f.totals.bytes - f.totals.count*overhead, Layers: 1}
 }
+
+func (*file) Format() checkpoint.Format { return checkpoint.Paged }
+
+// DropPrevious and Merge have nothing to do, because bbolt reuses its pages.
+func (*file) DropPrevious() {}
+
+func (*file) Merge(checkpoint.Conditions) (bool, error) { return false, nil }
 
 func (f *file) prefetch(first, pages uint64) {
 	filesystem.Prefetch(f.data, int64(first)*boltfile.PageSize, int64(pages)*boltfile.PageSize)
@@ -100,7 +105,7 @@ func (f *file) Publish() error {
 		return err
 	}
 	d := f.disk
-	if err := d.syncFile(f.path); err != nil {
+	if err := d.sorted.SyncFile(f.path); err != nil {
 		return err
 	}
 	number := d.number(f.group) + 1
@@ -113,10 +118,7 @@ func (f *file) Publish() error {
 	if err := f.openData(); err != nil {
 		return err
 	}
-	for dir, i := d.dir, 0; i < 3 && err == nil; dir, i = filepath.Dir(dir), i+1 { // two may be new
-		err = d.syncDir(dir)
-	}
-	return err
+	return errors.Join(d.sorted.SyncNames(), d.sorted.SyncParents())
 }
 
 func (f *file) Scrub(bytes int) (done bool, err error) {
@@ -163,7 +165,7 @@ func (f *file) Close() error {
 		err = errors.Join(err, f.data.Close())
 	}
 	f.disk.cache.closed(f)
-	if f.number == 0 || f.number < f.disk.number(f.group) {
+	if f.number == 0 || f.number != f.disk.number(f.group) {
 		err = errors.Join(err, os.Remove(f.path))
 	}
 	return err

@@ -46,7 +46,7 @@ func openDisk(t testing.TB, dir string) *Disk {
 }
 
 func newFile(t testing.TB, dir string) checkpoint.File {
-	f, err := openDisk(t, dir).Create(group)
+	f, err := openDisk(t, dir).Create(group, checkpoint.Paged)
 	check(t, err)
 	check(t, f.Publish())
 	return f
@@ -71,13 +71,22 @@ func (m model) change(r *rand.Rand, count, keys int, deletes float64) (model, st
 		}
 		changes[c.Key] = c
 	}
-	return next, func(yield func(stored.Change) bool) {
+	return next, stored.Changes{Sorted: func(yield func(stored.Change) bool) {
 		for _, key := range slices.Sorted(maps.Keys(changes)) {
 			if !yield(changes[key]) {
 				return
 			}
 		}
-	}
+	}}
+}
+
+// first returns the first record of a span.
+func first(tree stored.Tree, span stored.Span) (k, v []byte, err error) {
+	err = tree.Walk(span, func(key, value []byte) bool {
+		k, v = key, value
+		return false
+	})
+	return k, v, err
 }
 
 // compare fails the test at a wrong answer, and returns the errors of the reads that gave none.
@@ -98,16 +107,19 @@ func (m model) compare(t testing.TB, tree stored.Tree, r *rand.Rand, keys int) (
 	}
 	for _, key := range append([]string{"a", "z", randomKey(r, keys)}, sorted...) {
 		for _, key := range [...]string{key, key + "\x00"} {
-			i, _ := slices.BinarySearch(sorted, key)
-			k, v, err := tree.From(key)
+			i, has := slices.BinarySearch(sorted, key)
+			if v, ok, err := tree.Get(key); err == nil && (ok != has || !bytes.Equal(v, m[key])) {
+				t.Fatalf("Get(%.6q) = %v with %d bytes", key, ok, len(v))
+			}
+			k, v, err := first(tree, stored.From(key))
 			expect("From", key, i, k, v, err)
-			k, v, err = tree.Before(key)
+			k, v, err = first(tree, stored.Span{To: key, Backward: true})
 			expect("Before", key, i-1, k, v, err)
 		}
 	}
-	for what, visitFrom := range map[string]func(string, func(k, v []byte) bool) error{"Scan": tree.Scan, "Walk": tree.Walk} {
+	for what, visitFrom := range map[string]func(stored.Span, func(k, v []byte) bool) error{"Scan": tree.Scan, "Walk": tree.Walk} {
 		i := 0
-		err := visitFrom("", func(k, v []byte) bool {
+		err := visitFrom(stored.From(""), func(k, v []byte) bool {
 			expect(what, "", i, k, v, nil)
 			i++
 			return true
@@ -179,9 +191,9 @@ func TestNewFileReplacesTheOldOneOnlyWhenItIsPublished(t *testing.T) {
 	}
 	var files []checkpoint.File
 	for _, head := range []string{"old", "new"} {
-		f, err := d.Create(group)
+		f, err := d.Create(group, checkpoint.Paged)
 		check(t, err)
-		check(t, f.Write(slices.Values([]stored.Change{}), []byte(head)))
+		check(t, f.Write(stored.Changes{}, []byte(head)))
 		if files = append(files, f); head == "new" {
 			headOf("old")
 		}

@@ -29,13 +29,13 @@ func TestSystemReadsNoPagesAhead(t *testing.T) {
 	}
 	f := newFile(t, t.TempDir()).(*file)
 	defer func() { check(t, f.Close()) }()
-	check(t, f.Write(slices.Values(changes), nil))
+	check(t, f.Write(stored.Changes{Sorted: slices.Values(changes)}, nil))
 	check(t, unix.Fadvise(int(f.data.Fd()), 0, 0, unix.FADV_DONTNEED))
 	if cachedBytes(t, f) > 0 || os.Getpagesize() > 4096 {
 		t.Skip("the file system keeps the file in memory, or the system's pages are large")
 	}
 	for _, c := range changes[:read] {
-		_, _, err := f.Tree().From(c.Key)
+		_, _, err := f.Tree().Get(c.Key)
 		check(t, err)
 	}
 	if cached := cachedBytes(t, f); cached > 2*read*size {

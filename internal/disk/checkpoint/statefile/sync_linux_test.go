@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
 )
 
 // dirtyPages returns how many pages of a file a power failure would lose.
@@ -28,17 +30,29 @@ func TestPublishedFileHasNoDirtyPages(t *testing.T) {
 	if check(t, err); dirtyPages(t, unsynced) == 0 {
 		t.Skip("this file system shows no dirty pages")
 	}
-	created, err := openDisk(t, dir).Create(group)
+	for _, format := range []checkpoint.Format{checkpoint.Paged, checkpoint.Sorted} {
+		checkSyncs(t, format)
+	}
+}
+
+func checkSyncs(t *testing.T, format checkpoint.Format) {
+	disk, r := openDisk(t, t.TempDir()), rand.New(rand.NewPCG(1, 1))
+	f, err := disk.Create(group, format)
 	check(t, err)
-	f, r := created.(*file), rand.New(rand.NewPCG(1, 1))
 	defer func() { check(t, f.Close()) }()
 	write := func() {
 		_, changes := model{}.change(r, 20, 100, 0.1)
 		check(t, f.Write(changes, []byte("head")))
 	}
 	requireClean := func(after string) {
-		if pages := dirtyPages(t, f.data); pages > 0 {
-			t.Errorf("%d pages are not on the disk after %s", pages, after)
+		paths, _ := filepath.Glob(filepath.Join(disk.dir, group+".*"))
+		for _, path := range paths {
+			data, err := os.Open(path)
+			check(t, err)
+			if pages := dirtyPages(t, data); pages > 0 {
+				t.Errorf("%d pages of %s are not on the disk after %s", pages, path, after)
+			}
+			check(t, data.Close())
 		}
 	}
 	write()
@@ -46,7 +60,7 @@ func TestPublishedFileHasNoDirtyPages(t *testing.T) {
 	requireClean("Publish")
 	write()
 	requireClean("a checkpoint")
-	_, release := f.Pin(f.disk.Temp)
+	_, release := f.Pin(disk.Temp)
 	defer release()
 	write()
 	requireClean("a checkpoint of a pinned file")

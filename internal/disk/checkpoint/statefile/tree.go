@@ -7,9 +7,9 @@ import (
 	"io"
 	"os"
 	"sync/atomic"
-	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/boltfile"
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint/statefile/sorted"
 	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 )
@@ -46,14 +46,12 @@ type access struct {
 	again bool // those that it has are read, too
 }
 
-var errCold = errors.New("the page is not in memory")
-
 // cachedOnly reads a file without waiting for the disk.
 type cachedOnly struct{ file *os.File }
 
 func (c cachedOnly) ReadAt(p []byte, at int64) (int, error) {
 	if !filesystem.ReadCached(c.file, p, at) {
-		return 0, errCold
+		return 0, sorted.ErrCold
 	}
 	return len(p), nil
 }
@@ -114,20 +112,16 @@ func (t *tree) page(id uint64, how access) (boltfile.Page, error) {
 
 // load reads a page from the file. Pages for the cache are what any number of partitions fetch in
 // parallel, so the disk limits those reads.
-func (t *tree) load(id uint64, how access) (boltfile.Page, error) {
+func (t *tree) load(id uint64, how access) (page boltfile.Page, err error) {
 	if !how.keep {
 		return t.commit.Load(how.from, id)
 	}
-	disk := t.file.disk
-	delay := disk.readDelay.Load()
-	if _, probes := how.from.(cachedOnly); !probes {
-		disk.readers <- struct{}{}
-		defer func() { <-disk.readers }()
-		time.Sleep(time.Duration(delay))
-	} else if delay > 0 {
-		return nil, errCold
-	}
-	return t.commit.Load(how.from, id)
+	_, probes := how.from.(cachedOnly)
+	err = t.file.disk.cache.blocks.Miss(!probes, func() (err error) {
+		page, err = t.commit.Load(how.from, id)
+		return err
+	})
+	return page, err
 }
 
 func (t *tree) top(how access) (boltfile.Page, error) {
@@ -169,14 +163,14 @@ func (t *tree) walk(page boltfile.Page, height int, from string, how access, vis
 	}
 	prefetched := height > 1
 	for i := first; i < page.Len(); i++ {
-		child, err := boltfile.Page(nil), errCold
+		child, err := boltfile.Page(nil), sorted.ErrCold
 		if !prefetched && i >= first+prefetchAfter {
-			if child, err = t.leafInMemory(page, i, how); errors.Is(err, errCold) {
+			if child, err = t.leafInMemory(page, i, how); errors.Is(err, sorted.ErrCold) {
 				t.prefetch(page, i)
 				prefetched = true
 			}
 		}
-		if errors.Is(err, errCold) {
+		if errors.Is(err, sorted.ErrCold) {
 			child, err = t.child(page, i, height-1, how)
 		}
 		if err != nil {
@@ -189,11 +183,11 @@ func (t *tree) walk(page boltfile.Page, height int, from string, how access, vis
 	return true, nil
 }
 
-// leafInMemory returns a child of a branch, or errCold if it might have to wait for the disk. Asking
+// leafInMemory returns a child of a branch, or sorted.ErrCold if it might have to wait for the disk. Asking
 // the system to prefetch pages that it has costs almost as much as reading them.
 func (t *tree) leafInMemory(branch boltfile.Page, i int, how access) (boltfile.Page, error) {
 	if t.pin != nil {
-		return nil, errCold
+		return nil, sorted.ErrCold
 	}
 	how.from = cachedOnly{t.file.data}
 	return t.child(branch, i, 0, how)
@@ -252,15 +246,17 @@ func (t *tree) records(from string, how access, visit func(k, v []byte) bool) er
 	})
 }
 
-func (t *tree) From(key string) (k, v []byte, err error) {
-	if k, v, err = t.seek(key, access{from: t.file.data, keep: true}); err != nil || string(k) == stored.Highest {
-		return nil, nil, err
+func (t *tree) Get(key string) (value []byte, ok bool, err error) {
+	k, v, err := t.seek(key, access{from: t.file.data, keep: true})
+	if err != nil || string(k) != key {
+		return nil, false, err
 	}
-	return k, v[checksumBytes:], nil
+	return v[checksumBytes:], true, nil
 }
 
-func (t *tree) Before(key string) (k, v []byte, err error) {
-	if leaf := t.recent.Load(); leaf != nil { // a delete looks for the record before the one that it has read
+// before returns the last record whose key is below key, and a nil key if there is none.
+func (t *tree) before(key string) (k, v []byte, err error) {
+	if leaf := t.recent.Load(); leaf != nil { // a walk backward mostly stays in its leaf
 		if i := leaf.Search(key); i > 0 && i < leaf.Len() && string(leaf.Key(i-1)) != stored.Lowest {
 			return leaf.Key(i - 1), leaf.Value(i - 1)[checksumBytes:], nil
 		}
@@ -294,15 +290,28 @@ func (t *tree) Before(key string) (k, v []byte, err error) {
 	return page.Key(i), page.Value(i)[checksumBytes:], nil
 }
 
-func (t *tree) Walk(from string, visit func(k, v []byte) bool) error {
-	return t.records(from, access{from: t.file.data, keep: true}, func(k, v []byte) bool { return visit(k, v[checksumBytes:]) })
+func (t *tree) Walk(span stored.Span, visit func(k, v []byte) bool) error {
+	return t.walkSpan(span, access{from: t.file.data, keep: true}, visit)
 }
 
-func (t *tree) Scan(from string, visit func(k, v []byte) bool) error {
-	return t.scan(from, func(k, v []byte) bool { return visit(k, v[checksumBytes:]) })
+func (t *tree) Scan(span stored.Span, visit func(k, v []byte) bool) error {
+	return t.walkSpan(span, access{from: t.file.data, again: true}, visit)
 }
+
+func (t *tree) walkSpan(span stored.Span, how access, visit func(k, v []byte) bool) error {
+	if !span.Backward {
+		return t.records(span.From, how, func(k, v []byte) bool { return string(k) < span.To && visit(k, v[checksumBytes:]) })
+	}
+	k, v, err := t.before(span.To)
+	for k != nil && string(k) >= span.From && visit(k, v) {
+		k, v, err = t.before(string(k))
+	}
+	return err
+}
+
+func (t *tree) WarmSpan(span stored.Span) bool { return t.Warm(span.From) }
 
 func (t *tree) Warm(key string) bool {
 	_, _, err := t.seek(key, access{from: cachedOnly{t.file.data}, keep: true})
-	return !errors.Is(err, errCold)
+	return !errors.Is(err, sorted.ErrCold)
 }

@@ -152,7 +152,7 @@ func (f *file) Write(changes stored.Changes, head []byte) error {
 			return err
 		}
 		path := verifiedPath{tree: f.tree, root: root, beside: neighbours{tree: f.tree, root: root, seen: map[uint64]place{}}}
-		for c := range changes {
+		for c := range changes.All() {
 			difference, err := path.change(records, c)
 			if err != nil {
 				return err

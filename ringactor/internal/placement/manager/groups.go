@@ -51,18 +51,22 @@ type server struct {
 	stopping bool
 }
 
+// levelSortedFiles is the first feature level whose nodes read sorted state files.
+const levelSortedFiles = 5
+
 // reportDue is sent to the manager itself. It arrives behind the GroupSettled events that are already in the mailbox, so that they go into one report.
 type reportDue struct{}
 
 // update sends the wanted groups to the hosting actor and to the router if they have changed. With again it sends them in any case, because a receiver may have restarted.
 func (g *kindGroups) update(ctx actor.Context, again bool) {
 	cache := &g.m.cache
-	onDisk := cache.state.MinFeatureLevel() >= metadata.LevelRepair
-	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState) || onDisk != g.sentGroups.OnDisk
+	level := cache.state.MinFeatureLevel()
+	onDisk, sorted := level >= metadata.LevelRepair, level >= levelSortedFiles
+	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState) || onDisk != g.sentGroups.OnDisk || sorted != g.sentGroups.SortedFiles
 	if !g.m.freshness.confirmed {
 		return
 	}
-	g.opened.setFeatureLevel(cache.state.MinFeatureLevel())
+	g.opened.setFeatureLevel(level)
 	g.setDirectory(ctx, changed)
 	if g.sentIndex = cache.index; !changed && !again {
 		return
@@ -75,7 +79,7 @@ func (g *kindGroups) update(ctx actor.Context, again bool) {
 				wanted.leaders[k.Name] = preferredLeaders(state, k)
 			}
 		}
-		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate, OnDisk: onDisk}
+		g.sentState, g.sentGroups = &state, &consensus.HostGroups{Groups: wanted.onThisNode(), Locate: wanted.locate, OnDisk: onDisk, SortedFiles: sorted}
 		g.compareSettings()
 		g.syncServers(ctx)
 	}

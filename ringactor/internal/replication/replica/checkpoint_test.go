@@ -33,6 +33,7 @@ func TestStateOnDiskEqualsStateInMemory(t *testing.T) {
 		defer func() { fixture.Must(t, errors.Join(d.Store.Close(), os.RemoveAll(dir))) }()
 		var pending *checkpoint.Commit
 		var frozen replica.State
+		var now time.Duration
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			e := fixture.DrawEntry(t, want)
 			want, _ = want.Apply(1, e)
@@ -50,6 +51,9 @@ func TestStateOnDiskEqualsStateInMemory(t *testing.T) {
 				fixture.Must(t, d.Store.Close())
 				d.Start()
 				pending = nil
+			case step == 8:
+				now += time.Second
+				d.Store.Tend(now)
 			case step == 7:
 				d.Install(fixture.SnapshotBytes(t, want))
 				pending = nil
@@ -64,7 +68,7 @@ func TestStateOnDiskEqualsStateInMemory(t *testing.T) {
 	})
 }
 
-// The file shrinks after deletes, although checkpoints are written between the parts of its copy.
+// The file shrinks after deletes, although checkpoints are written meanwhile.
 func TestSpaceComesBackWhileKeysChange(t *testing.T) {
 	const keys, size, kept = 24_000, 1000, 6000
 	d := fixture.OnDisk(t, fixture.MemoryDir(t))
@@ -73,22 +77,18 @@ func TestSpaceComesBackWhileKeysChange(t *testing.T) {
 	d.Install(fixture.SnapshotBytes(t, *d.State()))
 	d.SetKeys(kept, keys-kept, 0)
 	d.Write(d.Prepare())
-	before, full := d.File()
 	now, checkpoints := time.Second, 0
-	for path := before; path == before; path, _ = d.File() {
+	for _, used := d.Files(); used > 3*kept*size/2; _, used = d.Files() {
 		now += d.Store.Tend(now)
 		d.SetKeys(checkpoints*977%kept, 20, size*(checkpoints%2))
 		d.SetKeys(keys+checkpoints, 1, size)
 		if d.Write(d.Prepare()); checkpoints > 100 {
-			t.Fatal("the file is not replaced")
+			t.Fatalf("the files still have %d bytes", used)
 		}
 		checkpoints++
 	}
-	if _, small := d.File(); small > 3*kept*size/2 || checkpoints < 3 {
-		t.Errorf("the file went from %d to %d bytes during %d checkpoints", full, small, checkpoints)
-	}
 	if s, err := replica.ReadState(bytes.NewReader(d.Exported())); err != nil || s.Digest() != d.Digest() {
-		t.Errorf("the copy has another state: %v", err)
+		t.Errorf("the files have another state: %v", err)
 	}
 }
 
@@ -97,7 +97,8 @@ func TestScrubFindsDamageInAKeyThatNobodyReads(t *testing.T) {
 	defer d.Store.Close()
 	d.SetKeys(0, 3000, 1000)
 	d.Write(d.Prepare())
-	path, _ := d.File()
+	paths, _ := d.Files()
+	path := paths[len(paths)-1]
 	image, err := os.ReadFile(path)
 	fixture.Must(t, err)
 	fixture.Must(t, os.WriteFile(path, bytes.ReplaceAll(image, []byte("\n\ak002500"), []byte("\n\ak002501")), 0o600))
@@ -130,6 +131,12 @@ func TestOldStateCanBeReadUntilTheSecondCheckpoint(t *testing.T) {
 
 // Each golden state file was written from the golden snapshot of the same number.
 func TestGoldenStateFilesOpen(t *testing.T) {
+	for _, format := range []string{"state-1-of-", "state-2-of-"} {
+		openGoldenStates(t, format)
+	}
+}
+
+func openGoldenStates(t *testing.T, format string) {
 	snapshots, _ := filepath.Glob("testdata/snapshot-v*")
 	if len(snapshots) < 4 {
 		t.Fatalf("there are only %q", snapshots)
@@ -137,8 +144,8 @@ func TestGoldenStateFilesOpen(t *testing.T) {
 	for _, path := range snapshots {
 		snapshot, err := os.ReadFile(path)
 		fixture.Must(t, err)
-		golden, dir := filepath.Join("testdata", "state-1-of-"+strings.TrimSuffix(filepath.Base(path), ".bin")), t.TempDir()
-		if _, err := os.Stat(golden); err != nil && *addGolden {
+		golden, dir := filepath.Join("testdata", format+strings.TrimSuffix(filepath.Base(path), ".bin")), t.TempDir()
+		if _, err := os.Stat(golden); err != nil && *addGolden && format != "state-1-of-" {
 			d := fixture.OnDisk(t, golden)
 			d.Install(snapshot)
 			fixture.Must(t, d.Store.Close())
@@ -156,6 +163,12 @@ func TestGoldenStateFilesOpen(t *testing.T) {
 		}
 		if fixture.Must(t, err); !strings.HasPrefix(string(last.Head), head) || !strings.HasPrefix(string(d.State().Head()), head) {
 			t.Errorf("%s has the head %q, and its state %q", golden, last.Head, d.State().Head())
+		}
+		d.Store.Tend(time.Second) // it converts the older format
+		fixture.Must(t, d.Store.Close())
+		d.Start()
+		if paged, _ := filepath.Glob(filepath.Join(dir, "*.db")); len(paged) > 0 || !bytes.Equal(d.Exported(), snapshot) || derivedFrom(*d.State()) != derivedFrom(want) {
+			t.Errorf("%s has another state after its conversion, or still has %q", golden, paged)
 		}
 		fixture.Must(t, d.Store.Close())
 	}

@@ -2,8 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -19,36 +17,29 @@ import (
 
 // pagedTree is a stored.Tree that counts how many of its pages were read for the first time.
 type pagedTree struct {
-	records []stored.Change
-	loaded  map[int]bool
+	stored.List
+	loaded map[int]bool
 }
 
 const pageRecords = 8
 
-func (t *pagedTree) search(key string) int {
-	i, _ := slices.BinarySearchFunc(t.records, key, func(r stored.Change, key string) int { return strings.Compare(r.Key, key) })
-	return i
+func (t *pagedTree) page(key string) int {
+	i, _ := t.Search(key)
+	return i / pageRecords
 }
 
-func (t *pagedTree) at(i int) (k, v []byte, err error) {
-	if t.loaded[i/pageRecords] = true; i < 0 || i >= len(t.records) {
-		return nil, nil, nil
-	}
-	return []byte(t.records[i].Key), t.records[i].Value, nil
+func (t *pagedTree) Warm(key string) bool { return t.loaded[t.page(key)] }
+
+func (t *pagedTree) Get(key string) (value []byte, ok bool, err error) {
+	t.loaded[t.page(key)] = true
+	return t.List.Get(key)
 }
 
-func (t *pagedTree) From(key string) (k, v []byte, err error)   { return t.at(t.search(key)) }
-func (t *pagedTree) Before(key string) (k, v []byte, err error) { return t.at(t.search(key) - 1) }
-func (t *pagedTree) Warm(key string) bool                       { return t.loaded[t.search(key)/pageRecords] }
-
-func (t *pagedTree) Scan(from string, visit func(k, v []byte) bool) error { return t.Walk(from, visit) }
-
-func (t *pagedTree) Walk(from string, visit func(k, v []byte) bool) error {
-	for i := t.search(from); ; i++ {
-		if k, v, _ := t.at(i); k == nil || !visit(k, v) {
-			return nil
-		}
-	}
+func (t *pagedTree) Walk(span stored.Span, visit func(k, v []byte) bool) error {
+	return t.List.Walk(span, func(k, v []byte) bool {
+		t.loaded[t.page(string(k))] = true
+		return visit(k, v)
+	})
 }
 
 // fetchedChange adds what an entry does to record i.
@@ -119,7 +110,7 @@ func checkPrefetch(t *testing.T, fill, change fetchedChange) {
 	}
 	apply(first)
 	_, changes := m.Freeze()
-	tree.records = slices.SortedFunc(changes, func(a, b stored.Change) int { return strings.Compare(a.Key, b.Key) })
+	tree.List = tree.With(changes)
 	m.Rebase(stored.NewVersion(tree, func(err error) error { return err }))
 
 	reads := m.ColdReads(second)

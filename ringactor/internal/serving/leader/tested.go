@@ -18,6 +18,9 @@ import (
 // joinTest lets a simulation inject faults into the partition, and look at its work. test may be nil.
 func (s *server) joinTest(test *boundary.Test) {
 	s.p.Test = test
+	if test != nil {
+		s.replica.VerifyOffers()
+	}
 	if test == nil || test.OnPartition == nil {
 		return
 	}
@@ -32,7 +35,6 @@ func (s *server) joinTest(test *boundary.Test) {
 		p.StatusMessage = string(workflow.Resume.Parent().Append("Status"))
 	}
 	test.OnPartition(s.name, p)
-	s.replica.VerifyOffers()
 }
 
 // unfinishedWork leaves out repeating reminders unless they fail, because those never finish.

@@ -17,9 +17,9 @@ type coldTree struct {
 
 func (coldTree) Warm(string) bool { return false }
 
-func (t coldTree) From(key string) (k, v []byte, err error) {
+func (t coldTree) Get(key string) (value []byte, ok bool, err error) {
 	t.read(key[1:]) // without the id of its table
-	return nil, nil, nil
+	return nil, false, nil
 }
 
 // Routers send their requests to a new leader at once, before it serves.

@@ -30,6 +30,7 @@ var (
 	Table = store.Declare(store.Spec[*Claim]{
 		ID: 153, Key: (*Claim).Position, OwnerAt: table.Text, Indexes: []*store.Index[*Claim]{conflicts},
 		Reads: func(key string, _ []byte) (string, bool) { return positionOf(key, ""), true },
+		Fetch: store.FetchEnds,
 	})
 
 	conflicts = &store.Index[*Claim]{ID: 154, Key: func(x *Claim) (string, bool) {

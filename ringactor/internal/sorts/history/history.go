@@ -26,7 +26,8 @@ var (
 	// Table has the records by key and number.
 	Table = store.Declare(store.Spec[*PastTurn]{
 		ID: 132, Key: (*PastTurn).position, OwnerAt: table.Text, Indexes: []*store.Index[*PastTurn]{byTime},
-		Reads: func(key string, _ []byte) (string, bool) { return positionOf(key, 0), true },
+		Reads: func(key string, _ []byte) (string, bool) { return table.Prefix(key).String(), true },
+		Fetch: store.FetchEnds,
 	})
 
 	byTime = &store.Index[*PastTurn]{ID: 133, Key: func(x *PastTurn) (string, bool) {

@@ -3,7 +3,6 @@ package items
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -137,17 +136,15 @@ func Apply(tx *store.Tx, changes []*Change) {
 	}
 	for Clearing(tx) {
 		prefix, _, _ := cleared.Rows(tx).From("")
-		k, _, ok := Table.Rows(tx).From(prefix)
-		switch {
-		case !ok || !strings.HasPrefix(k, prefix):
-			cleared.Delete(tx, prefix)
-		case count <= 0 || bytes <= 0:
-			return
-		default:
+		for k := range Table.Rows(tx).Range(prefix, "") {
+			if count <= 0 || bytes <= 0 {
+				return
+			}
 			old, _ := Table.Delete(tx, k)
 			count--
 			bytes -= len(k) - len(prefix) + len(records.BytesField(old, valueField))
 		}
+		cleared.Delete(tx, prefix)
 	}
 }
 

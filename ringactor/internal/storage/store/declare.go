@@ -39,7 +39,8 @@ type Spec[R Record] struct {
 	// Reads returns the position that a turn will probably read, so that it is fetched from the disk
 	// beforehand. It may be nil.
 	Reads func(key string, requestID []byte) (position string, ok bool)
-	// Fetch reads all that such a turn needs, if that is more than one record. It may be nil.
+	// Fetch reads all that such a turn needs, if that is more than one record. The position from Reads is
+	// then a prefix. It may be nil.
 	Fetch func(tx *Tx, rows *table.Table, position string)
 
 	// Level is the feature level that all nodes need before a plain table may change. It is at least

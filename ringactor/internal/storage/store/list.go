@@ -48,11 +48,11 @@ func (x *List[R]) replace(tx *Tx, before, after []string) {
 	for len(before)+len(after) > 0 {
 		switch {
 		case len(after) == 0 || len(before) > 0 && before[0] < after[0]:
-			rows.Delete(before[0])
+			rows.Drop(before[0])
 			sum.Bytes -= plainOverhead + records.HeapBytes(len(before[0]))
 			before = before[1:]
 		case len(before) == 0 || after[0] < before[0]:
-			rows.Add(after[0], nil)
+			rows.Add(after[0])
 			sum.Bytes += plainOverhead + records.HeapBytes(len(after[0]))
 			after = after[1:]
 		default:

@@ -14,7 +14,7 @@ func (tx *Tx) Warm(key string, requestID []byte) bool {
 		return true
 	}
 	for d, at := range tx.reads(key, requestID) {
-		if !d.Rows(tx).Warm(at) {
+		if rows := d.Rows(tx); d.fetch == nil && !rows.Warm(at) || d.fetch != nil && !rows.WarmRange(at) {
 			return false
 		}
 	}
@@ -30,6 +30,12 @@ func (tx *Tx) Fetch(key string, requestID []byte) {
 			d.Rows(tx).Get(at)
 		}
 	}
+}
+
+// FetchEnds is a [Spec.Fetch] that reads the first and the last record with a prefix.
+func FetchEnds(_ *Tx, rows *table.Table, prefix string) {
+	rows.From(prefix)
+	rows.Before(prefix + "\xff")
 }
 
 // reads iterates over the tables that a turn will probably read, with the position in each.
@@ -84,7 +90,7 @@ func (t *Table[R]) PrefetchPut(p *Prefetch, r R) {
 // read that finds it on the disk goes on with those.
 func (t *Table[R]) PrefetchDelete(p *Prefetch, at string) {
 	switch rows := t.Rows(p.Tx); {
-	case len(t.indexes)+len(t.lists) == 0:
+	case len(t.indexes) == 0: // changing a list reads nothing
 		p.Row(rows, at)
 	case rows.Warm(at):
 		t.prefetchStored(p, at)
@@ -98,13 +104,7 @@ func (t *Table[R]) PrefetchRecord(p *Prefetch, r R) { t.PrefetchDelete(p, t.key(
 
 func (t *Table[R]) prefetchStored(p *Prefetch, at string) {
 	if encoded, ok := t.Rows(p.Tx).Get(at); ok {
-		old := t.Decode(encoded)
-		t.prefetchIndexes(p, old)
-		for _, x := range t.lists { // only removing a position reads it
-			for _, at := range x.Keys(old) {
-				p.Row(x.Rows(p.Tx), at)
-			}
-		}
+		t.prefetchIndexes(p, t.Decode(encoded))
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 )
 
-// A Set is the tables of one state.
+// A Set is the tables of one state, in the order of their ids.
 type Set []Member
 
 // A Member is a table with its id, 1 to 254. The id is a stored format: it is the first byte of the
@@ -24,7 +24,7 @@ func (s Set) Unwritten() (bytes uint64, changes int) {
 	for _, m := range s {
 		t := m.Table
 		bytes += uint64(t.bytes)
-		changes += t.puts.Len() + t.deleted
+		changes += t.puts.Len() + t.hidden.Len()
 		if t.below != nil && t.below.frozen != nil {
 			bytes += uint64(t.below.frozen.bytes)
 		}
@@ -34,19 +34,19 @@ func (s Set) Unwritten() (bytes uint64, changes int) {
 
 // Freeze returns all changes since the last checkpoint, and keeps later ones apart from them.
 func (s Set) Freeze() stored.Changes {
-	frozen := make(Set, len(s))
+	frozen, growth := make(Set, len(s)), int64(0)
 	for i, m := range s {
 		f := m.Table.merged()
-		frozen[i] = Member{m.ID, f}
+		frozen[i], growth = Member{m.ID, f}, growth+f.growth
 		*m.Table = Table{below: &lower{frozen: f}, count: f.count}
 	}
-	return func(yield func(stored.Change) bool) {
+	return stored.Changes{Growth: growth, Sorted: func(yield func(stored.Change) bool) {
 		for _, m := range frozen {
 			if !m.Table.changes(m.prefix(), yield) {
 				return
 			}
 		}
-	}
+	}}
 }
 
 // merged returns an equal table that lies directly on the checkpoint.
@@ -55,43 +55,38 @@ func (t *Table) merged() *Table {
 		return new(*t)
 	}
 	m := *t.below.frozen // its checkpoint was not written
-	t.eachHidden(func(k string) bool {
-		m.Delete(k)
-		return true
-	})
+	for k := range t.hidden.All() {
+		m.Delete(string(k))
+	}
 	for k, v := range t.puts.All() {
 		m.Put(string(k), v)
 	}
 	return &m
 }
 
-// eachHidden visits the keys in the gaps, and reports whether visit wants more.
-func (t *Table) eachHidden(visit func(string) bool) bool {
-	for last, k := range t.gaps.All() {
-		c := &cursor{}
-		for ok := true; ok; k, _, ok = t.below.from(after(k), c) {
-			if !visit(k) {
+// changes visits the changes in order, and reports whether yield wants more.
+func (t *Table) changes(prefix string, yield func(stored.Change) bool) bool {
+	hidden := make([]key, 0, t.hidden.Len())
+	for k := range t.hidden.All() {
+		hidden = append(hidden, k)
+	}
+	remove := func(k key) bool { return yield(stored.Change{Key: prefix + string(k), Deleted: true}) }
+	for k, v := range t.puts.All() {
+		for ; len(hidden) > 0 && hidden[0] <= k; hidden = hidden[1:] {
+			if hidden[0] < k && !remove(hidden[0]) {
 				return false
 			}
-			if k >= string(last) {
-				break
-			}
+		}
+		if !yield(stored.Change{Key: prefix + string(k), Value: v}) {
+			return false
+		}
+	}
+	for _, k := range hidden {
+		if !remove(k) {
+			return false
 		}
 	}
 	return true
-}
-
-func (t *Table) changes(prefix string, yield func(stored.Change) bool) bool {
-	more := t.eachHidden(func(k string) bool {
-		_, again := t.puts.Get(key(k))
-		return again || yield(stored.Change{Key: prefix + k, Deleted: true})
-	})
-	for k, v := range t.puts.All() {
-		if more = more && yield(stored.Change{Key: prefix + string(k), Value: v}); !more {
-			break
-		}
-	}
-	return more
 }
 
 // Rebase replaces the changes of the last Freeze with the checkpoint that has them.
@@ -122,7 +117,7 @@ func (t *Table) Write(out *records.Writer, kind byte) (digest uint64) {
 // values fills no cache if the table has no changes.
 func (t *Table) values(yield func([]byte) bool) {
 	if l := t.below; l != nil && l.base != nil && t.bytes == 0 {
-		l.base.Scan(l.prefix, func(k, v []byte) bool { return k[0] == l.prefix[0] && yield(v) })
+		l.base.Scan(stored.Prefixed(l.prefix), func(_, v []byte) bool { return yield(v) })
 		return
 	}
 	t.Range("", "")(func(_ string, v []byte) bool { return yield(v) })

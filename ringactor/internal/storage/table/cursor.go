@@ -1,64 +1,113 @@
 package table
 
-import "github.com/hupe1980/rivven-cluster/internal/disk/stored"
+import (
+	"strings"
 
-const (
-	// A cursor reads at most so many records at once, and ends a run once it has so many bytes.
-	runRecords = 512
-	runBytes   = 128 << 10
-	// cachedBytes is how much of a range is read through the node's cache. Short ranges are often
-	// read again, while a long one would push everything else out.
-	cachedBytes = 64 << 10
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/tree"
 )
 
-// A cursor reads the records of one table from a checkpoint, in ascending order. It searches the
-// tree once for each run of records. The first run has one record and each further one twice as many,
-// so a caller that stops early has paid for at most twice what it used.
-//
-// It holds no lock between calls, because its caller may read the same checkpoint meanwhile.
+// A record is what a cursor has found. ok is false at the end.
+type record struct {
+	key   string
+	value []byte
+	ok    bool
+}
+
+// A course says which keys a cursor visits, and in which order. Going forward it visits the key at
+// which it starts, and going backward it doesn't.
+type course struct {
+	prefix   string
+	backward bool
+}
+
+func (c course) precedes(a, b string) bool { return c.backward && a > b || !c.backward && a < b }
+
+// beyond returns the start that leaves out a key and all before it.
+func (c course) beyond(k string) string {
+	if c.backward {
+		return k
+	}
+	return k + "\x00"
+}
+
+func firstIn[V any](in tree.Tree[key, V], c course, start string) (_ string, v V, ok bool) {
+	var k key
+	if c.backward {
+		k, v, ok = in.Before(key(start))
+	} else {
+		k, v, ok = in.Ceiling(key(start))
+	}
+	return string(k), v, ok && strings.HasPrefix(string(k), c.prefix)
+}
+
+// A cursor joins the changes of a table with the records below them. It never goes back.
 type cursor struct {
-	prefix string // no run goes beyond the keys that have it
+	course
+	table Table
 
-	run   []record
-	next  int  // the records of run before it are used up
-	ended bool // run has the last records with the prefix
-	limit int  // of the records of the last run
-	bytes int  // of all runs
+	put, hidden, below record // the next of each; the one below is not hidden
+
+	frozen *cursor // one of these two reads the records below
+	stored *reader
 }
 
-type record struct{ key, value []byte }
-
-// from returns the first record whose key is not below k. It never goes back: records that an
-// earlier call has passed are not returned.
-func (c *cursor) from(l *lower, k string) (string, []byte, bool) {
-	for c.next < len(c.run) && string(c.run[c.next].key) < k {
-		c.next++
+// begin returns the first record.
+func (c *cursor) begin(start string) record {
+	t := &c.table
+	c.put.key, c.put.value, c.put.ok = firstIn(t.puts, c.course, start)
+	c.hidden.key, _, c.hidden.ok = firstIn(t.hidden, c.course, start)
+	switch {
+	case t.below == nil || t.count == t.puts.Len():
+	case t.below.frozen != nil:
+		c.frozen = &cursor{table: *t.below.frozen, course: c.course}
+		c.below = c.skipHidden(c.frozen.begin(start))
+	default:
+		c.stored = &reader{lower: t.below, course: c.course}
+		c.below = c.skipHidden(c.stored.begin(start))
 	}
-	if c.next == len(c.run) && !c.ended {
-		c.read(l.base, l.prefix+k, l.prefix+c.prefix)
-	}
-	if c.next == len(c.run) {
-		return "", nil, false
-	}
-	r := c.run[c.next]
-	return string(r.key), r.value, true
+	return c.next()
 }
 
-// read replaces the run. Its arguments begin with the id of the table.
-func (c *cursor) read(base *stored.Version, from, prefix string) {
-	visitFrom := base.Walk
-	if c.bytes >= cachedBytes {
-		visitFrom = base.Scan
+// pass returns the first record beyond a key.
+func (c *cursor) pass(k string) record {
+	if c.put.ok && !c.precedes(k, c.put.key) {
+		c.put.key, c.put.value, c.put.ok = firstIn(c.table.puts, c.course, c.beyond(k))
 	}
-	c.run, c.next, c.ended, c.limit = c.run[:0], 0, true, min(max(2*c.limit, 1), runRecords)
-	end := c.bytes + runBytes
-	visitFrom(from, func(k, v []byte) bool {
-		if len(k) < len(prefix) || string(k[:len(prefix)]) != prefix {
-			return false
-		}
-		c.run = append(c.run, record{k[1:], v})
-		c.bytes += len(k) + len(v)
-		c.ended = len(c.run) < c.limit && c.bytes < end // true only if no further record is visited
-		return c.ended
-	})
+	if c.below.ok && !c.precedes(k, c.below.key) {
+		c.below = c.skipHidden(c.passBelow(k))
+	}
+	return c.next()
+}
+
+func (c *cursor) next() record {
+	if c.put.ok && (!c.below.ok || !c.precedes(c.below.key, c.put.key)) {
+		return c.put
+	}
+	return c.below
+}
+
+func (c *cursor) passBelow(k string) record {
+	if c.hidden.ok && !c.precedes(k, c.hidden.key) {
+		c.hidden.key, _, c.hidden.ok = firstIn(c.table.hidden, c.course, c.beyond(k))
+	}
+	if c.frozen != nil {
+		return c.frozen.pass(k)
+	}
+	return c.stored.pass(k)
+}
+
+func (c *cursor) isHidden(r record) bool { return r.ok && c.hidden.ok && r.key == c.hidden.key }
+
+// skipHidden returns the first record below that is not hidden, from r on.
+func (c *cursor) skipHidden(r record) record {
+	if !c.isHidden(r) {
+		return r
+	}
+	known, from := &c.table.below.marks, origin{r.key, c.backward}
+	last, count := known.farthest(from, c.table.hidden)
+	for r = c.passBelow(last); c.isHidden(r); r = c.passBelow(r.key) {
+		count++
+		known.note(from, count, r.key)
+	}
+	return r
 }

@@ -17,14 +17,13 @@ import (
 // changed once they are in it. The zero value is empty.
 type Table struct {
 	puts tree.Tree[key, []byte]
-	// gaps are the runs of deleted records among those below, as last key and first key. So a search
-	// doesn't step over each record that a queue has lost since the checkpoint. puts count before them.
-	gaps  tree.Tree[key, string]
-	below *lower // nil if there are no records but puts
+	// hidden has the keys of the records below that were deleted, and no others. puts count before them.
+	hidden tree.Tree[key, struct{}]
+	below  *lower // nil if there are no records but puts
 
-	count   int
-	deleted int   // records in gaps
-	bytes   int64 // memory of puts and gaps
+	count  int
+	bytes  int64 // memory of puts and hidden
+	growth int64 // see stored.Changes
 }
 
 // lower is either the changes that a checkpoint is writing, or the last checkpoint.
@@ -32,6 +31,7 @@ type lower struct {
 	frozen *Table
 	base   *stored.Version
 	prefix string // of the table's keys in base
+	marks  marks
 }
 
 type key string
@@ -45,6 +45,9 @@ const nodeBytes = 80
 func memoryOf(k string, v []byte) int64 {
 	return nodeBytes + records.HeapBytes(len(k)) + records.HeapBytes(len(v))
 }
+
+// sizeOf allows for the id of the table, with which a stored key begins.
+func sizeOf(k string, v []byte) int64 { return stored.SizeOf(1+len(k), len(v)) }
 
 // Len returns the number of records.
 func (t *Table) Len() int { return t.count }
@@ -61,17 +64,13 @@ func (t *Table) getBelow(k string) ([]byte, bool) {
 	if t.below == nil || t.count == 0 {
 		return nil, false
 	}
-	if _, _, hidden := t.gapAt(k); hidden {
+	if _, hidden := t.hidden.Get(key(k)); hidden {
 		return nil, false
 	}
 	if t.below.frozen != nil {
 		return t.below.frozen.Get(k)
 	}
-	full := t.below.prefix + k
-	if found, v := t.below.base.From(full); string(found) == full {
-		return v, true
-	}
-	return nil, false
+	return t.below.base.Get(t.below.prefix + k)
 }
 
 // Warm reports whether Get would answer without waiting for the disk.
@@ -88,27 +87,30 @@ func (t *Table) Warm(k string) bool {
 	return t.below.base.Warm(t.below.prefix + k)
 }
 
-func (t *Table) gapAt(k string) (first, last string, ok bool) {
-	end, first, ok := t.gaps.Ceiling(key(k))
-	return first, string(end), ok && first <= k
+// WarmRange reports the same of the first stored record that has a prefix.
+func (t *Table) WarmRange(prefix string) bool {
+	switch {
+	case t.below == nil:
+		return true
+	case t.below.frozen != nil:
+		return t.below.frozen.WarmRange(prefix)
+	}
+	return t.below.base.WarmSpan(stored.Prefixed(t.below.prefix + prefix))
 }
 
 // Put sets a record. It returns the value before, and false if there was none.
 func (t *Table) Put(k string, v []byte) (old []byte, had bool) {
-	if t.puts, old, had = t.puts.Swap(key(k), v); had {
+	t.puts, old, had = t.puts.Swap(key(k), v)
+	if had {
 		t.bytes -= memoryOf(k, old)
-	} else if old, had = t.getBelow(k); !had {
-		t.count++
+	} else {
+		old, had = t.getBelow(k)
 	}
-	t.bytes += memoryOf(k, v)
+	if had {
+		t.uncount(k, old)
+	}
+	t.countPut(k, v)
 	return old, had
-}
-
-// Add is Put for a key that the table doesn't have. It reads nothing from the checkpoint.
-func (t *Table) Add(k string, v []byte) {
-	t.puts = t.puts.With(key(k), v)
-	t.count++
-	t.bytes += memoryOf(k, v)
 }
 
 // Delete removes a record. It returns its value, and false if there was none.
@@ -118,96 +120,64 @@ func (t *Table) Delete(k string) (old []byte, had bool) {
 	}
 	if v, ok := t.puts.Get(key(k)); ok {
 		old, had = v, true
-		t.puts = t.puts.Without(key(k))
-		t.bytes -= memoryOf(k, v)
+		t.unput(k, v)
 	}
 	if had {
-		t.count--
+		t.uncount(k, old)
 	}
 	return old, had
 }
 
-// hide adds a record below to the gaps, and joins it with those that it touches.
+// Add and [Table.Drop] are for a table without values that only these two change, and whose owner knows
+// which keys it has. They read nothing from the checkpoint. The table must not have the key.
+func (t *Table) Add(k string) {
+	t.puts = t.puts.With(key(k), nil)
+	t.countPut(k, nil)
+}
+
+// Drop removes a key that the table must have.
+func (t *Table) Drop(k string) {
+	if _, added := t.puts.Get(key(k)); added { // so it is not below, or hidden already
+		t.unput(k, nil)
+	} else {
+		t.hide(k)
+	}
+	t.uncount(k, nil)
+}
+
+func (t *Table) countPut(k string, v []byte) {
+	t.count++
+	t.growth += sizeOf(k, v)
+	t.bytes += memoryOf(k, v)
+}
+
+func (t *Table) uncount(k string, v []byte) {
+	t.count--
+	t.growth -= sizeOf(k, v)
+}
+
+func (t *Table) unput(k string, v []byte) {
+	t.puts = t.puts.Without(key(k))
+	t.bytes -= memoryOf(k, v)
+}
+
 func (t *Table) hide(k string) {
-	first, last := k, k
-	if end, start, ok := t.gaps.Before(key(k)); ok {
-		if before, _, _ := t.below.before(k); before == string(end) {
-			first, t.gaps = start, t.gaps.Without(end)
-		}
-	}
-	if end, start, ok := t.gaps.Ceiling(key(k)); ok {
-		if next, _, _ := t.below.from(after(k), nil); next == start {
-			last = string(end)
-		}
-	}
-	t.gaps = t.gaps.With(key(last), first)
-	t.deleted++
+	t.hidden = t.hidden.With(key(k), struct{}{})
 	t.bytes += memoryOf(k, nil)
 }
 
-// after returns the lowest key above k.
-func after(k string) string { return k + "\x00" }
-
-// from reads the checkpoint through a cursor, unless that is nil.
-func (l *lower) from(k string, c *cursor) (string, []byte, bool) {
-	switch {
-	case l.frozen != nil:
-		return l.frozen.from(k, c)
-	case c != nil:
-		return c.from(l, k)
-	}
-	return l.own(l.base.From(l.prefix + k))
-}
-
-func (l *lower) before(k string) (string, []byte, bool) {
-	if l.frozen != nil {
-		return l.frozen.Before(k)
-	}
-	return l.own(l.base.Before(l.prefix + k))
-}
-
-// own returns a record of the checkpoint if it is of this table.
-func (l *lower) own(k, v []byte) (string, []byte, bool) {
-	if len(k) == 0 || k[0] != l.prefix[0] {
-		return "", nil, false
-	}
-	return string(k[1:]), v, true
-}
-
 // From returns the first record whose key is not below from, and false if there is none.
-func (t *Table) From(from string) (k string, v []byte, ok bool) { return t.from(from, nil) }
-
-// from may move the cursor beyond the record that it returns, but only over records in gaps. So the
-// next call misses nothing, although the cursor doesn't go back.
-func (t *Table) from(from string, c *cursor) (k string, v []byte, ok bool) {
-	put, value, isPut := t.puts.Ceiling(key(from))
-	for t.below != nil && t.count > 0 {
-		if k, v, ok = t.below.from(from, c); !ok || isPut && k >= string(put) {
-			break
-		}
-		_, last, hidden := t.gapAt(k)
-		if !hidden {
-			return k, v, true
-		}
-		from = after(last)
-	}
-	return string(put), value, isPut
-}
+func (t *Table) From(from string) (k string, v []byte, ok bool) { return t.first(course{}, from) }
 
 // Before returns the last record whose key is below end, and false if there is none.
 func (t *Table) Before(end string) (k string, v []byte, ok bool) {
-	put, value, isPut := t.puts.Before(key(end))
-	for t.below != nil && t.count > 0 {
-		if k, v, ok = t.below.before(end); !ok || isPut && k <= string(put) {
-			break
-		}
-		first, _, hidden := t.gapAt(k)
-		if !hidden {
-			return k, v, true
-		}
-		end = first
-	}
-	return string(put), value, isPut
+	return t.first(course{backward: true}, end)
+}
+
+func (t *Table) first(way course, start string) (k string, v []byte, ok bool) {
+	c := cursor{table: *t, course: way}
+	r := c.begin(start)
+	return r.key, r.value, r.ok
 }
 
 // Range iterates over the records that have a prefix, from a key on. It shows the table as it was
@@ -219,11 +189,7 @@ func (t *Table) Range(prefix, from string) iter.Seq2[string, []byte] {
 			was.puts.From(key(from))(func(k key, v []byte) bool { return strings.HasPrefix(string(k), prefix) && yield(string(k), v) })
 			return
 		}
-		c := &cursor{prefix: prefix}
-		k, v, ok := was.from(from, c)
-		for ok && strings.HasPrefix(k, prefix) && yield(k, v) {
-			k, v, ok = was.from(after(k), c)
-		}
+		was.walk(course{prefix: prefix}, from, yield)
 	}
 }
 
@@ -231,10 +197,13 @@ func (t *Table) Range(prefix, from string) iter.Seq2[string, []byte] {
 // has that prefix too. It shows the table as it was when Backward was called.
 func (t *Table) Backward(prefix, end string) iter.Seq2[string, []byte] {
 	was := *t
-	return func(yield func(string, []byte) bool) {
-		k, v, ok := was.Before(end)
-		for ok && strings.HasPrefix(k, prefix) && yield(k, v) {
-			k, v, ok = was.Before(k)
-		}
+	return func(yield func(string, []byte) bool) { was.walk(course{prefix: prefix, backward: true}, end, yield) }
+}
+
+func (t *Table) walk(way course, start string, yield func(string, []byte) bool) {
+	c := cursor{table: *t, course: way}
+	r := c.begin(start)
+	for r.ok && yield(r.key, r.value) {
+		r = c.pass(r.key)
 	}
 }

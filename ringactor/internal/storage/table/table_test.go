@@ -12,53 +12,42 @@ import (
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
-// sorted is a stored.Tree that counts its reads.
+// sorted is a stored.Tree that counts its searches, and the records that they visit.
 type sorted struct {
-	records map[string]string
-	keys    []string
-	reads   *int
+	stored.List
+	reads, visits int
 }
 
-func (s sorted) with(t *testing.T, changes stored.Changes) sorted {
-	next, seen := sorted{records: map[string]string{}, reads: s.reads}, map[string]bool{}
-	maps.Copy(next.records, s.records)
-	for c := range changes {
-		if _, had := s.records[c.Key]; seen[c.Key] || c.Deleted && !had {
-			t.Fatalf("%q is changed twice, or deleted and not there", c.Key)
-		}
-		if seen[c.Key], next.records[c.Key] = true, string(c.Value); c.Deleted {
-			delete(next.records, c.Key)
+func (s *sorted) with(t *testing.T, changes stored.Changes) *sorted {
+	for c := range changes.All() {
+		if _, had := s.Search(c.Key); c.Deleted && !had {
+			t.Fatalf("%q is deleted and not there", c.Key)
 		}
 	}
-	next.keys = slices.Sorted(maps.Keys(next.records))
+	next := &sorted{List: s.With(changes)}
+	if growth := next.Size() - s.Size(); growth != changes.Growth {
+		t.Fatalf("the records grow by %d, not by %d", growth, changes.Growth)
+	}
 	return next
 }
 
-func (s sorted) version() *stored.Version { return stored.NewVersion(s, nil) }
+func (s *sorted) version() *stored.Version { return stored.NewVersion(s, nil) }
 
-func (s sorted) at(key string, offset int) (k, v []byte, err error) {
-	*s.reads++
-	if i, _ := slices.BinarySearch(s.keys, key); i+offset >= 0 && i+offset < len(s.keys) {
-		return []byte(s.keys[i+offset]), []byte(s.records[s.keys[i+offset]]), nil
-	}
-	return nil, nil, nil
+func (s *sorted) Get(key string) (value []byte, ok bool, err error) {
+	s.reads++
+	return s.List.Get(key)
 }
 
-func (s sorted) From(key string) (k, v []byte, err error)   { return s.at(key, 0) }
-func (s sorted) Before(key string) (k, v []byte, err error) { return s.at(key, -1) }
-func (sorted) Warm(string) bool                             { return true }
+func (s *sorted) Walk(span stored.Span, visit func(k, v []byte) bool) error {
+	return s.Scan(span, visit)
+}
 
-func (s sorted) Walk(from string, visit func(k, v []byte) bool) error { return s.Scan(from, visit) }
-
-func (s sorted) Scan(from string, visit func(k, v []byte) bool) error {
-	*s.reads++
-	first, _ := slices.BinarySearch(s.keys, from)
-	for _, k := range s.keys[first:] {
-		if !visit([]byte(k), []byte(s.records[k])) {
-			break
-		}
-	}
-	return nil
+func (s *sorted) Scan(span stored.Span, visit func(k, v []byte) bool) error {
+	s.reads++
+	return s.List.Scan(span, func(k, v []byte) bool {
+		s.visits++
+		return visit(k, v)
+	})
 }
 
 func compare(t *testing.T, table *Table, model map[string]string, probe string) {
@@ -86,6 +75,13 @@ func compare(t *testing.T, table *Table, model map[string]string, probe string) 
 	if want := slices.DeleteFunc(slices.Clone(keys[i:]), func(k string) bool { return !strings.HasPrefix(k, prefix) }); !slices.Equal(got, want) {
 		t.Fatalf("Range(%q, %q) = %q, want %q", prefix, probe, got, want)
 	}
+	got = nil
+	for k := range table.Backward(prefix, probe) {
+		got = slices.Insert(got, 0, k)
+	}
+	if want := slices.DeleteFunc(slices.Clone(keys[:i]), func(k string) bool { return !strings.HasPrefix(k, prefix) }); !slices.Equal(got, want) {
+		t.Fatalf("Backward(%q, %q) = %q, want %q", prefix, probe, got, want)
+	}
 	if k, _, ok := table.From(probe); ok != (i < len(keys)) || ok && k != keys[i] {
 		t.Fatalf("From(%q) = %q, %v among %q", probe, k, ok, keys)
 	}
@@ -101,8 +97,8 @@ func TestTablesEqualAMap(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var tables [2]Table
 		set, models := Set{{1, &tables[0]}, {2, &tables[1]}}, [2]map[string]string{{}, {}}
-		disk := sorted{reads: new(int)}
-		var frozen stored.Changes
+		disk := new(sorted)
+		var frozen *stored.Changes
 		var copied Table
 		var modelOfCopy map[string]string
 		randomKey := func() string { return fmt.Sprintf("%x", r.IntN(24)) + strings.Repeat("\x00", r.IntN(2)) }
@@ -118,10 +114,10 @@ func TestTablesEqualAMap(t *testing.T) {
 				old, had = tables[i].Delete(k)
 				delete(models[i], k)
 			case choice < 18 && frozen != nil:
-				disk, frozen = disk.with(t, frozen), nil
+				disk, frozen = disk.with(t, *frozen), nil
 				set.Rebase(disk.version())
 			case choice < 19:
-				frozen = set.Freeze()
+				frozen = new(set.Freeze())
 			case r.IntN(2) == 0:
 				copied, modelOfCopy = tables[i], maps.Clone(models[i])
 			default:
@@ -148,20 +144,66 @@ func TestEndsOfAQueueCostTheSameAfterManyDeletes(t *testing.T) {
 	for i := range records {
 		queue.Put(key(i), nil)
 	}
-	disk := sorted{reads: new(int)}.with(t, set.Freeze())
+	disk := new(sorted).with(t, set.Freeze())
 	set.Rebase(disk.version())
 	if bytes, changes := set.Unwritten(); bytes != 0 || changes != 0 {
 		t.Fatalf("%d bytes in %d changes stay after a checkpoint", bytes, changes)
 	}
 	for i := range records / 3 {
+		older := queue
 		queue.Delete(key(i))
 		queue.Delete(key(records - 1 - i))
+		for gone, version := range map[int]Table{i: older, i + 1: queue} {
+			disk.reads, disk.visits = 0, 0
+			first, _, _ := version.From("")
+			last, _, _ := version.Before(key(records))
+			if first != key(gone) || last != key(records-1-gone) || disk.reads > 6 || disk.visits > 150 {
+				t.Fatalf("without %d records, the ends are %x and %x after %d searches and %d records", gone, first, last, disk.reads, disk.visits)
+			}
+		}
 	}
-	*disk.reads = 0
-	first, _, _ := queue.From("")
-	last, _, _ := queue.Before(key(records))
-	if first != key(records/3) || last != key(records-1-records/3) || *disk.reads > 4 {
-		t.Errorf("the ends are %x and %x after %d reads", first, last, *disk.reads)
+}
+
+// Forks lose and gain long stretches of keys, so one meets the marks of another.
+func TestForksThatShareMarksEqualTheirMaps(t *testing.T) {
+	type fork struct {
+		table Table
+		model map[string]string
+	}
+	for seed := range await.Scale[uint64](10, 100) {
+		r, disk := rand.New(rand.NewPCG(seed, 2)), new(sorted)
+		forks, key := []fork{{model: map[string]string{}}}, func(i int) string { return fmt.Sprintf("%03d", i) }
+		for range 100 {
+			f := forks[r.IntN(len(forks))]
+			f.model, disk.reads = maps.Clone(f.model), 0
+			first, adds := 10*r.IntN(20), r.IntN(2) == 0
+			for i := range r.IntN(100) {
+				k := key(first + i)
+				switch _, has := f.model[k]; {
+				case has == adds || r.IntN(30) == 0:
+				case adds:
+					f.table.Add(k)
+					f.model[k] = ""
+				default:
+					f.table.Drop(k)
+					delete(f.model, k)
+				}
+			}
+			if disk.reads > 0 {
+				t.Fatal("Add or Drop has read the checkpoint")
+			}
+			switch set := (Set{{1, &f.table}}); r.IntN(12) {
+			case 0:
+				disk, forks = disk.with(t, set.Freeze()), nil
+				set.Rebase(disk.version())
+			case 1:
+				set.Freeze()
+			}
+			forks = append(forks, f)
+			for _, f := range []fork{f, forks[r.IntN(len(forks))]} {
+				compare(t, &f.table, f.model, key(10*r.IntN(30)))
+			}
+		}
 	}
 }
 
@@ -172,20 +214,20 @@ func TestARangeSearchesOnceForManyRecords(t *testing.T) {
 	for i := range records {
 		table.Put(key(i), make([]byte, 1000))
 	}
-	disk := sorted{reads: new(int)}.with(t, set.Freeze())
+	disk := new(sorted).with(t, set.Freeze())
 	set.Rebase(disk.version())
 	for i := 0; i < records; i += 10 {
 		table.Put(key(i), nil)
 		table.Delete(key(i + 5))
 	}
 	set.Freeze()
-	*disk.reads = 0
+	disk.reads = 0
 	count := 0
 	for range table.Range("", "") {
 		count++
 	}
-	if count != table.Len() || *disk.reads > records/50 {
-		t.Errorf("%d of %d records after %d searches", count, table.Len(), *disk.reads)
+	if count != table.Len() || disk.reads > records/50 {
+		t.Errorf("%d of %d records after %d searches", count, table.Len(), disk.reads)
 	}
 }
 

@@ -1,0 +1,227 @@
+package sorted
+
+import (
+	"container/list"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/disk/filesystem"
+)
+
+// Stored format: a manifest is named GROUP.state, and a segment GROUP.NUMBER.seg.
+const (
+	manifestSuffix = ".state"
+	segmentSuffix  = ".seg"
+	tempSuffix     = ".tmp"
+)
+
+// sizes are no part of the format.
+type sizes struct {
+	leaf      int    // bytes at which a leaf ends
+	branch    int    // leaves of a branch
+	segment   uint64 // bytes at which a segment ends
+	trifle    uint64 // bytes that are not worth the syncs of a merge
+	openFiles int    // of all groups
+	stretch   int    // tombstones in a row that are worth remembering
+}
+
+var (
+	usualSizes = sizes{leaf: 2 << 10, branch: 64, segment: 16 << 20, trifle: 256 << 10, openFiles: 4096, stretch: 16}
+	tinySizes  = sizes{leaf: 100, branch: 3, segment: 4 << 10, trifle: 256, openFiles: 16, stretch: 2}
+)
+
+// Directory has the files of all groups of a node. It is safe for concurrent use.
+type Directory struct {
+	path      string
+	cache     *Cache
+	sizes     sizes
+	synced    func(path string)
+	openFiles actors.Gauge
+	merged    actors.Counter
+	merges    actors.Counter
+	slowed    actors.Counter
+
+	number  atomic.Uint64 // of the last segment
+	inDoubt atomic.Bool   // a manifest may have a name that a power failure would undo
+
+	mu     sync.Mutex
+	listed map[string][]*segmentFile // by group: the files that its manifest may refer to
+	opened list.List                 // of *segmentFile
+}
+
+// OpenDirectory reads the names in a directory, which is created with its first file. It removes
+// temporary files, and those of the groups that aren't known.
+func OpenDirectory(path string, isKnown func(group string) bool, cache *Cache, m actors.Metrics) (*Directory, error) {
+	d := &Directory{
+		path: path, cache: cache, sizes: usualSizes, synced: func(string) {}, listed: map[string][]*segmentFile{},
+		openFiles: m.Gauge("rivven_state_open_files", "Segments of state files that are open."),
+		merged:    m.Counter("rivven_state_merged_bytes_total", "Bytes that merges of state files have written."),
+		merges:    m.Counter("rivven_state_compactions_total", "Merges of state files that have ended."),
+		slowed:    m.Counter("rivven_state_checkpoints_slowed_total", "Checkpoints that had to wait for merges."),
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var unused []string
+	for _, e := range entries {
+		group, isManifest := strings.CutSuffix(e.Name(), manifestSuffix)
+		if isManifest && isKnown(group) {
+			d.listed[group] = nil
+		} else if isManifest || strings.HasSuffix(e.Name(), tempSuffix) {
+			unused = append(unused, e.Name())
+		}
+	}
+	for _, e := range entries {
+		group, number, isSegment := ParseName(e.Name(), segmentSuffix)
+		if isSegment && d.Has(group) {
+			d.number.Store(max(d.number.Load(), number))
+			d.listed[group] = append(d.listed[group], d.heldFile(group, number))
+		} else if isSegment {
+			unused = append(unused, e.Name())
+		}
+	}
+	d.inDoubt.Store(len(entries) > 0) // the last process may have ended before a sync
+	err = d.endDoubt()
+	for i := 0; i < len(unused) && err == nil; i++ {
+		err = os.Remove(filepath.Join(path, unused[i]))
+	}
+	return d, err
+}
+
+// ParseName reads a name of the form GROUP.NUMBER with a suffix.
+func ParseName(name, suffix string) (group string, number uint64, ok bool) {
+	name, ok = strings.CutSuffix(name, suffix)
+	dot := strings.LastIndexByte(name, '.')
+	number, err := strconv.ParseUint(name[dot+1:], 10, 64)
+	return name[:max(dot, 0)], number, ok && dot > 0 && err == nil && number > 0
+}
+
+// endDoubt makes the names durable that were read from the directory.
+func (d *Directory) endDoubt() error {
+	if !d.inDoubt.Load() {
+		return nil
+	}
+	if err := d.SyncNames(); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) { // tools read mounted images
+		return err
+	}
+	d.inDoubt.Store(false)
+	return nil
+}
+
+// Shrink makes all sizes so small that a test with a few records has many blocks, segments and merges.
+// It must be called before the directory is used.
+func (d *Directory) Shrink() { d.sizes = tinySizes }
+
+// ObserveSyncs lets f see each file and directory that was just synced. It must be called before the
+// directory is used.
+func (d *Directory) ObserveSyncs(f func(path string)) { d.synced = f }
+
+// Has reports whether a group has a manifest.
+func (d *Directory) Has(group string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, has := d.listed[group]
+	return has
+}
+
+// Remove removes the files of a group that isn't open. Segments stay for as long as they are pinned.
+func (d *Directory) Remove(group string) error {
+	if !d.Has(group) {
+		return nil
+	}
+	if err := os.Remove(d.manifestPath(group)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := d.SyncNames(); err != nil {
+		return err
+	}
+	d.list(group, nil)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.listed, group)
+	return nil
+}
+
+func (d *Directory) manifestPath(group string) string {
+	return filepath.Join(d.path, group+manifestSuffix)
+}
+
+func (d *Directory) filesOf(group string) []*segmentFile {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.listed[group]
+}
+
+// list holds files for a group's manifest, in place of those before.
+func (d *Directory) list(group string, files []*segmentFile) {
+	for _, f := range files {
+		f.hold()
+	}
+	d.mu.Lock()
+	before := d.listed[group]
+	d.listed[group] = files
+	d.mu.Unlock()
+	for _, f := range before {
+		f.release()
+	}
+}
+
+func (d *Directory) heldFile(group string, number uint64) *segmentFile {
+	f := &segmentFile{dir: d, group: group, number: number}
+	f.hold()
+	return f
+}
+
+func (d *Directory) createSegment(group string) (*segmentFile, *os.File, error) {
+	if err := os.MkdirAll(d.path, 0o700); err != nil {
+		return nil, nil, err
+	}
+	f := d.heldFile(group, d.number.Add(1))
+	f.unsynced.Store(true)
+	file, err := os.OpenFile(f.path(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	return f, file, err
+}
+
+// CreateTemp creates a file that the next start removes.
+func (d *Directory) CreateTemp() (*os.File, error) {
+	if err := os.MkdirAll(d.path, 0o700); err != nil {
+		return nil, err
+	}
+	return os.CreateTemp(d.path, "*"+tempSuffix)
+}
+
+// SyncFile makes the content of a file durable. It opens it for writing, because Windows syncs no other.
+func (d *Directory) SyncFile(path string) error {
+	f, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // the directory's own
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(f.Sync(), f.Close()); err == nil {
+		d.synced(path)
+	}
+	return err
+}
+
+// SyncNames makes the names in the directory durable.
+func (d *Directory) SyncNames() error {
+	err := filesystem.SyncDir(d.path)
+	if err == nil {
+		d.synced(d.path)
+	}
+	return err
+}
+
+// SyncParents makes the directory itself durable, and the one above it. Both may be new.
+func (d *Directory) SyncParents() error {
+	parent := filepath.Dir(d.path)
+	return errors.Join(filesystem.SyncDir(parent), filesystem.SyncDir(filepath.Dir(parent)))
+}

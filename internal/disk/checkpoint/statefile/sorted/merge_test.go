@@ -1,0 +1,94 @@
+package sorted
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
+)
+
+type counter struct{ sum uint64 }
+
+func (c *counter) Add(n uint64) { c.sum += n }
+
+func TestWritersDoTheMergesThatFallBehind(t *testing.T) {
+	for name, changes := range map[string]func(int) []stored.Change{
+		"layers":  func(i int) []stored.Change { return stretch(i, 1, 10) },
+		"garbage": func(i int) []stored.Change { return stretch(i*7%10*30, 30, 100) },
+	} {
+		s, slowed := newSubject(t, 1), new(counter)
+		s.dir.slowed = slowed
+		for i := range 300 {
+			check(t, s.write(changes(i)))
+			if m := s.manifest; len(m.layers) > maxLayers || m.garbage() > 2*m.live+4*tinySizes.segment {
+				t.Fatalf("%s: %d layers, and %d bytes of garbage beside %d", name, len(m.layers), m.garbage(), m.live)
+			}
+		}
+		if slowed.sum == 0 {
+			t.Errorf("%s: no checkpoint counts as slowed", name)
+		}
+	}
+}
+
+func TestMergeOfEverythingNeedsLittleRoom(t *testing.T) {
+	s := newSubject(t, 1)
+	check(t, errors.Join(s.write(stretch(0, 2000, 100)), s.write(stretch(0, 2000, 101))))
+	s.DropPrevious()
+	before, room := s.Size().File, 3*tinySizes.segment
+	if worked, _ := s.Merge(checkpoint.Conditions{Room: room - 1}); worked {
+		t.Fatal("it begins without room")
+	}
+	for worked := true; worked; {
+		var err error
+		worked, err = s.Merge(checkpoint.Conditions{Room: room})
+		if size := s.Size().File; err != nil || size > before+room {
+			t.Fatalf("the files have grown from %d to %d bytes: %v", before, size, err)
+		}
+	}
+	if garbage := s.manifest.garbage(); garbage > 0 {
+		t.Errorf("%d bytes of garbage are left", garbage)
+	}
+}
+
+func TestMergesLeaveUntouchedSegmentsAlone(t *testing.T) {
+	s, merged := newSubject(t, 1), new(counter)
+	s.dir.merged = merged
+	check(t, errors.Join(s.write(stretch(0, 3000, 100)), s.write(stretch(1000, 1500, -1)), s.mergeSteps(100)))
+	if garbage := s.manifest.garbage(); garbage > 0 || merged.sum > 3*tinySizes.segment {
+		t.Errorf("merges have written %d bytes, and left %d of garbage", merged.sum, garbage)
+	}
+}
+
+func TestLayersThatAreOftenSearchedAreMerged(t *testing.T) {
+	s := newSubject(t, 1)
+	check(t, errors.Join(s.write(stretch(0, 200, 10)), s.write(stretch(50, 1, 10))))
+	for _, want := range []int{2, 1} {
+		check(t, s.mergeSteps(100))
+		if got := s.Size().Layers; got != want {
+			t.Fatalf("there are %d layers, want %d", got, want)
+		}
+		for range 100 {
+			_, _ = collect(s.Tree().Walk, stored.From(""), 1)
+		}
+	}
+}
+
+func TestEndsOfAQueueDoNotGetSlowerWithTombstones(t *testing.T) {
+	const length, step = 3000, 100
+	s, misses := newSubject(t, 1), new(counter)
+	s.dir.cache.limit, s.dir.cache.misses = 0, misses
+	check(t, s.write(stretch(0, length, 200)))
+	for gone := step; gone <= 7*step; gone += step {
+		check(t, s.write(append(stretch(gone-step, step, -1), stretch(length-gone, step, -1)...)))
+		for backward, want := range map[bool]int{false: gone, true: length - 1 - gone} {
+			for _, allowed := range []uint64{3 * step, step} { // only the first search passes the new tombstones
+				misses.sum = 0
+				got, err := collect(s.Tree().Walk, stored.Span{To: stored.Highest, Backward: backward}, 1)
+				if err != nil || string(got[0]) != key(want) || misses.sum > allowed {
+					t.Fatalf("after %d tombstones, found %.6q in %d blocks: %v", gone, got, misses.sum, err)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package sorted
+
+import "github.com/hupe1980/rivven-cluster/internal/disk/checkpoint"
+
+const (
+	// A layer is merged with all newer ones when those have tierFactor times its size together. So a
+	// record is written again about once for each factor of tierFactor+1 by which its layer grows.
+	// From manyLayers on, the same size is enough.
+	tierFactor = 4
+	manyLayers = 16
+	// At maxLayers, a checkpoint waits for merges.
+	maxLayers = 32
+
+	// searchBytes is how many bytes a merge may write to save one search of one layer.
+	searchBytes = 128
+	// idleSearches is the number of walks between two plans that an idle group ignores. Its timers
+	// look at their tables now and then, and that must never cause a write.
+	idleSearches = 100
+)
+
+// allowedGarbage returns the size of hidden records and tombstones at which all layers are merged.
+func (z *sizes) allowedGarbage(live uint64, c checkpoint.Conditions) uint64 {
+	switch {
+	case c.Cramped:
+		return z.trifle + live/16
+	case c.Idle:
+		return z.trifle + live/4
+	}
+	return z.trifle + live*3/4
+}
+
+func (m *manifest) garbage() uint64 { return max(m.layers.bytes(), m.live) - m.live }
+
+// plan returns the oldest layer that should now be merged with all newer ones, and false if there is
+// none. It leaves out the layers of the merges in progress. Both locks are held.
+func (f *File) plan(c checkpoint.Conditions) (first int, ok bool) {
+	if n := f.newSearches.Swap(0); n > idleSearches || !c.Idle {
+		f.searches += n
+	}
+	m, z, lowest := &f.manifest, &f.dir.sizes, 0
+	if len(f.merges) > 0 {
+		lowest = f.merges[len(f.merges)-1].end
+	}
+	canShrink := len(m.layers) > 1 || len(m.layers) == 1 && m.layers[0].from != ""
+	if lowest == 0 && canShrink && m.garbage() > z.allowedGarbage(m.live, c) && f.roomFor(0) <= c.Room {
+		return 0, true
+	}
+	factor := uint64(tierFactor)
+	if len(m.layers)-lowest >= manyLayers {
+		factor = 1
+	}
+	var newer, searches uint64 // of the layers after i
+	for i := len(m.layers) - 1; i >= lowest; i-- {
+		size := max(m.layers[i:i+1].bytes(), z.trifle/tierFactor)
+		piled := newer >= factor*size && len(m.layers)-i > tierFactor
+		oftenRead := searches*searchBytes >= z.trifle+newer+size
+		if (piled || oftenRead) && f.roomFor(i) <= c.Room {
+			first, ok = i, true
+		}
+		newer, searches = newer+size, searches+f.searches-m.layers[i].born
+	}
+	return first, ok
+}
+
+// roomFor estimates by how much the files grow while the layers from one on are merged. An old
+// segment is removed only when the merge has passed all of its keys.
+func (f *File) roomFor(first int) uint64 {
+	merged, segment := f.manifest.layers[first:], f.dir.sizes.segment
+	room := min(merged.bytes(), uint64(len(merged)+1)*segment)
+	if first == 0 {
+		return min(room, f.manifest.live)
+	}
+	return room
+}
+
+// owesStep reports whether a writer that has done so many steps of merges has to do another one.
+// Nobody else merges a file before it is published.
+func (f *File) owesStep(done int) bool {
+	const share = 2
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	m := &f.manifest
+	bloated := m.garbage() > m.live+4*f.dir.sizes.segment
+	return len(m.layers) >= maxLayers || done < share && (bloated || !f.durable)
+}
