@@ -14,7 +14,7 @@ func (n *Node) Coordination() *coord.Client {
 	return coord.New(n.coordination(), coordinator.NewRuntime(n.system))
 }
 
-func (n *Node) coordination() coordapi.Service {
+func (n *Node) coordination() coordapi.Service[coord.Entry, coord.Update, coord.Txn] {
 	return &coordinator.Service{System: n.System(), ClusterID: n.ClusterID}
 }
 

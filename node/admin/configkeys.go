@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/backend"
 	"github.com/hupe1980/rivven-cluster/node/client"
-	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -63,7 +63,7 @@ func (s configHandlers) readKeys(w http.ResponseWriter, r *http.Request) error {
 	return s.answer(w, http.StatusOK, out)
 }
 
-func encodeEntry(e coordapi.Entry) coordwire.Entry {
+func encodeEntry(e coord.Entry) coordwire.Entry {
 	return coordwire.Entry{Key: e.Key, Value: coordwire.EncodeValue(e.Value), Revision: e.Revision, Lease: e.Lease}
 }
 

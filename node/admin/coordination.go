@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordwire"
 )
@@ -24,7 +25,7 @@ const (
 // coordHandlers serve transactions, changes, leases and locks.
 type coordHandlers struct {
 	*Server
-	service coordapi.Service
+	service coordService
 }
 
 func (s *Server) coordinationTable() []route {
@@ -100,7 +101,7 @@ func (s coordHandlers) postTxn(w http.ResponseWriter, r *http.Request) error {
 }
 
 // checkTxn also covers the conditions, because their result tells something about a key.
-func (s coordHandlers) checkTxn(r *http.Request, t coordapi.Txn) error {
+func (s coordHandlers) checkTxn(r *http.Request, t coord.Txn) error {
 	allowed := scopeOf(r)
 	for _, c := range t.If {
 		if err := allowed.check(c.Key); err != nil {
@@ -132,7 +133,7 @@ func (s coordHandlers) getChanges(w http.ResponseWriter, r *http.Request) error 
 	if err := scopeOf(r).check(request.Prefix); err != nil {
 		return err
 	}
-	var changes coordapi.Changes
+	var changes coordapi.Changes[coord.Update]
 	if err := s.poll(w, r, request.Wait, func(ctx context.Context) (err error) {
 		changes, err = s.service.Changes(ctx, request)
 		return err

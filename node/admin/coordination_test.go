@@ -24,7 +24,7 @@ import (
 
 // stubService answers writes and changes with the result of a function.
 type stubService struct {
-	coordapi.Service
+	coordapi.Service[coord.Entry, coord.Update, coord.Txn]
 	result func(context.Context) error
 }
 
@@ -32,12 +32,12 @@ func withStub(result func(context.Context) error) func(*admin.Config) {
 	return func(c *admin.Config) { c.Coordination = stubService{result: result} }
 }
 
-func (s stubService) Txn(ctx context.Context, _ coordapi.Txn) (coordapi.TxnResult, error) {
+func (s stubService) Txn(ctx context.Context, _ coord.Txn) (coordapi.TxnResult, error) {
 	return coordapi.TxnResult{}, s.result(ctx)
 }
 
-func (s stubService) Changes(ctx context.Context, _ coordapi.ChangesRequest) (coordapi.Changes, error) {
-	return coordapi.Changes{}, s.result(ctx)
+func (s stubService) Changes(ctx context.Context, _ coordapi.ChangesRequest) (coordapi.Changes[coord.Update], error) {
+	return coordapi.Changes[coord.Update]{}, s.result(ctx)
 }
 
 func (s stubService) Grant(ctx context.Context, _ coordapi.GrantRequest) (uint64, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/admin/internal/streams"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -224,7 +225,7 @@ func (q watch) sendEntries(ctx context.Context, out *streams.Stream) (listing, e
 	}
 }
 
-func (q watch) appliedConfig(ctx context.Context, request *metadata.ListConfig) (coordapi.Page, error) {
+func (q watch) appliedConfig(ctx context.Context, request *metadata.ListConfig) (coordapi.Page[coord.Entry], error) {
 	ctx, cancel := context.WithTimeout(ctx, q.cfg.RequestTimeout)
 	defer cancel()
 	return q.keys.List(ctx, request, true)

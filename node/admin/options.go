@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/enroll"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
@@ -38,7 +39,7 @@ type Config struct {
 	KeyOwner func(key string) (*membership.Member, error)
 
 	// Coordination serves transactions, leases and locks. Without it they are unavailable.
-	Coordination coordapi.Service
+	Coordination coordService
 
 	// Kinds are the kinds whose exposed messages and events the API serves. Optional.
 	Kinds []ringactor.Kind
@@ -159,4 +160,8 @@ func (c *Config) ensureDefaults() {
 	if c.History == nil {
 		c.History = events.NewHistory(live.New(c.System), actors.NoMetrics)
 	}
+}
+
+type coordService interface {
+	coordapi.Service[coord.Entry, coord.Update, coord.Txn]
 }

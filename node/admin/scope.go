@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
@@ -78,7 +79,7 @@ func auditDetail(r *http.Request, describe func() string) {
 	}
 }
 
-func auditChanges(r *http.Request, ops []coordapi.Op) {
+func auditChanges(r *http.Request, ops []coord.Op) {
 	auditDetail(r, func() string {
 		verbs := map[coordapi.OpType]string{coordapi.OpPut: "put", coordapi.OpDelete: "delete", coordapi.OpDeletePrefix: "delete_prefix"}
 		words := make([]string, len(ops))

@@ -21,39 +21,39 @@ func (c *Client) Coordination() *coord.Client { return coord.New(backend{c}, coo
 // backend implements coordapi.Backend with HTTP.
 type backend struct{ *Client }
 
-func (b backend) Get(ctx context.Context, key string) (coordapi.Entry, error) {
+func (b backend) Get(ctx context.Context, key string) (coord.Entry, error) {
 	entry, err := b.GetConfig(ctx, key)
 	if err != nil {
-		return coordapi.Entry{}, coordError(err)
+		return coord.Entry{}, coordError(err)
 	}
-	return coordapi.Entry(*entry), nil
+	return coord.Entry(*entry), nil
 }
 
-func (b backend) List(ctx context.Context, prefix, after string, limit int) (coordapi.Page, error) {
+func (b backend) List(ctx context.Context, prefix, after string, limit int) (coordapi.Page[coord.Entry], error) {
 	list, err := b.ListConfig(ctx, ListOptions{Prefix: prefix, After: after, Limit: limit})
 	if err == nil && list.Revision == 0 {
 		err = &Error{Code: CodeUnsupported, Message: "the node lists keys without a revision, so it runs an older version: ask an upgraded node"}
 	}
 	if err != nil {
-		return coordapi.Page{}, coordError(err)
+		return coordapi.Page[coord.Entry]{}, coordError(err)
 	}
-	page := coordapi.Page{More: list.More, Revision: list.Revision, Cluster: list.Cluster}
+	page := coordapi.Page[coord.Entry]{More: list.More, Revision: list.Revision, Cluster: list.Cluster}
 	for _, entry := range list.Entries {
-		page.Entries = append(page.Entries, coordapi.Entry(entry))
+		page.Entries = append(page.Entries, coord.Entry(entry))
 	}
 	return page, nil
 }
 
-func (b backend) Changes(ctx context.Context, r coordapi.ChangesRequest) (coordapi.Changes, error) {
+func (b backend) Changes(ctx context.Context, r coordapi.ChangesRequest) (coordapi.Changes[coord.Update], error) {
 	query := url.Values{"prefix": {r.Prefix}, "after": {decimal(r.After)}, "until": {decimal(r.Until)}}
 	var changes coordwire.Changes
 	if err := b.do(ctx, call{method: http.MethodGet, path: "/v1/changes", query: query}.waiting(r.Wait), &changes); err != nil {
-		return coordapi.Changes{}, coordError(err)
+		return coordapi.Changes[coord.Update]{}, coordError(err)
 	}
 	return changes.Decode()
 }
 
-func (b backend) Txn(ctx context.Context, t coordapi.Txn) (coordapi.TxnResult, error) {
+func (b backend) Txn(ctx context.Context, t coord.Txn) (coordapi.TxnResult, error) {
 	body, err := coordwire.EncodeTxn(t)
 	if err != nil {
 		return coordapi.TxnResult{}, coordError(&Error{Code: CodeInvalid, Message: err.Error()})

@@ -40,15 +40,19 @@ const pollWait = 20 * time.Second
 // retries are the pauses before a request is repeated.
 var retries = backoff.Policy{Min: 50 * time.Millisecond, Max: time.Second}
 
+type backend interface {
+	coordapi.Backend[Entry, Update, Txn]
+}
+
 // Client reaches the keys, leases and locks of a cluster. It is safe for concurrent use.
 type Client struct {
-	backend   coordapi.Backend
+	backend   backend
 	runtime   coordapi.Runtime
 	handedOut *revisions
 }
 
 // New is for the node and the client of the HTTP API. Call their method Coordination instead.
-func New(backend coordapi.Backend, runtime coordapi.Runtime) *Client {
+func New(backend backend, runtime coordapi.Runtime) *Client {
 	return &Client{backend: backend, runtime: runtime, handedOut: &revisions{}}
 }
 

@@ -10,14 +10,25 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
-type (
-	// Entry has a Key, its Value, the Revision of its last write, and the id of its Lease or 0.
-	Entry = coordapi.Entry
-	// Update has a Revision and all its Changes, in the order in which they were made.
-	Update = coordapi.Update
-	// Change is the Entry that was written. If Deleted is true, it has only Key and Revision.
-	Change = coordapi.Change
-)
+// Entry is a key with its value.
+type Entry struct {
+	Key      string
+	Value    []byte
+	Revision uint64 // of the last write
+	Lease    uint64 // the id of the lease with which the key ends, or 0
+}
+
+// Update lists the changes of one revision, in the order in which they were made.
+type Update struct {
+	Revision uint64
+	Changes  []Change
+}
+
+// Change is a write or the deletion of a key. For a deletion, only Key and Revision of the entry are set.
+type Change struct {
+	Entry
+	Deleted bool
+}
 
 // listAttempts is how often List begins before it gives up on keys that change too fast.
 const listAttempts = 3
@@ -106,7 +117,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after uint64) iter.Se
 		cluster := c.handedOut.clusterOf(after)
 		// The first request doesn't wait, so that the id of the cluster is known from the start.
 		for ; ; r.Wait = pollWait {
-			var changes coordapi.Changes
+			var changes coordapi.Changes[Update]
 			err := c.persist(ctx, func() (err error) {
 				if changes, err = c.backend.Changes(ctx, r); err != nil {
 					r.Wait = 0 // the cluster that answers next may be a restored one

@@ -11,16 +11,16 @@ import (
 
 // restorable is a cluster at revision 7, which has a change after every revision.
 type restorable struct {
-	coordapi.Backend
+	coordapi.Backend[coord.Entry, coord.Update, coord.Txn]
 	id string
 }
 
-func (r *restorable) List(context.Context, string, string, int) (coordapi.Page, error) {
-	return coordapi.Page{Revision: 7, Cluster: r.id}, nil
+func (r *restorable) List(context.Context, string, string, int) (coordapi.Page[coord.Entry], error) {
+	return coordapi.Page[coord.Entry]{Revision: 7, Cluster: r.id}, nil
 }
 
-func (r *restorable) Changes(_ context.Context, asked coordapi.ChangesRequest) (coordapi.Changes, error) {
-	return coordapi.Changes{Updates: []coordapi.Update{{Revision: asked.After + 1}}, Revision: asked.After + 1, Cluster: r.id}, nil
+func (r *restorable) Changes(_ context.Context, asked coordapi.ChangesRequest) (coordapi.Changes[coord.Update], error) {
+	return coordapi.Changes[coord.Update]{Updates: []coord.Update{{Revision: asked.After + 1}}, Revision: asked.After + 1, Cluster: r.id}, nil
 }
 
 func TestWatchNoticesARestoreBeforeItsFirstRequest(t *testing.T) {

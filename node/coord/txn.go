@@ -16,11 +16,23 @@ type Txn struct {
 }
 
 // Condition is made by [HasRevision], [HasValue], [Exists], [Missing], [Held] or [Lock.Held].
-// Apps don't need its fields.
-type Condition = coordapi.Condition
+// The fields that its function doesn't set must stay zero.
+type Condition struct {
+	Type     coordapi.ConditionType // what is compared
+	Key      string                 // for Held, the name of the lock
+	Revision uint64                 // for HasRevision
+	Value    []byte                 // for HasValue
+	Token    uint64                 // for Held
+}
 
-// Op is made by [Put], [PutWithLease], [Delete] or [DeletePrefix]. Apps don't need its fields.
-type Op = coordapi.Op
+// Op is an operation of a transaction, and is made by [Put], [PutWithLease], [Delete] or [DeletePrefix].
+// The fields that its function doesn't set must stay zero.
+type Op struct {
+	Type  coordapi.OpType // what is done
+	Key   string          // for DeletePrefix, the prefix
+	Value []byte          // for Put and PutWithLease
+	Lease uint64          // for PutWithLease
+}
 
 // TxnResult is the result of a transaction whose conditions were true.
 type TxnResult struct {
@@ -78,7 +90,7 @@ func DeletePrefix(prefix string) Op { return Op{Type: coordapi.OpDeletePrefix, K
 
 // Txn applies a transaction at most once. If a condition is false, the error is a *[ConditionError].
 func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
-	result, err := c.backend.Txn(ctx, coordapi.Txn(t))
+	result, err := c.backend.Txn(ctx, t)
 	if failed, ok := errors.AsType[*coordapi.ConditionError](err); ok {
 		err = (*ConditionError)(failed)
 	}

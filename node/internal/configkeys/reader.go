@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -13,23 +14,23 @@ import (
 type Reader func(context.Context, *consensus.Query) (*consensus.Answer, error)
 
 // Get returns a key. The group refuses one that doesn't exist.
-func (read Reader) Get(ctx context.Context, key string, stale bool) (coordapi.Entry, error) {
+func (read Reader) Get(ctx context.Context, key string, stale bool) (coord.Entry, error) {
 	answer, err := read(ctx, &consensus.Query{Request: consensus.Pack(&metadata.GetConfig{Key: key}), Stale: stale})
 	if err != nil {
-		return coordapi.Entry{}, err
+		return coord.Entry{}, err
 	}
 	e, err := consensus.Reply[*metadata.ConfigEntry](answer, nil)
 	return entryOf(e), err
 }
 
 // List returns a page of keys, without the id of the cluster.
-func (read Reader) List(ctx context.Context, q *metadata.ListConfig, stale bool) (coordapi.Page, error) {
+func (read Reader) List(ctx context.Context, q *metadata.ListConfig, stale bool) (coordapi.Page[coord.Entry], error) {
 	answer, err := read(ctx, &consensus.Query{Request: consensus.Pack(q), Stale: stale})
 	if err != nil {
-		return coordapi.Page{}, err
+		return coordapi.Page[coord.Entry]{}, err
 	}
 	list, err := consensus.Reply[*metadata.ConfigList](answer, nil)
-	page := coordapi.Page{More: list.GetMore(), Revision: answer.GetIndex()}
+	page := coordapi.Page[coord.Entry]{More: list.GetMore(), Revision: answer.GetIndex()}
 	for _, e := range list.GetEntries() {
 		page.Entries = append(page.Entries, entryOf(e))
 	}
@@ -37,7 +38,7 @@ func (read Reader) List(ctx context.Context, q *metadata.ListConfig, stale bool)
 }
 
 // All returns the keys with a prefix. Its pages may have different revisions.
-func (read Reader) All(ctx context.Context, prefix string) (all []coordapi.Entry, _ error) {
+func (read Reader) All(ctx context.Context, prefix string) (all []coord.Entry, _ error) {
 	for q := (&metadata.ListConfig{Prefix: prefix}); ; q.After = all[len(all)-1].Key {
 		page, err := read.List(ctx, q, false)
 		all = append(all, page.Entries...)
@@ -47,6 +48,6 @@ func (read Reader) All(ctx context.Context, prefix string) (all []coordapi.Entry
 	}
 }
 
-func entryOf(e *metadata.ConfigEntry) coordapi.Entry {
-	return coordapi.Entry{Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}
+func entryOf(e *metadata.ConfigEntry) coord.Entry {
+	return coord.Entry{Key: e.GetKey(), Value: e.GetValue(), Revision: e.GetRevision(), Lease: e.GetLease()}
 }

@@ -16,14 +16,17 @@ const MaxKeepAlives = 10_000
 // Backend has one method for each request. All are safe for concurrent use, and reads are
 // linearizable. Their errors match those of this package, or that of ctx. A write that fails had
 // no effect, unless its error matches [ErrUnknownOutcome].
-type Backend interface {
+//
+// The type parameters are the types of package coord with the same names. That package imports this one,
+// and declares them itself so that go doc shows their fields.
+type Backend[Entry, Update, Txn any] interface {
 	// Get returns a key, or ErrNotFound.
 	Get(ctx context.Context, key string) (Entry, error)
 	// List returns the first keys with a prefix that are greater than after. A limit of 0 means as
 	// many as fit in one answer. Two pages may have different revisions.
-	List(ctx context.Context, prefix, after string, limit int) (Page, error)
+	List(ctx context.Context, prefix, after string, limit int) (Page[Entry], error)
 	// Changes returns what has happened to keys after a revision, or ErrHistoryLost.
-	Changes(ctx context.Context, r ChangesRequest) (Changes, error)
+	Changes(ctx context.Context, r ChangesRequest) (Changes[Update], error)
 	// Txn applies a transaction at most once. A false condition is a *ConditionError.
 	Txn(ctx context.Context, t Txn) (TxnResult, error)
 
@@ -47,8 +50,8 @@ type Backend interface {
 }
 
 // Service is the backend of a node, with what operators need.
-type Service interface {
-	Backend
+type Service[Entry, Update, Txn any] interface {
+	Backend[Entry, Update, Txn]
 	// KeepAliveAll is KeepAlive for up to [MaxKeepAlives] leases. The time of one that has ended is 0.
 	KeepAliveAll(ctx context.Context, leases []uint64) ([]time.Duration, error)
 	// Lease describes a lease with up to 1,000 of its keys and claims, or returns ErrLeaseEnded.
@@ -63,16 +66,8 @@ type Service interface {
 	RaiseTokens(ctx context.Context, floor uint64) (uint64, error)
 }
 
-// Entry is a key with its value.
-type Entry struct {
-	Key      string
-	Value    []byte
-	Revision uint64 // of the last write
-	Lease    uint64 // with which the key ends; 0 for none
-}
-
 // Page is a part of the keys at one revision.
-type Page struct {
+type Page[Entry any] struct {
 	Entries  []Entry
 	More     bool
 	Revision uint64
@@ -90,32 +85,14 @@ type ChangesRequest struct {
 }
 
 // Changes answers a ChangesRequest.
-type Changes struct {
+type Changes[Update any] struct {
 	Updates []Update
 	// Revision is the After of the next request. Updates has all changes up to it.
 	Revision uint64
 	Cluster  string // as in Page
 }
 
-// Update has the changes of one revision, in the order in which they were made.
-type Update struct {
-	Revision uint64
-	Changes  []Change
-}
-
-// Change is a write or the deletion of a key. A deletion has no value and no lease.
-type Change struct {
-	Entry
-	Deleted bool
-}
-
-// Txn applies all operations in order if all conditions are true, and otherwise none.
-type Txn struct {
-	If   []Condition
-	Then []Op
-}
-
-// ConditionType says what a Condition compares.
+// ConditionType says what a condition compares.
 type ConditionType uint8
 
 // The types of conditions.
@@ -126,16 +103,7 @@ const (
 	IfHeld                              // the lock named Key has a holder with Token
 )
 
-// Condition is a condition of a transaction. Fields that its type doesn't name must be zero.
-type Condition struct {
-	Type     ConditionType
-	Key      string
-	Revision uint64
-	Value    []byte
-	Token    uint64
-}
-
-// OpType says what an Op does.
+// OpType says what an operation does.
 type OpType uint8
 
 // The types of operations.
@@ -144,14 +112,6 @@ const (
 	OpDelete                         // deletes the key if it exists
 	OpDeletePrefix                   // deletes all keys that begin with Key, which must not be empty
 )
-
-// Op is an operation of a transaction. Fields that its type doesn't name must be zero.
-type Op struct {
-	Type  OpType
-	Key   string
-	Value []byte
-	Lease uint64
-}
 
 // TxnResult is the result of a transaction whose conditions were true.
 type TxnResult struct {

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-var _ coordapi.Service = (*Service)(nil)
+var _ coordapi.Service[coord.Entry, coord.Update, coord.Txn] = (*Service)(nil)
 
 // Lease implements coordapi.Service.
 func (s *Service) Lease(ctx context.Context, id uint64) (coordapi.LeaseInfo, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -116,17 +117,17 @@ func checkWait(wait time.Duration) error {
 func pageLimit(limit int) uint32 { return uint32(min(max(limit, 0), metadata.MaxPage)) }
 
 // Get implements coordapi.Backend.
-func (s *Service) Get(ctx context.Context, key string) (coordapi.Entry, error) {
+func (s *Service) Get(ctx context.Context, key string) (coord.Entry, error) {
 	if err := metadata.ValidConfigKey(key); err != nil {
-		return coordapi.Entry{}, invalid(err)
+		return coord.Entry{}, invalid(err)
 	}
 	return configkeys.Reader(s.read).Get(ctx, key, false)
 }
 
 // List implements coordapi.Backend.
-func (s *Service) List(ctx context.Context, prefix, after string, limit int) (coordapi.Page, error) {
+func (s *Service) List(ctx context.Context, prefix, after string, limit int) (coordapi.Page[coord.Entry], error) {
 	if err := cmp.Or(checkBound(prefix), checkBound(after)); err != nil {
-		return coordapi.Page{}, err
+		return coordapi.Page[coord.Entry]{}, err
 	}
 	page, err := configkeys.Reader(s.read).List(ctx, &metadata.ListConfig{Prefix: prefix, After: after, Limit: pageLimit(limit)}, false)
 	page.Cluster = s.ClusterID()
@@ -134,11 +135,11 @@ func (s *Service) List(ctx context.Context, prefix, after string, limit int) (co
 }
 
 // Changes implements coordapi.Backend.
-func (s *Service) Changes(ctx context.Context, r coordapi.ChangesRequest) (coordapi.Changes, error) {
+func (s *Service) Changes(ctx context.Context, r coordapi.ChangesRequest) (coordapi.Changes[coord.Update], error) {
 	if err := cmp.Or(checkBound(r.Prefix), checkWait(r.Wait)); err != nil {
-		return coordapi.Changes{}, err
+		return coordapi.Changes[coord.Update]{}, err
 	}
-	changes, err := send[coordapi.Changes](ctx, s, r)
+	changes, err := send[coordapi.Changes[coord.Update]](ctx, s, r)
 	for _, update := range changes.Updates {
 		for i := range update.Changes {
 			update.Changes[i].Value = bytes.Clone(update.Changes[i].Value) // it is the replica's own
@@ -148,7 +149,7 @@ func (s *Service) Changes(ctx context.Context, r coordapi.ChangesRequest) (coord
 }
 
 // Txn implements coordapi.Backend.
-func (s *Service) Txn(ctx context.Context, t coordapi.Txn) (coordapi.TxnResult, error) {
+func (s *Service) Txn(ctx context.Context, t coord.Txn) (coordapi.TxnResult, error) {
 	command, needsEpoch := &metadata.Txn{}, false
 	for _, c := range t.If {
 		command.Conditions = append(command.Conditions, &metadata.Condition{

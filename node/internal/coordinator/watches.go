@@ -11,6 +11,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/configkeys"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
@@ -121,7 +122,7 @@ func (w *watches) wake(ctx actor.Context, revision uint64, changes []client.Conf
 
 // answer answers a watch if there is something to say, or in any case, and reports whether it did.
 func (w *watches) answer(ctx actor.Context, x *watch, inAnyCase bool) bool {
-	out := coordapi.Changes{Cluster: w.cfg.ClusterID}
+	out := coordapi.Changes[coord.Update]{Cluster: w.cfg.ClusterID}
 	for size, more := 0, true; more && size < answerBytes; {
 		page := w.history.Read(x.After, revisionsPerRead)
 		if page.Lost {
@@ -130,11 +131,11 @@ func (w *watches) answer(ctx actor.Context, x *watch, inAnyCase bool) bool {
 		}
 		x.After, more = page.Last, page.Changed == nil
 		for _, changes := range page.Values {
-			update := coordapi.Update{Revision: changes[0].Revision}
+			update := coord.Update{Revision: changes[0].Revision}
 			for _, c := range changes {
 				if x.selects(c) {
-					entry := coordapi.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, Lease: c.Lease}
-					update.Changes = append(update.Changes, coordapi.Change{Entry: entry, Deleted: c.Type == client.ConfigDelete})
+					entry := coord.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, Lease: c.Lease}
+					update.Changes = append(update.Changes, coord.Change{Entry: entry, Deleted: c.Type == client.ConfigDelete})
 					size += configkeys.Size(c)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -31,7 +32,7 @@ func TestRecorderAndCoordinatorShareOneHistory(t *testing.T) {
 	var woken []string
 	watcher := system.Root.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {
 		if m, ok := ctx.Message().(*answer); ok {
-			changes, _ := m.value.(coordapi.Changes)
+			changes, _ := m.value.(coordapi.Changes[coord.Update])
 			for _, update := range changes.Updates {
 				woken = append(woken, fmt.Sprint(update.Changes[0].Key, "@", update.Revision))
 			}

@@ -1,6 +1,9 @@
 package coordwire
 
-import "github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+import (
+	"github.com/hupe1980/rivven-cluster/node/coord"
+	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
+)
 
 // Changes answers GET /v1/changes.
 type Changes struct {
@@ -24,7 +27,7 @@ type Change struct {
 }
 
 // EncodeChanges returns the JSON of changes.
-func EncodeChanges(in coordapi.Changes) Changes {
+func EncodeChanges(in coordapi.Changes[coord.Update]) Changes {
 	out := Changes{Updates: make([]Update, len(in.Updates)), Revision: in.Revision, Cluster: in.Cluster}
 	for i, update := range in.Updates {
 		changes := make([]Change, len(update.Changes))
@@ -40,19 +43,19 @@ func EncodeChanges(in coordapi.Changes) Changes {
 }
 
 // Decode is the inverse of [EncodeChanges].
-func (in Changes) Decode() (coordapi.Changes, error) {
-	out := coordapi.Changes{Revision: in.Revision, Cluster: in.Cluster}
+func (in Changes) Decode() (coordapi.Changes[coord.Update], error) {
+	out := coordapi.Changes[coord.Update]{Revision: in.Revision, Cluster: in.Cluster}
 	for _, update := range in.Updates {
-		changes := make([]coordapi.Change, len(update.Changes))
+		changes := make([]coord.Change, len(update.Changes))
 		for i, c := range update.Changes {
 			value, err := c.DecodeOptional()
 			if err != nil {
-				return coordapi.Changes{}, err
+				return coordapi.Changes[coord.Update]{}, err
 			}
-			entry := coordapi.Entry{Key: c.Key, Value: value, Revision: update.Revision, Lease: c.Lease}
-			changes[i] = coordapi.Change{Entry: entry, Deleted: c.Deleted}
+			entry := coord.Entry{Key: c.Key, Value: value, Revision: update.Revision, Lease: c.Lease}
+			changes[i] = coord.Change{Entry: entry, Deleted: c.Deleted}
 		}
-		out.Updates = append(out.Updates, coordapi.Update{Revision: update.Revision, Changes: changes})
+		out.Updates = append(out.Updates, coord.Update{Revision: update.Revision, Changes: changes})
 	}
 	return out, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"unicode/utf8"
 
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
@@ -50,7 +51,7 @@ func CheckText(name string) error {
 }
 
 // EncodeTxn returns the JSON of a transaction. Its error matches coordapi.ErrInvalid.
-func EncodeTxn(t coordapi.Txn) (Txn, error) {
+func EncodeTxn(t coord.Txn) (Txn, error) {
 	out := Txn{If: make([]Condition, len(t.If)), Then: make([]Op, len(t.Then))}
 	for i := range t.If {
 		c := &t.If[i]
@@ -89,17 +90,17 @@ func EncodeTxn(t coordapi.Txn) (Txn, error) {
 }
 
 // Decode checks the shape of each condition and operation. Its error matches coordapi.ErrInvalid.
-func (t Txn) Decode() (coordapi.Txn, error) {
-	out := coordapi.Txn{If: make([]coordapi.Condition, len(t.If)), Then: make([]coordapi.Op, len(t.Then))}
+func (t Txn) Decode() (coord.Txn, error) {
+	out := coord.Txn{If: make([]coord.Condition, len(t.If)), Then: make([]coord.Op, len(t.Then))}
 	var err error
 	for i, c := range t.If {
 		if out.If[i], err = c.decode(); err != nil {
-			return coordapi.Txn{}, coordapi.Errorf(coordapi.ErrInvalid, "if[%d]: %v", i, err)
+			return coord.Txn{}, coordapi.Errorf(coordapi.ErrInvalid, "if[%d]: %v", i, err)
 		}
 	}
 	for i, op := range t.Then {
 		if out.Then[i], err = op.decode(); err != nil {
-			return coordapi.Txn{}, coordapi.Errorf(coordapi.ErrInvalid, "then[%d]: %v", i, err)
+			return coord.Txn{}, coordapi.Errorf(coordapi.ErrInvalid, "then[%d]: %v", i, err)
 		}
 	}
 	return out, nil
@@ -114,39 +115,39 @@ func count(given ...bool) (n int) {
 	return n
 }
 
-func (c Condition) decode() (coordapi.Condition, error) {
+func (c Condition) decode() (coord.Condition, error) {
 	fields := count(c.Key != nil, c.Revision != nil, c.Given(), c.Exists != nil, c.Lock != nil, c.Token != nil)
 	switch {
 	case fields != 2:
 	case c.Lock != nil && c.Token != nil:
-		return coordapi.Condition{Type: coordapi.IfHeld, Key: *c.Lock, Token: *c.Token}, nil
+		return coord.Condition{Type: coordapi.IfHeld, Key: *c.Lock, Token: *c.Token}, nil
 	case c.Key == nil:
 	case c.Revision != nil:
-		return coordapi.Condition{Type: coordapi.IfRevision, Key: *c.Key, Revision: *c.Revision}, nil
+		return coord.Condition{Type: coordapi.IfRevision, Key: *c.Key, Revision: *c.Revision}, nil
 	case c.Exists != nil && *c.Exists:
-		return coordapi.Condition{Type: coordapi.IfExists, Key: *c.Key}, nil
+		return coord.Condition{Type: coordapi.IfExists, Key: *c.Key}, nil
 	case c.Exists != nil:
-		return coordapi.Condition{Type: coordapi.IfRevision, Key: *c.Key}, nil
+		return coord.Condition{Type: coordapi.IfRevision, Key: *c.Key}, nil
 	case c.Given():
 		value, err := c.Decode()
-		return coordapi.Condition{Type: coordapi.IfValue, Key: *c.Key, Value: value}, err
+		return coord.Condition{Type: coordapi.IfValue, Key: *c.Key, Value: value}, err
 	}
-	return coordapi.Condition{}, errors.New(`want "key" with one of "revision", "value" and "exists", or "lock" with "token"`)
+	return coord.Condition{}, errors.New(`want "key" with one of "revision", "value" and "exists", or "lock" with "token"`)
 }
 
-func (op Op) decode() (coordapi.Op, error) {
+func (op Op) decode() (coord.Op, error) {
 	switch {
 	case count(op.Put != nil, op.Delete != nil, op.DeletePrefix != nil) != 1:
-		return coordapi.Op{}, errors.New(`want exactly one of "put", "delete" and "delete_prefix"`)
+		return coord.Op{}, errors.New(`want exactly one of "put", "delete" and "delete_prefix"`)
 	case op.Put == nil && (op.Given() || op.Lease != nil):
-		return coordapi.Op{}, errors.New(`only "put" has a value and a lease`)
+		return coord.Op{}, errors.New(`only "put" has a value and a lease`)
 	case op.Delete != nil:
-		return coordapi.Op{Type: coordapi.OpDelete, Key: *op.Delete}, nil
+		return coord.Op{Type: coordapi.OpDelete, Key: *op.Delete}, nil
 	case op.DeletePrefix != nil:
-		return coordapi.Op{Type: coordapi.OpDeletePrefix, Key: *op.DeletePrefix}, nil
+		return coord.Op{Type: coordapi.OpDeletePrefix, Key: *op.DeletePrefix}, nil
 	}
 	value, err := op.Decode()
-	out := coordapi.Op{Type: coordapi.OpPut, Key: *op.Put, Value: value}
+	out := coord.Op{Type: coordapi.OpPut, Key: *op.Put, Value: value}
 	if op.Lease != nil {
 		if out.Lease = *op.Lease; out.Lease == 0 {
 			return out, errors.New(`no lease has the id 0: leave out "lease" for a key that stays`)

@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hupe1980/rivven-cluster/node/coord"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
 )
 
-func parse(text string) (coordapi.Txn, error) {
+func parse(text string) (coord.Txn, error) {
 	var t Txn
 	if err := json.Unmarshal([]byte(text), &t); err != nil {
-		return coordapi.Txn{}, err
+		return coord.Txn{}, err
 	}
 	return t.Decode()
 }
@@ -22,12 +23,12 @@ const everything = `{"if":[{"key":"a","revision":0},{"key":"b","value":""},{"key
 	"then":[{"put":"f","value_base64":"/w==","lease":3},{"delete":"g"},{"delete_prefix":"h/"}]}`
 
 func TestDecodeTxn(t *testing.T) {
-	want := coordapi.Txn{
-		If: []coordapi.Condition{
+	want := coord.Txn{
+		If: []coord.Condition{
 			{Type: coordapi.IfRevision, Key: "a"}, {Type: coordapi.IfValue, Key: "b", Value: []byte{}}, {Type: coordapi.IfExists, Key: "c"},
 			{Type: coordapi.IfRevision, Key: "d"}, {Type: coordapi.IfHeld, Key: "e", Token: 7},
 		},
-		Then: []coordapi.Op{
+		Then: []coord.Op{
 			{Type: coordapi.OpPut, Key: "f", Value: []byte{0xff}, Lease: 3}, {Type: coordapi.OpDelete, Key: "g"}, {Type: coordapi.OpDeletePrefix, Key: "h/"},
 		},
 	}
@@ -51,7 +52,7 @@ func TestDecodeTxn(t *testing.T) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}
-	if _, err := EncodeTxn(coordapi.Txn{Then: []coordapi.Op{{Type: coordapi.OpDelete, Key: "\xff"}}}); !errors.Is(err, coordapi.ErrInvalid) {
+	if _, err := EncodeTxn(coord.Txn{Then: []coord.Op{{Type: coordapi.OpDelete, Key: "\xff"}}}); !errors.Is(err, coordapi.ErrInvalid) {
 		t.Errorf("a key that JSON would change: %v", err)
 	}
 }
