@@ -11,6 +11,7 @@ import (
 // answers, and is deleted with its key. It counts in the budget for state.
 //
 // A kind has no history by default, except under the command dev. History(0, 0) switches it off there too.
+// The example "History" of node.WithKinds reads one.
 func History(turns int, d time.Duration) KindOption {
 	return func(k *Kind) { k.settings.History = settings.History{Turns: turns, Time: d, Chosen: true} }
 }

@@ -143,3 +143,35 @@ func ExampleLimit() {
 	// time passes
 	// mail to bob
 }
+
+// The second attempt doesn't repeat what the first one has done.
+func ExampleDefineProgress() {
+	type Copied struct{ Files int }
+	archives := ringactor.Define[struct{}]("archive")
+	upload := ringactor.DefineActivity[[]string, struct{}]("UploadFiles")
+	copied := ringactor.DefineProgress[Copied](upload)
+	start := ringactor.Handle(archives, "Start", func(t *ringactor.Turn, _ *struct{}, files []string) (struct{}, error) {
+		upload.Run(t, files)
+		return struct{}{}, nil
+	})
+	ringactor.OnResult(archives, upload, func(*ringactor.Turn, *struct{}, struct{}, *ringactor.Failure) error { return nil })
+	uploader := func(ctx context.Context, _ string, files []string) (_ struct{}, err error) {
+		last, resumed := copied.Last(ctx)
+		for i := last.Files; i < len(files) && err == nil; i++ {
+			if i == 2 && !resumed {
+				return struct{}{}, errors.New("connection lost")
+			}
+			fmt.Println("attempt", ringactor.ActivityOf(ctx).Number, "uploads", files[i])
+			err = copied.Save(ctx, Copied{Files: i + 1})
+		}
+		return struct{}{}, err
+	}
+	h := ringactor.NewHarness(printing{}, archives.With(upload.Implement(uploader)))
+
+	_, _ = start.Request(context.Background(), h, "a-1", []string{"a.jpg", "b.jpg", "c.jpg"})
+	h.Advance(time.Minute)
+	// Output:
+	// attempt 1 uploads a.jpg
+	// attempt 1 uploads b.jpg
+	// attempt 2 uploads c.jpg
+}

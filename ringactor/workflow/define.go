@@ -85,7 +85,7 @@ func UniqueChildren() Option { return Option{func(d *definition) { d.uniqueChild
 
 // Earlier keeps the function of an earlier version for the runs that have begun with it. A workflow has
 // version 1 at first, and then the one after the highest that is given here. [Workflow.Runs] tells when a
-// version has no open runs any more.
+// version has no open runs any more. See the example "WorkflowVersions" of node.WithKinds.
 func Earlier[In, Out any](version int, f func(*Run, In) (Out, error)) Option {
 	return Option{func(d *definition) {
 		addVersion(d, version, f)
