@@ -56,6 +56,9 @@ func (c *Codec[T]) IsMessage() bool { return c.err == nil && c.shape == nil }
 // Encode returns the stable encoding of a value. It refuses one that couldn't be decoded again.
 func (c *Codec[T]) Encode(value *T) ([]byte, error) { return c.encode(value, encoder{verifies: true}) }
 
+// spareBytes lets a text grow a little without being copied.
+const spareBytes = 64
+
 func (c *Codec[T]) encode(value *T, e encoder) ([]byte, error) {
 	if c.err != nil {
 		return nil, c.err
@@ -69,15 +72,28 @@ func (c *Codec[T]) encode(value *T, e encoder) ([]byte, error) {
 		}
 		return compact.Bytes(), err
 	}
-	e.out = make([]byte, 0, 64)
+	e.out = make([]byte, 0, e.expected+spareBytes)
 	if f := e.value(c.shape, v); f != nil {
 		return nil, fmt.Errorf("%s%w", nameOf(c.shape.t), f)
+	}
+	if len(e.out) < e.expected/2 { // whoever keeps the text counts only its length
+		return bytes.Clone(e.out), nil
 	}
 	return e.out, nil
 }
 
 // Decode returns the value in a text, without the fields that the type doesn't have. No text gives the zero value.
-func (c *Codec[T]) Decode(text []byte) (T, error) { return c.decode(text, false) }
+func (c *Codec[T]) Decode(text []byte) (value T, err error) {
+	isRead := c.decodeOwn(text, &value, false)
+	if isRead {
+		return value, nil
+	}
+	return c.decode(text, false)
+}
+
+func (c *Codec[T]) decodeOwn(text []byte, value *T, exact bool) bool {
+	return c.err == nil && c.shape != nil && len(text) > 0 && decodeOwn(c.shape, text, reflect.ValueOf(value).Elem(), exact)
+}
 
 func (c *Codec[T]) decode(text []byte, strict bool) (value T, err error) {
 	switch {

@@ -21,9 +21,14 @@ func (c *Codec[T]) Open(stored []byte) (*Edit[T], error) { return c.OpenIn(&Memo
 // OpenIn decodes the state of a turn.
 func (c *Codec[T]) OpenIn(m *Memory, stored []byte) (*Edit[T], error) {
 	e := &Edit[T]{codec: c, stored: stored, memory: m}
+	isExact := c.decodeOwn(stored, &e.Value, true)
+	if isExact {
+		e.before = stored
+		return e, nil
+	}
 	var err error
-	if e.Value, err = c.Decode(stored); err == nil {
-		e.before, err = c.encode(&e.Value, encoder{})
+	if e.Value, err = c.decode(stored, false); err == nil {
+		e.before, err = c.encode(&e.Value, encoder{expected: len(stored)})
 	}
 	if err == nil && c.shape != nil && len(stored) > 0 && !bytes.Equal(stored, e.before) {
 		m.keeper().remember(Place{}, c.treeOf(m.keeper(), &e.Value, e.before, stored))
@@ -41,7 +46,7 @@ func (c *Codec[T]) treeOf(k *keeper, value *T, text, stored []byte) *tree {
 // with the removed paths. It returns the stored text itself if Value has not changed.
 func (e *Edit[T]) Encode(removed []string) (text []byte, changed bool, err error) {
 	c, k := e.codec, e.memory.k
-	if text, err = c.Encode(&e.Value); err != nil { // a value that an earlier version has let through can still be read
+	if text, err = c.encode(&e.Value, encoder{verifies: true, expected: len(e.before)}); err != nil { // a value that an earlier version has let through can still be read
 		if text, _ = c.encode(&e.Value, encoder{}); !bytes.Equal(text, e.before) {
 			return nil, false, err
 		}
@@ -127,9 +132,9 @@ func (c *Codec[T]) Replace(m *Memory, at Place, stored []byte, value *T, removed
 
 // isKnown reports whether this program loses nothing by replacing a stored text.
 func (c *Codec[T]) isKnown(m *Memory, stored []byte) bool {
-	if stored == nil {
+	if stored == nil || c.decodeOwn(stored, new(T), true) {
 		return true
 	}
-	value, err := c.Decode(stored)
+	value, err := c.decode(stored, false)
 	return err != nil || c.unknownIn(m, value, stored) == nil
 }

@@ -20,6 +20,8 @@ type encoder struct {
 	complete bool
 	// verifies makes sure that the types which write themselves can read the result.
 	verifies bool
+	// expected is the likely length of the text, if it is known.
+	expected int
 	depth    int
 }
 
@@ -82,9 +84,13 @@ func (e *encoder) scalar(v reflect.Value) *fault {
 	case math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0):
 		return &fault{why: fmt.Sprintf("is %v, which JSON can't hold", v.Float())}
 	default:
-		e.out = strconv.AppendFloat(e.out, v.Float(), 'g', -1, v.Type().Bits())
+		e.out = appendFloat(e.out, v)
 	}
 	return nil
+}
+
+func appendFloat(out []byte, v reflect.Value) []byte {
+	return strconv.AppendFloat(out, v.Float(), 'g', -1, v.Type().Bits())
 }
 
 func (e *encoder) text(s string) *fault {
@@ -92,19 +98,22 @@ func (e *encoder) text(s string) *fault {
 		return &fault{why: "is not valid UTF-8: use a []byte"}
 	}
 	e.out = append(e.out, '"')
+	written := 0
 	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '"' || c == '\\':
+		if !needsEscape[s[i]] {
+			continue
+		}
+		e.out, written = append(e.out, s[written:i]...), i+1
+		switch c := s[i]; c {
+		case '"', '\\':
 			e.out = append(e.out, '\\', c)
-		case c == '\n':
+		case '\n':
 			e.out = append(e.out, `\n`...)
-		case c < ' ':
-			e.out = fmt.Appendf(e.out, `\u%04x`, c)
 		default:
-			e.out = append(e.out, c)
+			e.out = fmt.Appendf(e.out, `\u%04x`, c)
 		}
 	}
-	e.out = append(e.out, '"')
+	e.out = append(append(e.out, s[written:]...), '"')
 	return nil
 }
 
@@ -147,7 +156,8 @@ func (e *encoder) member(name string, s *shape, v reflect.Value) *fault {
 
 func (e *encoder) object(s *shape, v reflect.Value) *fault {
 	e.out = append(e.out, '{')
-	for _, f := range s.fields {
+	for i := range s.fields {
+		f := &s.fields[i]
 		value := v.FieldByIndex(f.index)
 		if value.IsZero() {
 			if e.complete {
@@ -155,7 +165,9 @@ func (e *encoder) object(s *shape, v reflect.Value) *fault {
 			}
 			continue
 		}
-		if fault := e.member(f.name, f.shape, value); fault != nil {
+		e.separate()
+		e.out = append(e.out, f.label...)
+		if fault := e.value(f.shape, value); fault != nil {
 			return fault.within("." + f.name)
 		}
 	}
@@ -164,11 +176,10 @@ func (e *encoder) object(s *shape, v reflect.Value) *fault {
 }
 
 // zeroField writes a zero that has no JSON, such as an enum that isn't set, as null. With omitempty it leaves it out.
-func (e *encoder) zeroField(f field, v reflect.Value) {
+func (e *encoder) zeroField(f *field, v reflect.Value) {
 	before := len(e.out)
 	e.separate()
-	_ = e.text(f.name) // it has matched fieldName
-	e.out = append(e.out, ':')
+	e.out = append(e.out, f.label...)
 	switch {
 	case e.zero(f.shape, v) == nil:
 	case f.isOptional:

@@ -40,10 +40,11 @@ func (e *encoder) opaque(s *shape, v reflect.Value) *fault {
 		e.out = append(e.out, bytes.TrimSpace(v.Bytes())...)
 		return nil
 	}
-	p := pointerTo(v)
-	if t, ok := p.Interface().(*time.Time); ok {
+	if s.t == timeType {
+		t, _ := reflect.TypeAssert[time.Time](v)
 		if _, offset := t.Zone(); offset%60 != 0 { // the format would cut the seconds, and so move the instant
-			*t = t.UTC()
+			t = t.UTC()
+			v = reflect.ValueOf(t)
 		}
 		if out, err := t.AppendText(append(e.out, '"')); err == nil { // as below, but much faster
 			e.out = append(out, '"')
@@ -53,7 +54,7 @@ func (e *encoder) opaque(s *shape, v reflect.Value) *fault {
 	var encoded bytes.Buffer
 	to := json.NewEncoder(&encoded)
 	to.SetEscapeHTML(false) // which would make a text up to six times as long
-	if err := to.Encode(p.Interface()); err != nil {
+	if err := to.Encode(pointerTo(v).Interface()); err != nil {
 		return &fault{why: fmt.Sprintf("can't be encoded: %v", err)}
 	}
 	text := bytes.TrimSpace(encoded.Bytes())

@@ -287,15 +287,19 @@ var specialValues = func() map[reflect.Type]any {
 
 type label string
 
-func TestTheCodecAgreesWithPackageJSON(t *testing.T) {
-	var leaves []reflect.StructField
+// specialTypes returns fields and keys of all sorts, for drawType.
+func specialTypes() (leaves []reflect.StructField, keys []reflect.Type) {
 	for of := range specialValues {
 		for _, tag := range []reflect.StructTag{"", `json:",string"`, `json:",omitzero"`} {
 			leaves = append(leaves, reflect.StructField{Type: of, Tag: tag})
 		}
 	}
 	slices.SortStableFunc(leaves, func(a, b reflect.StructField) int { return strings.Compare(a.Type.String(), b.Type.String()) })
-	keys := []reflect.Type{reflect.TypeFor[label](), reflect.TypeFor[uint64](), reflect.TypeFor[int8](), reflect.TypeFor[netip.Addr]()}
+	return leaves, []reflect.Type{reflect.TypeFor[label](), reflect.TypeFor[uint64](), reflect.TypeFor[int8](), reflect.TypeFor[netip.Addr]()}
+}
+
+func TestTheCodecAgreesWithPackageJSON(t *testing.T) {
+	leaves, keys := specialTypes()
 	for seed := range await.Scale[uint64](50, 500) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		v := reflect.New(drawType(r, leaves, keys, -1)).Elem()

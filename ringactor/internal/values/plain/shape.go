@@ -45,6 +45,7 @@ const (
 
 type field struct {
 	name  string
+	label string // the name in quotes, with its colon
 	index []int
 	*shape
 	isOptional bool // it has the tag option omitempty or omitzero
@@ -163,7 +164,7 @@ func (seen shapes) addFields(s *shape, t reflect.Type, index []int, path string)
 			if of, err = seen.of(f.Type, path+"."+f.Name); err == nil && has("string") {
 				of, err = of.inQuotes(path + "." + f.Name)
 			}
-			s.fields = append(s.fields, field{name, at, of, has("omitempty") || has("omitzero")})
+			s.fields = append(s.fields, field{name, `"` + name + `":`, at, of, has("omitempty") || has("omitzero")})
 		}
 		if err != nil {
 			return err
