@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/protoshape"
 	"github.com/hupe1980/rivven-cluster/remote/internal/wire"
 )
 
@@ -18,7 +19,7 @@ func TestMapsAreEncodedInOneOrder(t *testing.T) {
 	}
 	var first []byte
 	for range 20 {
-		encoded, err := wire.AppendMessage(nil, message, proto.Size(message), wire.ShapeOf(message.ProtoReflect().Descriptor()))
+		encoded, err := wire.AppendMessage(nil, message, proto.Size(message), protoshape.Of(message.ProtoReflect().Descriptor()))
 		if err != nil {
 			t.Fatal(err)
 		}

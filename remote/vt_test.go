@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
 	_ "github.com/hupe1980/rivven-cluster/actors/partition" // its messages
+	"github.com/hupe1980/rivven-cluster/internal/protoshape"
 	"github.com/hupe1980/rivven-cluster/remote/internal/wire"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
@@ -70,7 +71,7 @@ func TestOwnMessagesAreEncodedByGeneratedCode(t *testing.T) {
 	count := 0
 	protoregistry.GlobalTypes.RangeMessages(func(mt protoreflect.MessageType) bool {
 		name := string(mt.Descriptor().FullName())
-		if !strings.HasPrefix(name, "rivven.") || !wire.Mapless(mt.Descriptor(), make(map[protoreflect.MessageDescriptor]bool)) {
+		if !strings.HasPrefix(name, "rivven.") || !protoshape.Mapless(mt.Descriptor(), make(map[protoreflect.MessageDescriptor]bool)) {
 			return true
 		}
 		m := mt.New().Interface()
@@ -87,7 +88,7 @@ func TestOwnMessagesAreEncodedByGeneratedCode(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		got, err := wire.AppendMessage([]byte("before"), m, vt.SizeVT(), wire.ShapeOf(mt.Descriptor()))
+		got, err := wire.AppendMessage([]byte("before"), m, vt.SizeVT(), protoshape.Of(mt.Descriptor()))
 		if err != nil || string(got) != "before"+string(want) {
 			t.Errorf("%s: % x, %v; the library writes % x", name, got, err, want)
 			return true
@@ -106,7 +107,7 @@ func TestOwnMessagesAreEncodedByGeneratedCode(t *testing.T) {
 
 func TestStringsThatAreNoTextAreRefused(t *testing.T) {
 	bad := &consensus.Status{Group: "ok", Voters: []*consensus.Peer{{Address: "\xff"}}}
-	if _, err := wire.AppendMessage(nil, bad, bad.SizeVT(), wire.ShapeOf(bad.ProtoReflect().Descriptor())); err == nil {
+	if _, err := wire.AppendMessage(nil, bad, bad.SizeVT(), protoshape.Of(bad.ProtoReflect().Descriptor())); err == nil {
 		t.Error("it was encoded")
 	}
 	b, err := bad.MarshalVT()
@@ -124,11 +125,11 @@ func TestStringsThatAreNoTextAreRefused(t *testing.T) {
 
 func TestMessagesThatLieTooDeepAreRefused(t *testing.T) {
 	d := (&structpb.Value{}).ProtoReflect().Descriptor()
-	fields := wire.TextFieldsOf(d, make(map[protoreflect.MessageDescriptor]*wire.TextFields))
-	if !wire.NeedsCheck(fields, make(map[*wire.TextFields]bool)) {
+	fields := protoshape.TextFieldsOf(d, make(map[protoreflect.MessageDescriptor]*protoshape.TextFields))
+	if !protoshape.NeedsCheck(fields, make(map[*protoshape.TextFields]bool)) {
 		t.Fatal("a message that can hold itself is not checked")
 	}
-	for depth, deep := range map[int]bool{wire.NestedMax/2 - 1: false, wire.NestedMax: true} {
+	for depth, deep := range map[int]bool{protoshape.NestedMax/2 - 1: false, protoshape.NestedMax: true} {
 		v := structpb.NewStringValue("x")
 		for range depth { // each is two messages
 			v = structpb.NewListValue(&structpb.ListValue{Values: []*structpb.Value{v}})
@@ -155,7 +156,7 @@ func (mapped) UnmarshalVT([]byte) error                   { return errUsed }
 func TestGeneratedMethodsThatShuffleMapsAreLeftAlone(t *testing.T) {
 	m := mapped{&membership.UpdateTags{Tags: map[string]string{"a": "1", "b": "2"}}}
 	want, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m.UpdateTags)
-	got, err := wire.AppendMessage(nil, m, len(want), wire.ShapeOf(m.ProtoReflect().Descriptor()))
+	got, err := wire.AppendMessage(nil, m, len(want), protoshape.Of(m.ProtoReflect().Descriptor()))
 	if err != nil || string(got) != string(want) {
 		t.Errorf("%q, %v; want %q", got, err, want)
 	}

@@ -77,7 +77,7 @@ func TryPack(m proto.Message) (*anypb.Any, error) {
 	if m == nil {
 		return nil, nil
 	}
-	value, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	value, err := marshal(m)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func Unpack(packed *anypb.Any) (proto.Message, error) {
 	}
 	m, err := newMessage(packed.GetTypeUrl())
 	if err == nil {
-		err = proto.UnmarshalOptions{Merge: true}.Unmarshal(packed.GetValue(), m) // a new message need not be reset
+		err = unmarshal(packed.GetValue(), m)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, packed.GetTypeUrl(), err)

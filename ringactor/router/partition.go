@@ -244,9 +244,6 @@ func answerOf(reply *durable.Reply) proto.Message {
 	case reply.GetMessage() == nil:
 		return &emptypb.Empty{}
 	}
-	if page, ok := protocol.UnpackKeyPage(reply.GetMessage()); ok {
-		return page
-	}
 	answer, err := consensus.Unpack(reply.GetMessage())
 	if err != nil {
 		return failed(partition.CodeUnknownOutcome, "the request took effect, but this program can't decode the answer: %v", err)

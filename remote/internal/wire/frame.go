@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/runtime/protoimpl"
 
+	"github.com/hupe1980/rivven-cluster/internal/protoshape"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
@@ -202,9 +203,9 @@ func (it *Item) Message() any {
 }
 
 // form returns the Shape of its message's type, or nil if a Serializer has encoded the message.
-func (it *Item) form() *Shape {
+func (it *Item) form() *protoshape.Shape {
 	if m, ok := it.Msg.(proto.Message); ok {
-		return ShapeOf(m.ProtoReflect().Descriptor())
+		return protoshape.Of(m.ProtoReflect().Descriptor())
 	}
 	return nil
 }
@@ -231,7 +232,7 @@ type Encoder struct {
 // outType is an entry in the table of message types.
 type outType struct {
 	slot uint32
-	form *Shape
+	form *protoshape.Shape
 }
 
 // NewEncoder returns an encoder for frames of at most limit bytes. self is the address of this node. If intern is set, actors are named
@@ -301,7 +302,7 @@ func (e *Encoder) AppendBody(dst []byte, it *Item) ([]byte, error) {
 	return dst, err
 }
 
-func appendPayload(dst []byte, it *Item, form *Shape) ([]byte, error) {
+func appendPayload(dst []byte, it *Item, form *protoshape.Shape) ([]byte, error) {
 	if other, ok := it.Msg.(*encoded); ok {
 		return append(dst, other.bytes...), nil
 	}
@@ -402,7 +403,7 @@ func sameName(joined, address, id string) bool {
 }
 
 // appendType also returns the Shape of the type, and the type itself if this frame defines its slot.
-func (e *Encoder) appendType(dst []byte, it *Item) ([]byte, *Shape, protoreflect.MessageDescriptor) {
+func (e *Encoder) appendType(dst []byte, it *Item) ([]byte, *protoshape.Shape, protoreflect.MessageDescriptor) {
 	if other, ok := it.Msg.(*encoded); ok {
 		dst = appendText(dst, fieldTypeName, other.typeName)
 		return appendText(dst, fieldSerializer, other.serializer), nil, nil
@@ -429,8 +430,8 @@ func ofGeneratedCode(t protoreflect.MessageType, goType reflect.Type) bool {
 }
 
 // defineType appends the full name of a type, and assigns a slot to it if one is free.
-func (e *Encoder) defineType(dst []byte, descriptor protoreflect.MessageDescriptor) ([]byte, *Shape, protoreflect.MessageDescriptor) {
-	name, form := string(descriptor.FullName()), ShapeOf(descriptor)
+func (e *Encoder) defineType(dst []byte, descriptor protoreflect.MessageDescriptor) ([]byte, *protoshape.Shape, protoreflect.MessageDescriptor) {
+	name, form := string(descriptor.FullName()), protoshape.Of(descriptor)
 	if !e.Intern || e.typeSize >= TypeSlots || len(name) > InternMax {
 		return appendText(dst, fieldTypeName, name), form, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/hupe1980/rivven-cluster/internal/protoshape"
 	"github.com/hupe1980/rivven-cluster/remote/transport"
 )
 
@@ -55,7 +56,7 @@ func (c *Codec) Prepare(msg any) (any, int, error) {
 }
 
 // AppendMessage appends a protobuf message of a known size.
-func AppendMessage(dst []byte, msg any, size int, form *Shape) ([]byte, error) {
+func AppendMessage(dst []byte, msg any, size int, form *protoshape.Shape) ([]byte, error) {
 	m := generated(msg)
 	if m != nil && (form.Vt || complete(m)) {
 		return appendVT(dst, m, size, form)
@@ -65,15 +66,15 @@ func AppendMessage(dst []byte, msg any, size int, form *Shape) ([]byte, error) {
 	return proto.MarshalOptions{UseCachedSize: m == nil, Deterministic: true}.MarshalAppend(dst, msg.(proto.Message))
 }
 
-func appendVT(dst []byte, m vtMethods, size int, form *Shape) ([]byte, error) {
+func appendVT(dst []byte, m vtMethods, size int, form *protoshape.Shape) ([]byte, error) {
 	start := len(dst)
 	dst = transport.Grow(dst, size)[:start+size]
 	n, err := m.MarshalToSizedBufferVT(dst[start:])
 	if err == nil && n != size {
 		err = fmt.Errorf("marshalled %d of %d bytes", n, size)
 	}
-	if err == nil && form.textFields != nil {
-		err = form.textFields.Check(dst[start:], 0)
+	if err == nil {
+		err = form.Check(dst[start:])
 	}
 	if err != nil {
 		return dst[:start], err
@@ -87,7 +88,7 @@ type MessageType struct {
 	Serializer Serializer // nil for protobuf
 	message    protoreflect.MessageType
 	goType     reflect.Type // the struct of a type with generated code, otherwise nil
-	Form       *Shape
+	Form       *protoshape.Shape
 	Known      bool
 }
 
@@ -98,7 +99,7 @@ func (c *Codec) TypeOf(name, serializer string) MessageType {
 		if err != nil {
 			return MessageType{Name: name}
 		}
-		kind := MessageType{Name: name, message: t, Form: ShapeOf(t.Descriptor()), Known: true}
+		kind := MessageType{Name: name, message: t, Form: protoshape.Of(t.Descriptor()), Known: true}
 		if goType := reflect.TypeOf(t.Zero().Interface()); ofGeneratedCode(t, goType) {
 			kind.goType = goType.Elem()
 		}
@@ -130,10 +131,8 @@ func (t *MessageType) Decode(b []byte) (any, error) {
 	if vt == nil || !t.Form.Vt && !complete(vt) {
 		return m, proto.UnmarshalOptions{Merge: true}.Unmarshal(b, m) // a new message need not be reset
 	}
-	if t.Form.textFields != nil {
-		if err := t.Form.textFields.Check(b, 0); err != nil {
-			return m, err
-		}
+	if err := t.Form.Check(b); err != nil {
+		return m, err
 	}
 	return m, vt.UnmarshalVT(b)
 }

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/internal/protoshape"
 )
 
 // protobuf's own types are written without reflection as the library writes them, and read back.
@@ -30,7 +32,7 @@ func TestWellKnownTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := AppendMessage([]byte("before"), m, g.SizeVT(), ShapeOf(m.ProtoReflect().Descriptor()))
+		got, err := AppendMessage([]byte("before"), m, g.SizeVT(), protoshape.Of(m.ProtoReflect().Descriptor()))
 		if err != nil || string(got) != "before"+string(want) {
 			t.Errorf("%s: % x, %v; the library writes % x", name, got, err, want)
 		}
@@ -40,7 +42,7 @@ func TestWellKnownTypes(t *testing.T) {
 		}
 	}
 	bad := wrapperspb.String("\xff")
-	if _, err := AppendMessage(nil, bad, generated(bad).SizeVT(), ShapeOf(bad.ProtoReflect().Descriptor())); err == nil {
+	if _, err := AppendMessage(nil, bad, generated(bad).SizeVT(), protoshape.Of(bad.ProtoReflect().Descriptor())); err == nil {
 		t.Error("a text that is none was encoded")
 	}
 	kind := (&Codec{}).TypeOf("google.protobuf.StringValue", "")
