@@ -31,8 +31,13 @@ type shelf struct {
 
 func playShelf(t *testing.T, script func(*shelf)) {
 	t.Helper()
+	playShelfWith(t, false, script)
+}
+
+func playShelfWith(t *testing.T, allowPanics bool, script func(*shelf)) {
+	t.Helper()
 	t.Parallel()
-	testkit.Run(t, testkit.Scenario{Vary: func(_ *rand.Rand, scenario *testkit.Scenario) {
+	testkit.Run(t, testkit.Scenario{AllowPanics: allowPanics, Vary: func(_ *rand.Rand, scenario *testkit.Scenario) {
 		s := &shelf{}
 		s.build(nil)
 		scenario.For, scenario.KindsOf = time.Millisecond, func(int) []ringactor.Kind { return []ringactor.Kind{s.kind} }
@@ -185,7 +190,8 @@ func TestScenarioIndexCatchesUpAfterARollback(t *testing.T) {
 }
 
 func TestScenarioIndexWaitsForAFunctionThatTakesAllStates(t *testing.T) {
-	playShelf(t, func(s *shelf) {
+	const allowPanics = true
+	playShelfWith(t, allowPanics, func(s *shelf) {
 		s.fill(20)
 		s.deploy(func(n int64) int64 { return n + 0/(n%10) })
 		s.failsWith(`lacks key "10": its function panicked`)
