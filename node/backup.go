@@ -39,7 +39,7 @@ type Bucket interface {
 	// again only for the same data.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns length bytes from an offset, or fewer if the object ends before. If there is no such
-	// object, the error wraps [io/fs.ErrNotExist].
+	// object, or it is in an archive from which it can't be read, the error wraps [io/fs.ErrNotExist].
 	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
 	// List returns what is directly in a folder and has a name above after, in ascending order. The
 	// folder is "" or ends with a slash, and one that doesn't exist is empty.

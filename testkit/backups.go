@@ -34,6 +34,7 @@ type backup struct {
 	cluster  string
 	applied  map[string]uint64 // the highest index, by group
 	answered map[string]int64  // the highest sum, by key
+	idle     map[string]bool   // the groups of a restore point that have not changed since it began
 	repaired bool              // disks were lost before it ended
 
 	restore func(recovery.Target) (*recovery.NewCluster, error) // nil restores the file
@@ -212,7 +213,7 @@ func (b *backup) decode(ref *logstore.SnapshotRef, data io.Reader) error {
 		return b.calls.Add(saved)
 	}
 	if ofBank {
-		b.bank.Add(saved)
+		b.bank.Add(saved, b.idle[ref.Group])
 		return nil
 	}
 	b.sums = append(b.sums, saved)

@@ -40,16 +40,16 @@ func (w insideWorld) TakeBackup() []byte {
 	return saved.file.Bytes()
 }
 
-func (w insideWorld) ScheduleBackups(settings config.Backup, to node.Bucket) {
+func (w insideWorld) ScheduleBackups(settings func(id int) config.Backup, buckets map[string]node.Bucket) {
 	w.checks.endsIdle = false
-	w.restartWithSchedule(settings, func(*Node, *actor.ActorSystem) node.Bucket { return to })
+	w.restartWithSchedule(func(n *Node) config.Backup { return settings(n.ID()) }, func(_ *Node, _ *actor.ActorSystem, to string) node.Bucket { return buckets[to] })
 }
 
 // restartWithSchedule gives all nodes a schedule, and each its view of the bucket.
-func (w *World) restartWithSchedule(settings config.Backup, open func(*Node, *actor.ActorSystem) node.Bucket) {
+func (w *World) restartWithSchedule(settings func(*Node) config.Backup, open func(n *Node, system *actor.ActorSystem, to string) node.Bucket) {
 	w.moreOptions = func(n *Node, system *actor.ActorSystem, cfg *node.Config) []node.Option {
-		cfg.Backup = settings
-		return []node.Option{node.WithBuckets(func(string) (node.Bucket, error) { return open(n, system), nil })}
+		cfg.Backup = settings(n)
+		return []node.Option{node.WithBuckets(func(to string) (node.Bucket, error) { return open(n, system, to), nil })}
 	}
 	for _, n := range w.Nodes() {
 		if n.Up() {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
@@ -25,6 +26,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/node/recovery"
 	"github.com/hupe1980/rivven-cluster/raftactor/applier"
+	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/load"
@@ -43,12 +45,13 @@ const (
 // schedule watches the bucket of a cluster that takes backups by itself.
 type schedule struct {
 	*World
+	mishaps
 	rand     *rand.Rand
 	settings config.Backup
 	failures float64       // the share of requests that fail
 	delay    time.Duration // the mean of a request
 
-	stored  memory.Bucket
+	stored  memory.Bucket     // as the nodes have written it
 	cuts    map[int]*point    // the last that has begun, by node
 	written map[string]*point // by the name of the manifest
 	listed  []*point
@@ -60,6 +63,7 @@ type schedule struct {
 // point is a restore point, with what was acknowledged before its cut began.
 type point struct {
 	*backup
+	needed map[string]uint64 // the last applied entry that has changed anything, by group
 	began  time.Duration
 	healed bool
 	reader *points.Reader // set once it was listed
@@ -89,7 +93,9 @@ func AddPoints(r *rand.Rand, s *Scenario) {
 
 func (h *schedule) start(w *World) {
 	h.World = w
-	w.restartWithSchedule(h.settings, func(n *Node, system *actor.ActorSystem) node.Bucket { return faultyBucket{h, n, system} })
+	h.drawMishaps()
+	w.restartWithSchedule(h.settingsOf, func(n *Node, system *actor.ActorSystem, to string) node.Bucket { return faultyBucket{h, n, system, to} })
+	h.misconfigure()
 	w.On(Match{Kind: "turn", Where: func(e Event) bool {
 		return e.Message != nil && reflect.TypeOf(e.Message).String() == "*backup.cutBegins"
 	}}, func(e Event) {
@@ -98,9 +104,36 @@ func (h *schedule) start(w *World) {
 		}
 		if !h.healed {
 			h.cuts[e.Node] = &point{backup: w.Node(e.Node).beginBackup(), began: w.Now(), healed: h.calm > 3}
+			h.cuts[e.Node].needed = h.skipHolds(h.cuts[e.Node].applied)
 		}
 	})
 	w.On(Match{Kind: "restore"}, func(Event) { h.closed = h.listed[0].reader.Point.Series })
+}
+
+// changesState reports false for holds and empty entries, which a point may leave out.
+func changesState(e *raftpb.Entry) bool {
+	return e == nil || len(e.GetData()) > 0 && !strings.HasSuffix(wire.CommandType(e), "durable.v1.Hold")
+}
+
+func (h *schedule) skipHolds(applied map[string]uint64) map[string]uint64 {
+	needed := maps.Clone(applied)
+	for _, group := range slices.Sorted(maps.Keys(needed)) {
+		for slices.ContainsFunc(h.nodes, func(n *Node) bool { return !changesState(n.disk.Entry(group, needed[group])) }) {
+			needed[group]--
+		}
+	}
+	return needed
+}
+
+// isIdle reports whether a chain has no change that was applied after the cut had begun.
+func (p *point) isIdle(chain *points.Chain) bool {
+	before := p.applied[chain.Group]
+	for entries, err := range p.reader.Log(context.Background(), chain) {
+		if err != nil || slices.ContainsFunc(entries, func(e *raftpb.Entry) bool { return e.GetIndex() > before && changesState(e) }) {
+			return false
+		}
+	}
+	return chain.Snapshot.Index <= before
 }
 
 // finish leaves the restore only the points that were listed last.
@@ -108,6 +141,12 @@ func (h *schedule) finish(View) error {
 	// A schedule never lets the metadata rest.
 	if h.checks.endsIdle = false; !h.healed {
 		return errors.New("no point has begun and ended since the faults")
+	}
+	if !h.auditing {
+		h.audit()
+	}
+	if !h.audited {
+		return errors.New("the points are not audited yet")
 	}
 	for _, name := range slices.Sorted(maps.Keys(h.written)) {
 		if p := h.written[name]; p.reader != nil && p.calls != nil {
@@ -140,9 +179,10 @@ func (h *schedule) change(apply func()) {
 				return
 			}
 		}
+		gone := h.visible.Harms[listed.Series+"/points/"+listed.String()] == memory.Deleted
 		for _, chain := range p.reader.Chains {
 			for _, e := range slices.Concat(chain.Snapshot.Extents, chain.Log) {
-				h.Require(pointStays, h.stored[listed.Series+"/data/"+e.Object] != nil, "point %d lacks %s", listed.Ticket, e.Object)
+				h.Require(pointStays, gone || h.stored[listed.Series+"/data/"+e.Object] != nil, "point %d lacks %s", listed.Ticket, e.Object)
 			}
 		}
 		h.listed, h.healed = append(h.listed, p), h.healed || p.healed
@@ -159,14 +199,16 @@ func (h *schedule) check(p *point, listed points.Point) (err error) {
 	if p.reader, err = points.Open(context.Background(), maps.Clone(h.stored), listed); err != nil {
 		return err
 	}
+	p.reader.Keys = h.keys
 	h.Count("restore point")
 	h.Sometimes("a point is written under faults", !h.chaos.faultsOver)
-	p.repaired = h.chaos.hasLost
+	p.repaired, p.idle = h.chaos.hasLost, map[string]bool{}
 	var parts []*node.BackupPart
 	for _, chain := range p.reader.Chains {
-		if chain.End.Index < p.applied[chain.Group] {
-			return fmt.Errorf("group %s has index %d, and %d was applied before", chain.Group, chain.End.Index, p.applied[chain.Group])
+		if chain.End.Index < p.needed[chain.Group] {
+			return fmt.Errorf("group %s has index %d, and %d was applied before", chain.Group, chain.End.Index, p.needed[chain.Group])
 		}
+		p.idle[chain.Group] = p.isIdle(chain)
 		delete(p.applied, chain.Group)
 		h.Sometimes("a chain goes through several points", len(chain.Log) > 2)
 		part, err := p.partOf(chain)
@@ -205,6 +247,7 @@ type faultyBucket struct {
 	*schedule
 	node   *Node
 	system *actor.ActorSystem
+	to     string
 }
 
 // request lets the bucket act after a while, even if the node has crashed by then. A request that fails
@@ -235,6 +278,9 @@ func (b faultyBucket) Put(ctx context.Context, name string, data []byte) error {
 	}
 	series, rest, _ := strings.Cut(name, "/")
 	b.Require(pointSeries, series != b.closed, "node %d writes %s", b.node.ID(), name)
+	encrypted := bytes.HasPrefix(data, []byte("age-encryption.org/"))
+	b.Require(pointPolicy, b.to == b.settings.To && (!strings.HasPrefix(rest, "data/") || encrypted == (b.keys != nil)), "node %d writes %s to %s, encrypted: %t", b.node.ID(), name, b.to, encrypted)
+	b.Require(pointTrusted, len(b.visible.Harms) > 0 || !strings.HasPrefix(rest, "broken/"), "node %d writes %s", b.node.ID(), name)
 	if manifest, ok := strings.CutPrefix(rest, "points/"); ok && !b.healed && b.written[manifest] == nil {
 		b.written[manifest] = b.cuts[b.node.ID()]
 	}
@@ -249,7 +295,7 @@ func (b faultyBucket) Put(ctx context.Context, name string, data []byte) error {
 func (b faultyBucket) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
 	var data []byte
 	var missing error
-	if err := b.request(ctx, func() { data, missing = b.stored.Get(ctx, name, offset, length) }); err != nil {
+	if err := b.request(ctx, func() { data, missing = b.visible.Get(ctx, name, offset, length) }); err != nil {
 		return nil, err
 	}
 	return data, missing
@@ -257,7 +303,7 @@ func (b faultyBucket) Get(ctx context.Context, name string, offset, length int64
 
 func (b faultyBucket) List(ctx context.Context, folder, after string) ([]node.BucketObject, error) {
 	var listed []node.BucketObject
-	if err := b.request(ctx, func() { listed, _ = b.stored.List(ctx, folder, after) }); err != nil {
+	if err := b.request(ctx, func() { listed, _ = b.visible.List(ctx, folder, after) }); err != nil {
 		return nil, err
 	}
 	return listed, nil

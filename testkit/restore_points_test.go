@@ -10,7 +10,8 @@ import (
 )
 
 // TestRestorePoints lets a cluster write restore points to a bucket that fails, among all other faults.
-// Each point that is ever listed must be a whole backup, and stay so until it expires. At the end, the
+// Each point that is ever listed must be a whole backup, and stay so until it expires. The bucket may also
+// lose objects, which must be reported and healed, and one node may have other settings. At the end, the
 // cluster is destroyed and restored from one of them.
 func TestRestorePoints(t *testing.T) {
 	testkit.Run(t, randomDurable(varyPoints))
@@ -27,7 +28,7 @@ func varyPoints(r *rand.Rand, s *testkit.Scenario) {
 	testkit.AddPoints(r, s)
 }
 
-// TestExpiryAcrossChains writes so many points that the chains of all groups begin again. Only then are
+// TestExpiryAcrossChains writes so many points that chains outgrow their snapshots and begin again. Only then are
 // there objects that an older point needs and the newest one doesn't.
 func TestExpiryAcrossChains(t *testing.T) {
 	await.Medium(t)

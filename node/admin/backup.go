@@ -84,12 +84,39 @@ func (s backupHandlers) getBackup(w http.ResponseWriter, r *http.Request) error 
 	return nil
 }
 
+func (s backupHandlers) renew(w http.ResponseWriter, r *http.Request) error {
+	unencrypted, err := flag(r, "unencrypted")
+	if err != nil {
+		return err
+	}
+	return s.order(w, r, &backup.Renew{Unencrypted: unencrypted})
+}
+
+func (s backupHandlers) acceptLosses(w http.ResponseWriter, r *http.Request) error {
+	return s.order(w, r, &backup.AcceptLosses{})
+}
+
+func (s backupHandlers) order(w http.ResponseWriter, r *http.Request, order any) error {
+	if s.cfg.Self.ClusterID() == "" {
+		return &client.Error{Code: client.CodeUnavailable, Message: "this node has no state yet"}
+	}
+	noted, err := backend.AskReplica[*backup.Noted](r.Context(), s.backend, s.backupActor(), order)
+	if err == nil {
+		err = noted.Err
+	}
+	if err != nil {
+		return backend.GroupError(actors.GroupMeta, err)
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
 // backupActor returns the node's actor for backups. It starts one in a program that has made the
 // server without package node.
 func (s backupHandlers) backupActor() *actor.PID {
 	if _, runs := s.cfg.System.ProcessRegistry.GetLocal(backup.Name); !runs {
 		group := strings.TrimPrefix(s.cfg.PIDs.Meta.GetId(), actors.RaftPrefix)
-		cfg := backup.Config{NodeID: s.cfg.Self.ID, Store: s.cfg.Store, Group: group, HoldsMetadata: group == actors.GroupMeta}
+		cfg := backup.Config{NodeID: s.cfg.Self.ID, Store: s.cfg.Store, Group: group, HoldsMetadata: group == actors.GroupMeta, ClusterID: s.cfg.Self.ClusterID}
 		_, _ = s.cfg.System.Root.SpawnNamed(backup.Props(cfg), backup.Name) // fails if another request was faster
 	}
 	return s.cfg.System.NewLocalPID(backup.Name)

@@ -1766,6 +1766,32 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
 
+  /v1/backup/renew:
+    post:
+      summary: Write a restore point that depends on no earlier one, and check the kept points.
+      parameters:
+        - {name: unencrypted, in: query, description: Stop encrypting if most nodes have no backup.encrypt_to., schema: {type: boolean}}
+      responses:
+        "204": {description: The cluster has noted the request.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
+  /v1/backup/accept:
+    post:
+      summary: End the finding about the restore points that are known to be broken.
+      responses:
+        "204": {description: The finding ends within a few seconds.}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+
   /v1/raft:
     get:
       summary: The Raft groups of this node, and the state of its log store.
@@ -2161,6 +2187,8 @@ components:
                   - programs_conflict
                   - transactions_torn
                   - unique_stale
+                  - backup_damaged
+                  - backup_skew
                   # End of what is generated.
               nodes: {type: array, items: {$ref: "#/components/schemas/NodeID"}}
               kinds: {type: array, items: {type: string}, description: The names of the affected kinds.}
@@ -2242,6 +2270,9 @@ components:
             time: {type: string, format: date-time}
             age_ms: {type: integer, minimum: 0}
             overdue: {type: boolean}
+            encrypted: {type: boolean}
+            checked: {type: string, format: date-time, description: When the last check of all kept points ended.}
+            broken: {type: string, description: "The kept points that can't be restored, such as 3 to 7, 12."}
             error: {type: string, description: "The last error, until what has failed succeeds."}
         cluster_id: {type: string}
         leader: {$ref: "#/components/schemas/NodeID"}

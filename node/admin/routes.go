@@ -100,6 +100,8 @@ func (s *Server) routeTable() []route {
 		{pattern: "GET /v1/events", serve: events.getEvents, query: []string{"after", "tail", "follow"}, slow: true},
 		{pattern: "GET /v1/watch", serve: events.watchConfig, query: []string{"key", "prefix", "after", "follow"}, slow: true},
 		{pattern: "GET /v1/backup", serve: backup.getBackup, query: []string{"partial", "progress"}, slow: true},
+		{pattern: "POST /v1/backup/renew", serve: backup.renew, query: []string{"unencrypted"}},
+		{pattern: "POST /v1/backup/accept", serve: backup.acceptLosses},
 		{pattern: "GET /v1/raft", serve: raft.getRaft},
 		{pattern: "GET /v1/raft/{group}", serve: raft.withGroup(raft.getRaftGroup)},
 		{pattern: "POST /v1/raft/{group}/transfer", serve: raft.withGroup(raft.transferLeadership), query: []string{"to"}},

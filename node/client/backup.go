@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
+	"net/url"
+	"strconv"
 	"time"
 )
 
@@ -30,6 +32,30 @@ type BackupStatus struct {
 	Overdue bool `json:"overdue"`
 	// Error is the last error, until what has failed succeeds.
 	Error string `json:"error,omitempty"`
+	// Encrypted says that the cluster encrypts its points.
+	Encrypted bool `json:"encrypted,omitempty"`
+	// Checked is when the cluster last finished reading all that the kept points need.
+	Checked time.Time `json:"checked,omitzero"`
+	// Broken names the kept points that can't be restored, such as "3 to 7, 12".
+	Broken string `json:"broken,omitempty"`
+}
+
+// RenewOptions are the options of [Client.RenewBackup].
+type RenewOptions struct {
+	// Unencrypted lets the cluster stop encrypting if most nodes have no backup.encrypt_to.
+	Unencrypted bool
+}
+
+// RenewBackup makes the cluster write a restore point that depends on no earlier one, and check the points
+// that it keeps. It returns before that is done. A cluster without a schedule answers with CodeRefused.
+func (c *Client) RenewBackup(ctx context.Context, o RenewOptions) error {
+	query := url.Values{"unencrypted": {strconv.FormatBool(o.Unencrypted)}}
+	return c.do(ctx, call{method: http.MethodPost, path: "/v1/backup/renew", query: query, write: true}, nil)
+}
+
+// AcceptBackupLosses ends the finding [CauseBackupDamaged] for the points that are known to be broken.
+func (c *Client) AcceptBackupLosses(ctx context.Context) error {
+	return c.do(ctx, call{method: http.MethodPost, path: "/v1/backup/accept", write: true}, nil)
 }
 
 // BackupOptions are the options of [Client.BackupWith].

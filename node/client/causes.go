@@ -46,6 +46,8 @@ const (
 	CauseProgramsConflict   Cause = "programs_conflict"    // 49: the programs of the nodes don't fit together
 	CauseTransactionsTorn   Cause = "transactions_torn"    // 50: a repair may have undone parts of transactions
 	CauseUniqueStale        Cause = "unique_stale"         // 51: a unique index needs a rebuild after a repair
+	CauseBackupDamaged      Cause = "backup_damaged"       // 52: some restore points can't be restored
+	CauseBackupSkew         Cause = "backup_skew"          // 53: the nodes have different settings for backups
 
 	// End of what is generated.
 )

@@ -13,7 +13,7 @@ import (
 )
 
 // Backup contains the settings of the backups that the cluster takes by itself. They should be the same
-// on all nodes, because the leader of the metadata takes them.
+// on all nodes, and the status reports those that differ.
 type Backup struct {
 	// To is a directory that exists, or s3://BUCKET/PREFIX with the options of package node/s3. It
 	// never contains credentials. Default: no backups. [backup.to]

@@ -344,6 +344,24 @@ groups:
           description: Until then it may allow duplicates, and refuse values that are free.
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenuniquestale
 
+      - alert: RivvenBackupDamaged
+        expr: max by (job) (max_over_time(rivven_health_findings{cause="backup_damaged"}[10m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Some restore points can't be restored
+          description: The destination of backups has lost, damaged or archived objects that restore points need.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenbackupdamaged
+
+      - alert: RivvenBackupSkew
+        expr: max by (job) (rivven_health_findings{cause="backup_skew"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes have different settings for backups
+          description: A change of the settings may not be in effect, and fewer nodes can write restore points.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenbackupskew
+
       # End of what is generated.
 
       - alert: RivvenPartitionsStuck

@@ -29,6 +29,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
+	"github.com/hupe1980/rivven-cluster/internal/backups/points"
 	"github.com/hupe1980/rivven-cluster/node/s3"
 )
 
@@ -42,8 +43,8 @@ const (
 )
 
 // startStore runs SeaweedFS on loopback with the bucket "backups". It returns the URL of a proxy, which
-// fails while down is set.
-func startStore(c *cluster, down *atomic.Bool) string {
+// fails while down is set, and answers like S3 for an archived object if a path ends with archived.
+func startStore(c *cluster, down *atomic.Bool, archived *atomic.Pointer[string]) string {
 	t, dir, ports := c.t, c.t.TempDir(), freePorts(c.t, 8)
 	identities := filepath.Join(dir, "s3.json")
 	writeFile(t, identities, fmt.Appendf(nil, `{"identities": [{"name": "test", "actions": ["Admin", "Read", "List", "Write"],
@@ -75,6 +76,10 @@ func startStore(c *cluster, down *atomic.Bool) string {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
+		if name := archived.Load(); name != nil && r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, *name) {
+			http.Error(w, "<Error><Code>InvalidObjectState</Code></Error>", http.StatusForbidden)
+			return
+		}
 		forward.ServeHTTP(w, r)
 	}))
 	t.Cleanup(proxy.Close)
@@ -84,8 +89,9 @@ func startStore(c *cluster, down *atomic.Bool) string {
 // savedBank is the example of the bank with a schedule of backups.
 type savedBank struct {
 	*example
-	to   string
-	down atomic.Bool
+	to       string
+	down     atomic.Bool
+	archived atomic.Pointer[string]
 
 	mu     sync.Mutex
 	opened []time.Time // when the further accounts were acknowledged
@@ -100,7 +106,7 @@ func TestContinuousBackup(t *testing.T) {
 	t.Setenv("AWS_SESSION_TOKEN", "")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
 	b := &savedBank{example: newExample(t, "bank", "-overlay", slowSplits(t))}
-	b.to = "s3://backups/bank?region=us-east-1&endpoint=" + startStore(b.cluster, &b.down)
+	b.to = "s3://backups/bank?region=us-east-1&endpoint=" + startStore(b.cluster, &b.down, &b.archived)
 	public := strings.TrimSpace(b.offline("backup", "keygen", "key"))
 	for _, m := range b.members {
 		m.environment = []string{"RIVVEN_BACKUP_TO=" + b.to, "RIVVEN_BACKUP_EVERY=1s", "RIVVEN_BACKUP_KEEP=5s", "RIVVEN_BACKUP_ENCRYPT_TO=" + public}
@@ -115,6 +121,7 @@ func TestContinuousBackup(t *testing.T) {
 	b.wait(b.members[0], 3)
 	b.awaitPoint(b.members[0])
 	b.outage()
+	b.archiveSnapshot()
 	b.hidesSecrets()
 	b.savesFile(public)
 	b.underKills(b.transferAndOpen)
@@ -203,6 +210,37 @@ func (b *savedBank) outage() {
 	b.mustPost("account", "a-0", "Transfer", "outage", `{"to": "a-1", "cents": 1}`)
 	b.down.Store(false)
 	b.awaitPoint(b.members[0])
+}
+
+// archiveSnapshot checks that the cluster reports a snapshot that a lifecycle rule has taken away, and replaces it.
+func (b *savedBank) archiveSnapshot() {
+	store, err := s3.Open(b.to)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.until("a snapshot is archived", patience, func(ctx context.Context) error {
+		all, err := points.List(ctx, store)
+		if err != nil {
+			return err
+		}
+		r, err := points.Open(ctx, store, all[len(all)-1])
+		if err == nil {
+			b.archived.Store(&r.Chains[1].Snapshot.Extents[0].Object)
+		}
+		return err
+	})
+	b.until("the status shows the loss", patience, func(context.Context) error {
+		if out, _ := b.try(b.members[1], "status"); !bytes.Contains(out, []byte("archive class")) {
+			return fmt.Errorf("it is\n%s", out)
+		}
+		return nil
+	})
+	b.awaitPoint(b.members[0]) // its attempt may have begun before the loss was found
+	b.awaitPoint(b.members[0])
+	b.offline("backup", "verify", b.to, "--identity", "key")
+	b.command(b.members[1], "backup", "accept")
+	b.command(b.members[2], "backup", "renew")
+	b.archived.Store(nil)
 }
 
 func (b *savedBank) hidesSecrets() {

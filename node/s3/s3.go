@@ -122,6 +122,8 @@ func (s *store) explain(err error) error {
 	switch answer.Code {
 	case "NoSuchKey":
 		return fs.ErrNotExist
+	case "InvalidObjectState":
+		return bucket.ErrArchived
 	case "NoSuchBucket":
 		return fmt.Errorf("the bucket %s does not exist at %s: create it", s.Bucket, s.Endpoint.Host)
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken":

@@ -254,3 +254,11 @@ func (w *snapshotWriter) Commit() (logstore.SnapshotRef, error) {
 	}
 	return ref, err
 }
+
+// Entry returns a synced entry of a group's log, or nil. It ignores damage.
+func (d *Disk) Entry(group string, index uint64) *raftpb.Entry {
+	if entries, _ := d.durable.Entries(group, index, index+1, 0); len(entries) > 0 {
+		return entries[0]
+	}
+	return nil
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/node"
 	"github.com/hupe1980/rivven-cluster/node/config"
 	"github.com/hupe1980/rivven-cluster/testkit"
 	"github.com/hupe1980/rivven-cluster/testkit/internal/inside"
@@ -22,7 +23,8 @@ type fullBucket struct {
 // addFullBucket gives a world a schedule of backups to a bucket that is full.
 func addFullBucket(w *testkit.World) *fullBucket {
 	b := &fullBucket{Bucket: memory.Bucket{}, Full: true}
-	inside.Of(w).ScheduleBackups(config.Backup{To: "s3://simulated", Every: 5 * time.Second, Keep: time.Hour}, b)
+	settings := config.Backup{To: "s3://simulated", Every: 5 * time.Second, Keep: time.Hour}
+	inside.Of(w).ScheduleBackups(func(int) config.Backup { return settings }, map[string]node.Bucket{settings.To: b})
 	return b
 }
 

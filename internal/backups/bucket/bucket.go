@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 )
 
@@ -17,6 +18,15 @@ type Bucket interface {
 	List(ctx context.Context, folder, after string) ([]Object, error)
 	Delete(ctx context.Context, names []string) error
 }
+
+// ErrArchived is the error of Get for an object that is listed, but must be brought back from an archive
+// before anybody can read it. It counts as [fs.ErrNotExist].
+var ErrArchived error = archivedError{}
+
+type archivedError struct{}
+
+func (archivedError) Error() string { return "the store has moved it to an archive class" }
+func (archivedError) Unwrap() error { return fs.ErrNotExist }
 
 // Object is an entry of a folder.
 type Object struct {

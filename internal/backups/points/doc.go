@@ -5,6 +5,7 @@
 //
 //	SERIES/points/NAME    the manifest of a point, which exists once that is written
 //	SERIES/data/NAME      parts of the snapshots and logs of many groups
+//	SERIES/broken/NAME    marks points of which the bucket has lost something
 //
 // For each group, a manifest has a chain: a snapshot and all entries after it, as extents of objects.
 // A point continues the chains of the one before it, or begins them again.

@@ -3,22 +3,24 @@ package points
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 )
 
-// OldestKept returns the ticket of the oldest point that stays with a new one, given the manifests before
-// that. A point expires once its successor is older than keep, so the state of any moment within that
-// time can be restored, and the newest point always stays.
+// OldestKept returns the lowest ticket that stays with a new point, given the manifests before that. A
+// point expires once its successor is older than keep, so the state of any moment within that time can be
+// restored, and the newest point always stays. That includes points that are missing here, or are at an
+// earlier destination.
 func OldestKept(manifests []Point, next Name, keep time.Duration) uint64 {
-	kept := Lineage(append(before(manifests, next.Ticket), Point{Name: next}))
-	for len(kept) > 1 && next.Elapsed-kept[1].Elapsed >= keep {
-		kept = kept[1:]
+	oldest := next.Oldest
+	for _, p := range Lineage(append(before(manifests, next.Ticket), Point{Name: next})) {
+		if next.Elapsed-p.Elapsed >= keep {
+			oldest = p.Ticket
+		}
 	}
-	return kept[0].Ticket
+	return oldest
 }
 
 func before(manifests []Point, ticket uint64) []Point {
@@ -28,30 +30,33 @@ func before(manifests []Point, ticket uint64) []Point {
 // Sweep deletes all that is older than a point and that neither it nor the points that it keeps need.
 // Call it only once every later attempt is sure to see that point. It may then run beside them.
 //
-// If the point itself lacks an object, the error wraps [ErrMissing] and incomplete is set. The next point
-// must then begin all chains again.
-func Sweep(ctx context.Context, b bucket.Bucket, newest Point, m *Manifest) (incomplete bool, err error) {
+// It returns the points for which its listings suggest a loss. A [Checker] can tell for sure.
+func Sweep(ctx context.Context, b bucket.Bucket, newest Point, m *Manifest) (doubtful Spans, err error) {
 	manifests, err := Manifests(ctx, b, newest.Series, 0)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	objects, err := b.List(ctx, newest.Series+dataFolder, "")
 	if err != nil {
-		return false, err
-	}
-	if err := checkPresent(newest.Series, m, objects); err != nil {
-		return true, err
+		return nil, err
 	}
 	manifests = before(manifests, newest.Ticket)
 	kept := Lineage(append(slices.Clip(manifests), newest))
-	needed := map[string]bool{}
-	need := func(e Extent) { needed[e.Object] = true }
-	if m.extents(need); len(kept) > 1 {
-		oldest, err := Open(ctx, b, kept[0])
-		if err != nil {
-			return false, err
+	stock := takeStock(kept, objects)
+	stock.need(newest, m)
+	for i, p := range kept[:len(kept)-1] {
+		if i > 0 && p.Previous == kept[i-1].Ticket {
+			continue
 		}
-		oldest.extents(need)
+		switch first, err := Open(ctx, b, p); { // no predecessor says what it needs
+		case IsLoss(err):
+			stock.doubt(p)
+			objects = nil // they all stay until the point has expired
+		case err != nil:
+			return nil, err
+		default:
+			stock.need(p, first.Manifest)
+		}
 	}
 	var expired, unused []string
 	for _, p := range manifests {
@@ -60,7 +65,7 @@ func Sweep(ctx context.Context, b bucket.Bucket, newest Point, m *Manifest) (inc
 		}
 	}
 	for _, o := range objects {
-		if ticket, ok := ticketOf(o.Name); ok && !needed[o.Name] && !mayBeNeeded(kept, ticket) {
+		if ticket, ok := ticketOf(o.Name); ok && !stock.needed[o.Name] && !mayBeNeeded(kept, ticket) {
 			unused = append(unused, newest.Series+dataFolder+o.Name)
 		}
 	}
@@ -69,7 +74,7 @@ func Sweep(ctx context.Context, b bucket.Bucket, newest Point, m *Manifest) (inc
 			err = b.Delete(ctx, names)
 		}
 	}
-	return false, err
+	return Gaps(kept).With(stock.doubtful...), err
 }
 
 func search(kept []Point, ticket uint64) (int, bool) {
@@ -83,16 +88,34 @@ func mayBeNeeded(kept []Point, ticket uint64) bool {
 	return i > 0 && (found || i == len(kept) || ticket <= kept[i].Previous)
 }
 
-// checkPresent finds the objects that something else has deleted, such as a rule of the bucket.
-func checkPresent(series string, m *Manifest, objects []bucket.Object) (err error) {
-	sizes := make(map[string]int64, len(objects))
+// stock compares a listing of objects with what points need.
+type stock struct {
+	sizes    map[string]int64
+	needed   map[string]bool
+	doubtful []Span
+}
+
+// takeStock doubts the points that have no object of their own, because each adds to the metadata's chain.
+func takeStock(kept []Point, objects []bucket.Object) *stock {
+	s, tickets := &stock{sizes: make(map[string]int64, len(objects)), needed: map[string]bool{}}, map[uint64]bool{}
 	for _, o := range objects {
-		sizes[o.Name] = o.Size
+		ticket, _ := ticketOf(o.Name)
+		s.sizes[o.Name], tickets[ticket] = o.Size, true
 	}
-	m.extents(func(e Extent) {
-		if err == nil && sizes[e.Object] < e.Offset+e.Length {
-			err = fmt.Errorf("%s: %w or too short, so the points that need it can't be restored", series+dataFolder+e.Object, ErrMissing)
+	for _, p := range kept {
+		if !tickets[p.Ticket] {
+			s.doubt(p)
 		}
-	})
-	return err
+	}
+	return s
+}
+
+func (s *stock) doubt(p Point) { s.doubtful = append(s.doubtful, p.Span()) }
+
+func (s *stock) need(p Point, m *Manifest) {
+	whole := true
+	m.extents(func(e Extent) { s.needed[e.Object], whole = true, whole && s.sizes[e.Object] >= e.end() })
+	if !whole {
+		s.doubt(p)
+	}
 }

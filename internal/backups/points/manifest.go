@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
@@ -75,6 +76,8 @@ type Extent struct {
 	Plain  int64  `json:"plain"`      // its bytes once it is unpacked
 }
 
+func (e Extent) end() int64 { return e.Offset + e.Length }
+
 func plainBytes(extents []Extent) (n int64) {
 	for _, e := range extents {
 		n += e.Plain
@@ -91,20 +94,34 @@ func (c *Chain) Ref() *logbase.SnapshotRef {
 // Bytes returns the size of the snapshot and the entries.
 func (c *Chain) Bytes() int64 { return plainBytes(c.Snapshot.Extents) + plainBytes(c.Log) }
 
-// A chain begins again when its entries are larger than its snapshot, or have so many extents that
-// their requests would take longer than their bytes.
+// A chain begins again when its entries are larger than its snapshot, so snapshots cost no more than the
+// logs do. Each point adds a small extent, and nodes can't merge those, because they can't decrypt them. So
+// their number has limits too, for the size of manifests and the requests of a restore.
 const (
-	logSlack          = 16 << 10
-	bytesPerLogExtent = 256 << 10
-	minLogExtents     = 32
-	maxLogExtents     = 1024
+	logSlack        = 16 << 10
+	maxChainExtents = 1024
+	maxPointExtents = 1 << 17
+	minChainExtents = 32 // that a chain may have however many others there are
 )
+
+// smallExtents leaves out the full extents of the log, which are worth their requests.
+func (c *Chain) smallExtents() int { return len(c.Log) - int(plainBytes(c.Log)/ExtentBytes) }
 
 // Outgrown reports whether a new snapshot is better than so many further bytes of entries.
 func (c *Chain) Outgrown(further int64) bool {
-	size := plainBytes(c.Snapshot.Extents)
-	extents := int64(len(c.Log)) - plainBytes(c.Log)/ExtentBytes // full ones are worth their requests
-	return plainBytes(c.Log)+further > size+logSlack || extents >= min(max(size/bytesPerLogExtent, minLogExtents), maxLogExtents)
+	return plainBytes(c.Log)+further > plainBytes(c.Snapshot.Extents)+logSlack || c.smallExtents() >= maxChainExtents
+}
+
+// DropLongChains removes the chains with more than their share of extents, if the point has too many.
+func (m *Manifest) DropLongChains() {
+	total := 0
+	for _, c := range m.Chains {
+		total += c.smallExtents()
+	}
+	if total > maxPointExtents {
+		share := max(maxPointExtents/len(m.Chains), minChainExtents)
+		m.Chains = slices.DeleteFunc(m.Chains, func(c *Chain) bool { return c.smallExtents() > share })
+	}
 }
 
 // extents calls visit with all extents of the point.

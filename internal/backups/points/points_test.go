@@ -160,8 +160,8 @@ func TestSweepKeepsWhatPointsNeed(t *testing.T) {
 	s.has("state 5, entry 5", "state 5, entry 5, entry 6, entry 7", "state 5, entry 5, entry 6, entry 7, entry 8")
 	s.must(os.Remove(s.files("data")[0]))
 	p, m := s.write(9, time.Hour)
-	if incomplete, err := Sweep(t.Context(), s.bucket, p, m); !incomplete || !errors.Is(err, ErrMissing) {
-		t.Errorf("a sweep overlooks a missing object: %v", err)
+	if doubtful, err := Sweep(t.Context(), s.bucket, p, m); err != nil || !doubtful.Has(6) || !doubtful.Has(9) {
+		t.Errorf("a sweep overlooks a missing object: %v, %v", doubtful, err)
 	}
 }
 
@@ -265,7 +265,7 @@ func FuzzEntries(f *testing.F) {
 	data, _ := AppendEntries(nil, []*raftpb.Entry{{Index: new(uint64(2)), Term: new(uint64(1))}, {Index: new(uint64(3)), Term: new(uint64(2)), Data: []byte("x")}})
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		entries, err := decodeEntries(data, Position{Index: 1, Term: 1})
+		entries, err := DecodeEntries(data, Position{Index: 1, Term: 1})
 		if err == nil && entries[len(entries)-1].GetIndex() != uint64(len(entries))+1 {
 			t.Fatalf("the entries have a gap: %v", entries)
 		}

@@ -29,7 +29,7 @@ type Reader struct {
 	Point Point
 
 	Keys packing.Keys
-	// Parallel is the number of extents that are read at a time. Above 1, that takes goroutines.
+	// Parallel is the most extents that are read at a time. Above 1, that takes goroutines.
 	Parallel int
 	// Progress, if set, is told the bytes of each extent, which add up to [Chain.Bytes].
 	Progress func(bytes int64)
@@ -61,10 +61,21 @@ func get(ctx context.Context, b bucket.Bucket, name string, offset, length int64
 		return nil, err
 	}
 	data, err := b.Get(ctx, name, offset, length)
+	if errors.Is(err, bucket.ErrArchived) {
+		return nil, fmt.Errorf("%s: %w: %w", name, ErrMissing, err)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w: it was deleted, or its point has just expired", name, ErrMissing)
 	}
 	return data, err
+}
+
+// verify compares the stored bytes of an extent with its checksum.
+func (e Extent) verify(name string, packed []byte) error {
+	if xxhash.Sum64(packed) != e.Sum {
+		return fmt.Errorf("%s: %w: the %d bytes at offset %d don't have their checksum", name, ErrDamaged, e.Length, e.Offset)
+	}
+	return nil
 }
 
 func (r *Reader) readExtent(ctx context.Context, e Extent) ([]byte, error) {
@@ -73,8 +84,8 @@ func (r *Reader) readExtent(ctx context.Context, e Extent) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if xxhash.Sum64(packed) != e.Sum {
-		return nil, fmt.Errorf("%s: %w: the %d bytes at offset %d don't have their checksum", name, ErrDamaged, e.Length, e.Offset)
+	if err := e.verify(name, packed); err != nil {
+		return nil, err
 	}
 	plain, err := r.Keys.Unpack(packed)
 	switch {
@@ -98,9 +109,19 @@ type cursor struct {
 
 func (c *cursor) ended() bool { return len(c.left)+len(c.loaded) == 0 }
 
+// batch returns the extents to read next: many small ones, or a few full ones.
+func (c *cursor) batch() []Extent {
+	const batchBytes = 4 * ExtentBytes
+	n := 1
+	for n < min(c.reader.Parallel, len(c.left)) && plainBytes(c.left[:n]) < batchBytes {
+		n++
+	}
+	return c.left[:n]
+}
+
 func (c *cursor) next() ([]byte, error) {
 	if len(c.loaded) == 0 {
-		batch := c.left[:min(max(c.reader.Parallel, 1), len(c.left))]
+		batch := c.batch()
 		loaded := make([][]byte, len(batch))
 		if err := cmp.Or(fanout.Wait(len(batch), len(batch), func(i int) (err error) {
 			loaded[i], err = c.reader.readExtent(c.ctx, batch[i])
@@ -169,7 +190,7 @@ func (r *Reader) Log(ctx context.Context, c *Chain) iter.Seq2[[]*raftpb.Entry, e
 				yield(nil, err)
 				return
 			}
-			entries, err := decodeEntries(data, at)
+			entries, err := DecodeEntries(data, at)
 			if err != nil {
 				yield(nil, fmt.Errorf("%w: the log of group %s: %w", ErrDamaged, c.Group, err))
 				return
@@ -184,8 +205,8 @@ func (r *Reader) Log(ctx context.Context, c *Chain) iter.Seq2[[]*raftpb.Entry, e
 	}
 }
 
-// decodeEntries returns the entries that follow a position, at least one.
-func decodeEntries(data []byte, after Position) (entries []*raftpb.Entry, err error) {
+// DecodeEntries returns the entries that follow a position, at least one.
+func DecodeEntries(data []byte, after Position) (entries []*raftpb.Entry, err error) {
 	for len(entries) == 0 || len(data) > 0 {
 		encoded, n := protowire.ConsumeBytes(data)
 		if n < 0 {

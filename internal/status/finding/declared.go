@@ -306,7 +306,7 @@ var (
 		},
 	})
 	BackupFailing = declare(Type{
-		Cause: "backup_failing", ExitCode: 48,
+		Cause: "backup_failing", ExitCode: 48, Shared: true,
 		Summary: "backups on a schedule fail, or are overdue",
 		Link:    "restore-points.md#know-that-it-works",
 		Alert: &Alert{
@@ -342,6 +342,25 @@ var (
 		Alert: &Alert{
 			Name: "RivvenUniqueStale", For: 10 * time.Minute,
 			Description: "Until then it may allow duplicates, and refuse values that are free.",
+		},
+	})
+	BackupDamaged = declare(Type{
+		Cause: "backup_damaged", ExitCode: 52, Shared: true,
+		Summary: "some restore points can't be restored",
+		Detail:  "This is reported until they have expired, or you run `backup accept`.",
+		Link:    "restore-points.md#when-the-destination-loses-something",
+		Alert: &Alert{
+			Name: "RivvenBackupDamaged", For: time.Minute, Window: 10 * time.Minute,
+			Description: "The destination of backups has lost, damaged or archived objects that restore points need.",
+		},
+	})
+	BackupSkew = declare(Type{
+		Cause: "backup_skew", ExitCode: 53, Impact: Advisory, Shared: true,
+		Summary: "the nodes have different settings for backups",
+		Link:    "restore-points.md#change-the-settings",
+		Alert: &Alert{
+			Name: "RivvenBackupSkew", For: 30 * time.Minute,
+			Description: "A change of the settings may not be in effect, and fewer nodes can write restore points.",
 		},
 	})
 )

@@ -11,11 +11,13 @@ type Type struct {
 	Cause    string
 	ExitCode int // of "status", if this is the most urgent finding
 	Impact   Impact
-	Summary  string // in lower case, and short enough for a line of help
-	Detail   string // sentences that the manual adds to the summary, or ""
-	Link     string // the part of the manual that explains it, relative to docs/
-	List     *List  // nil if no list of a kind shows it
-	Alert    *Alert // nil if it needs none, or if an alert on another metric covers it
+	// Shared says that the finding is about the whole cluster. It is shown once, however many nodes report it.
+	Shared  bool
+	Summary string // in lower case, and short enough for a line of help
+	Detail  string // sentences that the manual adds to the summary, or ""
+	Link    string // the part of the manual that explains it, relative to docs/
+	List    *List  // nil if no list of a kind shows it
+	Alert   *Alert // nil if it needs none, or if an alert on another metric covers it
 }
 
 // Impact says what a finding means for the verdict, and for the order of findings.

@@ -1,50 +1,38 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.uber.org/zap"
 
-	"github.com/hupe1980/rivven-cluster/actors/live"
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
-	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
+	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-const (
-	// patience is for how long a step may fail before the status says so, unless points are due more often.
-	patience = 10 * time.Second
-	// sweepsPerKeep is how often expired points are deleted within the time that they are kept. A sweep
-	// lists the whole series.
-	sweepsPerKeep = 64
-	errorBytesMax = 400
-)
+// sweepsPerKeep is how often expired points are deleted within the time that they are kept. A sweep
+// lists the whole series.
+const sweepsPerKeep = 64
 
-var errSuperseded = errors.New("another attempt has begun")
-
-// attempt writes one restore point. It runs outside of the actor, because it waits for the bucket, and
-// sends the actor a job for all that it asks of the cluster. It repeats each step until that succeeds, so
-// what it has uploaded is lost only with the leadership.
+// attempt writes one restore point. It repeats each step until that succeeds, so what it has uploaded is
+// lost only if another node becomes the writer.
 //
 //  1. It takes the next ticket, and finds the point to follow.
 //  2. It uploads snapshots for the groups that need one, makes a cut, and uploads the logs up to it (chains.go).
 //  3. It writes the manifest.
 //  4. If no other attempt has begun, it notes the point. Every later attempt will follow it, so it may sweep.
 type attempt struct {
-	*Schedule
-	scheduler *scheduler // only jobs may use what changes in it
-	c         *collector // the same
-	system    *actor.ActorSystem
-	actor     *actor.PID
-	token     uint64
+	*task
+	token uint64
 
-	note     note // as this attempt has last written it
 	previous points.Name
 	writer   points.Writer
 	chains   map[string]*points.Chain
@@ -71,62 +59,15 @@ func (a *attempt) run(ctx context.Context) {
 	}
 }
 
-// do runs a job in the actor, and waits for it.
-func (a *attempt) do(ctx context.Context, run func(actor.Context, func(error))) error {
-	return a.await(ctx, &job{a, run})
-}
-
-func (a *attempt) await(ctx context.Context, job any) error {
-	answer, err := live.Ask(ctx, a.system, a.actor, job)
-	if done, ok := answer.(*jobDone); ok {
-		return done.err
+func (a *attempt) noteError(ctx context.Context, text string) error {
+	if text == a.note.Error {
+		return nil
 	}
-	return errors.Join(errSuperseded, err)
-}
-
-// insist repeats a step until it succeeds or the attempt has to end.
-func (a *attempt) insist(ctx context.Context, step func() error) error {
-	env, pauses := a.scheduler.env, backoff.Policy{Min: 100 * time.Millisecond, Max: min(a.Every, 30*time.Second)}
-	began := env.Boot()
-	for pause := pauses.Min; ; pause = pauses.After(pause) {
-		err := step()
-		if err == nil || errors.Is(err, errSuperseded) || ctx.Err() != nil {
-			return err
-		}
-		a.scheduler.meters.errors.Add(1)
-		if text := oneLine(err); text != a.note.Error && env.Boot()-began >= min(patience, a.Every) {
-			a.scheduler.log.Warn("restore point not written yet", zap.Error(err))
-			if err := a.update(ctx, func(n *note) { n.Error = text }); errors.Is(err, errSuperseded) && a.note.Ticket != 0 {
-				return err
-			}
-		}
-		if err := live.Sleep(ctx, a.system, pause); err != nil {
-			return err
-		}
+	a.scheduler.log.Warn("restore point not written yet", zap.String("error", text))
+	if a.note.Ticket == 0 {
+		return nil
 	}
-}
-
-func oneLine(err error) string {
-	text := strings.Join(strings.Fields(err.Error()), " ")
-	return strings.ToValidUTF8(text[:min(len(text), errorBytesMax)], "")
-}
-
-func (a *attempt) changeNote(ctx context.Context, change func(*note) error, written func(actor.Context)) error {
-	var next note
-	err := a.do(ctx, func(ctx actor.Context, done func(error)) {
-		a.c.changeNote(ctx, change, func(n *note, err error) {
-			if err == nil {
-				next = *n
-				a.scheduler.observe(n)
-				written(ctx)
-			}
-			done(err)
-		})
-	})
-	if err == nil {
-		a.note = next
-	}
-	return err
+	return a.update(ctx, func(n *note) { n.Error = text })
 }
 
 // ifLatest makes a change of the note depend on this attempt being the latest.
@@ -145,13 +86,30 @@ func (a *attempt) update(ctx context.Context, change func(*note)) error {
 	return a.changeNote(ctx, a.ifLatest(change), func(actor.Context) {})
 }
 
+// claim takes a ticket, and records the policy with it. It changes the policy only after a census of its own.
 func (a *attempt) claim(ctx context.Context) error {
+	s, counted := a.scheduler, false
+	if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
+		counted = s.duty.policy != s.note.Policy
+		if !counted {
+			done(nil)
+			return
+		}
+		s.takeCensus(ctx, consensus.NewQuery(&metadata.ListNodes{}), done)
+	}); err != nil {
+		return err
+	}
 	return a.changeNote(ctx, func(n *note) error {
-		n.Ticket++
-		n.Claims = append(n.Claims[max(len(n.Claims)+1-claimsMax, 0):], a.token)
+		d := s.dutyBy(n)
+		if d.writer != s.cfg.NodeID || d.policy != n.Policy && !counted {
+			return errSuperseded
+		}
+		n.claim(a.token, d.policy, s.own.Encrypts())
 		return nil
 	}, func(actor.Context) {})
 }
+
+func (a *attempt) keep() time.Duration { return cmp.Or(a.note.Policy.Keep, a.Keep) }
 
 // findPrevious finds the point that this one follows, and continues its chains if it can.
 func (a *attempt) findPrevious(ctx context.Context) error {
@@ -165,7 +123,7 @@ func (a *attempt) findPrevious(ctx context.Context) error {
 	}) {
 		// Somebody runs a copy of the data directories. Its logs have other entries at the same indexes.
 		series := fmt.Sprintf("%s-%08x", a.note.Cluster, uint32(a.token))
-		if err := a.update(ctx, func(n *note) { n.Series, n.Point = series, "" }); err != nil {
+		if err := a.update(ctx, func(n *note) { n.Series, n.Point = series, ""; n.moveOn() }); err != nil {
 			return err
 		}
 		a.scheduler.log.Warn("another cluster with this id writes restore points, so those of this one go to a new folder", zap.String("folder", series))
@@ -176,23 +134,71 @@ func (a *attempt) findPrevious(ctx context.Context) error {
 	}
 	a.previous, a.chains, a.renewed = noted, map[string]*points.Chain{}, map[string]bool{}
 	a.writer = points.Writer{Bucket: insistent{a.Bucket, a}, Series: a.note.Series, Ticket: a.note.Ticket, Token: a.token, Recipients: a.Recipients}
-	if len(found) == 0 { // the destination is a new one, or has lost the point
-		return nil
+	switch {
+	case len(found) > 0:
+		return a.continueFrom(ctx, found[len(found)-1])
+	case a.note.hasPointHere():
+		return a.noteLoss(ctx, manifestsGone)
 	}
-	last := found[len(found)-1]
+	return nil
+}
+
+// cannotContinue reports whether an error about a point means that the next one begins new chains.
+func cannotContinue(err error) bool {
+	return points.IsLoss(err) || errors.Is(err, points.ErrNewerFormat)
+}
+
+// continueFrom takes over the chains of a point, unless there is a reason to begin new ones.
+func (a *attempt) continueFrom(ctx context.Context, last points.Point) error {
 	a.previous = last.Name
 	before, err := points.Open(ctx, a.Bucket, last)
 	switch {
-	case errors.Is(err, points.ErrMissing) || errors.Is(err, points.ErrDamaged) || errors.Is(err, points.ErrNewerFormat):
-		a.scheduler.log.Warn("the last restore point can't be read, so the next one has new snapshots of all groups", zap.Error(err))
+	case cannotContinue(err):
+		return a.noteLoss(ctx, oneLine(err))
+	case err != nil && a.isRenewalOrdered(ctx):
+		return nil
 	case err != nil:
 		return err
-	case !a.note.Incomplete && slices.Equal(before.Recipients, a.EncryptTo): // one key opens all of a point
-		for _, chain := range before.Chains {
-			a.chains[chain.Group] = chain
-		}
+	case len(before.Recipients) > 0 && len(a.EncryptTo) == 0:
+		return a.mayEndEncryption(ctx)
+	case last.Ticket <= a.note.Renew || policy.TargetOf(a.To, before.Recipients) != a.settings().Target: // one key opens all of a point
+		return nil
+	}
+	if err := before.Probe(ctx); points.IsLoss(err) { // other errors are left to the checks
+		return a.noteLoss(ctx, oneLine(err))
+	}
+	before.DropLongChains()
+	for _, chain := range before.Chains {
+		a.chains[chain.Group] = chain
 	}
 	return nil
+}
+
+// isRenewalOrdered lets an operator get past a manifest that the bucket keeps refusing.
+func (a *attempt) isRenewalOrdered(ctx context.Context) bool {
+	var latest note
+	err := a.do(ctx, func(_ actor.Context, done func(error)) { latest = a.scheduler.note; done(nil) })
+	return err == nil && latest.Renew >= a.previous.Ticket && !latest.Policy.IsZero()
+}
+
+// mayEndEncryption also protects a series of feature level 4, whose note doesn't say that it is encrypted.
+func (a *attempt) mayEndEncryption(ctx context.Context) error {
+	return a.do(ctx, func(_ actor.Context, done func(error)) {
+		if s := a.scheduler; s.note.Waived || s.census.AllHave(s.own.Target) {
+			done(nil)
+			return
+		}
+		done(policy.ErrUnencrypted)
+	})
+}
+
+// noteLoss records that the previous point is broken. A check then finds out which others are.
+func (a *attempt) noteLoss(ctx context.Context, reason string) error {
+	broken := a.previous.Span()
+	return a.update(ctx, func(n *note) {
+		n.addBroken(reason, broken)
+		n.Renew, n.Checks.Wanted = max(n.Renew, broken.Through), true
+	})
 }
 
 // insistent is a bucket whose writes fail only when the attempt ends.
@@ -211,7 +217,7 @@ func (b insistent) Put(ctx context.Context, name string, data []byte) error {
 
 // sweepIsDue reports whether points expire with a new one, and their objects are deleted after it.
 func (a *attempt) sweepIsDue(next points.Name) bool {
-	period := max(a.Keep/sweepsPerKeep, 1)
+	period := max(a.keep()/sweepsPerKeep, 1)
 	return a.note.Unswept || next.Elapsed/period != a.previous.Elapsed/period
 }
 
@@ -225,7 +231,7 @@ func (a *attempt) nameOf(ctx context.Context, cut *view) (points.Name, error) {
 	}
 	manifests, err := points.Manifests(ctx, a.Bucket, a.note.Series, name.Oldest)
 	if err == nil {
-		name.Oldest = points.OldestKept(manifests, name, a.Keep)
+		name.Oldest = points.OldestKept(manifests, name, a.keep())
 	}
 	return name, err
 }
@@ -241,37 +247,39 @@ func (a *attempt) manifestOf(cut *view) *points.Manifest {
 }
 
 func (a *attempt) commit(ctx context.Context, name points.Name, cut *view) error {
-	sweeps := a.sweepIsDue(name)
+	sweeps, saved := a.sweepIsDue(name), a.manifestOf(cut).Chains
 	return a.changeNote(ctx, a.ifLatest(func(n *note) {
 		if !n.Unswept { // otherwise the error may be that of a sweep, which fails again
 			n.Error = ""
 		}
-		n.Point, n.Claims, n.Incomplete, n.Unswept = name.String(), nil, false, sweeps
+		n.Point, n.Claims, n.Unswept = name.String(), nil, sweeps
+		n.Waived = n.Waived && n.Renew >= n.Ticket // it is meant for the next attempt
 	}), func(ctx actor.Context) {
 		s := a.scheduler
-		s.seenAt, s.madeAt, s.dueAt = cut.at, cut.at, cut.at+a.Every
+		s.seenAt, s.madeAt = cut.at, cut.at
 		s.meters.points.Add(1)
 		s.log.Debug("restore point written", zap.Uint64("point", name.Ticket))
-		a.c.releaseLogs(ctx, cut.marks)
+		a.c.releaseLogs(ctx, saved)
 	})
 }
 
 // sweep tries once, so that a bucket that refuses deletes still gets its points.
 func (a *attempt) sweep(ctx context.Context, name points.Name, m *points.Manifest) {
-	incomplete, err := points.Sweep(ctx, a.Bucket, points.Point{Series: a.note.Series, Name: name}, m)
+	doubtful, err := points.Sweep(ctx, a.Bucket, points.Point{Series: a.note.Series, Name: name}, m)
 	if ctx.Err() != nil {
 		return
 	}
 	text := ""
 	if err != nil {
 		a.scheduler.meters.errors.Add(1)
-		if text = "expire old points: " + oneLine(err); incomplete {
-			text = oneLine(err)
-		}
+		text = "expire old points: " + oneLine(err)
 		if text != a.note.Error {
 			a.scheduler.log.Warn("restore points not expired", zap.Error(err))
 		}
 	}
 	// After a failure the note stays unswept, so the next attempt sweeps again.
-	_ = a.update(ctx, func(n *note) { n.Unswept, n.Incomplete, n.Error = err != nil, incomplete, text })
+	_ = a.update(ctx, func(n *note) {
+		n.Unswept, n.Error = err != nil, text
+		n.Checks.Wanted = n.Checks.Wanted || len(doubtful.Since(n.Losses.Since).Without(n.Losses.Broken...)) > 0
+	})
 }

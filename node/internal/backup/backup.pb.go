@@ -537,6 +537,113 @@ func (x *Chunk) GetGone() bool {
 	return false
 }
 
+// GetSettings asks a node for its settings for backups on a schedule. It needs feature level 5.
+type GetSettings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSettings) Reset() {
+	*x = GetSettings{}
+	mi := &file_node_internal_backup_backup_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSettings) ProtoMessage() {}
+
+func (x *GetSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_backup_backup_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
+func (*GetSettings) Descriptor() ([]byte, []int) {
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{8}
+}
+
+// Settings is empty if the node has none.
+type Settings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The fingerprints of the destination and of the public keys.
+	To            string `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	Keys          string `protobuf:"bytes,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	EveryNs       int64  `protobuf:"varint,3,opt,name=every_ns,json=everyNs,proto3" json:"every_ns,omitempty"`
+	KeepNs        int64  `protobuf:"varint,4,opt,name=keep_ns,json=keepNs,proto3" json:"keep_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Settings) Reset() {
+	*x = Settings{}
+	mi := &file_node_internal_backup_backup_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Settings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Settings) ProtoMessage() {}
+
+func (x *Settings) ProtoReflect() protoreflect.Message {
+	mi := &file_node_internal_backup_backup_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Settings.ProtoReflect.Descriptor instead.
+func (*Settings) Descriptor() ([]byte, []int) {
+	return file_node_internal_backup_backup_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Settings) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *Settings) GetKeys() string {
+	if x != nil {
+		return x.Keys
+	}
+	return ""
+}
+
+func (x *Settings) GetEveryNs() int64 {
+	if x != nil {
+		return x.EveryNs
+	}
+	return 0
+}
+
+func (x *Settings) GetKeepNs() int64 {
+	if x != nil {
+		return x.KeepNs
+	}
+	return 0
+}
+
 var File_node_internal_backup_backup_proto protoreflect.FileDescriptor
 
 const file_node_internal_backup_backup_proto_rawDesc = "" +
@@ -576,7 +683,13 @@ const file_node_internal_backup_backup_proto_rawDesc = "" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12.\n" +
 	"\x04last\x18\x04 \x01(\v2\x1a.rivven.backup.v1.PositionR\x04last\x12\x12\n" +
-	"\x04gone\x18\x05 \x01(\bR\x04goneB9Z7github.com/hupe1980/rivven-cluster/node/internal/backupb\x06proto3"
+	"\x04gone\x18\x05 \x01(\bR\x04gone\"\r\n" +
+	"\vGetSettings\"b\n" +
+	"\bSettings\x12\x0e\n" +
+	"\x02to\x18\x01 \x01(\tR\x02to\x12\x12\n" +
+	"\x04keys\x18\x02 \x01(\tR\x04keys\x12\x19\n" +
+	"\bevery_ns\x18\x03 \x01(\x03R\aeveryNs\x12\x17\n" +
+	"\akeep_ns\x18\x04 \x01(\x03R\x06keepNsB9Z7github.com/hupe1980/rivven-cluster/node/internal/backupb\x06proto3"
 
 var (
 	file_node_internal_backup_backup_proto_rawDescOnce sync.Once
@@ -590,16 +703,18 @@ func file_node_internal_backup_backup_proto_rawDescGZIP() []byte {
 	return file_node_internal_backup_backup_proto_rawDescData
 }
 
-var file_node_internal_backup_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_node_internal_backup_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_node_internal_backup_backup_proto_goTypes = []any{
-	(*ListGroups)(nil), // 0: rivven.backup.v1.ListGroups
-	(*GroupList)(nil),  // 1: rivven.backup.v1.GroupList
-	(*ReadChunk)(nil),  // 2: rivven.backup.v1.ReadChunk
-	(*LogRange)(nil),   // 3: rivven.backup.v1.LogRange
-	(*Position)(nil),   // 4: rivven.backup.v1.Position
-	(*KeepLogs)(nil),   // 5: rivven.backup.v1.KeepLogs
-	(*KeepCut)(nil),    // 6: rivven.backup.v1.KeepCut
-	(*Chunk)(nil),      // 7: rivven.backup.v1.Chunk
+	(*ListGroups)(nil),  // 0: rivven.backup.v1.ListGroups
+	(*GroupList)(nil),   // 1: rivven.backup.v1.GroupList
+	(*ReadChunk)(nil),   // 2: rivven.backup.v1.ReadChunk
+	(*LogRange)(nil),    // 3: rivven.backup.v1.LogRange
+	(*Position)(nil),    // 4: rivven.backup.v1.Position
+	(*KeepLogs)(nil),    // 5: rivven.backup.v1.KeepLogs
+	(*KeepCut)(nil),     // 6: rivven.backup.v1.KeepCut
+	(*Chunk)(nil),       // 7: rivven.backup.v1.Chunk
+	(*GetSettings)(nil), // 8: rivven.backup.v1.GetSettings
+	(*Settings)(nil),    // 9: rivven.backup.v1.Settings
 }
 var file_node_internal_backup_backup_proto_depIdxs = []int32{
 	3, // 0: rivven.backup.v1.ReadChunk.log:type_name -> rivven.backup.v1.LogRange
@@ -623,7 +738,7 @@ func file_node_internal_backup_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_internal_backup_backup_proto_rawDesc), len(file_node_internal_backup_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

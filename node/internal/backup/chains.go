@@ -30,16 +30,18 @@ func (a *attempt) extendChains(ctx context.Context) (*view, error) {
 		if err != nil {
 			return nil, err
 		}
-		if due := slices.DeleteFunc(slices.Clone(v.marks), a.continues); len(due) > 0 {
+		if due := slices.DeleteFunc(slices.Clone(v.marks), func(m *mark) bool { return a.continues(ctx, m) }); len(due) > 0 {
 			if err := a.saveSnapshots(ctx, due); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if err := a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.cutView(ctx, v, a.scheduler.meters.hold, done) }); err != nil {
-			return nil, err
+		if a.needsCut(ctx, v) {
+			if err := a.do(ctx, func(ctx actor.Context, done func(error)) { a.c.cutView(ctx, v, a.scheduler.meters.hold, done) }); err != nil {
+				return nil, err
+			}
 		}
-		return v, a.saveLogs(ctx, v.marks)
+		return v, a.saveLogs(ctx, v)
 	}
 	return nil, errors.New("new groups appear faster than their snapshots are uploaded")
 }
@@ -49,7 +51,7 @@ func (a *attempt) look(ctx context.Context) (*view, error) {
 	if err := a.do(ctx, a.c.findNodes); err != nil {
 		return nil, err
 	}
-	return v, a.await(ctx, &cutBegins{job{a, func(ctx actor.Context, done func(error)) {
+	return v, a.await(ctx, &cutBegins{job{a.task, func(ctx actor.Context, done func(error)) {
 		v.time, v.at = a.c.env.Now(), a.c.env.Boot()
 		v.elapsed = a.scheduler.elapsedAt(previous, v.at)
 		a.c.fillView(ctx, v, done)
@@ -57,12 +59,16 @@ func (a *attempt) look(ctx context.Context) (*view, error) {
 }
 
 // continues reports whether a group has a chain that is worth extending.
-func (a *attempt) continues(m *mark) bool {
+func (a *attempt) continues(ctx context.Context, m *mark) bool {
 	chain := a.chains[m.name]
 	if chain == nil || chain.End.Index > m.index { // an app may have replaced its group
 		return false
 	}
-	return a.renewed[m.name] || chain.End.Index == m.index || !chain.Outgrown(int64(m.entryBytes*(m.index-chain.End.Index)))
+	further := int64(m.entryBytes * (m.index - chain.End.Index))
+	if a.renewed[m.name] || chain.End.Index == m.index || !chain.Outgrown(further) {
+		return true
+	}
+	return !chain.Outgrown(-idleSlack) && a.isIdle(ctx, m)
 }
 
 func (a *attempt) saveSnapshots(ctx context.Context, marks []*mark) error {
@@ -109,9 +115,9 @@ func (a *attempt) saveSnapshot(ctx context.Context, g *group) (*points.Chain, er
 }
 
 // saveLogs goes on after a log that is gone, so that one more round replaces all such chains.
-func (a *attempt) saveLogs(ctx context.Context, marks []*mark) (gone error) {
-	for _, m := range marks {
-		switch err := a.saveLog(ctx, m); {
+func (a *attempt) saveLogs(ctx context.Context, v *view) (gone error) {
+	for _, m := range v.marks {
+		switch err := a.saveLog(ctx, m, v.held); {
 		case errors.Is(err, errLogGone):
 			delete(a.chains, m.name)
 			gone = fmt.Errorf("group %s: %w", m.name, errLogGone)
@@ -122,16 +128,29 @@ func (a *attempt) saveLogs(ctx context.Context, marks []*mark) (gone error) {
 	return gone
 }
 
-func (a *attempt) saveLog(ctx context.Context, m *mark) error {
+func (a *attempt) readLog(ctx context.Context, m *mark, after points.Position) (*Chunk, error) {
+	var chunk *Chunk
+	if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
+		a.c.fetchLog(ctx, m, after, func(fetched *Chunk, err error) { chunk = fetched; done(err) })
+	}); err != nil {
+		return nil, err
+	}
+	return chunk, nil
+}
+
+func (a *attempt) saveLog(ctx context.Context, m *mark, held bool) error {
 	chain := a.chains[m.name]
+	mayWait := held && m.durable && chain.Digest != 0 && m.index-chain.End.Index < idleEntriesMax
 	var data []byte
 	for at := chain.End; at.Index < m.index; {
-		var chunk *Chunk
-		if err := a.do(ctx, func(ctx actor.Context, done func(error)) {
-			a.c.fetchLog(ctx, m, at, func(fetched *Chunk, err error) { chunk = fetched; done(err) })
-		}); err != nil {
+		chunk, err := a.readLog(ctx, m, at)
+		if err != nil {
 			return err
 		}
+		if mayWait && hasOnlyHolds(chunk, at, m) {
+			return nil
+		}
+		mayWait, chain.Digest = false, 0
 		last := chunk.GetLast()
 		data, at = append(data, chunk.GetData()...), points.Position{Index: last.GetIndex(), Term: last.GetTerm(), Sum: last.GetSum()}
 		if len(data) >= points.ExtentBytes || at.Index == m.index {

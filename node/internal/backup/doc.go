@@ -15,6 +15,8 @@
 // A collector keeps the metadata and one chunk in memory, and nothing on disk. So a group can't
 // change its source after its first chunk: if that node stays away, the backup fails.
 //
-// A node with a [Schedule] also runs a scheduler. On the leader of the metadata it starts one attempt
-// after the other, each of which writes a restore point to a bucket (attempt.go, and package points).
+// A node with a [Schedule] also runs a scheduler. The voters among these compare the settings of all nodes
+// (census.go), and so agree on one writer, which is usually the leader of the metadata. The writer starts one
+// attempt after the other, each of which writes a restore point to a bucket (attempt.go, and package
+// points). Beside them, it checks that the bucket still has what the kept points need (check.go).
 package backup

@@ -52,7 +52,7 @@ func (*Chunk) IgnoreDeadLetterLogging() {}
 
 // WireTypes returns the messages that the actor accepts from other nodes.
 func WireTypes() []proto.Message {
-	return []proto.Message{&ListGroups{}, &ReadChunk{}, &KeepCut{}, &KeepLogs{}, &durable.Hold{}}
+	return []proto.Message{&ListGroups{}, &ReadChunk{}, &KeepCut{}, &KeepLogs{}, &GetSettings{}, &durable.Hold{}}
 }
 
 // Of the groups that are missing, an error gives the reasons of reasonsMax and names namesMax.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -18,6 +20,9 @@ const noteKey = actors.ReservedPrefix + "backup/schedule"
 
 // claimsMax is how many attempts without a point the note remembers.
 const claimsMax = 64
+
+// conflictsMax is how often a change of the note begins again because another has come first.
+const conflictsMax = 4
 
 // note is what the metadata know of the schedule. It orders the attempts, also those of a node that no
 // longer leads, and lets each node show the status.
@@ -32,11 +37,50 @@ type note struct {
 	Claims []uint64 `json:"claims,omitempty"`
 	// Point is the name of the newest point that all later attempts see.
 	Point string `json:"point,omitempty"`
-	// Unswept says that a sweep is due or has failed, and Incomplete that Point lacks an object.
+	// Unswept says that a sweep is due or has failed. Incomplete is how feature level 4 says that
+	// Point lacks an object.
 	Unswept    bool `json:"unswept,omitempty"`
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Error says why there is no newer point, or why the last sweep has failed.
 	Error string `json:"error,omitempty"`
+
+	// A node of feature level 4 drops the following fields. The next attempt and check fill them in again.
+
+	Policy policy.Settings `json:"policy,omitzero"`
+	// Encrypted says that the latest attempt encrypts. A restored cluster inherits it.
+	Encrypted bool `json:"encrypted,omitempty"`
+	// Waived says that an operator lets the next point be unencrypted.
+	Waived bool `json:"waived,omitempty"`
+	// Renew is the highest ticket of the points whose chains must not be continued.
+	Renew  uint64 `json:"renew,omitempty"`
+	Losses losses `json:"losses,omitzero"`
+	Checks checks `json:"checks,omitzero"`
+}
+
+func (n *note) encryption() policy.Encryption {
+	switch {
+	case n.Waived:
+		return policy.Waived
+	case n.Encrypted:
+		return policy.Required
+	}
+	return policy.Preferred
+}
+
+// claim takes the next ticket for an attempt under a policy.
+func (n *note) claim(token uint64, p policy.Settings, encrypts bool) {
+	if n.Incomplete {
+		n.Incomplete, n.Renew = false, n.Ticket
+	}
+	n.Ticket++
+	n.Claims = append(n.Claims[max(len(n.Claims)+1-claimsMax, 0):], token)
+	switch {
+	case !n.Policy.IsZero() && n.Policy.To != p.To:
+		n.moveOn()
+	case n.Losses.Since == 0:
+		n.Losses.Since, n.Checks.Wanted = cmp.Or(n.newest().Ticket, n.Ticket), true
+	}
+	n.Policy, n.Encrypted = p, encrypts
 }
 
 // newest returns the zero Name if there is no point.
@@ -58,14 +102,18 @@ func (c *collector) readNote(ctx actor.Context, query *consensus.Query, then fun
 		}
 		n := &note{}
 		if id := c.cfg.ClusterID(); json.Unmarshal(entry.GetValue(), n) != nil || n.Cluster != id || n.Series == "" {
-			n = &note{Cluster: id, Series: id}
+			n = &note{Cluster: id, Series: id, Encrypted: n.Encrypted}
 		}
 		then(n, entry.GetRevision(), nil)
 	})
 }
 
-// changeNote writes what change makes of the note, unless somebody else has written in between.
+// changeNote writes what change makes of the note. It calls change again if somebody else has written in between.
 func (c *collector) changeNote(ctx actor.Context, change func(*note) error, then func(*note, error)) {
+	c.tryChange(ctx, conflictsMax, change, then)
+}
+
+func (c *collector) tryChange(ctx actor.Context, retries int, change func(*note) error, then func(*note, error)) {
 	c.readNote(ctx, consensus.NewQuery(&metadata.GetConfig{Key: noteKey}), func(n *note, revision uint64, err error) {
 		if err == nil {
 			err = change(n)
@@ -74,9 +122,14 @@ func (c *collector) changeNote(ctx actor.Context, change func(*note) error, then
 			then(nil, err)
 			return
 		}
+		n.Losses.tidy(n.newest().Oldest)
 		value, _ := json.Marshal(n) // it has only strings, numbers and truth values
 		write := consensus.NewPropose(&metadata.SetConfig{Key: noteKey, Value: value, ExpectedRevision: &revision})
 		ask(ctx, c, c.nodes[c.cfg.NodeID], actors.RaftName(c.own.name), write, answerTimeout, func(_ *consensus.Proposed, err error) {
+			if refusal, ok := errors.AsType[*consensus.Error](err); ok && refusal.Reason == metadata.ReasonRevisionMismatch && retries > 0 {
+				c.tryChange(ctx, retries-1, change, then)
+				return
+			}
 			if err != nil {
 				then(nil, fmt.Errorf("write to the metadata: %w", err))
 				return

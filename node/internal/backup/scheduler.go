@@ -1,8 +1,8 @@
 package backup
 
 import (
-	"context"
-	"fmt"
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -13,15 +13,15 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/backups/bucket"
 	"github.com/hupe1980/rivven-cluster/internal/backups/packing"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
-	"github.com/hupe1980/rivven-cluster/node/client"
+	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
-	// watchInterval is how often a node reads the note and asks whether it leads, at most.
+	// watchInterval is how often a node reads the note and asks who leads, at most.
 	watchInterval = time.Second
-	// lateAfter is added to twice the schedule's interval to give the age at which a point is overdue.
-	lateAfter = time.Minute
+	// restMax limits the pause between two attempts or two checks, which is a tenth of the interval.
+	restMax = 30 * time.Second
 )
 
 // Schedule describes the backups that a cluster takes by itself.
@@ -37,55 +37,42 @@ type Schedule struct {
 // GetStatus asks for a *client.BackupStatus, which is nil if the node has no schedule. Local message.
 type GetStatus struct{}
 
-// scheduler runs on each node that has a schedule. It shows the status, and starts an attempt when one is
-// due and its node leads the metadata. It never waits for the bucket.
+// scheduler runs on each node that has a schedule. It shows the status. If its node is the writer, it
+// starts attempts and checks when they are due. It never waits for the bucket.
 type scheduler struct {
 	*Schedule
 	cfg    Config
 	env    actors.Env
 	log    *zap.Logger
 	meters meters
-	reads  *collector // only asks this node
+	reads  *collector
+
+	own     policy.Settings
+	replica *consensus.Status // of the metadata on this node
+
+	// All moments are times of Env.Boot.
 
 	note   note
 	newest points.Name
 	// seenAt is not before the cut of the newest point, and madeAt is the best guess for it. Without a
-	// point, both are the start of this actor. They and dueAt are times of Env.Boot.
+	// point, both are the start of this actor.
 	seenAt, madeAt time.Duration
-	dueAt          time.Duration
 
-	running  *attempt // nil between attempts
-	cancel   func()
-	reported bool
-}
+	census    policy.Census // nil unless this node votes and has taken one
+	counting  bool
+	countedAt time.Duration
+	duty      duty
+	staffedAt time.Duration // when the duty last had no error
 
-type meters struct {
-	points, errors, uploaded actors.Counter
-	age, failing, hold       actors.Gauge
-}
+	attempt, check *task // the latest ones, or nil
+	// The cluster gets a rest until these moments, however long the tasks take.
+	attemptFrom, checkFrom time.Duration
 
-// job is the part of an attempt that needs the actor. The attempt waits until run calls done.
-type job struct {
-	of  *attempt
-	run func(ctx actor.Context, done func(error))
+	reported map[string]bool // by cause
 }
 
 // cutBegins is the job from whose beginning on a point has all that was acknowledged.
 type cutBegins struct{ job }
-
-type (
-	jobDone      struct{ err error }
-	attemptEnded struct{ attempt *attempt }
-)
-
-// IgnoreDeadLetterLogging keeps protoactor quiet about an attempt that was given up.
-func (*job) IgnoreDeadLetterLogging() {}
-
-// IgnoreDeadLetterLogging keeps protoactor quiet about an attempt that was given up.
-func (*jobDone) IgnoreDeadLetterLogging() {}
-
-// IgnoreDeadLetterLogging keeps protoactor quiet about a node that has just stopped.
-func (*attemptEnded) IgnoreDeadLetterLogging() {}
 
 // IgnoreDeadLetterLogging keeps protoactor quiet about a node that has just stopped.
 func (*step) IgnoreDeadLetterLogging() {}
@@ -102,46 +89,48 @@ func (s *scheduler) Receive(ctx actor.Context) {
 	case *GetStatus:
 		ctx.Respond(s.status())
 	case *cutBegins:
-		s.run(ctx, &m.job)
+		m.serve(ctx)
 	case *job:
-		s.run(ctx, m)
-	case *attemptEnded:
-		if m.attempt == s.running {
-			s.abandon(ctx)
-			s.dueAt = max(s.dueAt, s.env.Boot()+s.Every/10) // the cluster gets a rest however long points take
+		m.serve(ctx)
+	case *taskEnded:
+		m.task.stop(ctx)
+		switch rested := s.env.Boot() + min(s.every()/10, restMax); m.task {
+		case s.attempt:
+			s.attemptFrom = rested
+		case s.check:
+			s.checkFrom = rested
 		}
 	}
 }
 
 func (s *scheduler) start(ctx actor.Context) {
 	system := actors.Of(ctx)
-	s.env, s.log = system.Env(), system.Log().Named("backup")
-	m := system.Metrics()
-	s.meters = meters{
-		points:   m.Counter("rivven_backup_points_total", "Restore points that this node has written."),
-		errors:   m.Counter("rivven_backup_errors_total", "Steps of restore points that have failed on this node."),
-		uploaded: m.Counter("rivven_backup_uploaded_bytes_total", "Bytes that this node has written to the destination of backups."),
-		age:      m.Gauge("rivven_backup_age_seconds", "Age of the newest restore point, or the time since the node started if there is none."),
-		failing:  m.Gauge("rivven_backup_failing", "1 while the schedule of backups has an error, or its next point is overdue."),
-		hold:     m.Gauge("rivven_backup_hold_seconds", "For how long the last restore point of this node held messages."),
-	}
+	s.env, s.log, s.meters = system.Env(), system.Log().Named("backup"), newMeters(system.Metrics())
+	s.own, s.reported = s.settings(), map[string]bool{}
 	s.seenAt, s.madeAt = s.env.Boot(), s.env.Boot()
-	s.reads = s.newCollector(ctx)
+	s.reads = newPointCollector(ctx, s.cfg)
 	s.watch(ctx)
 }
 
-func (s *scheduler) newCollector(ctx actor.Context) *collector {
-	c := &collector{cfg: s.cfg, timeout: answerTimeout, forPoints: true}
+func newPointCollector(ctx actor.Context, cfg Config) *collector {
+	c := &collector{cfg: cfg, timeout: answerTimeout, forPoints: true}
 	c.init(ctx)
 	return c
+}
+
+// every returns the cluster's interval, or this node's until there is a policy.
+func (s *scheduler) every() time.Duration { return cmp.Or(s.duty.policy.Every, s.Every) }
+
+func (s *scheduler) votes() bool {
+	return slices.ContainsFunc(s.replica.GetVoters(), func(p *consensus.Peer) bool { return p.GetNodeId() == s.cfg.NodeID })
 }
 
 // watch reads only this node's replica, so it leaves a quiesced group alone.
 func (s *scheduler) watch(ctx actor.Context) {
 	c := s.reads
 	again := func() {
-		wait := min(watchInterval, s.Every/4)
-		if left := s.dueAt - s.env.Boot(); left > 0 {
+		wait := min(watchInterval, s.every()/4)
+		if left := s.dueAt() - s.env.Boot(); left > 0 {
 			wait = min(wait, left)
 		}
 		c.after(ctx, wait, func() { s.watch(ctx) })
@@ -156,21 +145,70 @@ func (s *scheduler) watch(ctx actor.Context) {
 			s.observe(n)
 		}
 		ask(ctx, c, c.nodes[s.cfg.NodeID], actors.RaftName(c.own.name), &consensus.GetStatus{}, answerTimeout, func(st *consensus.Status, err error) {
-			switch {
-			case err != nil: // the node is busy, and the next ticket stops an attempt that is no longer wanted
-			case st.GetRole() != consensus.RoleLeader:
-				s.abandon(ctx)
-			case s.running == nil && s.env.Boot() >= s.dueAt:
-				s.begin(ctx)
+			if err == nil { // otherwise the node is busy, and the next ticket stops an attempt that is no longer wanted
+				s.replica = st
+				s.act(ctx)
 			}
-			s.report(ctx, st.GetRole())
+			s.report(ctx)
 			again()
 		})
 	})
 }
 
-// observe follows the note, so that the schedule goes on if this node becomes the leader.
+// act starts and stops the tasks.
+func (s *scheduler) act(ctx actor.Context) {
+	if s.votes() {
+		s.keepCensus(ctx)
+	} else {
+		s.census = nil
+	}
+	now := s.env.Boot()
+	s.duty = s.dutyBy(&s.note)
+	if s.duty.err == nil {
+		s.staffedAt = now
+	}
+	if s.duty.writer != s.cfg.NodeID {
+		s.abandon(ctx)
+		return
+	}
+	if !s.attempt.runs() && now >= s.dueAt() {
+		s.attempt = s.newTask(ctx)
+		a := &attempt{task: s.attempt, token: s.attempt.c.rand.Uint64()}
+		a.start(ctx, a.run, a.noteError)
+	}
+	if !s.check.runs() && s.checkIsDue(now) {
+		s.check = s.newTask(ctx)
+		k := &check{task: s.check}
+		k.start(ctx, k.run, k.noteError)
+	}
+}
+
+// dueAt returns when the next attempt begins.
+func (s *scheduler) dueAt() time.Duration {
+	if n := &s.note; n.Renew >= s.newest.Ticket || n.Policy.Target != s.duty.policy.Target { // also if there is no point
+		return s.attemptFrom
+	}
+	return max(s.madeAt+s.every(), s.attemptFrom)
+}
+
+// mayCheck reports whether the points are at this node's destination.
+func (s *scheduler) mayCheck(n *note) bool {
+	return n.hasPointHere() && (n.Policy.IsZero() || n.Policy.To == s.own.To)
+}
+
+func (s *scheduler) checkIsDue(now time.Duration) bool {
+	c, period := s.note.Checks, max(cmp.Or(s.duty.policy.Keep, s.Keep)/checksPerKeep, s.every())
+	return now >= s.checkFrom && s.mayCheck(&s.note) && (c.Wanted || c.Next != 0 || s.elapsedAt(s.newest, now) >= c.Began+period)
+}
+
+// observe follows the note, so that the schedule goes on if this node becomes the writer.
 func (s *scheduler) observe(n *note) {
+	if found := n.Losses.Broken.Without(s.note.Losses.Broken...); len(found) > 0 {
+		s.log.Warn("restore points are broken", zap.Stringer("points", found), zap.String("reason", n.Losses.Reason))
+	}
+	if was := s.note.Policy; !was.IsZero() && !n.Policy.IsZero() && was.Target != n.Policy.Target {
+		s.log.Warn("restore points have another destination or other keys from now on", zap.Bool("moved", was.To != n.Policy.To), zap.Bool("encrypted", n.Encrypted))
+	}
 	s.note = *n
 	newest := n.newest()
 	if newest.Ticket == s.newest.Ticket && newest.Token == s.newest.Token {
@@ -181,7 +219,6 @@ func (s *scheduler) observe(n *note) {
 		age = 0
 	}
 	s.newest, s.seenAt, s.madeAt = newest, now, now-age
-	s.dueAt = s.madeAt + s.Every
 }
 
 // elapsedAt returns the elapsed time of a point that follows another and has its cut at a time. It
@@ -193,70 +230,7 @@ func (s *scheduler) elapsedAt(previous points.Name, at time.Duration) time.Durat
 	return previous.Elapsed + max(at-s.seenAt, 0).Truncate(time.Millisecond)
 }
 
-func (s *scheduler) begin(ctx actor.Context) {
-	c := s.newCollector(ctx)
-	a := &attempt{Schedule: s.Schedule, scheduler: s, c: c, system: ctx.ActorSystem(), actor: ctx.Self(), token: c.rand.Uint64()}
-	s.running = a
-	s.cancel = actors.Go(ctx, 0, func(ctx context.Context) {
-		defer a.system.Root.Send(a.actor, &attemptEnded{a})
-		a.run(ctx)
-	})
-}
-
 func (s *scheduler) abandon(ctx actor.Context) {
-	if a := s.running; a != nil {
-		s.cancel()
-		a.c.endCut(ctx)
-		a.c.ended, s.running = true, nil
-	}
-}
-
-func (s *scheduler) run(ctx actor.Context, j *job) {
-	if j.of != s.running {
-		ctx.Respond(&jobDone{errSuperseded})
-		return
-	}
-	sender := ctx.Sender()
-	j.run(ctx, func(err error) { ctx.Send(sender, &jobDone{err}) })
-}
-
-func (s *scheduler) age() time.Duration { return s.env.Boot() - s.madeAt }
-
-func (s *scheduler) isOverdue() bool { return s.age() > 2*s.Every+lateAfter }
-
-func (s *scheduler) status() *client.BackupStatus {
-	status := &client.BackupStatus{To: s.To, EveryMs: s.Every.Milliseconds(), Point: s.newest.Ticket, Overdue: s.isOverdue(), Error: s.note.Error}
-	if s.newest.Ticket != 0 {
-		status.Time, status.AgeMs = s.newest.Time, s.age().Milliseconds()
-	}
-	return status
-}
-
-// report keeps the metrics and the finding current. The other voters report, too, once a point is
-// overdue, because the leader may have no schedule.
-func (s *scheduler) report(ctx actor.Context, role consensus.Role) {
-	failing := s.note.Error != "" || s.isOverdue()
-	s.meters.age.Set(s.age().Seconds())
-	if failing {
-		s.meters.failing.Set(1)
-	} else {
-		s.meters.failing.Set(0)
-	}
-	problem := actors.Problem{Cause: string(client.CauseBackupFailing)}
-	if failing && role == consensus.RoleLeader || s.isOverdue() && role == consensus.RoleFollower {
-		problem.Message = fmt.Sprintf("the newest restore point is %v old", s.age().Round(time.Second))
-		if s.newest.Ticket == 0 {
-			problem.Message = "there is no restore point yet"
-		}
-		problem.NextStep = `look at the log of the metadata's leader, and test its destination with "rivven-node config check FILE --backup"`
-		if s.note.Error != "" {
-			problem.Message += ", and backups fail: " + s.note.Error
-		} else {
-			problem.NextStep = "wait if a large upload is under way; otherwise make sure that every group has a quorum and that all nodes have the setting backup.to, and " + problem.NextStep
-		}
-	}
-	if problem.Message != "" || s.reported {
-		actors.ReportProblem(ctx.ActorSystem(), problem)
-	}
-	s.reported = problem.Message != ""
+	s.attempt.stop(ctx)
+	s.check.stop(ctx)
 }

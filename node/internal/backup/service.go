@@ -93,6 +93,8 @@ func (s *service) Receive(ctx actor.Context) {
 			return
 		}
 		ctx.Forward(s.scheduler)
+	case order:
+		s.noteOrder(ctx, m)
 	case *Next:
 		s.next(ctx, m)
 	case *Cancel:
@@ -152,6 +154,8 @@ func (s *service) serve(ctx actor.Context, node uint64, request any) {
 		return
 	}
 	switch m := request.(type) {
+	case *GetSettings:
+		ctx.Respond(encodeSettings(s.cfg.Schedule.settings()))
 	case *ListGroups:
 		groups := logstore.GroupsWithState(s.cfg.Store.Reader)
 		groups = slices.DeleteFunc(groups, func(g string) bool { return g <= m.GetAfter() })

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// This file has what a collector does for a restore point. It runs on the leader of the metadata, and
+// This file has what a collector does for a restore point. It runs on a voter of the metadata, and
 // reads those with queries.
 
 // view has the index of each group at which a point may end.
@@ -26,11 +26,14 @@ type view struct {
 	voters      int           // of the metadata
 	silent      []uint64
 	marks       []*mark
+	messages    bool // a partition has had messages or a split
+	held        bool // the marks were taken under holds
 }
 
 // mark is the place of a group in a view.
 type mark struct {
 	name          string
+	durable       bool
 	index, digest uint64
 	entryBytes    uint64 // the mean size of the entries in its log
 
@@ -82,8 +85,9 @@ func (c *collector) fillView(ctx actor.Context, v *view, done func(error)) {
 			}
 			for _, g := range c.groups {
 				st := g.probe.status
+				v.messages = v.messages || g.probe.messages
 				v.marks = append(v.marks, &mark{
-					name: g.name, index: g.probe.index, digest: g.probe.digest, group: g, leader: c.nodes[st.GetLeader().GetNodeId()],
+					name: g.name, durable: g.durable, index: g.probe.index, digest: g.probe.digest, group: g, leader: c.nodes[st.GetLeader().GetNodeId()],
 					entryBytes: st.GetLogBytes() / max(st.GetLastIndex()+1-st.GetFirstIndex(), 1),
 				})
 			}
@@ -142,16 +146,12 @@ func failureOf(groups []*group) error {
 	return fmt.Errorf("group %s can't be read: %w", groups[0].name, groups[0].err)
 }
 
-// cutView moves the marks of the durable partitions to a cut, if they need one.
+// cutView moves the marks of the durable partitions to a cut.
 func (c *collector) cutView(ctx actor.Context, v *view, held actors.Gauge, done func(error)) {
-	groups := c.durableGroups()
-	if !slices.ContainsFunc(groups, func(g *group) bool { return g.probe.messages }) {
-		done(nil)
-		return
-	}
+	v.held = true
 	began := c.env.Boot()
 	c.own.source = c.nodes[c.cfg.NodeID]
-	c.beginCut(ctx, groups)
+	c.beginCut(ctx, c.durableGroups())
 	c.noteIndexes(ctx, func(failed []*group, err error) {
 		if len(failed) > 0 {
 			err = failureOf(failed)
@@ -219,12 +219,12 @@ func (c *collector) fetchLog(ctx actor.Context, m *mark, after points.Position, 
 
 // releaseLogs tells each node what a point has of its groups. The last entry stays, by which the next
 // point recognises the log.
-func (c *collector) releaseLogs(ctx actor.Context, marks []*mark) {
+func (c *collector) releaseLogs(ctx actor.Context, chains []*points.Chain) {
 	for _, n := range c.sortedNodes() {
 		saved := &KeepLogs{}
-		for _, m := range marks {
-			if n.stores(m.name) {
-				saved.Groups, saved.Indexes = append(saved.Groups, m.name), append(saved.Indexes, m.index-1)
+		for _, chain := range chains {
+			if n.stores(chain.Group) {
+				saved.Groups, saved.Indexes = append(saved.Groups, chain.Group), append(saved.Indexes, chain.End.Index-1)
 			}
 		}
 		if n.listed {

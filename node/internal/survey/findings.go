@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/plural"
 )
@@ -243,16 +244,23 @@ func (v *View) replicaFindings() []client.Finding {
 	return out
 }
 
-// reportedFindings returns a finding for each node and cause of [actors.ReportProblem].
+// reportedFindings returns a finding for each node and cause of [actors.ReportProblem], and only one for
+// a cause that is about the whole cluster.
 func (v *View) reportedFindings() []client.Finding {
 	var out []client.Finding
+	shown := map[string]bool{}
 	for _, n := range v.nodes {
 		left := map[string]int{}
 		for _, p := range n.problems {
 			left[p.Cause]++
 		}
 		for _, p := range n.problems {
-			if left[p.Cause] == 0 {
+			if left[p.Cause] == 0 || shown[p.Cause] {
+				continue
+			}
+			if finding.Of(p.Cause).Shared {
+				shown[p.Cause] = true
+				out = append(out, client.Finding{Cause: client.Cause(p.Cause), Message: v.message(n, p), NextStep: clip(p.NextStep)})
 				continue
 			}
 			where := fmt.Sprintf("node %d", n.id)

@@ -16,8 +16,8 @@ type World interface {
 	SetApplyTimes(byNode map[int]time.Duration)
 	// TakeBackup runs the world until a backup through node 1 has succeeded, and returns its file.
 	TakeBackup() []byte
-	// ScheduleBackups restarts all nodes with a schedule of backups to a bucket.
-	ScheduleBackups(settings config.Backup, to node.Bucket)
+	// ScheduleBackups restarts all nodes with a schedule of backups. It asks for the settings of a node at each start.
+	ScheduleBackups(settings func(id int) config.Backup, buckets map[string]node.Bucket)
 }
 
 // Package testkit sets these functions. It imports this package, so they can't name its types.

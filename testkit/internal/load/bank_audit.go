@@ -208,11 +208,11 @@ func (s *SavedBank) Has(kind string) bool {
 }
 
 // Add adds a partition of the backup, after its parent. A restore fills a child again if its parent
-// still has its keys.
-func (s *SavedBank) Add(saved SavedPartition) {
+// still has its keys. A partition needs no hold if it is idle, which means unchanged since the backup began.
+func (s *SavedBank) Add(saved SavedPartition, idle bool) {
 	p := saved.Partition
 	// The copies are mostly too close in time for the audit to show that a hold has lapsed.
-	if effects := saved.Effects(); effects.HasMessages() && effects.HoldCount() == 0 {
+	if effects := saved.Effects(); effects.HasMessages() && effects.HoldCount() == 0 && !idle {
 		s.bank.world.Fail(bankCut, "the copy of %s/%d has messages, and was taken under no hold", p.GetKind(), p.GetPartition())
 	}
 	parent := partitionID{p.GetKind(), p.GetPartition() - p.GetModulus()/2}

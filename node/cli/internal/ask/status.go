@@ -120,6 +120,12 @@ func backupLine(s *client.BackupStatus) string {
 	if s.Point != 0 {
 		line = fmt.Sprintf("backups to %s: point %d is %v old", s.To, s.Point, (time.Duration(s.AgeMs) * time.Millisecond).Round(time.Second))
 	}
+	if s.Encrypted {
+		line += "; encrypted"
+	}
+	if s.Broken != "" {
+		line += "; broken points: " + s.Broken
+	}
 	if s.Error != "" {
 		line += "; last error: " + s.Error
 	}

@@ -23,7 +23,8 @@ import (
 
 func (a program) backup() *cobra.Command {
 	return command.Group("backup", "Save the cluster's state, look into a backup, make a new cluster of one",
-		a.backupSave(), a.backupInspect(), a.backupList(), a.backupVerify(), a.backupRestore(), a.backupExtract(), a.backupKeygen())
+		a.backupSave(), a.backupInspect(), a.backupList(), a.backupVerify(), a.backupRestore(), a.backupExtract(), a.backupKeygen(),
+		a.backupRenew(), a.backupAccept())
 }
 
 func (a program) backupSave() *cobra.Command {

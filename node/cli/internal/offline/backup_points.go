@@ -30,36 +30,6 @@ func (p pointID) String() string {
 	return fmt.Sprintf("point %d of cluster %s, from %s", p.Point, command.Escape(p.Cluster), p.Time.Format(saved.TimeLayout))
 }
 
-func (a program) backupList() *cobra.Command {
-	return &cobra.Command{
-		Use: "list DESTINATION", Short: "List the restore points in a bucket or a directory", Args: cobra.ExactArgs(1),
-		Long: `List the restore points at DESTINATION, the oldest first. It is written like the
-setting backup.to. This needs neither a running cluster nor a private key.`,
-		RunE: func(c *cobra.Command, args []string) error {
-			b, err := saved.WaitingBucket(a.Program, args[0])
-			if err != nil {
-				return err
-			}
-			all, err := points.List(c.Context(), b)
-			if err != nil {
-				return err
-			}
-			ids, t := []pointID{}, command.Table{Header: []string{"CLUSTER", "POINT", "TIME"}}
-			for _, p := range all {
-				ids = append(ids, idOf(p))
-				t.Row(p.Series, p.Ticket, p.Time.Format(saved.TimeLayout))
-			}
-			return a.Print(map[string][]pointID{"points": ids}, func(b *bytes.Buffer) {
-				if t.Empty() {
-					b.WriteString("there is no restore point\n")
-					return
-				}
-				t.Write(b, a.Color)
-			})
-		},
-	}
-}
-
 func (a program) backupVerify() *cobra.Command {
 	var source saved.Source
 	c := &cobra.Command{

@@ -28,8 +28,8 @@ const outageNoticeEvery = 10 * time.Second
 // TimeLayout is RFC 3339 with milliseconds.
 const TimeLayout = "2006-01-02T15:04:05.000Z07:00"
 
-// readers is the number of extents that are downloaded at a time.
-const readers = 4
+// readers is the most extents that are downloaded at a time.
+const readers = 16
 
 // Source has the flags that say which backup a command reads.
 type Source struct {
@@ -161,12 +161,20 @@ func (s *Source) Open(ctx context.Context, program *command.Program, destination
 	if err != nil {
 		return nil, err
 	}
+	warnIfBroken(ctx, program, b, chosen)
 	r, err := points.Open(ctx, b, chosen)
 	if err != nil {
 		return nil, err
 	}
 	r.Keys, r.Parallel = keys, readers
 	return &Point{Reader: r, program: program, tempDir: s.tempDir}, nil
+}
+
+// warnIfBroken doesn't refuse the point: its objects may be back, or the command may not need those that are lost.
+func warnIfBroken(ctx context.Context, program *command.Program, b bucket.Bucket, p points.Point) {
+	if broken, _ := points.Marked(ctx, b, p.Series); broken.Has(p.Ticket) && program.Output != command.FormatJSON {
+		_, _ = fmt.Fprintf(program.Err, "warning: the cluster has found point %d broken; \"backup list\" shows the others\n", p.Ticket)
+	}
 }
 
 func notFound(format string, args ...any) error {

@@ -1,0 +1,46 @@
+package backup
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/node/client"
+)
+
+// Renew asks for a point with new snapshots of all groups, and for a check of the kept points. Any node
+// takes it. The answer is a [Noted]. Local message.
+type Renew struct {
+	// Unencrypted lets a majority of the nodes end encryption with that point.
+	Unencrypted bool
+}
+
+// AcceptLosses ends the finding about the points that are known to be broken. The answer is a [Noted].
+// Local message.
+type AcceptLosses struct{}
+
+// Noted says whether an order is stored in the metadata.
+type Noted struct{ Err error }
+
+// order is what an operator asks of the schedule.
+type order interface{ addTo(n *note) }
+
+func (r *Renew) addTo(n *note) {
+	n.Renew, n.Waived, n.Checks.Wanted = n.Ticket, r.Unencrypted, true
+}
+
+func (*AcceptLosses) addTo(n *note) { n.Losses.Accepted = n.Losses.Broken }
+
+func (s *service) noteOrder(ctx actor.Context, o order) {
+	noSchedule := &client.Error{Code: client.CodeRefused, Message: "the cluster takes no backups on a schedule: give its nodes the setting backup.to"}
+	if !s.cfg.HoldsMetadata {
+		ctx.Respond(&Noted{noSchedule})
+		return
+	}
+	sender := ctx.Sender()
+	newPointCollector(ctx, s.cfg).changeNote(ctx, func(n *note) error {
+		if n.Ticket == 0 && s.cfg.Schedule == nil {
+			return noSchedule
+		}
+		o.addTo(n)
+		return nil
+	}, func(_ *note, err error) { ctx.Send(sender, &Noted{err}) })
+}
