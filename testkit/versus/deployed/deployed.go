@@ -25,6 +25,12 @@ const (
 	idlePatience = 30 * time.Second
 )
 
+// The lengths of a round. A full one includes the checkpoints and merges that its writes cause.
+const (
+	For      = 20 * time.Second
+	QuickFor = 1500 * time.Millisecond
+)
+
 // Data says what a system is filled with.
 type Data struct {
 	// Name tells apart the sorts of data that a suite has.
@@ -74,7 +80,24 @@ func (b *Bench) Measure(ctx context.Context, r runner.Round, data Data) (sample 
 			return sample, err
 		}
 	}
-	return b.running[r.System].run(Round{Case: r.Case, For: r.For})
+	return b.running[r.System].run(Round{Case: r.Case, For: r.For, Quick: r.Quick})
+}
+
+// With returns the measure of a case with this data.
+func (b *Bench) With(data Data) runner.Measure {
+	return func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.Measure(ctx, r, data) }
+}
+
+// Aged is With for data that has gone through [Age], and so no longer lies on disk as it was loaded.
+func (b *Bench) Aged(data Data) runner.Measure {
+	return func(ctx context.Context, r runner.Round) (runner.Sample, error) {
+		aging := r
+		aging.Case = Age
+		if _, err := b.Measure(ctx, aging, data); err != nil {
+			return runner.Sample{}, err
+		}
+		return b.Measure(ctx, r, data)
+	}
 }
 
 // start starts a system without keys.

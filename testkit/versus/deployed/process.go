@@ -23,6 +23,9 @@ import (
 // Load is the case that fills a system.
 const Load = "load"
 
+// Age is the case that makes random updates until there have been [Round.Updates] since the load. It measures nothing.
+const Age = "age"
+
 const (
 	// ready is the line that a process prints once it has started.
 	ready        = "ready"
@@ -46,8 +49,17 @@ func (j Job) Processes() []int { return append(slices.Clone(j.Servers), os.Getpi
 
 // Round is a line to the client, which answers with a runner.Sample.
 type Round struct {
-	Case string
-	For  time.Duration
+	Case  string
+	For   time.Duration
+	Quick bool
+}
+
+// Updates returns how many updates age a number of keys.
+func (r Round) Updates(keys int) int {
+	if r.Quick {
+		return keys / 10
+	}
+	return keys
 }
 
 // Serve is all that a server does. It runs a kind until the suite ends it.

@@ -93,6 +93,7 @@ func (c *orderClient) all(yield func(string, *Order) bool) {
 //nolint:gosec // the random numbers only spread the load
 func (c *orderClient) measure(ctx context.Context, r deployed.Round) (sample runner.Sample, err error) {
 	w := runner.Window{Length: r.For, Processes: c.processes}
+	moveAny := func(caller int) error { return c.move(ctx, caller, rand.IntN(len(c.orders)/callers)*callers+caller) }
 	switch r.Case {
 	case findCase:
 		pages := c.pages()
@@ -101,7 +102,10 @@ func (c *orderClient) measure(ctx context.Context, r deployed.Round) (sample run
 			return c.find(ctx, caller, customer, pages[customer])
 		})
 	case updateCase:
-		sample, err = w.Run(callers, func(caller int) error { return c.move(ctx, caller, rand.IntN(len(c.orders)/callers)*callers+caller) })
+		sample, err = w.Run(callers, moveAny)
+	case deployed.Age:
+		moved := int(c.clock.Load()) - len(c.orders)
+		return sample, runner.Share(callers, r.Updates(len(c.orders))-moved, func(caller, _ int) error { return moveAny(caller) })
 	case deployed.Load:
 		err = c.store.load(ctx, c.all)
 	default:

@@ -41,37 +41,34 @@ func Suite() runner.Suite { return suiteOf(200_000) }
 
 func suiteOf(keys int) runner.Suite {
 	b := &deployed.Bench{}
-	with := func(data deployed.Data) runner.Measure {
-		return func(ctx context.Context, r runner.Round) (runner.Sample, error) { return b.Measure(ctx, r, data) }
-	}
 	peer, installed := deployed.Peer(strings.Join(createOrders, "; ") + "; " + createAccounts + "; a connection for each caller, prepared statements, and VACUUM ANALYZE after the load")
-	against := func(name string, data deployed.Data, atLeast float64) runner.Case {
-		c := runner.Case{Name: name, Unit: "per second", Measure: runner.Each(with(data), rivven), Limits: []runner.Limit{{Against: postgres, AtLeast: atLeast}}}
+	against := func(name string, measure runner.Measure, atLeast float64) runner.Case {
+		c := runner.Case{Name: name, Unit: "per second", Measure: runner.Each(measure, rivven), Limits: []runner.Limit{{Against: postgres, AtLeast: atLeast}}}
 		if installed {
-			c.Measure[postgres] = with(data)
+			c.Measure[postgres] = measure
 		}
 		return c
 	}
 
 	allOrders := deployed.Data{Name: ordersName, Keys: keys}
-	find := against(findCase, allOrders, 0.7)
-	find.Measure[tenth] = with(deployed.Data{Name: ordersName, Keys: keys / 10})
+	find := against(findCase, b.Aged(allOrders), 0.7)
+	find.Measure[tenth] = b.Aged(deployed.Data{Name: ordersName, Keys: keys / 10})
 	find.Limits = append(find.Limits, runner.Limit{Against: tenth, AtLeast: 1 / 1.5})
 
 	allAccounts := deployed.Data{Name: accountsName, Keys: keys}
-	hot := against(hotCase, allAccounts, 0)
+	hot := against(hotCase, b.With(allAccounts), 0)
 	hot.Limits = nil
-	spread := against(spreadCase, allAccounts, 0.6)
-	spread.Measure[rivven] = with(deployed.Data{Name: accountsName, Keys: keys, Partitions: 4})
+	spread := against(spreadCase, b.With(allAccounts), 0.6)
+	spread.Measure[rivven] = b.With(deployed.Data{Name: accountsName, Keys: keys, Partitions: 4})
 	hot.Measure[four] = spread.Measure[rivven]
 
 	return runner.Suite{
-		Name: "query", Process: runner.Jobs(process), Close: b.Close, For: 5 * time.Second, QuickFor: 1500 * time.Millisecond,
+		Name: "query", Process: runner.Jobs(process), Close: b.Close, For: deployed.For, QuickFor: deployed.QuickFor,
 		Systems: []runner.System{{
 			Name: rivven, Modules: []string{"github.com/hupe1980/rivven-cluster", "go.etcd.io/raft/v3", "go.etcd.io/bbolt"},
 			Settings: "defaults: ringactor.Durable with 3 replicas and a cache of 64 MiB, mutual TLS 1.3 between nodes; the callers are on a fourth node, which has no replica",
 		}, peer, {Name: tenth, Settings: "rivven with a tenth of the keys"}, {Name: four, Settings: "rivven with four partitions"}},
-		Cases: []runner.Case{find, against(updateCase, allOrders, 1), against(transferCase, allAccounts, 1.2), hot, spread},
+		Cases: []runner.Case{find, against(updateCase, b.With(allOrders), 1), against(transferCase, b.With(allAccounts), 1.2), hot, spread},
 	}
 }
 

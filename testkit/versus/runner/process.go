@@ -22,7 +22,7 @@ const processCommand = "process"
 const profileEnv = "VERSUS_PROFILE"
 
 // lineDeadline is how long a process may keep silent.
-const lineDeadline = 2 * time.Minute
+const lineDeadline = 10 * time.Minute
 
 // Process is a run of this program on its own. It speaks in lines: what it prints on standard output, and what it is
 // sent on standard input; it ends when that is closed. Not safe for concurrent use.

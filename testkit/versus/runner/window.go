@@ -19,46 +19,59 @@ type Window struct {
 }
 
 // Run lets callers make one call after the other. The value is the number of operations per second.
+//
+// The processor time is read while no caller runs, and is divided by all operations between the two readings.
+// Under load, the first reading would come late, and the later the more processes a system has.
 func (w Window) Run(callers int, call func(caller int) error) (Sample, error) {
-	begin := time.Now().Add(max(w.Length/3, 150*time.Millisecond)) // after a warm-up
-	end := begin.Add(w.Length)
-	used := make(chan time.Duration, 1)
-	go func() {
-		time.Sleep(time.Until(begin))
-		before := CPU(w.Processes)
-		time.Sleep(time.Until(end))
-		used <- CPU(w.Processes) - before
-	}()
-	took := make([][]time.Duration, callers)
-	err := Together(callers, func(i int) error {
-		for {
-			sent := time.Now()
-			if sent.After(end) {
-				return nil
-			}
-			if err := call(i); err != nil {
-				return fmt.Errorf("after %v: %w", time.Since(sent), err)
-			}
-			if answered := time.Now(); answered.After(begin) && answered.Before(end) {
-				took[i] = append(took[i], answered.Sub(sent))
-			}
-		}
-	})
-	all := slices.Concat(took...)
+	warmUp := max(w.Length/3, 150*time.Millisecond)
+	if _, _, err := drive(callers, call, warmUp/2, 0); err != nil {
+		return Sample{}, err
+	}
+	before := processorTime(w.Processes)
+	calls, took, err := drive(callers, call, warmUp/2, w.Length)
+	used, all := processorTime(w.Processes)-before, slices.Concat(took...)
 	if err == nil && len(all) == 0 {
 		err = fmt.Errorf("no answer within %v", w.Length)
 	}
 	if err != nil {
 		return Sample{}, err
 	}
-	operations := len(all)
-	for i, n := range w.Operations {
-		operations += (n - 1) * len(took[i])
+	var counted, made int
+	for i := range callers {
+		operations := 1
+		if i < len(w.Operations) {
+			operations = w.Operations[i]
+		}
+		counted, made = counted+operations*len(took[i]), made+operations*calls[i]
 	}
 	return Sample{
-		Value: float64(operations) / w.Length.Seconds(), CPU: <-used / time.Duration(operations),
+		Value: float64(counted) / w.Length.Seconds(), CPU: used / time.Duration(made),
 		P50: Quantile(all, 0.5), P99: Quantile(all, 0.99),
 	}, nil
+}
+
+// processorTime is replaced by a test.
+var processorTime = CPU
+
+// drive returns for each caller the number of all its calls, and the durations of those that were answered in
+// the time after the warm-up.
+func drive(callers int, call func(caller int) error, warmUp, length time.Duration) (calls []int, took [][]time.Duration, err error) {
+	begin := time.Now().Add(warmUp)
+	end := begin.Add(length)
+	calls, took = make([]int, callers), make([][]time.Duration, callers)
+	err = Together(callers, func(i int) error {
+		for sent := time.Now(); !sent.After(end); sent = time.Now() {
+			if err := call(i); err != nil {
+				return fmt.Errorf("after %v: %w", time.Since(sent), err)
+			}
+			calls[i]++
+			if answered := time.Now(); answered.After(begin) && answered.Before(end) {
+				took[i] = append(took[i], answered.Sub(sent))
+			}
+		}
+		return nil
+	})
+	return calls, took, err
 }
 
 // Until calls f again and again until it returns no error. If ctx ends, it returns the reason.
@@ -86,4 +99,14 @@ func Together(n int, f func(i int) error) error {
 	}
 	running.Wait()
 	return errors.Join(errs...)
+}
+
+// Share calls f for 0 to n-1. The callers run at the same time, and i belongs to caller i%callers.
+func Share(callers, n int, f func(caller, i int) error) error {
+	return Together(callers, func(caller int) (err error) {
+		for i := caller; i < n && err == nil; i += callers {
+			err = f(caller, i)
+		}
+		return err
+	})
 }

@@ -28,6 +28,9 @@ type store interface {
 }
 
 func process(ctx context.Context, j deployed.Job) error {
+	if linesOf[j.Data.Name] > 0 {
+		return processCarts(ctx, j)
+	}
 	if j.IsServer {
 		return j.Serve(ctx, records)
 	}
@@ -57,6 +60,10 @@ func (c client) measure(ctx context.Context, r deployed.Round) (runner.Sample, e
 		return c.load(ctx)
 	case updateCase:
 		return w.Run(callers, func(caller int) error { return c.update(ctx, caller, rand.IntN(keys)) })
+	case crowdCase:
+		return w.Run(crowdCallers, func(caller int) error { return c.update(ctx, caller, rand.IntN(keys)) })
+	case deployed.Age:
+		return runner.Sample{}, runner.Share(callers, r.Updates(keys)-c.model.updates(), func(caller, _ int) error { return c.update(ctx, caller, rand.IntN(keys)) })
 	case mixedCase:
 		popular := newZipf(keys)
 		return w.Run(callers, func(caller int) error {

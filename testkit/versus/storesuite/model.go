@@ -68,6 +68,14 @@ func (m *model) patch(i int, stamp int64) []byte {
 // initial returns the data that a key is loaded with.
 func (m *model) initial(i int) []byte { return append(m.patch(i, 0), m.noiseOf(i, 0)[patchBytes:]...) }
 
+// updates returns how many have been answered.
+func (m *model) updates() (n int) {
+	for i := range m.keys {
+		n += int(m.keys[i].answered())
+	}
+	return n
+}
+
 func (k *keyModel) name() string { return string(k.id[:]) }
 
 // answered returns the highest counter that an update has returned. No later call may see a lower one.

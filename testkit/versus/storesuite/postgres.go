@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"sync"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -15,15 +16,24 @@ import (
 // have to change the index.
 const createTable = "CREATE TABLE records (key text PRIMARY KEY, counter bigint NOT NULL, data bytea NOT NULL) WITH (fillfactor = 90)"
 
-// postgresStore has a connection for each caller.
-type postgresStore []*pgx.Conn
+// postgresStore has a connection for each of the usual callers. The updates of a crowd share these, as in a pool.
+type postgresStore []connection
+
+type connection struct {
+	*pgx.Conn
+	inUse sync.Mutex
+}
 
 func openPostgres(ctx context.Context, j deployed.Job) (store, error) {
-	s, err := j.Connect(ctx, callers)
+	opened, err := j.Connect(ctx, callers)
+	s := make(postgresStore, len(opened))
+	for i := range s {
+		s[i].Conn = opened[i]
+	}
 	if err == nil {
 		_, err = s[0].Exec(ctx, createTable)
 	}
-	return postgresStore(s), err
+	return s, err
 }
 
 // encode writes the binary format of COPY, which is the fastest.
@@ -52,7 +62,10 @@ func (s postgresStore) afterLoad(ctx context.Context) error {
 
 func (s postgresStore) update(ctx context.Context, caller int, key string, patch []byte) (counter int64, err error) {
 	const statement = "UPDATE records SET data = overlay(data placing $2 from 1), counter = counter + 1 WHERE key = $1 RETURNING counter"
-	err = s[caller].QueryRow(ctx, statement, key, patch).Scan(&counter)
+	c := &s[caller%len(s)]
+	c.inUse.Lock()
+	defer c.inUse.Unlock()
+	err = c.QueryRow(ctx, statement, key, patch).Scan(&counter)
 	return counter, err
 }
 

@@ -2,6 +2,7 @@ package storesuite
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"runtime"
 	"slices"
@@ -108,5 +109,13 @@ func TestZipfPrefersAFewKeys(t *testing.T) {
 	// The weights add up to 7.73, so the first key gets 12.9 % and the last 0.014 %.
 	if most, least := counts[keys-1], counts[0]; most/100 != 129 || least < 13 || least > 15 {
 		t.Errorf("the keys were picked from %d to %d times", least, most)
+	}
+}
+
+func TestCartsHaveTheSizesOfTheirCases(t *testing.T) {
+	for name, want := range map[string]int{smallCartCase: 2000, largeCartCase: 50_000} {
+		if text, err := json.Marshal(cartAt(1, linesOf[name], 0)); err != nil || len(text) < want*95/100 || len(text) > want*105/100 {
+			t.Errorf("a cart of %s has %d bytes: %v", name, len(text), err)
+		}
 	}
 }
