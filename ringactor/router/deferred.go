@@ -32,6 +32,7 @@ type deferred struct {
 // waiter is one of those callers. Its timer delivers the waiter itself.
 type waiter struct {
 	request *request
+	group   string // that has deferred it
 	token   string
 	sender  *actor.PID // nil once it has its answer
 	timer   actors.Timer
@@ -45,8 +46,8 @@ type waiter struct {
 func (*waiter) IgnoreDeadLetterLogging() {}
 
 // awaitReply takes over the caller of a request that is about to be finished.
-func (r *router) awaitReply(ctx actor.Context, q *request, token string) {
-	w := &waiter{request: q, token: token, sender: q.sender, pause: askAgain.Min, askAt: r.env.Boot() + askAgain.Min}
+func (r *router) awaitReply(ctx actor.Context, q *request, group, token string) {
+	w := &waiter{request: q, group: group, token: token, sender: q.sender, pause: askAgain.Min, askAt: r.env.Boot() + askAgain.Min}
 	q.sender = nil
 	switch {
 	case w.sender == nil:
@@ -93,7 +94,27 @@ func (r *router) onWaiterTimer(ctx actor.Context, w *waiter) {
 	r.setTimer(ctx, w)
 }
 
-// onReplied handles a server's notice.
+// onLateReplies hands out the answers that have come with a notice. Like all answers, they count only if they
+// are from the node that the router asks.
+func (p *partitionRoute) onLateReplies(ctx actor.Context, node uint64, m *protocol.Replies) {
+	for _, reply := range m.GetLate() {
+		if node != p.leader.GetNodeId() || reply.GetNumber() >= uint64(len(m.GetReplied())) {
+			return
+		}
+		for _, w := range p.r.deferred.byToken[m.GetReplied()[reply.GetNumber()]] {
+			if w.group != p.group { // a split has moved the key
+				continue
+			}
+			answer := answerOf(reply)
+			if aborted, ok := answer.(*protocol.Aborted); ok {
+				answer = aborted.GetFailed()
+			}
+			p.r.endWait(ctx, w, answer)
+		}
+	}
+}
+
+// onReplied handles a server's notice, for the callers that still wait.
 func (r *router) onReplied(ctx actor.Context, tokens []string) {
 	for _, token := range tokens {
 		for _, w := range r.deferred.byToken[token] {

@@ -192,6 +192,7 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 		return
 	}
 	if len(m.GetReplied()) > 0 {
+		p.onLateReplies(ctx, node, m)
 		p.r.onReplied(ctx, m.GetReplied())
 		return
 	}
@@ -213,7 +214,7 @@ func (p *partitionRoute) onReplies(ctx actor.Context, node uint64, m *durable.Re
 		answer := answerOf(reply)
 		p.open[i].replied = reply.GetFailed().GetCode() != partition.CodeBusy
 		if d, ok := answer.(*protocol.Deferred); ok && !protocol.IsAwaitReply(p.open[i].content) {
-			p.r.awaitReply(ctx, p.open[i], d.GetToken())
+			p.r.awaitReply(ctx, p.open[i], p.group, d.GetToken())
 		}
 		if f := reply.GetFailed(); f.GetCode() == partition.CodeBusy && !isRefusedTurn(f) && p.open[i].firstStream != p.stream {
 			// The server says so before it looks for the answer to an earlier attempt.

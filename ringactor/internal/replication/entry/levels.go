@@ -23,4 +23,6 @@ const (
 	LevelRuns = 5
 	// LevelPrograms has the editions and stages of unique indexes, and the misfits and layouts of activities.
 	LevelPrograms = 5
+	// LevelLateReplies sends the answer to a deferred request with the notice of it.
+	LevelLateReplies = 5
 )

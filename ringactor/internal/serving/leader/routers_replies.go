@@ -6,9 +6,15 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
+
+// lateReplyBytes is the size up to which an answer travels with its notice. Its caller may no longer wait.
+const lateReplyBytes = 16 << 10
 
 // askers remembers which routers wait for which deferred requests. A router asks again within seconds,
 // so one that hasn't for two renewals has stopped waiting.
@@ -27,35 +33,50 @@ func (a *askers) age() { a.older, a.recent = a.recent, nil }
 
 // noteDeferred is called when a router is told that a request is deferred. It returns the request's
 // token if that has been answered since the evaluation, so that the router is told of that, too.
-func (rs *routers) noteDeferred(r *request, reply *protocol.Reply) (replied []string) {
+func (rs *routers) noteDeferred(r *request, reply *protocol.Reply) (replied []turn.LateReply) {
 	token := protocol.TokenIn(reply.GetMessage())
 	if token == "" {
 		return nil
 	}
 	rs.askers.add(token, r.router)
 	if replies.ByToken(rs.replica.State().Tx(), r.Key, token) == nil {
-		return []string{token}
+		return []turn.LateReply{{Token: token}}
 	}
 	return nil
 }
 
-// tellAskers tells the routers that wait for these requests to ask for their answers. They don't wait
+// tellAskers tells the routers that wait for these requests that they have their answers. They don't wait
 // at the server, because an open request would stall its router's stream.
-func (rs *routers) tellAskers(ctx actor.Context, tokens []string) {
-	if len(tokens) == 0 {
+func (rs *routers) tellAskers(ctx actor.Context, replied []turn.LateReply) {
+	if len(replied) == 0 {
 		return
 	}
-	byRouter := map[*router][]string{}
-	for _, token := range tokens {
-		for _, r := range slices.Concat(rs.askers.recent[token], rs.askers.older[token]) {
-			byRouter[r] = append(byRouter[r], token)
+	byRouter := map[*router][]turn.LateReply{}
+	for _, late := range replied {
+		for _, r := range slices.Concat(rs.askers.recent[late.Token], rs.askers.older[late.Token]) {
+			byRouter[r] = append(byRouter[r], late)
 		}
-		delete(rs.askers.recent, token)
-		delete(rs.askers.older, token)
+		delete(rs.askers.recent, late.Token)
+		delete(rs.askers.older, late.Token)
 	}
 	for _, r := range inOrder(rs.byNode) {
-		if replied := slices.Compact(byRouter[r]); len(replied) > 0 {
-			actors.Send(actors.Default, ctx, r.pid, &protocol.Replies{Group: rs.name, Replied: replied})
+		if len(byRouter[r]) > 0 {
+			actors.Send(actors.Default, ctx, r.pid, rs.noticeOf(slices.Compact(byRouter[r])))
 		}
 	}
+}
+
+// noticeOf includes the answers that fit. The router asks for the others.
+func (rs *routers) noticeOf(replied []turn.LateReply) *protocol.Replies {
+	notice, room := &protocol.Replies{Group: rs.name}, rs.p.Low.Int(lowered.RepliesBytes, repliesBytes)
+	for i, late := range replied {
+		notice.Replied = append(notice.Replied, late.Token)
+		size := late.Reply.SizeVT()
+		if late.Reply == nil || size > min(lateReplyBytes, room) || rs.replica.Level.Load() < entry.LevelLateReplies {
+			continue
+		}
+		room -= size
+		notice.Late = append(notice.Late, &protocol.Reply{Number: uint64(i), Message: rs.p.Settings.Renames.Current(late.Reply.GetMessage()), Failed: late.Reply.GetFailed()})
+	}
+	return notice
 }

@@ -72,6 +72,7 @@ type solo struct {
 	answered uint64
 	position uint64
 	replies  map[uint64]*protocol.Reply
+	notice   *protocol.Replies // the last one about deferred requests
 }
 
 // workedEnv lets time pass within a turn.
@@ -109,6 +110,9 @@ func (s *solo) collect(ctx actor.Context) {
 	if m, ok := ctx.Message().(*protocol.Replies); ok {
 		if frame, err := proto.Marshal(m); err != nil || len(frame) > 4<<20 {
 			s.t.Errorf("answers of %d bytes can't be sent: %v", len(frame), err)
+		}
+		if len(m.GetReplied()) > 0 {
+			s.notice = m
 		}
 		for _, r := range m.GetReplies() {
 			s.replies[r.GetNumber()] = r

@@ -111,8 +111,8 @@ type Batch struct {
 	Retried []uint64
 	// Released has those of the activities whose present attempt, if they have one, no longer counts.
 	Released []uint64
-	// Replied has the tokens of the deferred requests from outside that have got their answers.
-	Replied []string
+	// Replied lists the deferred requests from outside that have got their answers.
+	Replied []LateReply
 	// PausesChanged says that an operator has paused or resumed something.
 	PausesChanged bool
 	Decided       Decided

@@ -20,6 +20,12 @@ import (
 // minRandomIDRetention lets a router find a late answer although the kind keeps ids only briefly.
 const minRandomIDRetention = time.Minute
 
+// LateReply is the answer to a deferred request.
+type LateReply struct {
+	Token string
+	Reply *protocol.Reply // nil if it isn't at hand
+}
+
 // deferrals keeps the requests and calls whose answers come from a later turn.
 type deferrals struct{ *Batch }
 
@@ -140,7 +146,9 @@ func (ds deferrals) addReplies(e changes) {
 	for _, answer := range e.answers {
 		ds.Outbox.post(answer)
 	}
-	ds.Replied = append(ds.Replied, e.replied...)
+	for i, token := range e.replied { // closeRequest has added an id for each
+		ds.Replied = append(ds.Replied, LateReply{token, e.ids[i].GetReply()})
+	}
 }
 
 // awaitReply answers a protocol.AwaitReply.

@@ -214,8 +214,10 @@ type Replies struct {
 	Incarnation uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// Feature level 3. The partition has new events. Only the group is set beside it.
 	Published bool `protobuf:"varint,5,opt,name=published,proto3" json:"published,omitempty"`
-	// Feature level 4. The tokens of deferred requests that have their answers now. Only the group is set beside it.
-	Replied       []string `protobuf:"bytes,6,rep,name=replied,proto3" json:"replied,omitempty"`
+	// Feature level 4. The tokens of deferred requests that have their answers now. Only the group and late are set beside it.
+	Replied []string `protobuf:"bytes,6,rep,name=replied,proto3" json:"replied,omitempty"`
+	// Feature level 5. Some of those answers, so that the router needn't ask for them. The number of each is the index of its token.
+	Late          []*Reply `protobuf:"bytes,7,rep,name=late,proto3" json:"late,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +290,13 @@ func (x *Replies) GetPublished() bool {
 func (x *Replies) GetReplied() []string {
 	if x != nil {
 		return x.Replied
+	}
+	return nil
+}
+
+func (x *Replies) GetLate() []*Reply {
+	if x != nil {
+		return x.Late
 	}
 	return nil
 }
@@ -454,14 +463,15 @@ const file_ringactor_internal_wire_protocol_requests_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\fR\x02id\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\x12\x18\n" +
-	"\amodulus\x18\x06 \x01(\rR\amodulus\"\xc5\x01\n" +
+	"\amodulus\x18\x06 \x01(\rR\amodulus\"\xf3\x01\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +
 	"\areplies\x18\x03 \x03(\v2\x18.rivven.durable.v1.ReplyR\areplies\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12\x1c\n" +
 	"\tpublished\x18\x05 \x01(\bR\tpublished\x12\x18\n" +
-	"\areplied\x18\x06 \x03(\tR\areplied\"\x84\x01\n" +
+	"\areplied\x18\x06 \x03(\tR\areplied\x12,\n" +
+	"\x04late\x18\a \x03(\v2\x18.rivven.durable.v1.ReplyR\x04late\"\x84\x01\n" +
 	"\x05Reply\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\amessage\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\amessage\x123\n" +
@@ -500,14 +510,15 @@ var file_ringactor_internal_wire_protocol_requests_proto_depIdxs = []int32{
 	1, // 0: rivven.durable.v1.Requests.requests:type_name -> rivven.durable.v1.Request
 	5, // 1: rivven.durable.v1.Request.message:type_name -> google.protobuf.Any
 	3, // 2: rivven.durable.v1.Replies.replies:type_name -> rivven.durable.v1.Reply
-	5, // 3: rivven.durable.v1.Reply.message:type_name -> google.protobuf.Any
-	6, // 4: rivven.durable.v1.Reply.failed:type_name -> rivven.partition.v1.Failed
-	7, // 5: rivven.durable.v1.Redirect.leader:type_name -> rivven.consensus.v1.Peer
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	3, // 3: rivven.durable.v1.Replies.late:type_name -> rivven.durable.v1.Reply
+	5, // 4: rivven.durable.v1.Reply.message:type_name -> google.protobuf.Any
+	6, // 5: rivven.durable.v1.Reply.failed:type_name -> rivven.partition.v1.Failed
+	7, // 6: rivven.durable.v1.Redirect.leader:type_name -> rivven.consensus.v1.Peer
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_wire_protocol_requests_proto_init() }
