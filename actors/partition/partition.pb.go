@@ -779,7 +779,11 @@ type GroupLoad struct {
 	// A split adds or removes records, so the size says little.
 	Splitting bool `protobuf:"varint,6,opt,name=splitting,proto3" json:"splitting,omitempty"`
 	// That of the partition when it was measured, 0 before its first split.
-	Modulus       uint32 `protobuf:"varint,7,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	Modulus uint32 `protobuf:"varint,7,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	// Feature level 5. What its transactions have sent to other partitions of its kind, and all its turns,
+	// in a second. Neither is set for a kind that must not have a home.
+	Hops          uint32 `protobuf:"varint,8,opt,name=hops,proto3" json:"hops,omitempty"`
+	Turns         uint32 `protobuf:"varint,9,opt,name=turns,proto3" json:"turns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -859,6 +863,20 @@ func (x *GroupLoad) GetSplitting() bool {
 func (x *GroupLoad) GetModulus() uint32 {
 	if x != nil {
 		return x.Modulus
+	}
+	return 0
+}
+
+func (x *GroupLoad) GetHops() uint32 {
+	if x != nil {
+		return x.Hops
+	}
+	return 0
+}
+
+func (x *GroupLoad) GetTurns() uint32 {
+	if x != nil {
+		return x.Turns
 	}
 	return 0
 }
@@ -1386,7 +1404,7 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\x06groups\x18\x02 \x03(\v2\x1e.rivven.partition.v1.GroupLoadR\x06groups\x12#\n" +
 	"\rprocessor_use\x18\x03 \x01(\rR\fprocessorUse\x12+\n" +
 	"\x0fdisk_free_bytes\x18\x04 \x01(\x04H\x00R\rdiskFreeBytes\x88\x01\x01B\x12\n" +
-	"\x10_disk_free_bytes\"\xba\x01\n" +
+	"\x10_disk_free_bytes\"\xe4\x01\n" +
 	"\tGroupLoad\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x12\n" +
@@ -1394,7 +1412,9 @@ const file_actors_partition_partition_proto_rawDesc = "" +
 	"\tsustained\x18\x04 \x01(\rR\tsustained\x12\x17\n" +
 	"\ahot_key\x18\x05 \x01(\bR\x06hotKey\x12\x1c\n" +
 	"\tsplitting\x18\x06 \x01(\bR\tsplitting\x12\x18\n" +
-	"\amodulus\x18\a \x01(\rR\amodulus\"X\n" +
+	"\amodulus\x18\a \x01(\rR\amodulus\x12\x12\n" +
+	"\x04hops\x18\b \x01(\rR\x04hops\x12\x14\n" +
+	"\x05turns\x18\t \x01(\rR\x05turns\"X\n" +
 	"\x0eUnsettledGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +

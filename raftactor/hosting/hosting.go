@@ -218,6 +218,11 @@ func (h *host) want(ctx actor.Context, r *replica, g consensus.HostedGroup) {
 	r.wants, r.manager = g, h.last.from
 	r.wanted = slices.ContainsFunc(g.Replicas, func(w consensus.HostedReplica) bool { return w.Peer.GetReplica() == h.cfg.Replica.Replica })
 	r.removed = r.removed && !r.wanted
+	if slices.ContainsFunc(g.Replicas, func(w consensus.HostedReplica) bool {
+		return w.Preferred && w.Peer.GetReplica() == h.cfg.Replica.Replica
+	}) {
+		r.backoff = balanceBackoff{} // the leadership comes back by choice, and not because another replica has failed
+	}
 	if changed {
 		r.confirmMembers(ctx)
 		r.leader.avoid, r.due = make(map[uint64]time.Duration), h.env.Boot()

@@ -286,7 +286,7 @@ func TestPreferredReplicaLeadsUnlessItsNodeStops(t *testing.T) {
 			}
 			k.announce()
 		}
-		for _, node := range []int{1, 2} {
+		for _, node := range []int{1, 2, 1, 2} {
 			prefer(node)
 			leader(w, group, 15*time.Second, node)
 		}

@@ -42,6 +42,9 @@ const LevelCancelSplits = 4
 // runtime don't count towards MaxKinds.
 const LevelManyKinds = 4
 
+// LevelHomes is the feature level at which a kind can have a home.
+const LevelHomes = 5
+
 // validator is a command with rules that don't depend on the state.
 type validator interface{ validate() error }
 
@@ -59,6 +62,8 @@ func CommandLevel(command proto.Message) (uint32, bool) {
 			return LevelCancelSplits, true
 		}
 		return LevelSplits, true
+	case *SetKindHome:
+		return LevelHomes, true
 	case *StopSplits, *CancelSplit:
 		return LevelCancelSplits, true
 	case *CreateKind:
@@ -187,6 +192,8 @@ func (s *transition) apply(command proto.Message, inBatch bool) (proto.Message, 
 		return s.cancelSplit(c)
 	case *PreferLeader:
 		return s.preferLeader(c)
+	case *SetKindHome:
+		return s.changeKind(c.Name, c.Id, func(k *Kind) { k.Home = c.Home })
 	case *SetConfig:
 		return s.setConfig(c)
 	case *Batch:

@@ -519,7 +519,9 @@ type Kind struct {
 	// The controller splits partitions until there are so many.
 	MinPartitions uint32 `protobuf:"varint,7,opt,name=min_partitions,json=minPartitions,proto3" json:"min_partitions,omitempty"`
 	// The log index at which a split was cancelled last, or 0.
-	LastCancel    uint64 `protobuf:"varint,8,opt,name=last_cancel,json=lastCancel,proto3" json:"last_cancel,omitempty"`
+	LastCancel uint64 `protobuf:"varint,8,opt,name=last_cancel,json=lastCancel,proto3" json:"last_cancel,omitempty"`
+	// The node that should lead all partitions, whatever their own preferred leaders are, or 0.
+	Home          uint64 `protobuf:"varint,9,opt,name=home,proto3" json:"home,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -606,6 +608,13 @@ func (x *Kind) GetMinPartitions() uint32 {
 func (x *Kind) GetLastCancel() uint64 {
 	if x != nil {
 		return x.LastCancel
+	}
+	return 0
+}
+
+func (x *Kind) GetHome() uint64 {
+	if x != nil {
+		return x.Home
 	}
 	return 0
 }
@@ -2734,6 +2743,67 @@ func (x *PreferLeader) GetNodeId() uint64 {
 	return 0
 }
 
+// SetKindHome changes Kind.home. It needs feature level 5.
+type SetKindHome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Home          uint64                 `protobuf:"varint,3,opt,name=home,proto3" json:"home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetKindHome) Reset() {
+	*x = SetKindHome{}
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetKindHome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetKindHome) ProtoMessage() {}
+
+func (x *SetKindHome) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetKindHome.ProtoReflect.Descriptor instead.
+func (*SetKindHome) Descriptor() ([]byte, []int) {
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *SetKindHome) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetKindHome) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *SetKindHome) GetHome() uint64 {
+	if x != nil {
+		return x.Home
+	}
+	return 0
+}
+
 // SetConfig writes or deletes one key.
 type SetConfig struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2748,7 +2818,7 @@ type SetConfig struct {
 
 func (x *SetConfig) Reset() {
 	*x = SetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +2830,7 @@ func (x *SetConfig) String() string {
 func (*SetConfig) ProtoMessage() {}
 
 func (x *SetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[33]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +2843,7 @@ func (x *SetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConfig.ProtoReflect.Descriptor instead.
 func (*SetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{33}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetConfig) GetKey() string {
@@ -2814,7 +2884,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2896,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[34]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2909,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{34}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Batch) GetCommands() []*anypb.Any {
@@ -2857,7 +2927,7 @@ type Noop struct {
 
 func (x *Noop) Reset() {
 	*x = Noop{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +2939,7 @@ func (x *Noop) String() string {
 func (*Noop) ProtoMessage() {}
 
 func (x *Noop) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[35]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +2952,7 @@ func (x *Noop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Noop.ProtoReflect.Descriptor instead.
 func (*Noop) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{35}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
 }
 
 type NodeChanged struct {
@@ -2894,7 +2964,7 @@ type NodeChanged struct {
 
 func (x *NodeChanged) Reset() {
 	*x = NodeChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2906,7 +2976,7 @@ func (x *NodeChanged) String() string {
 func (*NodeChanged) ProtoMessage() {}
 
 func (x *NodeChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[36]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2919,7 +2989,7 @@ func (x *NodeChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeChanged.ProtoReflect.Descriptor instead.
 func (*NodeChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{36}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *NodeChanged) GetNode() *Node {
@@ -2938,7 +3008,7 @@ type TopicChanged struct {
 
 func (x *TopicChanged) Reset() {
 	*x = TopicChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3020,7 @@ func (x *TopicChanged) String() string {
 func (*TopicChanged) ProtoMessage() {}
 
 func (x *TopicChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[37]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3033,7 @@ func (x *TopicChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicChanged.ProtoReflect.Descriptor instead.
 func (*TopicChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{37}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TopicChanged) GetTopic() *TopicView {
@@ -2982,7 +3052,7 @@ type PartitionChanged struct {
 
 func (x *PartitionChanged) Reset() {
 	*x = PartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2994,7 +3064,7 @@ func (x *PartitionChanged) String() string {
 func (*PartitionChanged) ProtoMessage() {}
 
 func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[38]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3007,7 +3077,7 @@ func (x *PartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChanged.ProtoReflect.Descriptor instead.
 func (*PartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{38}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PartitionChanged) GetPartition() *Partition {
@@ -3026,7 +3096,7 @@ type KindChanged struct {
 
 func (x *KindChanged) Reset() {
 	*x = KindChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3038,7 +3108,7 @@ func (x *KindChanged) String() string {
 func (*KindChanged) ProtoMessage() {}
 
 func (x *KindChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[39]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3051,7 +3121,7 @@ func (x *KindChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindChanged.ProtoReflect.Descriptor instead.
 func (*KindChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{39}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KindChanged) GetKind() *KindView {
@@ -3070,7 +3140,7 @@ type KindPartitionChanged struct {
 
 func (x *KindPartitionChanged) Reset() {
 	*x = KindPartitionChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3082,7 +3152,7 @@ func (x *KindPartitionChanged) String() string {
 func (*KindPartitionChanged) ProtoMessage() {}
 
 func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[40]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3095,7 +3165,7 @@ func (x *KindPartitionChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindPartitionChanged.ProtoReflect.Descriptor instead.
 func (*KindPartitionChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{40}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KindPartitionChanged) GetPartition() *KindPartition {
@@ -3116,7 +3186,7 @@ type ConfigChanged struct {
 
 func (x *ConfigChanged) Reset() {
 	*x = ConfigChanged{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3128,7 +3198,7 @@ func (x *ConfigChanged) String() string {
 func (*ConfigChanged) ProtoMessage() {}
 
 func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[41]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,7 +3211,7 @@ func (x *ConfigChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigChanged.ProtoReflect.Descriptor instead.
 func (*ConfigChanged) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{41}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ConfigChanged) GetKey() string {
@@ -3167,7 +3237,7 @@ type BatchApplied struct {
 
 func (x *BatchApplied) Reset() {
 	*x = BatchApplied{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3249,7 @@ func (x *BatchApplied) String() string {
 func (*BatchApplied) ProtoMessage() {}
 
 func (x *BatchApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[42]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3262,7 @@ func (x *BatchApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchApplied.ProtoReflect.Descriptor instead.
 func (*BatchApplied) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{42}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BatchApplied) GetResults() []*anypb.Any {
@@ -3212,7 +3282,7 @@ type TopicView struct {
 
 func (x *TopicView) Reset() {
 	*x = TopicView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3224,7 +3294,7 @@ func (x *TopicView) String() string {
 func (*TopicView) ProtoMessage() {}
 
 func (x *TopicView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[43]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3237,7 +3307,7 @@ func (x *TopicView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicView.ProtoReflect.Descriptor instead.
 func (*TopicView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{43}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TopicView) GetTopic() *Topic {
@@ -3263,7 +3333,7 @@ type GetTopic struct {
 
 func (x *GetTopic) Reset() {
 	*x = GetTopic{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3275,7 +3345,7 @@ func (x *GetTopic) String() string {
 func (*GetTopic) ProtoMessage() {}
 
 func (x *GetTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[44]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3288,7 +3358,7 @@ func (x *GetTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopic.ProtoReflect.Descriptor instead.
 func (*GetTopic) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{44}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetTopic) GetName() string {
@@ -3311,7 +3381,7 @@ type ListTopics struct {
 
 func (x *ListTopics) Reset() {
 	*x = ListTopics{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3393,7 @@ func (x *ListTopics) String() string {
 func (*ListTopics) ProtoMessage() {}
 
 func (x *ListTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[45]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3406,7 @@ func (x *ListTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopics.ProtoReflect.Descriptor instead.
 func (*ListTopics) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{45}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListTopics) GetPrefix() string {
@@ -3370,7 +3440,7 @@ type TopicList struct {
 
 func (x *TopicList) Reset() {
 	*x = TopicList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +3452,7 @@ func (x *TopicList) String() string {
 func (*TopicList) ProtoMessage() {}
 
 func (x *TopicList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[46]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +3465,7 @@ func (x *TopicList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicList.ProtoReflect.Descriptor instead.
 func (*TopicList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{46}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TopicList) GetTopics() []*TopicView {
@@ -3422,7 +3492,7 @@ type KindView struct {
 
 func (x *KindView) Reset() {
 	*x = KindView{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3434,7 +3504,7 @@ func (x *KindView) String() string {
 func (*KindView) ProtoMessage() {}
 
 func (x *KindView) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[47]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3447,7 +3517,7 @@ func (x *KindView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindView.ProtoReflect.Descriptor instead.
 func (*KindView) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{47}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KindView) GetKind() *Kind {
@@ -3473,7 +3543,7 @@ type GetKind struct {
 
 func (x *GetKind) Reset() {
 	*x = GetKind{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3485,7 +3555,7 @@ func (x *GetKind) String() string {
 func (*GetKind) ProtoMessage() {}
 
 func (x *GetKind) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[48]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3498,7 +3568,7 @@ func (x *GetKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKind.ProtoReflect.Descriptor instead.
 func (*GetKind) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{48}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetKind) GetName() string {
@@ -3520,7 +3590,7 @@ type ListKinds struct {
 
 func (x *ListKinds) Reset() {
 	*x = ListKinds{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3602,7 @@ func (x *ListKinds) String() string {
 func (*ListKinds) ProtoMessage() {}
 
 func (x *ListKinds) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[49]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3615,7 @@ func (x *ListKinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKinds.ProtoReflect.Descriptor instead.
 func (*ListKinds) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{49}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListKinds) GetAfter() string {
@@ -3572,7 +3642,7 @@ type KindList struct {
 
 func (x *KindList) Reset() {
 	*x = KindList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3584,7 +3654,7 @@ func (x *KindList) String() string {
 func (*KindList) ProtoMessage() {}
 
 func (x *KindList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[50]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3597,7 +3667,7 @@ func (x *KindList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KindList.ProtoReflect.Descriptor instead.
 func (*KindList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{50}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KindList) GetKinds() []*KindView {
@@ -3622,7 +3692,7 @@ type ListNodes struct {
 
 func (x *ListNodes) Reset() {
 	*x = ListNodes{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3634,7 +3704,7 @@ func (x *ListNodes) String() string {
 func (*ListNodes) ProtoMessage() {}
 
 func (x *ListNodes) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[51]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3647,7 +3717,7 @@ func (x *ListNodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodes.ProtoReflect.Descriptor instead.
 func (*ListNodes) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{51}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
 }
 
 type NodeList struct {
@@ -3659,7 +3729,7 @@ type NodeList struct {
 
 func (x *NodeList) Reset() {
 	*x = NodeList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +3741,7 @@ func (x *NodeList) String() string {
 func (*NodeList) ProtoMessage() {}
 
 func (x *NodeList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[52]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3754,7 @@ func (x *NodeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
 func (*NodeList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{52}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeList) GetNodes() []*Node {
@@ -3703,7 +3773,7 @@ type GetConfig struct {
 
 func (x *GetConfig) Reset() {
 	*x = GetConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3785,7 @@ func (x *GetConfig) String() string {
 func (*GetConfig) ProtoMessage() {}
 
 func (x *GetConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[53]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3798,7 @@ func (x *GetConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConfig.ProtoReflect.Descriptor instead.
 func (*GetConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{53}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetConfig) GetKey() string {
@@ -3749,7 +3819,7 @@ type ListConfig struct {
 
 func (x *ListConfig) Reset() {
 	*x = ListConfig{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3831,7 @@ func (x *ListConfig) String() string {
 func (*ListConfig) ProtoMessage() {}
 
 func (x *ListConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[54]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3844,7 @@ func (x *ListConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfig.ProtoReflect.Descriptor instead.
 func (*ListConfig) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{54}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListConfig) GetPrefix() string {
@@ -3808,7 +3878,7 @@ type ConfigList struct {
 
 func (x *ConfigList) Reset() {
 	*x = ConfigList{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3820,7 +3890,7 @@ func (x *ConfigList) String() string {
 func (*ConfigList) ProtoMessage() {}
 
 func (x *ConfigList) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[55]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +3903,7 @@ func (x *ConfigList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigList.ProtoReflect.Descriptor instead.
 func (*ConfigList) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{55}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ConfigList) GetEntries() []*ConfigEntry {
@@ -3859,7 +3929,7 @@ type GetDigest struct {
 
 func (x *GetDigest) Reset() {
 	*x = GetDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3871,7 +3941,7 @@ func (x *GetDigest) String() string {
 func (*GetDigest) ProtoMessage() {}
 
 func (x *GetDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[56]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3884,7 +3954,7 @@ func (x *GetDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDigest.ProtoReflect.Descriptor instead.
 func (*GetDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{56}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
 }
 
 type StateDigest struct {
@@ -3896,7 +3966,7 @@ type StateDigest struct {
 
 func (x *StateDigest) Reset() {
 	*x = StateDigest{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3908,7 +3978,7 @@ func (x *StateDigest) String() string {
 func (*StateDigest) ProtoMessage() {}
 
 func (x *StateDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[57]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3921,7 +3991,7 @@ func (x *StateDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateDigest.ProtoReflect.Descriptor instead.
 func (*StateDigest) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{57}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *StateDigest) GetDigest() uint64 {
@@ -3940,7 +4010,7 @@ type GetExport struct {
 
 func (x *GetExport) Reset() {
 	*x = GetExport{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3952,7 +4022,7 @@ func (x *GetExport) String() string {
 func (*GetExport) ProtoMessage() {}
 
 func (x *GetExport) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[58]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3965,7 +4035,7 @@ func (x *GetExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExport.ProtoReflect.Descriptor instead.
 func (*GetExport) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{58}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
 }
 
 type Export struct {
@@ -3988,7 +4058,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4000,7 +4070,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[59]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4013,7 +4083,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{59}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Export) GetNodes() []*Node {
@@ -4113,7 +4183,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4195,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_metadata_metadata_proto_msgTypes[60]
+	mi := &file_ringactor_metadata_metadata_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4208,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{60}
+	return file_ringactor_metadata_metadata_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SnapshotEnd) GetNodes() uint64 {
@@ -4255,7 +4325,7 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x0fpartition_epoch\x18\x05 \x01(\x04R\x0epartitionEpoch\x12+\n" +
 	"\x11leader_generation\x18\x06 \x01(\x04R\x10leaderGeneration\x12\x1a\n" +
 	"\breplicas\x18\a \x03(\x04R\breplicas\x12\x10\n" +
-	"\x03isr\x18\b \x03(\x04R\x03isr\"\x92\x02\n" +
+	"\x03isr\x18\b \x03(\x04R\x03isr\"\xa6\x02\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x120\n" +
@@ -4268,7 +4338,8 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"auto_split\x18\x06 \x01(\bR\tautoSplit\x12%\n" +
 	"\x0emin_partitions\x18\a \x01(\rR\rminPartitions\x12\x1f\n" +
 	"\vlast_cancel\x18\b \x01(\x04R\n" +
-	"lastCancel\"\xb8\x03\n" +
+	"lastCancel\x12\x12\n" +
+	"\x04home\x18\t \x01(\x04R\x04home\"\xb8\x03\n" +
 	"\rKindPartition\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -4464,7 +4535,11 @@ const file_ringactor_metadata_metadata_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\x04R\x06nodeId\"\x93\x01\n" +
+	"\anode_id\x18\x04 \x01(\x04R\x06nodeId\"E\n" +
+	"\vSetKindHome\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04home\x18\x03 \x01(\x04R\x04home\"\x93\x01\n" +
 	"\tSetConfig\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
@@ -4591,7 +4666,7 @@ func file_ringactor_metadata_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_metadata_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_ringactor_metadata_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(NodeState)(0),                // 0: rivven.metadata.v1.NodeState
 	(KindType)(0),                 // 1: rivven.metadata.v1.KindType
@@ -4628,38 +4703,39 @@ var file_ringactor_metadata_metadata_proto_goTypes = []any{
 	(*StopSplits)(nil),            // 32: rivven.metadata.v1.StopSplits
 	(*CancelSplit)(nil),           // 33: rivven.metadata.v1.CancelSplit
 	(*PreferLeader)(nil),          // 34: rivven.metadata.v1.PreferLeader
-	(*SetConfig)(nil),             // 35: rivven.metadata.v1.SetConfig
-	(*Batch)(nil),                 // 36: rivven.metadata.v1.Batch
-	(*Noop)(nil),                  // 37: rivven.metadata.v1.Noop
-	(*NodeChanged)(nil),           // 38: rivven.metadata.v1.NodeChanged
-	(*TopicChanged)(nil),          // 39: rivven.metadata.v1.TopicChanged
-	(*PartitionChanged)(nil),      // 40: rivven.metadata.v1.PartitionChanged
-	(*KindChanged)(nil),           // 41: rivven.metadata.v1.KindChanged
-	(*KindPartitionChanged)(nil),  // 42: rivven.metadata.v1.KindPartitionChanged
-	(*ConfigChanged)(nil),         // 43: rivven.metadata.v1.ConfigChanged
-	(*BatchApplied)(nil),          // 44: rivven.metadata.v1.BatchApplied
-	(*TopicView)(nil),             // 45: rivven.metadata.v1.TopicView
-	(*GetTopic)(nil),              // 46: rivven.metadata.v1.GetTopic
-	(*ListTopics)(nil),            // 47: rivven.metadata.v1.ListTopics
-	(*TopicList)(nil),             // 48: rivven.metadata.v1.TopicList
-	(*KindView)(nil),              // 49: rivven.metadata.v1.KindView
-	(*GetKind)(nil),               // 50: rivven.metadata.v1.GetKind
-	(*ListKinds)(nil),             // 51: rivven.metadata.v1.ListKinds
-	(*KindList)(nil),              // 52: rivven.metadata.v1.KindList
-	(*ListNodes)(nil),             // 53: rivven.metadata.v1.ListNodes
-	(*NodeList)(nil),              // 54: rivven.metadata.v1.NodeList
-	(*GetConfig)(nil),             // 55: rivven.metadata.v1.GetConfig
-	(*ListConfig)(nil),            // 56: rivven.metadata.v1.ListConfig
-	(*ConfigList)(nil),            // 57: rivven.metadata.v1.ConfigList
-	(*GetDigest)(nil),             // 58: rivven.metadata.v1.GetDigest
-	(*StateDigest)(nil),           // 59: rivven.metadata.v1.StateDigest
-	(*GetExport)(nil),             // 60: rivven.metadata.v1.GetExport
-	(*Export)(nil),                // 61: rivven.metadata.v1.Export
-	(*SnapshotEnd)(nil),           // 62: rivven.metadata.v1.SnapshotEnd
-	(*anypb.Any)(nil),             // 63: google.protobuf.Any
-	(*Coordination)(nil),          // 64: rivven.metadata.v1.Coordination
-	(*Lease)(nil),                 // 65: rivven.metadata.v1.Lease
-	(*Claim)(nil),                 // 66: rivven.metadata.v1.Claim
+	(*SetKindHome)(nil),           // 35: rivven.metadata.v1.SetKindHome
+	(*SetConfig)(nil),             // 36: rivven.metadata.v1.SetConfig
+	(*Batch)(nil),                 // 37: rivven.metadata.v1.Batch
+	(*Noop)(nil),                  // 38: rivven.metadata.v1.Noop
+	(*NodeChanged)(nil),           // 39: rivven.metadata.v1.NodeChanged
+	(*TopicChanged)(nil),          // 40: rivven.metadata.v1.TopicChanged
+	(*PartitionChanged)(nil),      // 41: rivven.metadata.v1.PartitionChanged
+	(*KindChanged)(nil),           // 42: rivven.metadata.v1.KindChanged
+	(*KindPartitionChanged)(nil),  // 43: rivven.metadata.v1.KindPartitionChanged
+	(*ConfigChanged)(nil),         // 44: rivven.metadata.v1.ConfigChanged
+	(*BatchApplied)(nil),          // 45: rivven.metadata.v1.BatchApplied
+	(*TopicView)(nil),             // 46: rivven.metadata.v1.TopicView
+	(*GetTopic)(nil),              // 47: rivven.metadata.v1.GetTopic
+	(*ListTopics)(nil),            // 48: rivven.metadata.v1.ListTopics
+	(*TopicList)(nil),             // 49: rivven.metadata.v1.TopicList
+	(*KindView)(nil),              // 50: rivven.metadata.v1.KindView
+	(*GetKind)(nil),               // 51: rivven.metadata.v1.GetKind
+	(*ListKinds)(nil),             // 52: rivven.metadata.v1.ListKinds
+	(*KindList)(nil),              // 53: rivven.metadata.v1.KindList
+	(*ListNodes)(nil),             // 54: rivven.metadata.v1.ListNodes
+	(*NodeList)(nil),              // 55: rivven.metadata.v1.NodeList
+	(*GetConfig)(nil),             // 56: rivven.metadata.v1.GetConfig
+	(*ListConfig)(nil),            // 57: rivven.metadata.v1.ListConfig
+	(*ConfigList)(nil),            // 58: rivven.metadata.v1.ConfigList
+	(*GetDigest)(nil),             // 59: rivven.metadata.v1.GetDigest
+	(*StateDigest)(nil),           // 60: rivven.metadata.v1.StateDigest
+	(*GetExport)(nil),             // 61: rivven.metadata.v1.GetExport
+	(*Export)(nil),                // 62: rivven.metadata.v1.Export
+	(*SnapshotEnd)(nil),           // 63: rivven.metadata.v1.SnapshotEnd
+	(*anypb.Any)(nil),             // 64: google.protobuf.Any
+	(*Coordination)(nil),          // 65: rivven.metadata.v1.Coordination
+	(*Lease)(nil),                 // 66: rivven.metadata.v1.Lease
+	(*Claim)(nil),                 // 67: rivven.metadata.v1.Claim
 }
 var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	0,  // 0: rivven.metadata.v1.Node.state:type_name -> rivven.metadata.v1.NodeState
@@ -4678,19 +4754,19 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	7,  // 13: rivven.metadata.v1.KindReplicas.replicas:type_name -> rivven.metadata.v1.KindReplica
 	7,  // 14: rivven.metadata.v1.MoveKindPartition.replicas:type_name -> rivven.metadata.v1.KindReplica
 	7,  // 15: rivven.metadata.v1.RepairKindPartition.replica:type_name -> rivven.metadata.v1.KindReplica
-	63, // 16: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
+	64, // 16: rivven.metadata.v1.Batch.commands:type_name -> google.protobuf.Any
 	2,  // 17: rivven.metadata.v1.NodeChanged.node:type_name -> rivven.metadata.v1.Node
-	45, // 18: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
+	46, // 18: rivven.metadata.v1.TopicChanged.topic:type_name -> rivven.metadata.v1.TopicView
 	4,  // 19: rivven.metadata.v1.PartitionChanged.partition:type_name -> rivven.metadata.v1.Partition
-	49, // 20: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
+	50, // 20: rivven.metadata.v1.KindChanged.kind:type_name -> rivven.metadata.v1.KindView
 	6,  // 21: rivven.metadata.v1.KindPartitionChanged.partition:type_name -> rivven.metadata.v1.KindPartition
-	63, // 22: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
+	64, // 22: rivven.metadata.v1.BatchApplied.results:type_name -> google.protobuf.Any
 	3,  // 23: rivven.metadata.v1.TopicView.topic:type_name -> rivven.metadata.v1.Topic
 	4,  // 24: rivven.metadata.v1.TopicView.partitions:type_name -> rivven.metadata.v1.Partition
-	45, // 25: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
+	46, // 25: rivven.metadata.v1.TopicList.topics:type_name -> rivven.metadata.v1.TopicView
 	5,  // 26: rivven.metadata.v1.KindView.kind:type_name -> rivven.metadata.v1.Kind
 	6,  // 27: rivven.metadata.v1.KindView.partitions:type_name -> rivven.metadata.v1.KindPartition
-	49, // 28: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
+	50, // 28: rivven.metadata.v1.KindList.kinds:type_name -> rivven.metadata.v1.KindView
 	2,  // 29: rivven.metadata.v1.NodeList.nodes:type_name -> rivven.metadata.v1.Node
 	8,  // 30: rivven.metadata.v1.ConfigList.entries:type_name -> rivven.metadata.v1.ConfigEntry
 	2,  // 31: rivven.metadata.v1.Export.nodes:type_name -> rivven.metadata.v1.Node
@@ -4699,9 +4775,9 @@ var file_ringactor_metadata_metadata_proto_depIdxs = []int32{
 	8,  // 34: rivven.metadata.v1.Export.config:type_name -> rivven.metadata.v1.ConfigEntry
 	5,  // 35: rivven.metadata.v1.Export.kinds:type_name -> rivven.metadata.v1.Kind
 	6,  // 36: rivven.metadata.v1.Export.kind_partitions:type_name -> rivven.metadata.v1.KindPartition
-	64, // 37: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
-	65, // 38: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
-	66, // 39: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
+	65, // 37: rivven.metadata.v1.Export.coordination:type_name -> rivven.metadata.v1.Coordination
+	66, // 38: rivven.metadata.v1.Export.leases:type_name -> rivven.metadata.v1.Lease
+	67, // 39: rivven.metadata.v1.Export.claims:type_name -> rivven.metadata.v1.Claim
 	40, // [40:40] is the sub-list for method output_type
 	40, // [40:40] is the sub-list for method input_type
 	40, // [40:40] is the sub-list for extension type_name
@@ -4719,14 +4795,14 @@ func file_ringactor_metadata_metadata_proto_init() {
 	file_ringactor_metadata_metadata_proto_msgTypes[12].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[14].OneofWrappers = []any{}
 	file_ringactor_metadata_metadata_proto_msgTypes[27].OneofWrappers = []any{}
-	file_ringactor_metadata_metadata_proto_msgTypes[33].OneofWrappers = []any{}
+	file_ringactor_metadata_metadata_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_metadata_metadata_proto_rawDesc), len(file_ringactor_metadata_metadata_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   61,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -25,6 +25,14 @@ func TestSnapshotWithSplitsNeverChanges(t *testing.T) {
 	testGoldenSnapshot(t, "testdata/snapshot-v1-splits", sampleWithSplits)
 }
 
+func TestSnapshotWithAHomeNeverChanges(t *testing.T) {
+	testGoldenSnapshot(t, "testdata/snapshot-v1-home", func(t testing.TB) State {
+		w := &world{t: t, state: sampleWithKinds(t), index: 200}
+		w.must(&SetKindHome{Name: "cart", Id: 101, Home: 2})
+		return w.state
+	})
+}
+
 func TestSplitFinishesOnlyForTheGroupsThatDidIt(t *testing.T) {
 	w := &world{t: t, state: sampleWithSplits(t), index: 300}
 	w.refused(ReasonAlreadyExists, &BeginSplit{Kind: "cart", Id: 101, Partition: 2, Child: 6})

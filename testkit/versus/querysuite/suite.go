@@ -37,9 +37,23 @@ var workloads = map[string]workload{
 }
 
 // Suite returns the suite "query".
-func Suite() runner.Suite { return suiteOf(200_000) }
+func Suite() runner.Suite { return suiteOf(200_000, time.Minute) }
 
-func suiteOf(keys int) runner.Suite {
+// warmed runs a case for a while before its first round, because leaders take that long to follow the load.
+func warmed(measure runner.Measure, d time.Duration) runner.Measure {
+	return func(ctx context.Context, r runner.Round) (runner.Sample, error) {
+		if r.Number == 0 && !r.Quick && d > 0 {
+			warmUp := r
+			warmUp.For = d
+			if _, err := measure(ctx, warmUp); err != nil {
+				return runner.Sample{}, err
+			}
+		}
+		return measure(ctx, r)
+	}
+}
+
+func suiteOf(keys int, warmUp time.Duration) runner.Suite {
 	b := &deployed.Bench{}
 	peer, installed := deployed.Peer(strings.Join(createOrders, "; ") + "; " + createAccounts + "; a connection for each caller, prepared statements, and VACUUM ANALYZE after the load")
 	against := func(name string, measure runner.Measure, atLeast float64) runner.Case {
@@ -58,8 +72,8 @@ func suiteOf(keys int) runner.Suite {
 	allAccounts := deployed.Data{Name: accountsName, Keys: keys}
 	hot := against(hotCase, b.With(allAccounts), 0)
 	hot.Limits = nil
-	spread := against(spreadCase, b.With(allAccounts), 0.6)
-	spread.Measure[rivven] = b.With(deployed.Data{Name: accountsName, Keys: keys, Partitions: 4})
+	spread := against(spreadCase, warmed(b.With(allAccounts), warmUp), 0.6)
+	spread.Measure[rivven] = warmed(b.With(deployed.Data{Name: accountsName, Keys: keys, Partitions: 4}), warmUp)
 	hot.Measure[four] = spread.Measure[rivven]
 
 	return runner.Suite{

@@ -33,7 +33,7 @@ func TestEveryCaseIsMeasured(t *testing.T) {
 				}
 				t.Skip(err)
 			}
-			s := suiteOf(2000)
+			s := suiteOf(2000, 0)
 			defer s.Close()
 			for _, c := range s.Cases {
 				if sample, err := c.Measure[system](t.Context(), runner.Round{Suite: s.Name, Case: c.Name, System: system, For: time.Second}); err != nil || sample.Value <= 0 {

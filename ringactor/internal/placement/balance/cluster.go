@@ -24,12 +24,16 @@ type Partition struct {
 	// Leader has reported the load, and is 0 if none has. Preferred is the node that should lead.
 	Leader    uint64
 	Preferred uint64
+	// Home is the node that should lead all partitions of its kind, or 0.
+	Home uint64
 
 	Bytes uint64
 	// Busy and Sustained are thousandths of a processor: on average, and at least, for half a minute.
 	Busy      uint32
 	Sustained uint32
 	HotKey    bool
+	// Hops counts what its transactions send to other partitions of its kind in a second, and Turns all its turns.
+	Hops, Turns uint32
 
 	// MaySplit says that its kind allows a split, and that it is ready for one.
 	MaySplit bool

@@ -52,9 +52,7 @@ type host struct {
 
 func (h *host) load(more int) int { return (h.busy + more) / int(h.Processors) }
 
-// PlanLoad returns the leaderships to move, and the partitions to split. It splits for load only
-// where no move helps, and while processors are idle. Partitions that it moves are no longer Quiet.
-func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits []Split) {
+func hostsOf(nodes []Node, partitions []Partition) ([]*host, map[uint64]*host) {
 	hosts, byID := make([]*host, len(nodes)), make(map[uint64]*host, len(nodes))
 	for i := range nodes {
 		hosts[i] = &host{Node: &nodes[i]}
@@ -72,6 +70,13 @@ func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits 
 			}
 		}
 	}
+	return hosts, byID
+}
+
+// PlanLoad returns the leaderships to move, and the partitions to split. It splits for load only
+// where no move helps, and while processors are idle. Partitions that it moves are no longer Quiet.
+func PlanLoad(nodes []Node, partitions []Partition) (moves []LeaderMove, splits []Split) {
+	hosts, byID := hostsOf(nodes, partitions)
 	slices.SortStableFunc(hosts, func(a, b *host) int { return cmp.Compare(b.load(0), a.load(0)) })
 	for _, from := range hosts {
 		for len(moves) < maxLeaderMoves && from.load(0) >= busyLoad {

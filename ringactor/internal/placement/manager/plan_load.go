@@ -21,7 +21,7 @@ const (
 	loadTicks = 10
 	// loadLifetime is for how long a report counts.
 	loadLifetime = 25 * time.Second
-	// A partition below both of these is not reported.
+	// A partition below both of these is not reported, unless it sends hops.
 	reportedBytes = 1 << 20
 	reportedBusy  = 10
 	// tradePlans is how many plans in a row must have a trade. A size may be missing from fewer,
@@ -39,7 +39,7 @@ func (m *manager) reportLoad(ctx actor.Context) {
 		report.Processors = uint32(env.Processors()) //nolint:gosec // positive and small
 	}
 	for _, l := range m.groups.opened.cluster.Loads() {
-		if l.Bytes >= reportedBytes || l.Busy >= reportedBusy {
+		if l.Bytes >= reportedBytes || l.Busy >= reportedBusy || l.Hops > 0 {
 			report.Groups = append(report.Groups, l)
 		}
 	}
@@ -64,6 +64,7 @@ func (m *manager) reportLoad(ctx actor.Context) {
 type loads struct {
 	reports map[uint64]loadReport // by node
 	due     bool
+	homes   balance.Homes
 
 	trade   balance.Trade
 	planned int // how often in a row
@@ -90,7 +91,7 @@ func (k *kindPlanner) onLoadTick() {
 			delete(k.loads.reports, node)
 		}
 	}
-	if len(k.loads.reports) > 0 && k.m.isController() {
+	if k.m.isController() && (len(k.loads.reports) > 0 || hasHomes(k.m.cache.state)) {
 		k.loads.due, k.m.controller.planNeeded = true, true
 	}
 }
@@ -102,6 +103,10 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 	}
 	k.loads.due = false
 	nodes, partitions := k.balanceNodes(t.state, all), k.balancePartitions(t.state)
+	if changes := k.loads.homes.Plan(k.m.env.Boot(), nodes, partitions); len(changes) > 0 && t.state.MinFeatureLevel() >= metadata.LevelHomes {
+		k.changeHomes(t, changes)
+		return // the loads are about to change
+	}
 	moves, splits := balance.PlanLoad(nodes, partitions)
 	k.keepLeaders(t, partitions, moves, splits)
 	for _, move := range moves {
@@ -121,6 +126,25 @@ func (k *kindPlanner) planByLoad(t *commandBatch, all []placement.Node) {
 	}
 }
 
+func hasHomes(state metadata.State) bool {
+	for kind := range state.Kinds() {
+		if kind.Home != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (k *kindPlanner) changeHomes(t *commandBatch, changes []balance.HomeChange) {
+	for _, c := range changes {
+		added := k.m.controller.try(t, &metadata.SetKindHome{Name: c.Kind, Id: t.state.Kind(c.Kind).Id, Home: c.Node})
+		if added {
+			k.m.metrics.countMove(placement.LeaderBalance)
+			k.m.log.Info("changing the home of a kind's leaders", zap.String("kind", c.Kind), zap.Uint64("home", c.Node), zap.String("reason", c.Reason))
+		}
+	}
+}
+
 // keepLeaders makes the busy partitions of the kinds that are about to change prefer their present
 // leaders. Otherwise each split and each move would deal all leaderships out again, whatever their load.
 func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partition, moves []balance.LeaderMove, splits []balance.Split) {
@@ -133,7 +157,7 @@ func (k *kindPlanner) keepLeaders(t *commandBatch, partitions []balance.Partitio
 	}
 	for i := range partitions {
 		p := &partitions[i]
-		if changes[p.Kind] && p.Busy >= reportedBusy && p.Leader == p.Preferred && t.state.KindPartition(p.Kind, p.Index).PreferredLeader != p.Leader {
+		if changes[p.Kind] && p.Home == 0 && p.Busy >= reportedBusy && p.Leader == p.Preferred && t.state.KindPartition(p.Kind, p.Index).PreferredLeader != p.Leader {
 			k.preferLeader(t, p, p.Leader)
 		}
 	}
@@ -229,8 +253,8 @@ func (k *kindPlanner) balancePartitions(state metadata.State) (partitions []bala
 			l := newest[kind.Group(p).Name()]
 			steady := !l.GetSplitting() && (l.GroupLoad == nil || l.GetModulus() == p.Modulus)
 			partitions = append(partitions, balance.Partition{
-				Kind: p.Kind, Index: p.Partition, Replicas: nodeIDs(p.Replicas), Leader: l.leader, Preferred: preferred[p.Partition],
-				Bytes: l.GetBytes(), Busy: min(l.GetBusy(), 1000), Sustained: min(l.GetSustained(), 1000), HotKey: l.GetHotKey(),
+				Kind: p.Kind, Index: p.Partition, Replicas: nodeIDs(p.Replicas), Leader: l.leader, Preferred: preferred[p.Partition], Home: kind.Home,
+				Bytes: l.GetBytes(), Busy: min(l.GetBusy(), 1000), Sustained: min(l.GetSustained(), 1000), HotKey: l.GetHotKey(), Hops: l.GetHops(), Turns: l.GetTurns(),
 				MaySplit: kind.AutoSplit && steady && state.CanSplit(p) == nil, Quiet: quiet && steady,
 			})
 		}

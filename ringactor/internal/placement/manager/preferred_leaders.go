@@ -14,7 +14,8 @@ func canLead(n *metadata.Node, kind string) bool {
 	return serves && !n.GetDrain()
 }
 
-// preferredLeaders returns the node that should lead each partition of a kind. While replicas of the kind move it has only those that were chosen for their load, because each
+// preferredLeaders returns the node that should lead each partition of a kind. The kind's home comes first, if it has one.
+// While replicas of the kind move it has only those that were chosen for their load, because each
 // move may change the turns of the others. Whether a node is up doesn't matter, so its failure moves only the partitions that it leads. A partition that is being split has
 // none: another leader would begin the copy again.
 func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 {
@@ -38,6 +39,8 @@ func preferredLeaders(state metadata.State, k *metadata.Kind) map[uint32]uint64 
 			}
 		}
 		switch {
+		case slices.Contains(candidates, k.Home):
+			leaders[p.Partition] = k.Home
 		case moves || leaders[p.Partition] != 0 || len(candidates) == 0:
 		case byLoad: // the turns are no guide where others have been chosen
 			leader := slices.MinFunc(candidates, func(a, b uint64) int { return cmp.Compare(keys[a], keys[b]) })

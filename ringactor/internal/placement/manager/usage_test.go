@@ -75,3 +75,25 @@ func TestProcessorUseIsThatSinceTheLastReport(t *testing.T) {
 		t.Errorf("an Env without that clock gives %d", got)
 	}
 }
+
+func TestAKindGetsAHomeOnlyIfAllNodesKnowHomes(t *testing.T) {
+	for _, level := range []uint32{metadata.LevelHomes - 1, metadata.LevelHomes} {
+		w := newWorld(t, 3, Config{Kinds: []Kind{durableKind("cart", 2)}})
+		w.node(3).tags[TagFeatureLevel] = fmt.Sprint(level)
+		for _, n := range w.nodes {
+			n.start()
+		}
+		w.run(10 * time.Millisecond)
+		w.elect(w.node(1))
+		w.run(5 * time.Second)
+		state := w.node(1).machine.State()
+		load := &partition.GroupLoad{Group: state.Kind("cart").Group(state.KindPartition("cart", 0)).Name(), Hops: 100}
+		w.node(1).Deliver(w.node(1).ring, &actors.Inbound{
+			Peer: &actors.PeerInfo{NodeID: 2, ClusterID: "c"}, Message: &partition.ReportLoad{Processors: 1, Groups: []*partition.GroupLoad{load}},
+		})
+		w.run(30 * time.Second)
+		if got := hasHomes(w.node(1).machine.State()); got != (level == metadata.LevelHomes) {
+			t.Errorf("at level %d, it has a home: %t", level, got)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 // busyWindows is how many times between two renewals the controller's figures cover.
@@ -16,6 +17,8 @@ type busyness struct {
 	time    time.Duration // of the server in it
 	windows []uint32      // the earlier ones in thousandths, the oldest first
 
+	hopCount, turnCount int // in the present window
+
 	// A weighted majority vote (Boyer and Moore, 1981) over the times of turns. lead is at least
 	// the time of a key less that of all others. Both times are halved with each window.
 	key   string
@@ -25,6 +28,7 @@ type busyness struct {
 
 func (m *busyness) countTurn(key string, took time.Duration) {
 	m.turns += took
+	m.turnCount++
 	switch {
 	case key == m.key:
 		m.lead += took
@@ -59,6 +63,15 @@ func (l *load) endWindow() {
 	if len(m.windows) == busyWindows {
 		load.Sustained = slices.Min(m.windows)
 	}
+	// Activities run on the leaders, and each node has its own slots for them. A home would leave most unused.
+	if len(l.p.Settings.Activities) == 0 && l.replica.Level.Load() >= metadata.LevelHomes {
+		load.Hops, load.Turns = perSecond(m.hopCount, now-m.since), perSecond(m.turnCount, now-m.since)
+	}
+	m.hopCount, m.turnCount = 0, 0
 	m.since, m.time, m.lead, m.turns = now, 0, m.lead/2, m.turns/2
 	l.cluster.setLoad(load)
+}
+
+func perSecond(count int, within time.Duration) uint32 {
+	return uint32((time.Duration(count)*time.Second + within/2) / within) //nolint:gosec // what one actor can do
 }

@@ -304,6 +304,7 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 	}
 	p.metrics.countDerived(b.Derived())
 	p.routers.answer(ctx, b)
+	p.load.busy.hopCount += b.HopsWithinKind
 	if b.Decided != (turn.Decided{}) {
 		p.metrics.committed.Add(b.Decided.Committed)
 		p.metrics.aborted.Add(b.Decided.Aborted)

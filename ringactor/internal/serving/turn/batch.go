@@ -116,6 +116,8 @@ type Batch struct {
 	// PausesChanged says that an operator has paused or resumed something.
 	PausesChanged bool
 	Decided       Decided
+	// HopsWithinKind counts the hops to other partitions of the same kind.
+	HopsWithinKind int
 
 	// The parts. Those with exported names have methods that a runner calls.
 	Inbox     inbox

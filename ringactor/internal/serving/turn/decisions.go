@@ -79,6 +79,9 @@ func (ch chain) send(from string, h *transactions.Hop) (number uint64) {
 // postHop adds a hop to the outbox, whatever room that has, and returns its number.
 func (ch chain) postHop(from string, h *transactions.Hop, r *Request) uint64 {
 	to := h.Step()
+	if to.GetKind() == ch.p.Group.Kind {
+		ch.HopsWithinKind++
+	}
 	it := &messages.Pending{
 		Place: messages.Outbox, Key: from, OtherKind: to.GetKind(), OtherKey: to.GetKey(), KindId: ch.p.Directory().Kind(to.GetKind()).ID,
 		Message: consensus.Pack(h), IsHop: true, SinceMs: ch.Entry.TimeMs, Trace: string(r.Trace),
