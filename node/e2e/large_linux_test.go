@@ -49,8 +49,9 @@ var timers = regexp.MustCompile(`.*_ms: .*\n`)
 type largeJob struct {
 	First, Keys, Count, Callers int
 
-	ReadDelay time.Duration
-	node      int // the index of the member that runs the job
+	Broadcasts int
+	ReadDelay  time.Duration
+	node       int // the index of the member that runs the job
 }
 
 func (c *largeCluster) start(m *member) {

@@ -84,7 +84,8 @@ type job struct {
 	Count   int
 	Callers int
 
-	ReadDelay time.Duration
+	Broadcasts int // that each key must have got
+	ReadDelay  time.Duration
 }
 
 // A request is number i of a job. It returns an error for a wrong answer, too.

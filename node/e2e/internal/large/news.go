@@ -31,18 +31,18 @@ var news = ringactor.Durable("news", func(t *ringactor.Turn, got *wrapperspb.UIn
 		got.Value++
 	}
 	return nil, nil
-})
+}, ringactor.Partitions(1))
 
 func broadcast(ctx context.Context, n *node.Node, j job, _ int) error {
 	_, err := ringactor.Request[proto.Message](ctx, n, news, "sender", wrapperspb.Int64(int64(j.Keys/members)))
 	return err
 }
 
-// checkBroadcast returns an error unless each key has got the broadcast once.
+// checkBroadcast returns an error unless each key has got each broadcast once.
 func checkBroadcast(ctx context.Context, n *node.Node, j job, _ int) error {
 	keys := 0
 	for state, err := range ringactor.Scan[*wrapperspb.UInt64Value](ctx, n, news) {
-		if err != nil || state.State.GetValue() != 1 {
+		if err != nil || state.State.GetValue() != uint64(j.Broadcasts) {
 			return errors.Join(err, fmt.Errorf("key %q has got %d messages", state.Key, state.State.GetValue()))
 		}
 		keys++
