@@ -129,7 +129,7 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 	ofState, ofMemory := describeState(state, m.limits.state, "state"), describeState(memory, m.limits.memory, "state in memory")
 	conversion := m.followConversion()
 	switch {
-	case conversion.Lacking > 0:
+	case cramped && conversion.Lacking > 0:
 		m.report(&m.state, fmt.Sprintf("its disk lacks %d MiB to convert its state files to the new format, so the conversion waits: %s", conversion.Lacking>>20+1, refusesGrowth),
 			"delete data, add nodes, or give the node more disk")
 	case cramped:
