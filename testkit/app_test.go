@@ -167,7 +167,7 @@ func TestBoundaryFaultsHappenAndReplay(t *testing.T) {
 		wantReport(t, "with faults", first, "")
 		for _, sort := range []boundary.Sort{
 			boundary.SlowCaller, boundary.LostReply, boundary.LostRequest, boundary.Unavailable, boundary.RepeatedTurn,
-			boundary.SlowAttempt, boundary.LostResult, boundary.LateResult, boundary.TimedOut, boundary.Overlap, boundary.Outage,
+			boundary.SlowAttempt, boundary.LostResult, boundary.LateResult, boundary.TimedOut, boundary.Overlap, boundary.Outage, boundary.NeverRuns,
 		} {
 			if first.faults[string(sort)] == 0 {
 				t.Errorf("there was no %s", sort)

@@ -60,7 +60,7 @@ type Plan struct {
 	Fixed []Fault
 }
 
-// Mixed is a plan with all kinds of faults that a cluster and its app must survive. No fault takes the disks of a majority.
+// Mixed is a plan with the common faults that a cluster and its app must survive. No fault takes the disks of a majority.
 var Mixed = Plan{
 	Crash: 6 * time.Second, Pause: 8 * time.Second, Partition: 9 * time.Second, Cut: 7 * time.Second, Flap: 15 * time.Second,
 	Skew: 20 * time.Second, Stall: 12 * time.Second, SyncFail: 25 * time.Second, OnEvent: 0.0005, Boundary: 0.05,

@@ -152,8 +152,14 @@ func (s *story) about(message string, named []boundary.Actor) []storyLine {
 }
 
 // excerpt formats some lines. If there are more than limit, it keeps those that are closest to a fault or to the ends.
+// If the faults would crowd out all else, as in a run that wasn't shrunk, it keeps the last lines.
 func excerpt(lines []storyLine, limit int) string {
 	distances := distancesToFaults(lines)
+	if faults := slices.DeleteFunc(slices.Clone(lines), func(l storyLine) bool { return !l.IsFault }); len(faults) > limit/2 {
+		for i := range distances {
+			distances[i] = len(lines) - i
+		}
+	}
 	order := make([]int, len(lines))
 	for i := range order {
 		order[i] = i

@@ -29,6 +29,7 @@ const (
 	TimedOut    Sort = "timed-out"    // an attempt does its work, and then fails with its context
 	Overlap     Sort = "overlap"      // the attempt of a former leader runs at the same time
 	Outage      Sort = "outage"       // all attempts of an activity do their work and fail
+	NeverRuns   Sort = "never-runs"   // all attempts of an activity fail before they have done anything
 )
 
 // weight returns how much more often than the rate a sort happens.
@@ -168,7 +169,7 @@ func (f *Faults) Prolong(fault Fault) bool {
 	return true
 }
 
-// DrawForActivity is Draw, but returns the same [Outage] for all attempts of an activity for as long as that lasts.
+// DrawForActivity is Draw, but returns the same [Outage] or [NeverRuns] for all attempts of an activity while that lasts.
 func (f *Faults) DrawForActivity(id string, o Occasion, sorts ...Sort) Fault {
 	if f == nil {
 		return Fault{}
@@ -183,7 +184,7 @@ func (f *Faults) DrawForActivity(id string, o Occasion, sorts ...Sort) Fault {
 		return fault
 	}
 	fault = f.Draw(o, sorts...)
-	if fault.Sort == Outage {
+	if fault.Sort == Outage || fault.Sort == NeverRuns {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.outages == nil {

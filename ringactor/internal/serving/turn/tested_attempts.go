@@ -36,8 +36,12 @@ func runTested(ctx context.Context, attempt *Attempt) Outcome {
 		}
 	}
 	fault := a.Test.Faults.DrawForActivity(a.Activity.GetId(), a.occasion("an attempt of "), a.possibleFaults()...)
-	if fault.Sort == boundary.Overlap {
+	switch fault.Sort {
+	case boundary.Overlap:
 		return a.overlap(ctx)
+	case boundary.NeverRuns:
+		a.tellFault("the service behind %s is down, so the attempt fails without an effect", a.name)
+		return Outcome{Failed: protocol.Failedf(partition.CodeUnavailable, "a fault of the test has kept the attempt from running")}
 	}
 	o := a.call(ctx)
 	switch fault.Sort {
@@ -74,7 +78,7 @@ func (a testedAttempt) possibleFaults() []boundary.Sort {
 		sorts = append(sorts, boundary.Overlap)
 	}
 	if activity.Attempts > 0 || a.TimeLeft > 0 && a.TimeLeft <= a.Test.Faults.Longest { // otherwise it would only take time
-		sorts = append(sorts, boundary.Outage)
+		sorts = append(sorts, boundary.Outage, boundary.NeverRuns)
 	}
 	return sorts
 }

@@ -68,14 +68,14 @@ func (q TestedRequest) Run(ctx context.Context, test *boundary.Test) (proto.Mess
 func (q TestedRequest) sendWith(fault boundary.Sort, fail func(code partition.Code, text string) error) (proto.Message, error) {
 	switch fault {
 	case boundary.Unavailable:
-		return nil, fail(partition.CodeUnavailable, "the request finds no leader")
+		return nil, fail(partition.CodeUnavailable, "the request finds no leader (ErrUnavailable)")
 	case boundary.LostRequest:
-		return nil, fail(partition.CodeUnknownOutcome, "the request is lost")
+		return nil, fail(partition.CodeUnknownOutcome, "the request is lost (ErrUnknownOutcome)")
 	}
 	answer, err := q.Send()
 	isAnswered := err == nil || errors.Is(err, partition.ErrRefused) || errors.Is(err, partition.ErrRejected)
 	if fault == boundary.LostReply && isAnswered {
-		return nil, fail(partition.CodeUnknownOutcome, "the request was handled, but its reply is lost")
+		return nil, fail(partition.CodeUnknownOutcome, "the request was handled, but its reply is lost (ErrUnknownOutcome)")
 	}
 	return answer, err
 }
