@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -82,11 +83,14 @@ func TestIdlePartitionsUploadAlmostNothing(t *testing.T) {
 	})
 }
 
+var hoursOfPoints = flag.Int("scenario.hours", 1, "how much of its day TestADayOfPoints simulates; all 24 hours take minutes")
+
 // TestADayOfPoints has 24 MB that don't compress, and an encrypted point each minute. Of what the app adds to
 // the logs it counts only the values, which makes the bound a little stricter.
 func TestADayOfPoints(t *testing.T) {
 	await.Long(t)
-	const blobs, minutes = 400, 24 * 60
+	const blobs = 400
+	minutes := 60 * *hoursOfPoints
 	for _, c := range []struct {
 		name         string
 		writes, size int
