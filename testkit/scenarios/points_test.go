@@ -203,6 +203,21 @@ func TestLossesOfOlderPointsAreReported(t *testing.T) {
 	}
 }
 
+func TestASecondLossIsReportedWithItsOwnCause(t *testing.T) {
+	await.Medium(t)
+	withPoints(t, blobKind(2), func(w *pointsWorld) {
+		w.roll(w.usual, 1, 2, 3)
+		w.first.Harms[w.first.names("data")[0]] = memory.Deleted
+		w.RunFor(checkedWithin)
+		manifests := w.first.names("points")
+		later := manifests[len(manifests)-2]
+		w.first.Harms[later] = memory.Garbled
+		w.RunFor(checkedWithin)
+		message := w.reports(client.CauseBackupDamaged)
+		w.Require("the finding names the new loss", strings.Contains(message, later), "%s lacks %s", message, later)
+	})
+}
+
 // That is also what nodes see whose directories have one path, but aren't shared.
 func TestAnEmptiedDestinationIsReported(t *testing.T) {
 	await.Medium(t)

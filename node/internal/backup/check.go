@@ -121,7 +121,10 @@ func (k *check) readAll(ctx context.Context, kept []points.Point) error {
 		if v.Loss == nil {
 			k.found.intact = k.found.intact.With(p.Span())
 		} else {
-			k.found.broken, k.found.reason = k.found.broken.With(p.Span()), oneLine(v.Loss)
+			k.found.broken = k.found.broken.With(p.Span())
+			if k.found.reason == "" || !k.note.Losses.Broken.Has(p.Ticket) { // a known loss must not be blamed for a new one
+				k.found.reason = oneLine(v.Loss)
+			}
 		}
 		if v.NewLoss {
 			if err := k.insist(ctx, func() error { return k.findHeirs(ctx, p) }); err != nil {
