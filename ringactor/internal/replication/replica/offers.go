@@ -11,10 +11,14 @@ import (
 // A leader's server knows the state after an entry before it proposes the entry. It offers that state
 // to its own replica, which then needn't apply the entry, and shares the records with the server.
 
+// maxOffers is more than a server usually has in flight. The replica applies further entries itself.
+const maxOffers = 16
+
 // offers has a state for each entry that the server has in flight.
 type offers struct {
 	mu     sync.Mutex
-	all    []offer
+	all    [maxOffers]offer
+	count  int
 	verify bool
 }
 
@@ -30,8 +34,9 @@ func (r *Replica) Offer(e *entry.Entry, after State) {
 	defer o.mu.Unlock()
 	if i := o.index(e); i >= 0 {
 		o.all[i].after = &after
-	} else {
-		o.all = append(o.all, offer{e.GetTerm(), e.GetBase(), &after})
+	} else if o.count < maxOffers {
+		o.all[o.count] = offer{e.GetTerm(), e.GetBase(), &after}
+		o.count++
 	}
 }
 
@@ -39,7 +44,7 @@ func (r *Replica) Offer(e *entry.Entry, after State) {
 func (r *Replica) Withdraw() {
 	r.offers.mu.Lock()
 	defer r.offers.mu.Unlock()
-	r.offers.all = nil
+	r.offers.all, r.offers.count = [maxOffers]offer{}, 0
 }
 
 // VerifyOffers makes the replica apply each entry after all, and panic if the offer differs. It is
@@ -51,7 +56,7 @@ func (r *Replica) VerifyOffers() {
 }
 
 func (o *offers) index(e *entry.Entry) int {
-	return slices.IndexFunc(o.all, func(x offer) bool {
+	return slices.IndexFunc(o.all[:o.count], func(x offer) bool {
 		return x.after.Last == e.GetId() && x.base == e.GetBase() && x.term == e.GetTerm()
 	})
 }
@@ -68,7 +73,7 @@ func (o *offers) take(e *entry.Entry) (after *State, verify bool) {
 	defer o.mu.Unlock()
 	if i := o.index(e); i >= 0 {
 		after = o.all[i].after
-		o.all = slices.Delete(o.all, 0, i+1)
+		o.count = len(slices.Delete(o.all[:o.count], 0, i+1))
 	}
 	return after, o.verify
 }
