@@ -31,8 +31,9 @@ func TestCommandsForBrokenPoints(t *testing.T) {
 		})
 	}
 	awaitFinding(false)
+	var point string
 	for range 2 { // accepting one loss doesn't hide the next
-		point := nextPoint(t, shop)
+		point = nextPoint(t, shop)
 		objects, _ := filepath.Glob(filepath.Join(dir, "*", "data", strings.Repeat("0", 12-len(point))+point+"-*"))
 		data, err := os.ReadFile(objects[0])
 		if err == nil {
@@ -40,6 +41,9 @@ func TestCommandsForBrokenPoints(t *testing.T) {
 		}
 		if err != nil || !says(filepath.Base(objects[0]), "list", dir, "--check") {
 			t.Fatalf("list --check overlooks the damage: %v", err)
+		}
+		if !says("some restore points are broken", "list", dir, "--check") {
+			t.Error("list --check succeeds")
 		}
 		if err := shop.Admin.RenewBackup(t.Context(), client.RenewOptions{}); err != nil {
 			t.Fatal(err)
@@ -57,5 +61,18 @@ func TestCommandsForBrokenPoints(t *testing.T) {
 		if !says("broken", "list", dir) {
 			t.Error("list marks no point")
 		}
+	}
+
+	// In a copy, the cluster ends with the last broken point, and has lost its manifest.
+	copied := t.TempDir()
+	shop.Until("the points are copied", func() bool { return os.RemoveAll(copied) == nil && os.CopyFS(copied, os.DirFS(dir)) == nil })
+	manifests, _ := filepath.Glob(filepath.Join(copied, "*", "points", "*"))
+	for _, path := range manifests {
+		if filepath.Base(path) >= strings.Repeat("0", 12-len(point))+point {
+			_ = os.Remove(path)
+		}
+	}
+	if !says("may be older than you expect", "verify", copied) {
+		t.Error("verify silently takes an older point")
 	}
 }

@@ -39,7 +39,10 @@ type Reader struct {
 
 // Open reads the manifest of a point. An error may also wrap [ErrNewerFormat].
 func Open(ctx context.Context, b bucket.Bucket, p Point) (*Reader, error) {
-	if p.Size <= 0 || p.Size > packing.MaxPlain {
+	if p.Size <= 0 {
+		return nil, fmt.Errorf("%s: %w: it is missing or empty", p.path(), ErrDamaged)
+	}
+	if p.Size > packing.MaxPlain {
 		return nil, fmt.Errorf("%s: %w: it has %d bytes", p.path(), ErrDamaged, p.Size)
 	}
 	data, err := get(ctx, b, p.path(), 0, p.Size)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -98,14 +99,18 @@ func (s *scheduler) failure() actors.Problem {
 	if s.newest.Ticket == 0 {
 		p.Message = "there is no restore point yet"
 	}
-	p.NextStep = "start the nodes that are down, and give all nodes the same settings for backups"
-	if s.duty.writer != 0 {
-		p.NextStep = fmt.Sprintf(`look at the log of node %d, and test its destination with "rivven-node config check FILE --backup"`, s.duty.writer)
+	switch {
+	case s.duty.writer != 0:
+		p.NextStep = fmt.Sprintf(`make sure that every group has a quorum, look at the log of node %d, and test its destination with "rivven-node config check FILE --backup"`, s.duty.writer)
+	case errors.Is(s.duty.err, policy.ErrUnencrypted):
+		p.NextStep = "set backup.encrypt_to on all nodes, and restart them one by one"
+	default:
+		p.NextStep = "start the nodes that are down, and give all nodes the same settings for backups"
 	}
 	if text != "" {
 		p.Message += ", and backups fail: " + text
 	} else {
-		p.NextStep = "wait if a large upload is under way; otherwise make sure that every group has a quorum, " + p.NextStep
+		p.NextStep = "wait if a large upload is under way; otherwise " + p.NextStep
 	}
 	return p
 }

@@ -203,7 +203,7 @@ func (s *scheduler) checkIsDue(now time.Duration) bool {
 
 // observe follows the note, so that the schedule goes on if this node becomes the writer.
 func (s *scheduler) observe(n *note) {
-	if found := n.Losses.Broken.Without(s.note.Losses.Broken...); len(found) > 0 {
+	if found := n.Losses.unaccepted().Without(s.note.Losses.Broken...); len(found) > 0 {
 		s.log.Warn("restore points are broken", zap.Stringer("points", found), zap.String("reason", n.Losses.Reason))
 	}
 	if was := s.note.Policy; !was.IsZero() && !n.Policy.IsZero() && was.Target != n.Policy.Target {

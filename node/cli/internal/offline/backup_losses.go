@@ -3,6 +3,8 @@ package offline
 import (
 	"bytes"
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +29,8 @@ func (a program) backupList() *cobra.Command {
 setting backup.to. This needs neither a running cluster nor a private key.
 
 A point is shown as broken if its cluster has found that it can't be restored.
-With --check, the command finds that out itself, and downloads all points for it.`,
+With --check, the command finds that out itself, and downloads all points for it.
+It then fails if any point is broken.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			b, err := saved.WaitingBucket(a.Program, args[0])
 			if err != nil {
@@ -45,7 +48,11 @@ With --check, the command finds that out itself, and downloads all points for it
 			if err != nil {
 				return err
 			}
-			return a.Print(map[string][]listedPoint{"points": listed}, func(b *bytes.Buffer) { a.pointsTable(b, listed) })
+			err = a.Print(map[string][]listedPoint{"points": listed}, func(b *bytes.Buffer) { a.pointsTable(b, listed) })
+			if err == nil && check && slices.ContainsFunc(listed, func(p listedPoint) bool { return p.Broken }) {
+				return errors.New("some restore points are broken")
+			}
+			return err
 		},
 	}
 	c.Flags().BoolVar(&check, "check", false, "read all points, and compare their checksums")

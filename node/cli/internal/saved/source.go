@@ -161,7 +161,7 @@ func (s *Source) Open(ctx context.Context, program *command.Program, destination
 	if err != nil {
 		return nil, err
 	}
-	warnIfBroken(ctx, program, b, chosen)
+	s.warnOfLosses(ctx, program, b, all, chosen)
 	r, err := points.Open(ctx, b, chosen)
 	if err != nil {
 		return nil, err
@@ -170,10 +170,21 @@ func (s *Source) Open(ctx context.Context, program *command.Program, destination
 	return &Point{Reader: r, program: program, tempDir: s.tempDir}, nil
 }
 
-// warnIfBroken doesn't refuse the point: its objects may be back, or the command may not need those that are lost.
-func warnIfBroken(ctx context.Context, program *command.Program, b bucket.Bucket, p points.Point) {
-	if broken, _ := points.Marked(ctx, b, p.Series); broken.Has(p.Ticket) && program.Output != command.FormatJSON {
+// warnOfLosses doesn't refuse the point: its objects may be back, or the command may not need those that are lost.
+func (s *Source) warnOfLosses(ctx context.Context, program *command.Program, b bucket.Bucket, all []points.Point, p points.Point) {
+	if program.Output == command.FormatJSON {
+		return
+	}
+	broken, _ := points.Marked(ctx, b, p.Series)
+	if broken.Has(p.Ticket) {
 		_, _ = fmt.Fprintf(program.Err, "warning: the cluster has found point %d broken; \"backup list\" shows the others\n", p.Ticket)
+	}
+	skipped := broken.Since(p.Ticket + 1)
+	if i := slices.IndexFunc(all, func(next points.Point) bool { return next.Series == p.Series && next.Ticket > p.Ticket }); i >= 0 {
+		skipped = skipped.Without(skipped.Since(all[i].Span().From)...)
+	}
+	if s.point == 0 && len(skipped) > 0 {
+		_, _ = fmt.Fprintf(program.Err, "warning: the points that followed point %d are lost (%s), so it may be older than you expect\n", p.Ticket, skipped)
 	}
 }
 
