@@ -65,8 +65,7 @@ func readTxn(in io.Reader, file string) (coord.Txn, error) {
 	if err := strictjson.Decode(what, b, &t); err != nil {
 		return coord.Txn{}, err
 	}
-	decoded, err := t.Decode()
-	return coord.Txn(decoded), err
+	return t.Decode()
 }
 
 func (a kvCommands) applyTxn(ctx context.Context, c *client.Client, t coord.Txn) error {
