@@ -126,14 +126,14 @@ func (h *schedule) skipHolds(applied map[string]uint64) map[string]uint64 {
 }
 
 // isIdle reports whether a chain has no change that was applied after the cut had begun.
-func (p *point) isIdle(chain *points.Chain) bool {
+func (h *schedule) isIdle(p *point, chain *points.Chain) bool {
 	before := p.applied[chain.Group]
 	for entries, err := range p.reader.Log(context.Background(), chain) {
 		if err != nil || slices.ContainsFunc(entries, func(e *raftpb.Entry) bool { return e.GetIndex() > before && changesState(e) }) {
 			return false
 		}
 	}
-	return chain.Snapshot.Index <= before
+	return !h.observed.groupIn(p.cluster, chain.Group).HasCommands(before, chain.Snapshot.Index)
 }
 
 // finish leaves the restore only the points that were listed last.
@@ -208,7 +208,7 @@ func (h *schedule) check(p *point, listed points.Point) (err error) {
 		if chain.End.Index < p.needed[chain.Group] {
 			return fmt.Errorf("group %s has index %d, and %d was applied before", chain.Group, chain.End.Index, p.needed[chain.Group])
 		}
-		p.idle[chain.Group] = p.isIdle(chain)
+		p.idle[chain.Group] = h.isIdle(p, chain)
 		delete(p.applied, chain.Group)
 		h.Sometimes("a chain goes through several points", len(chain.Log) > 2)
 		part, err := p.partOf(chain)

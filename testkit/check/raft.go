@@ -351,3 +351,14 @@ func describe(m proto.Message) string {
 	}
 	return text
 }
+
+// HasCommands reports whether a command was applied after one index, up to another one. The other entries
+// are those of Raft itself.
+func (g *Raft) HasCommands(after, through uint64) bool {
+	for index := after + 1; index <= through; index++ {
+		if _, applied := g.committed[index]; applied {
+			return true
+		}
+	}
+	return false
+}
