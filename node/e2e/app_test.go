@@ -109,7 +109,7 @@ func (c *appCluster) command(m *member, args ...string) {
 func (c *appCluster) try(m *member, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience+10*time.Second)
 	defer cancel()
-	if !slices.Contains(args, "--config") && !slices.Contains(args, "inspect") {
+	if !slices.Contains(args, "--config") && !slices.Contains(args, "inspect") && !slices.Contains(args, "verify") {
 		args = append(args, "--server", fmt.Sprint("127.0.0.1:", m.admin))
 	}
 	cmd := exec.CommandContext(ctx, c.programs.node, args...)
