@@ -65,7 +65,7 @@ func New(disk Disk, export stored.Exporter, m actors.Metrics) *Store {
 		unconverted: m.Gauge("rivven_state_unconverted_bytes", "Records that are still in state files of the format before feature level 5."),
 		exported:    streamed("export"),
 		imported:    streamed("import"),
-		converted:   streamed("conversion"),
+		converted:   streamed("compaction"), // the label is released
 		scrubbed:    streamed("scrub"),
 	}}
 	s.scratch.disk = disk
