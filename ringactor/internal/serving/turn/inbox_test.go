@@ -157,7 +157,7 @@ func TestAnAnswerThatIsTooLargeLeavesNothingStuck(t *testing.T) {
 	for _, test := range []struct{ commands, failures []string }{
 		{[]string{"call other huge"}, []string{"too_large"}},
 		{[]string{"call other defer", "send other reply-huge"}, []string{"bad_result"}},
-		{[]string{"send other huge", "in 0s huge"}, nil}, // nobody waits for those answers
+		{[]string{"send other huge", "in 0s huge"}, nil}, // these messages have no caller
 	} {
 		c := newCarts(t)
 		for _, command := range test.commands {

@@ -76,7 +76,7 @@ func (c *Codec[T]) encode(value *T, e encoder) ([]byte, error) {
 	if f := e.value(c.shape, v); f != nil {
 		return nil, fmt.Errorf("%s%w", nameOf(c.shape.t), f)
 	}
-	if len(e.out) < e.expected/2 { // whoever keeps the text counts only its length
+	if len(e.out) < e.expected/2 { // budgets count the text's length, not its capacity
 		return bytes.Clone(e.out), nil
 	}
 	return e.out, nil
