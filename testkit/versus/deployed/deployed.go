@@ -52,7 +52,11 @@ func Peer(settings string) (runner.System, bool) {
 }
 
 // Bench has the systems that are running. The zero value has none.
-type Bench struct{ running map[string]*deployment }
+type Bench struct{ running map[build]*deployment }
+
+type build struct{ system, program string }
+
+func buildOf(r runner.Round) build { return build{r.System, r.Program} }
 
 // deployment is the servers of a system and their client.
 type deployment struct {
@@ -68,19 +72,19 @@ type deployment struct {
 func (b *Bench) Measure(ctx context.Context, r runner.Round, data Data) (sample runner.Sample, err error) {
 	defer func() {
 		if err != nil { // the client no longer knows what the keys hold
-			b.stop(r.System)
+			b.stop(buildOf(r))
 		}
 	}()
-	if d := b.running[r.System]; r.Case == Load || d == nil || d.data != data {
-		b.stop(r.System)
+	if d := b.running[buildOf(r)]; r.Case == Load || d == nil || d.data != data {
+		b.stop(buildOf(r))
 		if err := b.start(ctx, r, data); err != nil {
 			return sample, err
 		}
-		if sample, err = b.running[r.System].run(Round{Case: Load}); err != nil || r.Case == Load {
+		if sample, err = b.running[buildOf(r)].run(Round{Case: Load}); err != nil || r.Case == Load {
 			return sample, err
 		}
 	}
-	return b.running[r.System].run(Round{Case: r.Case, For: r.For, Quick: r.Quick})
+	return b.running[buildOf(r)].run(Round{Case: r.Case, For: r.For, Quick: r.Quick})
 }
 
 // With returns the measure of a case with this data.
@@ -116,9 +120,9 @@ func (b *Bench) start(ctx context.Context, r runner.Round, data Data) (err error
 		d.watched = d.servers
 	}
 	if b.running == nil {
-		b.running = map[string]*deployment{}
+		b.running = map[build]*deployment{}
 	}
-	b.running[r.System], j.Servers = d, d.servers
+	b.running[buildOf(r)], j.Servers = d, d.servers
 	if d.client, err = runner.Start(ctx, r, runner.Job(j)); err != nil {
 		return err
 	}
@@ -129,7 +133,7 @@ func (b *Bench) start(ctx context.Context, r runner.Round, data Data) (err error
 	return nil
 }
 
-func (b *Bench) stop(system string) {
+func (b *Bench) stop(system build) {
 	d := b.running[system]
 	if d == nil {
 		return

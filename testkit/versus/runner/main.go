@@ -14,7 +14,7 @@ import (
 )
 
 // Known are the suites that the command line takes; one that is not registered is refused by name.
-var Known = []string{"raft", "remote", "swim", "ring", "route", "idle", "kv", "store", "workflow"}
+var Known = []string{"raft", "remote", "swim", "ring", "route", "idle", "kv", "store", "query", "workflow"}
 
 // Main is the command line: the name of a suite and flags, in any order. It returns the exit code: 0, 1 where
 // something could not be measured, 2 where the command line can't be read. Limits that are not reached change
@@ -71,6 +71,7 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	flags.StringVar(&cases, "case", "", "run only the cases with one of these names, or that begin with one, separated by commas")
 	flags.StringVar(&systems, "system", "", "run only these systems, separated by commas")
 	flags.StringVar(&o.Profile, "profile", "", "write CPU profiles of all processes into this folder")
+	other := flags.String(before, "", "another build of this program, which takes turns with this one as the system \"before\"")
 	name := ""
 	for rest := args; ; {
 		if err := flags.Parse(rest); err != nil {
@@ -92,6 +93,9 @@ func parse(suites []Suite, args []string, stderr io.Writer) (Suite, Options, str
 	}
 	o.Cases, o.Systems = list(cases), list(systems)
 	s, err := choose(suites, name)
+	if err == nil && *other != "" {
+		s = s.withBefore(*other)
+	}
 	if o.Quick {
 		o.For = cmp.Or(o.For, s.QuickFor, 400*time.Millisecond)
 	}

@@ -32,7 +32,10 @@ type Process struct {
 	lines chan string
 }
 
-var started atomic.Int64
+var (
+	started      atomic.Int64
+	startedOther atomic.Bool // a process of another build
+)
 
 // Start runs the program again as a process of the round's suite, with these arguments.
 func Start(ctx context.Context, r Round, args ...string) (*Process, error) {
@@ -49,6 +52,10 @@ func start(ctx context.Context, r Round, isolated bool, args []string) (*Process
 	program, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("finding the own program: %w", err)
+	}
+	if r.Program != "" {
+		program, r.System = r.Program, before
+		startedOther.Store(true)
 	}
 	p := &Process{cmd: exec.CommandContext(ctx, program, append([]string{processCommand, r.Suite}, args...)...), lines: make(chan string, 16)}
 	if isolated {

@@ -68,6 +68,7 @@ type Round struct {
 	For                 time.Duration // how long to measure, without start and warm-up
 	Quick               bool
 	Profile             string // folder for profiles of the processes, empty for none
+	Program             string // another build that [Start] runs, empty for this one
 }
 
 // Sample is the result of one round.

@@ -1,0 +1,36 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+)
+
+// before is the system that the flag of the same name adds.
+const before = "before"
+
+// withBefore adds the suite's first system once more, with its processes run by another build of this
+// program. The speed of a machine drifts, so two builds can be compared only if they take turns.
+func (s Suite) withBefore(program string) Suite {
+	own := s.Systems[0].Name
+	s.Systems = slices.Insert(slices.Clone(s.Systems), 1, System{Name: before, Settings: "as " + own, Version: func() string { return program }})
+	s.Cases = slices.Clone(s.Cases)
+	for i := range s.Cases {
+		c := &s.Cases[i]
+		measure := c.Measure[own]
+		if measure == nil {
+			continue
+		}
+		c.Measure = maps.Clone(c.Measure)
+		c.Measure[before] = func(ctx context.Context, r Round) (Sample, error) {
+			r.System, r.Program = own, program
+			sample, err := measure(ctx, r)
+			if err == nil && !startedOther.Load() {
+				err = errors.New("the case starts no process, so it can't measure another build")
+			}
+			return sample, err
+		}
+	}
+	return s
+}

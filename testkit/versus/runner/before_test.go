@@ -1,0 +1,39 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func TestAnotherBuildTakesTurns(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the other build is a shell script")
+	}
+	other := filepath.Join(t.TempDir(), "other")
+	if err := os.WriteFile(other, []byte("#!/bin/sh\necho other $3\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	var heard []string
+	measure := func(ctx context.Context, r Round) (Sample, error) {
+		p, err := Start(ctx, r, r.System)
+		if err != nil {
+			return Sample{}, err
+		}
+		line, err := p.Line()
+		heard = append(heard, line)
+		return Sample{Value: 1}, errors.Join(err, p.Close())
+	}
+	suite := Suite{Name: "echo", Systems: []System{{Name: "ours"}}, Cases: []Case{{Name: "x", Measure: Each(measure, "ours")}}}
+	if code := Main(t.Context(), []Suite{suite}, []string{"echo", "--before", other}, io.Discard, t.Output()); code != 0 {
+		t.Fatalf("exit code %d", code)
+	}
+	if got, want := strings.Join(heard, ",")+",", strings.Repeat("started with ours,other ours,", roundsMin); got != want {
+		t.Errorf("heard %s, want %s", got, want)
+	}
+}
