@@ -155,25 +155,28 @@ func (b *node[K, V]) insert(k K, v V, old *V) *node[K, V] {
 	}
 	switch c := k.Compare(b.key); {
 	case c < 0:
-		left := b.left.insert(k, v, old)
-		if left.size == b.left.count() {
-			return b.replace(b.key, b.value, left, b.right)
-		}
-		return rebalance(b.key, b.value, left, b.right)
+		return b.withLeft(b.left.insert(k, v, old))
 	case c > 0:
-		right := b.right.insert(k, v, old)
-		if right.size == b.right.count() {
-			return b.replace(b.key, b.value, b.left, right)
-		}
-		return rebalance(b.key, b.value, b.left, right)
+		return b.withRight(b.right.insert(k, v, old))
 	}
 	*old = b.value
-	return b.replace(k, v, b.left, b.right)
+	return &node[K, V]{k, v, b.left, b.right, b.height, b.size}
 }
 
-// replace returns a node for b in which a value of its subtree has changed, but no key was added.
-func (b *node[K, V]) replace(k K, v V, left, right *node[K, V]) *node[K, V] {
-	return &node[K, V]{key: k, value: v, left: left, right: right, height: b.height, size: b.size}
+// withLeft returns b with another left subtree. Unless the height of that has changed, it doesn't read
+// the right one, which is seldom in the processor's cache.
+func (b *node[K, V]) withLeft(left *node[K, V]) *node[K, V] {
+	if left.depth() != b.left.depth() {
+		return rebalance(b.key, b.value, left, b.right)
+	}
+	return &node[K, V]{b.key, b.value, left, b.right, b.height, b.size + left.count() - b.left.count()}
+}
+
+func (b *node[K, V]) withRight(right *node[K, V]) *node[K, V] {
+	if right.depth() != b.right.depth() {
+		return rebalance(b.key, b.value, b.left, right)
+	}
+	return &node[K, V]{b.key, b.value, b.left, right, b.height, b.size + right.count() - b.right.count()}
 }
 
 func (b *node[K, V]) remove(k K) *node[K, V] {
@@ -182,9 +185,9 @@ func (b *node[K, V]) remove(k K) *node[K, V] {
 	}
 	switch c := k.Compare(b.key); {
 	case c < 0:
-		return rebalance(b.key, b.value, b.left.remove(k), b.right)
+		return b.withLeft(b.left.remove(k))
 	case c > 0:
-		return rebalance(b.key, b.value, b.left, b.right.remove(k))
+		return b.withRight(b.right.remove(k))
 	}
 	return concat(b.left, b.right)
 }
