@@ -49,8 +49,9 @@ type Directory struct {
 	merges    actors.Counter
 	slowed    actors.Counter
 
-	number  atomic.Uint64 // of the last segment
-	inDoubt atomic.Bool   // a manifest may have a name that a power failure would undo
+	number   atomic.Uint64 // of the last segment
+	inDoubt  atomic.Bool   // a manifest may have a name that a power failure would undo
+	promised atomic.Uint64 // the room that the merges in progress may need, which no other may count on
 
 	mu     sync.Mutex
 	listed map[string][]*segmentFile // by group: the files that its manifest may refer to

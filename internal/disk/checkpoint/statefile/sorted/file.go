@@ -211,6 +211,7 @@ func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.ended = errClosed
+	f.keepMerges(0)
 	f.previous.end()
 	f.tree.end()
 	for _, file := range f.manifest.layers.files() {

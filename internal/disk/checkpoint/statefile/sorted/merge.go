@@ -16,6 +16,7 @@ const readFactor = 4
 type merge struct {
 	first, end int
 	begun      bool
+	room       uint64 // see Directory.promised
 }
 
 func (m merge) sources(all layers) layers {
@@ -60,7 +61,7 @@ func (f *File) Merge(c checkpoint.Conditions) (worked bool, err error) {
 		err = f.commitStep(m, slices.Concat(w.segments, kept), rest)
 	}
 	if err != nil {
-		f.merges = nil // the layers are sound, and the next plan may need less room
+		f.keepMerges(0) // the layers are sound, and the next plan may need less room
 		return false, postponed(err)
 	}
 	for _, s := range w.segments {
@@ -73,13 +74,28 @@ func (f *File) Merge(c checkpoint.Conditions) (worked bool, err error) {
 func (f *File) nextMerge(c checkpoint.Conditions) (layers, *merge) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if first, ok := f.plan(c); ok {
-		f.merges = append(f.merges, merge{first: first, end: len(f.manifest.layers)})
+	if f.ended != nil {
+		f.keepMerges(0)
+		return nil, nil
 	}
-	if len(f.merges) == 0 || f.ended != nil {
+	c.Room -= min(c.Room, f.dir.promised.Load())
+	if first, ok := f.plan(c); ok {
+		m := merge{first: first, end: len(f.manifest.layers), room: f.roomFor(first)}
+		f.merges = append(f.merges, m)
+		f.dir.promised.Add(m.room)
+	}
+	if len(f.merges) == 0 {
 		return nil, nil
 	}
 	return f.manifest.layers, &f.merges[len(f.merges)-1]
+}
+
+// keepMerges ends all merges in progress except the first n.
+func (f *File) keepMerges(n int) {
+	for _, m := range f.merges[n:] {
+		f.dir.promised.Add(-m.room)
+	}
+	f.merges = f.merges[:n]
 }
 
 // mergeRange writes the first entries of some layers to at most one segment. It returns the segments
@@ -149,7 +165,7 @@ func (f *File) commitStep(m *merge, segments []*segment, rest string) error {
 		if m.first == 0 {
 			f.tree.voids.Store(new(voids)) // their tombstones are gone
 		}
-		f.merges = f.merges[:len(f.merges)-1]
+		f.keepMerges(len(f.merges) - 1)
 		f.dir.merges.Add(1)
 	}
 	return nil

@@ -51,6 +51,30 @@ func TestMergeOfEverythingNeedsLittleRoom(t *testing.T) {
 	}
 }
 
+func TestMergesDoNotCountOnTheSameRoom(t *testing.T) {
+	s, c := newSubject(t, 1), checkpoint.Conditions{Room: 4 * tinySizes.segment}
+	other := *s
+	other.File = s.dir.Create("other", func() {})
+	check(t, other.Publish())
+	for _, each := range []*subject{s, &other} {
+		check(t, errors.Join(each.write(stretch(0, 500, 100)), each.write(stretch(0, 500, 101))))
+	}
+	if worked, err := other.Merge(c); !worked {
+		t.Fatalf("the first merge doesn't begin: %v", err)
+	}
+	if worked, _ := s.Merge(c); worked {
+		t.Fatal("two merges have begun with room for one")
+	}
+	check(t, other.Close())
+	if worked, err := s.Merge(c); !worked {
+		t.Fatalf("a closed file keeps its room: %v", err)
+	}
+	check(t, s.mergeSteps(100))
+	if left := s.dir.promised.Load(); left > 0 {
+		t.Errorf("%d bytes are still promised", left)
+	}
+}
+
 func TestMergesLeaveUntouchedSegmentsAlone(t *testing.T) {
 	s, merged := newSubject(t, 1), new(counter)
 	s.dir.merged = merged
