@@ -67,7 +67,8 @@ type budgetMonitor struct {
 	state    budgetReport
 	logsFull int // checks in a row
 
-	unconverted int // state files at the last check
+	unconverted     int           // state files at the last check
+	conversionQuiet time.Duration // until when no failure is logged
 
 	usedLog     actors.Gauge
 	usedState   actors.Gauge
@@ -146,6 +147,10 @@ func (m *budgetMonitor) check(ctx actor.Context) {
 func (m *budgetMonitor) followConversion() (c checkpoint.Conversion) {
 	if m.store != nil {
 		c = m.store.Conversion()
+	}
+	if now := m.node.system.Env().Boot(); c.Failure != nil && now >= m.conversionQuiet {
+		m.conversionQuiet = now + budgetLogPause
+		m.node.system.Log().Named("node").Warn("a state file can't be converted; the node keeps using it, and tries again", zap.Error(c.Failure))
 	}
 	switch {
 	case c.Files == m.unconverted || c.Files > 0 && !c.Begun:

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
@@ -27,6 +28,8 @@ type Conversion struct {
 	Bytes uint64 // of the records that aren't copied yet
 	// Lacking is how much more room the disk needs for the largest of them, or 0.
 	Lacking uint64
+	// Failure is why the last attempt at one of them has failed, or nil.
+	Failure error
 }
 
 // Conversion returns what [Store.Tend] has found in the last second.
@@ -39,6 +42,9 @@ func (s *Store) Conversion() Conversion {
 func (s *survey) addPaged(g *group, size Size, now time.Duration) {
 	c, u := &s.conversion, &g.upkeep
 	c.Begun, c.Files, c.Bytes = g.store.sorted.Load(), c.Files+1, c.Bytes+size.Records
+	if u.copyErr != nil {
+		c.Failure = fmt.Errorf("group %s: %w", g.name, u.copyErr)
+	}
 	switch needed := roomForCopy(size.Records); {
 	case !c.Begun && (size.Unused < max(size.File/2, partBytes) || s.free < needed || !g.store.Cramped()):
 	case u.copy != nil:
@@ -57,7 +63,7 @@ func (g *group) copyPart(now time.Duration) (done bool) {
 		if g.file.Format() != Paged || now < u.copyAt { // it was replaced or abandoned meanwhile
 			return true
 		}
-		u.copy, _ = g.store.create(g.name) // it is tried again later
+		u.copy, u.copyErr = g.store.create(g.name)
 		u.copiedTo = ""
 	}
 	u.copyAt = now + copyRetry
@@ -78,7 +84,7 @@ func (g *group) copyPart(now time.Duration) (done bool) {
 		err = next.writeTo(u.copy)
 	}
 	if err != nil {
-		g.abandonCopy()
+		g.failCopy(err)
 		return true
 	}
 	g.store.scratch.set(&u.copied, u.copy.Size().File)
@@ -99,7 +105,7 @@ func (g *group) extendCopy(changes stored.Changes) {
 		changes.All()(func(c stored.Change) bool { return c.Key < u.copiedTo && yield(c) })
 	}
 	if err := u.copy.Write(stored.Changes{Sorted: copied}, nil); err != nil { // switchToCopy adds their growth
-		g.abandonCopy()
+		g.failCopy(err)
 	}
 }
 
@@ -107,11 +113,11 @@ func (g *group) switchToCopy(now time.Duration) {
 	u := &g.upkeep
 	uncounted := stored.Changes{Growth: int64(g.file.Size().Records) - int64(u.copy.Size().Records)}
 	if err := u.copy.Write(uncounted, g.file.Head()); err != nil {
-		g.abandonCopy()
+		g.failCopy(err)
 		return
 	}
 	if err := u.copy.Publish(); err != nil {
-		g.abandonCopy()
+		g.failCopy(err)
 		if !errors.Is(err, ErrPostponed) {
 			_ = g.damaged(err) // it is unknown which file the next start finds
 		}
@@ -122,6 +128,12 @@ func (g *group) switchToCopy(now time.Duration) {
 	_ = g.file.Close() // the next start removes it otherwise
 	g.file, u.copy, u.copyAt = u.copy, nil, now
 	g.store.scratch.set(&u.copied, 0)
+}
+
+// failCopy leaves the conversion to a later attempt.
+func (g *group) failCopy(err error) {
+	g.upkeep.copyErr = err
+	g.abandonCopy()
 }
 
 func (g *group) abandonCopy() {

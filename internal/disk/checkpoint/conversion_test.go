@@ -58,6 +58,22 @@ func TestConversionWaitsForItsLevelAndForRoom(t *testing.T) {
 	}
 }
 
+func TestAFailedConversionIsReportedAndRepeated(t *testing.T) {
+	n := newNode(t)
+	n.group("a").set(0, 10, 10)
+	n.refusal = os.ErrPermission
+	n.store.UseSorted()
+	n.tend(2 * time.Second)
+	if c := n.store.Conversion(); !errors.Is(c.Failure, os.ErrPermission) {
+		t.Fatalf("after the failure: %+v", c)
+	}
+	n.refusal = nil
+	n.tend(2 * time.Minute)
+	if c := n.store.Conversion(); c != (checkpoint.Conversion{}) {
+		t.Errorf("after the next attempt: %+v", c)
+	}
+}
+
 func TestConversionCopiesNoDamage(t *testing.T) {
 	source := newNode(t)
 	g := source.group("g")

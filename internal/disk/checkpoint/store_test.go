@@ -34,6 +34,7 @@ type node struct {
 	store    *checkpoint.Store
 	now      time.Duration
 	created  map[string]int // files, by group
+	refusal  error          // of Create
 }
 
 func newNode(t *testing.T) *node { return openNode(t, memoryDir(t)) }
@@ -68,6 +69,9 @@ func inBothFormats(t *testing.T, test func(*testing.T, *node)) {
 }
 
 func (n *node) Create(group string, format checkpoint.Format) (checkpoint.File, error) {
+	if n.refusal != nil {
+		return nil, n.refusal
+	}
 	n.created[group]++
 	return n.Disk.Create(group, format)
 }

@@ -42,6 +42,7 @@ type upkeep struct {
 
 	copy     File          // nil unless the file is being converted
 	copyAt   time.Duration // the earliest time of the next attempt
+	copyErr  error         // of the last attempt
 	copiedTo string        // the copy has the records below this key
 	copied   uint64        // the size with which it is counted as a temporary file
 }
