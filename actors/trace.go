@@ -11,7 +11,8 @@ import (
 )
 
 // TraceContext identifies the span of a request whose trace is recorded, in the format of the W3C header traceparent. It is empty for all other requests, so passing it on
-// costs them nothing. If the trace has a W3C tracestate, a space and that state follow.
+// costs them nothing. If the trace has a W3C tracestate, a space and that state follow. If the request has W3C baggage, a newline and
+// the baggage come last, whether or not its trace is recorded.
 type TraceContext string
 
 // TraceHeader is the header of messages that carries a TraceContext to other actors and other nodes.
@@ -35,12 +36,17 @@ const (
 	withStatesMax = 3 << 10
 )
 
+// BaggageMax is the largest baggage that a request carries, in bytes.
+const BaggageMax = 1024
+
+const baggageHeader = "baggage"
+
 // traceContextBytes is the length of a traceparent of version 00.
 const traceContextBytes = 55
 
 // Tracer records the traces of requests. Simulated code tells it the time, and never sees an id that it has made. Safe for concurrent use.
 type Tracer interface {
-	// FromContext returns the span that ctx carries. It is empty if the span isn't recorded.
+	// FromContext returns the span and the baggage that ctx carries. It leaves out a span that isn't recorded.
 	FromContext(ctx context.Context) TraceContext
 	// Record records a span that has ended. Attributes are pairs of key and value.
 	Record(parent TraceContext, name string, start, end time.Time, attributes ...string)
@@ -57,7 +63,7 @@ func (noTracer) Record(TraceContext, string, time.Time, time.Time, ...string) {}
 // ParseTraceContext returns s if it has the form of a TraceContext, and "" otherwise.
 func ParseTraceContext(s string) TraceContext {
 	parent, state := TraceContext(s).Split()
-	return NewTraceContext(parent, state)
+	return NewTraceContext(parent, state).WithBaggage(TraceContext(s).Baggage())
 }
 
 // NewTraceContext returns the context with these W3C headers, or "" if traceparent is malformed. It
@@ -74,8 +80,28 @@ func NewTraceContext(traceparent, tracestate string) TraceContext {
 
 // Split returns the values of the W3C headers. The tracestate is usually empty.
 func (t TraceContext) Split() (traceparent, tracestate string) {
-	traceparent, tracestate, _ = strings.Cut(string(t), " ")
+	traceparent, tracestate, _ = strings.Cut(string(t.Span()), " ")
 	return traceparent, tracestate
+}
+
+// Span returns the context without its baggage. That is empty unless the trace is recorded.
+func (t TraceContext) Span() TraceContext {
+	span, _, _ := strings.Cut(string(t), "\n")
+	return TraceContext(span)
+}
+
+// Baggage returns the value of the W3C header baggage, which is usually empty.
+func (t TraceContext) Baggage() string {
+	_, baggage, _ := strings.Cut(string(t), "\n")
+	return baggage
+}
+
+// WithBaggage replaces the baggage. It drops one that is longer than [BaggageMax], or is not printable ASCII.
+func (t TraceContext) WithBaggage(baggage string) TraceContext {
+	if baggage == "" || len(baggage) > BaggageMax || strings.ContainsFunc(baggage, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return t.Span()
+	}
+	return t.Span() + "\n" + TraceContext(baggage)
 }
 
 // AddTo puts the trace into the headers of an envelope, unless it is empty.
@@ -87,6 +113,9 @@ func (t TraceContext) AddTo(e *actor.MessageEnvelope) {
 	if state != "" {
 		e.SetHeader(stateHeader, state)
 	}
+	if baggage := t.Baggage(); baggage != "" {
+		e.SetHeader(baggageHeader, baggage)
+	}
 }
 
 // TraceOf returns the trace of the message that an actor handles.
@@ -97,7 +126,7 @@ func TraceOf(ctx interface {
 	if header == nil || header.Length() == 0 {
 		return ""
 	}
-	return NewTraceContext(header.Get(TraceHeader), header.Get(stateHeader))
+	return NewTraceContext(header.Get(TraceHeader), header.Get(stateHeader)).WithBaggage(header.Get(baggageHeader))
 }
 
 // WithTrace returns the message for [Ask], with the trace in its headers. Without a trace it returns msg itself.
@@ -118,8 +147,9 @@ type Traces struct {
 }
 
 // Add adds the trace of a part, which the number identifies to the receiver. Parts without a trace add nothing, nor do those beyond [TracesMax],
-// or beyond 3 KiB if traces have states.
+// or beyond 3 KiB if traces have states. Baggage is left out.
 func (t *Traces) Add(number uint64, trace TraceContext) {
+	trace = trace.Span()
 	if trace == "" || t.n == TracesMax {
 		return
 	}

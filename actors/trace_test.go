@@ -33,3 +33,17 @@ func TestPartsKeepTheirOwnStatesInSmallHeaders(t *testing.T) {
 		t.Errorf("a state that is too long: %q", got)
 	}
 }
+
+func TestBaggageTravelsWithOrWithoutASpan(t *testing.T) {
+	for _, span := range []actors.TraceContext{"", actors.NewTraceContext("00-"+strings.Repeat("1", 32)+"-"+strings.Repeat("2", 16)+"-01", "a=1")} {
+		got := actors.ParseTraceContext(string(span.WithBaggage("old=1").WithBaggage("tenant=a, b=2")))
+		if got.Span() != span || got.Baggage() != "tenant=a, b=2" || actors.NewTraceContext(got.Split()) != span {
+			t.Errorf("the span %q with baggage is %q", span, got)
+		}
+		for _, bad := range []string{"a=\xff", "a=1\nb=2", strings.Repeat("x", actors.BaggageMax+1)} {
+			if kept := got.WithBaggage(bad); kept != span {
+				t.Errorf("invalid baggage was kept: %q", kept)
+			}
+		}
+	}
+}

@@ -171,7 +171,7 @@ func (n *Node) install(system *actor.ActorSystem) {
 	n.system = live.Install(system, add...)
 	system.Extensions.Register(serving.NewPulses())
 	n.spoolDiagnostics()
-	if n.opts.tracing != nil {
+	if n.opts.tracing != nil || n.system.Tracer() == actors.NoTracer {
 		actors.WithTracer(newTracer(n.opts.tracing, n.cfg.ID))(n.system)
 	}
 	if n.opts.logLevel != nil {

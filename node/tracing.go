@@ -1,10 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/baggage"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
@@ -27,11 +31,22 @@ type tracer struct {
 	node  attribute.KeyValue
 }
 
+// newTracer returns a tracer that only carries baggage if p is nil.
 func newTracer(p trace.TracerProvider, nodeID uint64) actors.Tracer {
+	if p == nil {
+		return tracer{}
+	}
 	return tracer{p.Tracer(instrumentation), attribute.Int64("rivven.node_id", int64(nodeID))} //nolint:gosec // only shown
 }
 
-func (tracer) FromContext(ctx context.Context) actors.TraceContext {
+func (t tracer) FromContext(ctx context.Context) actors.TraceContext {
+	return t.spanOf(ctx).WithBaggage(baggageOf(ctx))
+}
+
+func (t tracer) spanOf(ctx context.Context) actors.TraceContext {
+	if t.spans == nil {
+		return ""
+	}
 	span := trace.SpanContextFromContext(ctx)
 	if !span.IsValid() || !span.IsSampled() {
 		return ""
@@ -39,13 +54,36 @@ func (tracer) FromContext(ctx context.Context) actors.TraceContext {
 	return actors.NewTraceContext("00-"+span.TraceID().String()+"-"+span.SpanID().String()+"-01", span.TraceState().String())
 }
 
-// WithTrace returns a context whose spans are children of parent. Activities get it.
+// baggageOf leaves out the longest members until the others fit.
+func baggageOf(ctx context.Context) string {
+	var members []string
+	size := -1
+	for _, m := range baggage.FromContext(ctx).Members() {
+		if text := m.String(); text != "" { // its key is valid in a header
+			members, size = append(members, text), size+len(text)+1
+		}
+	}
+	slices.SortFunc(members, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	for size > actors.BaggageMax {
+		last := len(members) - 1
+		members, size = members[:last], size-len(members[last])-1
+	}
+	return strings.Join(members, ",")
+}
+
+// WithTrace returns a context whose spans are children of parent, and that has its baggage. Activities get it.
 func (tracer) WithTrace(ctx context.Context, parent actors.TraceContext) context.Context {
+	if text := parent.Baggage(); text != "" {
+		ctx = propagation.Baggage{}.Extract(ctx, propagation.MapCarrier{"baggage": text})
+	}
 	traceparent, tracestate := parent.Split()
 	return propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{actors.TraceHeader: traceparent, "tracestate": tracestate})
 }
 
 func (t tracer) Record(parent actors.TraceContext, name string, start, end time.Time, attributes ...string) {
+	if t.spans == nil {
+		return
+	}
 	ctx := t.WithTrace(context.Background(), parent)
 	all := append(make([]attribute.KeyValue, 0, 1+len(attributes)/2), t.node)
 	for i := 1; i < len(attributes); i += 2 {

@@ -27,11 +27,14 @@ type observer struct {
 // observe begins the span of a request, which continues the client's trace.
 func (s *Server) observe(r *http.Request, route route) (*http.Request, observer) {
 	o := observer{s: s, route: route.pattern, start: time.Now()}
-	if !strings.HasPrefix(r.URL.Path, "/v1/") || route.slow || mayWait(r) {
+	if !strings.HasPrefix(r.URL.Path, "/v1/") || route.slow {
 		return r, o
 	}
 	ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
-	ctx, o.span = s.tracer.Start(ctx, o.route, trace.WithSpanKind(trace.SpanKindServer))
+	ctx = propagation.Baggage{}.Extract(ctx, propagation.HeaderCarrier(r.Header))
+	if !mayWait(r) { // a call that waits for a run still passes the client's trace on
+		ctx, o.span = s.tracer.Start(ctx, o.route, trace.WithSpanKind(trace.SpanKindServer))
+	}
 	return r.WithContext(ctx), o
 }
 

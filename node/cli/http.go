@@ -68,6 +68,7 @@ func traced(traces trace.TracerProvider, next http.Handler) http.Handler {
 	tracer := traces.Tracer("github.com/hupe1980/rivven-cluster/node/cli")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
+		ctx = propagation.Baggage{}.Extract(ctx, propagation.HeaderCarrier(r.Header))
 		ctx, span := tracer.Start(ctx, "HTTP", trace.WithSpanKind(trace.SpanKindServer))
 		defer span.End()
 		inner := r.WithContext(ctx)

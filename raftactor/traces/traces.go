@@ -65,8 +65,8 @@ func (t *Recorder) Reset(instance uint64) { t.instance, t.proposed, t.entries = 
 
 // Propose begins to record a proposal of this replica, which leads the group.
 func (t *Recorder) Propose(request actors.TraceContext, number uint64) {
-	if request != "" && len(t.proposed) < Max {
-		t.proposed = append(t.proposed, tracedProposal{number, request, t.now()})
+	if request.Span() != "" && len(t.proposed) < Max {
+		t.proposed = append(t.proposed, tracedProposal{number, request.Span(), t.now()})
 	}
 }
 

@@ -177,7 +177,7 @@ func (r *router) accept(ctx actor.Context, q *request) {
 	q.number = r.next()
 	q.arrived = r.env.Boot()
 	q.deadline = q.arrived + min(q.timeout, maxTimeout)
-	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id)
+	q.bytes = len(q.content.GetValue()) + len(q.key) + len(q.id) + len(q.trace.Baggage())
 	q.route = r.route(q.kind)
 	if over := r.overLimit(q); over != nil {
 		q.route.metrics.count(over.GetCode())
@@ -224,9 +224,9 @@ func (r *router) finishAt(ctx actor.Context, q *request, answer proto.Message, n
 	if q.ofRuntime == nil {
 		q.route.metrics.observe(now-q.arrived, answer)
 	}
-	if q.trace != "" {
+	if q.trace.Span() != "" {
 		end := r.env.Now()
-		r.tracer.Record(q.trace, "ring request", end.Add(q.arrived-now), end, "rivven.kind", q.kind)
+		r.tracer.Record(q.trace.Span(), "ring request", end.Add(q.arrived-now), end, "rivven.kind", q.kind)
 	}
 	r.respond(ctx, q, answer)
 	q.answered, q.content = true, nil

@@ -269,7 +269,7 @@ func (x *activities) endTerm() {
 
 func (x *activities) noteAttempt(ctx actor.Context, a *attempt, o turn.Outcome) {
 	name := string(a.activity.GetMessage().MessageName())
-	if trace := actors.ParseTraceContext(a.activity.GetTrace()); trace != "" {
+	if trace := actors.ParseTraceContext(a.activity.GetTrace()).Span(); trace != "" {
 		actors.Of(ctx).Tracer().Record(trace, "activity "+name, a.began, x.env.Now(), "rivven.kind", x.p.Group.Kind, "rivven.outcome", outcomeName(o.Failed, o.Final))
 	}
 	x.metrics.activities.count(o.Failed, o.Final)

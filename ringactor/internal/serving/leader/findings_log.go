@@ -90,8 +90,8 @@ func (f *findings) noteMessage(ctx actor.Context, h turn.Handled) {
 	}
 	f.metrics.messages.count(h.Failed, h.Final)
 	f.load.countMessage(h.Key)
-	if h.Trace != "" {
-		actors.Of(ctx).Tracer().Record(h.Trace, "message "+string(h.Message.MessageName()), time.UnixMilli(h.Pending.GetSinceMs()), f.env.Now(),
+	if span := h.Trace.Span(); span != "" {
+		actors.Of(ctx).Tracer().Record(span, "message "+string(h.Message.MessageName()), time.UnixMilli(h.Pending.GetSinceMs()), f.env.Now(),
 			"rivven.kind", f.p.Group.Kind, "rivven.outcome", outcomeName(h.Failed, h.Final))
 	}
 	switch {

@@ -37,6 +37,8 @@ type instruments struct {
 	activities outcomes
 	events     actors.Counter
 	pending    [pendingPlaces]actors.Gauge
+
+	runs *runReporter // nil unless the kind is a workflow
 }
 
 func newInstruments(m actors.Metrics, kind string) instruments {

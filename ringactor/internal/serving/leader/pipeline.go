@@ -303,6 +303,9 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 		p.activities.release(number)
 	}
 	p.metrics.countDerived(b.Derived())
+	for _, o := range b.Observed {
+		p.metrics.runs.report(o)
+	}
 	p.routers.answer(ctx, b)
 	p.load.busy.hopCount += b.HopsWithinKind
 	if b.Decided != (turn.Decided{}) {

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -86,7 +87,7 @@ func (rs *routers) receive(ctx actor.Context, node uint64, m *protocol.Requests)
 	}
 	for number, trace := range actors.TracesOf(ctx.MessageHeader()) {
 		if q := r.open[number]; q != nil {
-			q.Trace = trace
+			q.Trace = trace.WithBaggage(q.Trace.Baggage())
 		}
 	}
 	rs.sendReplies(ctx, r, refused)
@@ -114,6 +115,10 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 	accepted := &request{
 		Request: turn.Request{Caller: &r.Caller, Number: number, Key: key, Message: q.GetMessage(), ID: q.GetId(), OfRuntime: ofRuntime, Modulus: q.GetModulus()},
 		router:  r, size: size + len(key), arrived: now, timeout: time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond,
+	}
+	if q.GetBaggage() != "" && rs.replica.Level.Load() >= entry.LevelRuns {
+		accepted.Trace = accepted.Trace.WithBaggage(q.GetBaggage())
+		accepted.size += len(accepted.Trace)
 	}
 	r.open[number] = accepted
 	rs.waiting.enqueue(accepted)

@@ -217,6 +217,9 @@ func (s *server) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	s.env, s.log = sys.Env(), sys.Log().Named("durable").With(zap.String("group", s.name))
 	s.metrics = newInstruments(sys.Metrics(), s.p.Group.Kind)
+	if s.p.Settings.Workflow.Is() {
+		s.metrics.runs = newRunReporter(sys, s.p.Group.Kind)
+	}
 	s.random, s.crashes = &lockedRandom{source: s.env.Rand("durable/" + s.name)}, crashes.Of(ctx.ActorSystem())
 	s.p.AppPaused, s.p.AbsentGrace = s.crashes.Paused(), absentGrace
 	s.group = sys.NewLocalPID(actors.RaftName(s.name))

@@ -139,7 +139,7 @@ const misfitPause = 10 * time.Second
 func (ow openWork) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
 	ow.removeActivity(it, running)
 	ow.allowance.growth -= it.Memory()
-	ow.Inbox.receiveOwn(r, resultOf(it, message))
+	ow.Inbox.receiveOwn(r, ow.resultOf(it, message))
 }
 
 // removeActivity removes an activity. running says which of its attempts may go on.
@@ -153,8 +153,11 @@ func (ow openWork) removeActivity(it *messages.Pending, running Running) {
 }
 
 // resultOf returns the message with which an activity ends.
-func resultOf(activity *messages.Pending, message *anypb.Any) *messages.Pending {
+func (ow openWork) resultOf(activity *messages.Pending, message *anypb.Any) *messages.Pending {
 	it := activity.Moved(messages.Inbox)
 	it.OtherKey, it.Message = activity.GetId(), message
+	if ow.hasRuns() && activity.FailedAttempts() > 0 {
+		it.EarlierAttempts, it.EarlierError = activity.GetFailures()-activity.GetMisfits(), activity.GetError()
+	}
 	return it
 }

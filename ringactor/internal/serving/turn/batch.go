@@ -54,6 +54,8 @@ type Partition struct {
 	Runner Runner
 	Low    *lowered.Limits
 	Test   *boundary.Test // nil outside of tests
+
+	prepared preparedObservations
 }
 
 // Runner is the one who evaluates batches: a leader, or a [Local].
@@ -107,6 +109,7 @@ type Batch struct {
 	// and Published counts the events. The leader reports these once the entry is committed.
 	Handled, Panicked []Handled
 	Published         int
+	Observed          []Observation
 	// Retried has the numbers of the records that an operator has made due.
 	Retried []uint64
 	// Released has those of the activities whose present attempt, if they have one, no longer counts.

@@ -83,7 +83,7 @@ func (b *Batch) call(r *Request, v Verdict) result {
 func (b *Batch) callHandler(r *Request) (e changes, res result) {
 	var message proto.Message
 	turn := New(r.Key, time.UnixMilli(b.Entry.TimeMs))
-	turn.batch, turn.request = b, r
+	turn.batch, turn.request, turn.trace = b, r, r.Trace
 	defer func() {
 		if fault := recover(); fault != nil {
 			if unread, ok := fault.(*stored.Fault); ok {
@@ -135,10 +135,11 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	}
 	turn.settle()
 	e.cancelled, e.names = turn.cancelled, turn.names
+	e.observed = turn.observed
 	if err = b.checkTurn(turn); err != nil {
 		return e, err
 	}
-	if e.pending, err = b.Outbox.encodePending(r, turn); err != nil {
+	if e.pending, err = b.Outbox.encodePending(turn); err != nil {
 		return e, err
 	}
 	if e.events, err = b.encodeEvents(turn); err != nil {

@@ -147,7 +147,7 @@ func (in inbox) attempt(r *Request, it *messages.Pending) *messages.Pending {
 		return nil
 	}
 	turn := turnFor(it, r.Refusal)
-	in.Trace = cmp.Or(in.Trace, turn.Trace)
+	in.Trace = cmp.Or(in.Trace, turn.Trace.Span())
 	v := in.enter(turn, gate.Turn)
 	switch v.Condition {
 	case gate.Paused:

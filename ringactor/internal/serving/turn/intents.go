@@ -40,6 +40,7 @@ func (ch chain) commitStep(s *transactions.Step, x *transactions.Intent) {
 	if x.State == nil {
 		e.after = e.before
 	}
+	e.observed = ch.p.prepared.take(key, e.after)
 	for _, c := range x.GetRecords() {
 		ch.fork(&e).Apply(c)
 	}

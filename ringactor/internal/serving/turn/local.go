@@ -51,6 +51,7 @@ type Local struct {
 	windows  map[string]*limits.Window // by the name of the limit
 	test     boundary.Test
 	remarks  []string
+	print    func(line string)
 }
 
 type localKind struct {
@@ -80,7 +81,7 @@ func NewLocal(now time.Time, kinds []Partition) *Local {
 
 // ReportTo names the test in which a Local runs. [Local.Stuck] has the remarks, too.
 func ReportTo(l *Local, test boundary.Test) {
-	l.test = test
+	l.test, l.print = test, test.Remark
 	l.test.Remark = func(text string) {
 		l.remarks = append(l.remarks, text)
 		test.Remark(text)
@@ -221,6 +222,7 @@ func (l *Local) apply(k *localKind, b *Batch) {
 		}
 	}
 	k.state, _ = b.After() // it was made for this state
+	l.printLogged(b)
 	if b.PausesChanged {
 		k.Jobs.NotePauses()
 	}

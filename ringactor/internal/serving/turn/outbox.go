@@ -20,12 +20,12 @@ var kindName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 type outbox struct{ *Batch }
 
 // encodePending encodes the messages and activities of a turn.
-func (out outbox) encodePending(r *Request, turn *Turn) (all []newWork, _ error) {
+func (out outbox) encodePending(turn *Turn) (all []newWork, _ error) {
 	for i, m := range turn.sent {
 		if !kindName.MatchString(m.Kind) || m.Key == "" || len(m.Key) > protocol.MaxKey || !utf8.ValidString(m.Key) {
 			return nil, protocol.Invalid("the handler sent to key %.100q of kind %.100q: want the name of a kind, and 1 to %d bytes of UTF-8", m.Key, m.Kind, protocol.MaxKey)
 		}
-		it, err := out.newPending(r, messages.Outbox, "a message", m.Message)
+		it, err := out.newPending(turn, messages.Outbox, "a message", m.Message)
 		if err != nil {
 			return nil, err
 		}
@@ -33,7 +33,7 @@ func (out outbox) encodePending(r *Request, turn *Turn) (all []newWork, _ error)
 		all = append(all, out.Work.withOptions(it, turn.sentWith[i]))
 	}
 	for i, m := range turn.started {
-		it, err := out.newPending(r, messages.Activities, "the message of an activity", m)
+		it, err := out.newPending(turn, messages.Activities, "the message of an activity", m)
 		if err == nil {
 			err = out.p.Settings.CheckStart(m, it.GetMessage())
 		}
@@ -54,9 +54,9 @@ func CheckStart(t *Turn, input proto.Message) error {
 	return t.batch.p.Settings.CheckStart(input, settings.Named(proto.MessageName(input), nil))
 }
 
-func (out outbox) newPending(r *Request, place messages.Place, what string, m proto.Message) (*messages.Pending, error) {
+func (out outbox) newPending(turn *Turn, place messages.Place, what string, m proto.Message) (*messages.Pending, error) {
 	message, err := encodeMessage(what, m)
-	return &messages.Pending{Place: place, Key: r.Key, Message: message, SinceMs: out.Entry.TimeMs, Trace: string(r.Trace)}, err
+	return &messages.Pending{Place: place, Key: turn.key, Message: message, SinceMs: out.Entry.TimeMs, Trace: string(turn.trace)}, err
 }
 
 // addPending adds the messages and activities of a turn to the entry.

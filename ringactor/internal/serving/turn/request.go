@@ -72,7 +72,7 @@ func (b *Batch) Run(r *Request) *protocol.Reply {
 // evaluate lets each request of a router take effect at most once: the entry with its effects also
 // stores its answer, and a request that comes again gets that answer.
 func (b *Batch) evaluate(r *Request) *protocol.Reply {
-	b.Trace = cmp.Or(b.Trace, r.Trace)
+	b.Trace = cmp.Or(b.Trace, r.Trace.Span())
 	if b.requests == 0 && !b.filling && b.hasWork() && b.p.hasUniques(b.tx) {
 		b.uniques().Declare()
 	}

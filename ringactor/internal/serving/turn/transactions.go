@@ -201,6 +201,7 @@ func (ch chain) extend(l *leg, turn *Request, e *changes) (err error) {
 	if h.Claims, err = claims.Merge(h.GetClaims(), e.claims.Steps); err != nil {
 		return err
 	}
+	ch.p.prepared.put(turn.Key, e)
 	l.intents = append(l.intents, intent)
 	h.Prepared()
 	return nil

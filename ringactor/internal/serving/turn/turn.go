@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -45,6 +46,9 @@ type Turn struct {
 	replied  []Answer
 	// orphaned says that the handler has deleted the key after deferring its answer.
 	orphaned bool
+
+	trace    actors.TraceContext // of its messages and activities
+	observed []Observation
 
 	batch   *Batch       // nil for a turn of New, and once the handler has returned
 	tx      *store.Tx    // a fork of the batch's; nil until the handler needs it

@@ -49,6 +49,8 @@ type changes struct {
 	pending []newWork // messages and activities
 	events  []*events.Event
 
+	observed []Observation
+
 	deferred bool                    // answer is a protocol.Deferred
 	answers  []*messages.Pending     // to calls that earlier turns have deferred
 	ids      []*requestids.RequestID // the same for requests from outside
@@ -145,6 +147,7 @@ func (b *Batch) addTurn(key string, e changes) {
 	b.Outbox.addPending(e.pending)
 	b.deferrals.addReplies(e)
 	b.publish(e.events)
+	b.Observed = append(b.Observed, e.observed...)
 }
 
 // checkLimits refuses a turn that doesn't fit into an entry or into the partition.

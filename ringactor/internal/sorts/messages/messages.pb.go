@@ -110,8 +110,11 @@ type Pending struct {
 	Error    string `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
 	// The time of the turn that made it, in Unix milliseconds.
 	SinceMs int64 `protobuf:"varint,15,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	// A traceparent.
+	// An actors.TraceContext. It has baggage only from feature level 5.
 	Trace string `protobuf:"bytes,16,opt,name=trace,proto3" json:"trace,omitempty"`
+	// From feature level 5, in the outcome of a run's activity: how many attempts had failed before, and the last error.
+	EarlierAttempts uint32 `protobuf:"varint,40,opt,name=earlier_attempts,json=earlierAttempts,proto3" json:"earlier_attempts,omitempty"`
+	EarlierError    string `protobuf:"bytes,41,opt,name=earlier_error,json=earlierError,proto3" json:"earlier_error,omitempty"`
 	// A dead letter that never left the outbox.
 	Outgoing bool `protobuf:"varint,17,opt,name=outgoing,proto3" json:"outgoing,omitempty"`
 	// From feature level 4, in a call that has arrived and in its answer: the number of the call in the
@@ -282,6 +285,20 @@ func (x *Pending) GetSinceMs() int64 {
 func (x *Pending) GetTrace() string {
 	if x != nil {
 		return x.Trace
+	}
+	return ""
+}
+
+func (x *Pending) GetEarlierAttempts() uint32 {
+	if x != nil {
+		return x.EarlierAttempts
+	}
+	return 0
+}
+
+func (x *Pending) GetEarlierError() string {
+	if x != nil {
+		return x.EarlierError
 	}
 	return ""
 }
@@ -888,7 +905,7 @@ var File_ringactor_internal_sorts_messages_messages_proto protoreflect.FileDescr
 
 const file_ringactor_internal_sorts_messages_messages_proto_rawDesc = "" +
 	"\n" +
-	"0ringactor/internal/sorts/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a,ringactor/internal/sorts/epochs/epochs.proto\"\xf3\x05\n" +
+	"0ringactor/internal/sorts/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a,ringactor/internal/sorts/epochs/epochs.proto\"\xc3\x06\n" +
 	"\aPending\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05place\x18\x02 \x01(\x0e2\x18.rivven.effects.v1.PlaceR\x05place\x12\x10\n" +
@@ -907,7 +924,9 @@ const file_ringactor_internal_sorts_messages_messages_proto_rawDesc = "" +
 	"\bfailures\x18\r \x01(\rR\bfailures\x12\x14\n" +
 	"\x05error\x18\x0e \x01(\tR\x05error\x12\x19\n" +
 	"\bsince_ms\x18\x0f \x01(\x03R\asinceMs\x12\x14\n" +
-	"\x05trace\x18\x10 \x01(\tR\x05trace\x12\x1a\n" +
+	"\x05trace\x18\x10 \x01(\tR\x05trace\x12)\n" +
+	"\x10earlier_attempts\x18( \x01(\rR\x0fearlierAttempts\x12#\n" +
+	"\rearlier_error\x18) \x01(\tR\fearlierError\x12\x1a\n" +
 	"\boutgoing\x18\x11 \x01(\bR\boutgoing\x12\x1f\n" +
 	"\vcall_number\x18\x12 \x01(\x04R\n" +
 	"callNumber\x12\x12\n" +

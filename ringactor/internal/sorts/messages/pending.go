@@ -183,7 +183,7 @@ func (x *Pending) Moved(to Place) *Pending {
 	return &Pending{
 		Place: to, Key: x.GetKey(), OtherKind: x.GetOtherKind(), OtherKey: x.GetOtherKey(), Message: x.GetMessage(),
 		Call: x.GetCall(), CallNumber: x.GetCallNumber(), SinceMs: x.GetSinceMs(), Trace: x.GetTrace(), Name: x.GetName(), Awaited: x.GetAwaited(),
-		IsHop: x.GetIsHop(),
+		IsHop: x.GetIsHop(), EarlierAttempts: x.GetEarlierAttempts(), EarlierError: x.GetEarlierError(),
 	}
 }
 

@@ -127,7 +127,10 @@ type Request struct {
 	TimeoutMs uint64 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// Of a request of the runtime: the modulus that its sender takes the partition to have, or 0 if
 	// it knows of no split. With another one the request fails without an effect.
-	Modulus       uint32 `protobuf:"varint,6,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	Modulus uint32 `protobuf:"varint,6,opt,name=modulus,proto3" json:"modulus,omitempty"`
+	// W3C baggage, which a leader ignores below feature level 5. The headers, which carry the traces, have no room for
+	// that of every request.
+	Baggage       string `protobuf:"bytes,15,opt,name=baggage,proto3" json:"baggage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -202,6 +205,13 @@ func (x *Request) GetModulus() uint32 {
 		return x.Modulus
 	}
 	return 0
+}
+
+func (x *Request) GetBaggage() string {
+	if x != nil {
+		return x.Baggage
+	}
+	return ""
 }
 
 // Replies answers requests of a stream, in any order.
@@ -455,7 +465,7 @@ const file_ringactor_internal_wire_protocol_requests_proto_rawDesc = "" +
 	"\x06stream\x18\x03 \x01(\x04R\x06stream\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\x04R\bposition\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x126\n" +
-	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\"\xac\x01\n" +
+	"\brequests\x18\x06 \x03(\v2\x1a.rivven.durable.v1.RequestR\brequests\"\xc6\x01\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12.\n" +
@@ -463,7 +473,8 @@ const file_ringactor_internal_wire_protocol_requests_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\fR\x02id\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x05 \x01(\x04R\ttimeoutMs\x12\x18\n" +
-	"\amodulus\x18\x06 \x01(\rR\amodulus\"\xf3\x01\n" +
+	"\amodulus\x18\x06 \x01(\rR\amodulus\x12\x18\n" +
+	"\abaggage\x18\x0f \x01(\tR\abaggage\"\xf3\x01\n" +
 	"\aReplies\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x04R\x06stream\x122\n" +

@@ -122,6 +122,13 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Baggage) > 0 {
+		i -= len(m.Baggage)
+		copy(dAtA[i:], m.Baggage)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Baggage)))
+		i--
+		dAtA[i] = 0x7a
+	}
 	if m.Modulus != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Modulus))
 		i--
@@ -437,6 +444,10 @@ func (m *Request) SizeVT() (n int) {
 	}
 	if m.Modulus != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Modulus))
+	}
+	l = len(m.Baggage)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -899,6 +910,38 @@ func (m *Request) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 15:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Baggage", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Baggage = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

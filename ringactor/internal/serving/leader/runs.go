@@ -1,0 +1,75 @@
+package leader
+
+import (
+	"context"
+	"log/slog"
+
+	"go.uber.org/zap/exp/zapslog"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+)
+
+// runBounds are in seconds, up to 30 days.
+var runBounds = []float64{0.05, 0.25, 1, 5, 30, 120, 600, 3600, 6 * 3600, 86400, 7 * 86400, 30 * 86400}
+
+// otherReason is the label of the skips whose start has failed.
+const otherReason = "other"
+
+// runReporter turns the observations of a workflow's committed turns into metrics, spans and log lines.
+type runReporter struct {
+	system *actors.System
+	kind   string
+	log    slog.Handler
+
+	started, parked, dropped actors.Counter
+	ended, skipped           map[string]actors.Counter
+	took                     map[string]actors.Histogram
+}
+
+// newRunReporter creates all series at once, so that a rate includes the first failure.
+func newRunReporter(system *actors.System, kind string) *runReporter {
+	m := system.Metrics()
+	r := &runReporter{
+		system: system, kind: kind,
+		// The stack would be the leader's, and not the function's.
+		log:     zapslog.NewHandler(system.Log().Core(), zapslog.WithName("workflow"), zapslog.AddStacktraceAt(1<<30)),
+		started: m.Counter("rivven_workflow_runs_started_total", "Runs that have started. One that continues or is retried doesn't count again.", "kind", kind),
+		parked:  m.Counter("rivven_workflow_runs_parked_total", "Times that a run was parked.", "kind", kind),
+		dropped: m.Counter("rivven_workflow_log_lines_dropped_total", "Lines that runs logged beyond the limit of a turn.", "kind", kind),
+		ended:   map[string]actors.Counter{}, skipped: map[string]actors.Counter{}, took: map[string]actors.Histogram{},
+	}
+	for _, outcome := range []string{"completed", "failed", "cancelled", "killed"} {
+		r.ended[outcome] = m.Counter("rivven_workflow_runs_ended_total", "Runs that have ended. One that is retried ends again.", "kind", kind, "outcome", outcome)
+		r.took[outcome] = m.Histogram("rivven_workflow_run_seconds", "Time from the start of a run to its end.", runBounds, "kind", kind, "outcome", outcome)
+	}
+	for _, reason := range []string{"missed", "overlap", "paused", "late", "full", "removed", otherReason} {
+		r.skipped[reason] = m.Counter("rivven_workflow_skipped_times_total", "Due times of schedules that got no run.", "kind", kind, "reason", reason)
+	}
+	return r
+}
+
+func (r *runReporter) report(observed turn.Observation) {
+	switch o := observed.(type) {
+	case turn.RunStarted:
+		r.started.Add(1)
+	case turn.RunParked:
+		r.parked.Add(1)
+	case turn.RunEnded:
+		r.ended[o.Outcome].Add(1)
+		r.took[o.Outcome].Observe(o.Took.Seconds())
+	case turn.RunSpan:
+		r.system.Tracer().Record(o.Parent, "run "+r.kind, o.Started, r.system.Env().Now(), "rivven.kind", r.kind, "rivven.outcome", o.Outcome)
+	case turn.TimesSkipped:
+		if r.skipped[o.Reason] == nil {
+			o.Reason = otherReason
+		}
+		r.skipped[o.Reason].Add(uint64(max(o.Count, 0)))
+	case turn.Logged:
+		r.dropped.Add(uint64(max(o.Dropped, 0)))
+		log := r.log.WithAttrs([]slog.Attr{slog.String("kind", r.kind), slog.String("run", o.Run)})
+		for _, line := range o.Lines {
+			_ = log.Handle(context.Background(), line) // it checks the level, and never fails
+		}
+	}
+}

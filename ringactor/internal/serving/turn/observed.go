@@ -1,0 +1,112 @@
+package turn
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+)
+
+// Observation is something that a workflow wants counted, traced or logged. A turn may be evaluated several times,
+// or fail after its handler has returned. So observations travel with its changes, and the leader reports them when it
+// sees those committed.
+type Observation interface{ observation() }
+
+// The observations.
+type (
+	// RunStarted is not repeated when a run continues or is retried.
+	RunStarted struct{}
+	// RunParked is not repeated while a run stays parked.
+	RunParked struct{}
+	// RunEnded has a final phase as its outcome.
+	RunEnded struct {
+		Outcome string
+		Took    time.Duration
+	}
+	// RunSpan ends the trace of a run.
+	RunSpan struct {
+		Parent  actors.TraceContext
+		Outcome string
+		Started time.Time
+	}
+	// TimesSkipped counts due times of a schedule.
+	TimesSkipped struct {
+		Count  int
+		Reason string
+	}
+	// Logged contains the lines of a run, whose values run no code of the app. Dropped counts those beyond the limit.
+	Logged struct {
+		Run     string
+		Lines   []slog.Record
+		Dropped int
+	}
+)
+
+func (RunStarted) observation()   {}
+func (RunParked) observation()    {}
+func (RunEnded) observation()     {}
+func (RunSpan) observation()      {}
+func (TimesSkipped) observation() {}
+func (Logged) observation()       {}
+
+// Observe adds an observation to a turn.
+func Observe(t *Turn, o Observation) { t.observed = append(t.observed, o) }
+
+// TraceOf returns the trace and the baggage of a turn's input.
+func TraceOf(t *Turn) actors.TraceContext { return t.request.Trace }
+
+// SetTrace gives all messages and activities of a turn another trace than that of its input.
+func SetTrace(t *Turn, trace actors.TraceContext) { t.trace = trace }
+
+// EarlierAttemptsOf describes the attempts that had failed before the outcome which a run's turn handles.
+func EarlierAttemptsOf(t *Turn) Failing {
+	return Failing{int(t.request.Pending.GetEarlierAttempts()), t.request.Pending.GetEarlierError()}
+}
+
+// maxPrepared bounds preparedObservations, which nothing cleans up after an abort.
+const maxPrepared = 1024
+
+// preparedObservations keeps the observations of turns that wait for the decision of a transaction.
+type preparedObservations map[preparedTurn][]Observation
+
+type preparedTurn struct {
+	key   string
+	state uint64 // a hash of the new one
+}
+
+func (p *preparedObservations) put(key string, e *changes) {
+	if len(e.observed) == 0 {
+		return
+	}
+	if *p == nil || len(*p) >= maxPrepared {
+		*p = preparedObservations{}
+	}
+	(*p)[preparedTurn{key, xxhash.Sum64(e.after)}] = e.observed
+}
+
+func (p *preparedObservations) take(key string, state []byte) []Observation {
+	if len(*p) == 0 {
+		return nil
+	}
+	id := preparedTurn{key, xxhash.Sum64(state)}
+	defer delete(*p, id)
+	return (*p)[id]
+}
+
+// printLogged gives the test of a Local the lines that runs have logged in a batch.
+func (l *Local) printLogged(b *Batch) {
+	for _, o := range b.Observed {
+		logged, _ := o.(Logged)
+		for _, line := range logged.Lines {
+			words := []string{line.Level.String(), line.Message}
+			for a := range line.Attrs {
+				words = append(words, a.String())
+			}
+			l.print(fmt.Sprintf("%s %q: %s", b.p.Group.Kind, logged.Run, strings.Join(words, " ")))
+		}
+	}
+}
