@@ -80,6 +80,24 @@ func AttemptTimeout(d time.Duration) ActivityOption {
 	return ActivityOption{func(a *settings.Activity) { a.Timeout = d }}
 }
 
+// ProgressTimeout ends the context of an attempt that has neither saved progress nor emitted an event for d. So an
+// attempt that hangs fails long before its [AttemptTimeout], and is retried. The default, 0, means no such timeout.
+func ProgressTimeout(d time.Duration) ActivityOption {
+	return ActivityOption{func(a *settings.Activity) { a.ProgressTimeout = d }}
+}
+
+// Retry gives one start of an activity its own retry policy. It takes [MaxAttempts], [Backoff], [AttemptTimeout] and
+// [ProgressTimeout], which replace those of the activity's function. Any other option fails the turn, or parks the run.
+//
+//	workflow.Do(w, poll, job, ringactor.Retry(ringactor.MaxAttempts(3), ringactor.Backoff(time.Minute, time.Hour)))
+func Retry(options ...ActivityOption) WorkOption {
+	return turn.Retry(settings.NewPolicy(func(a *settings.Activity) {
+		for _, option := range options {
+			option.apply(a)
+		}
+	}))
+}
+
 // MaxAttempts ends an activity after so many failed attempts, with a [Failure] whose reason is
 // "attempts". They may have had effects. Those that a change of leader ends don't count. The default
 // is no limit.

@@ -3,6 +3,7 @@ package ringactor
 import (
 	"context"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/inspect"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
@@ -24,5 +25,11 @@ func InspectSaved(k Kind) *inspect.Saved { return inspect.NewSaved(k.settings) }
 
 // AsWorkflow is for package workflow, and apps don't need it.
 func AsWorkflow(w settings.Workflow) KindOption {
-	return func(k *Kind) { k.settings.Workflow, k.isBareWorkflow = w, true }
+	return func(k *Kind) {
+		k.settings.Workflow, k.isBareWorkflow = w, true
+		for _, start := range w.Starts {
+			k.settings.Plain.Messages[start.Request.FullName()] = start.Request
+			expose(func(e gateway.Exposed) gateway.Exposed { return e.WithMessage(start.Request, start.Answer) })(k)
+		}
+	}
 }

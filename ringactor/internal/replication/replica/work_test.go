@@ -91,3 +91,13 @@ func TestTheLayoutOfAnActivityKeepsItsFormat(t *testing.T) {
 		t.Errorf("the record reads as %v, and is written as %q", it, again)
 	}
 }
+
+func TestThePolicyOfAnActivityKeepsItsFormat(t *testing.T) {
+	const golden = "\x10\x03\x8a\x02\x0a\x08\x00\x10\x02\x18\x03\x20\x04\x28\x05"
+	it := &messages.Pending{}
+	fixture.Must(t, it.UnmarshalVT([]byte(golden)))
+	want := &messages.Policy{Attempts: new(int64(0)), TimeoutNs: 2, ProgressTimeoutNs: new(int64(3)), ShortestPauseNs: 4, LongestPauseNs: 5}
+	if again, _ := it.Rescheduled(0).MarshalVT(); !proto.Equal(it.GetPolicy(), want) || string(again) != golden {
+		t.Errorf("the record reads as %v, and is written as %q", it, again)
+	}
+}

@@ -46,6 +46,7 @@ type Running struct {
 	node     *Node
 	run      *crashes.Run
 	cancel   func()
+	pulse    pulse
 	owner    atomic.Pointer[actor.PID] // is told when the function returns
 	outcome  atomic.Pointer[turn.Outcome]
 	finished atomic.Bool
@@ -76,9 +77,15 @@ type traceCarrier interface {
 // permit, which may be nil, stays with the function until that returns. The attempt closes run, which may be nil too.
 func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Permit, run *crashes.Run) *Running {
 	system, it := ctx.ActorSystem(), attempt.Activity
-	timeout := attempt.Settings.Activity(it.GetMessage()).Timeout
-	a := &Running{Attempt: attempt, Overdue: actors.EnvOf(ctx).Boot() + Longest(timeout), node: n, run: run}
-	a.Send = func(ctx context.Context, report *protocol.Report) error { return a.send(ctx, system, report) }
+	env, activity := actors.EnvOf(ctx), attempt.Settings.ActivityFor(it)
+	timeout, now := activity.Timeout, env.Boot()
+	a := &Running{Attempt: attempt, Overdue: now + Longest(timeout), node: n, run: run}
+	a.pulse.timeout = activity.ProgressTimeout
+	a.pulse.last.Store(int64(now))
+	a.Send = func(ctx context.Context, report *protocol.Report) error {
+		defer a.pulse.report(env)()
+		return a.send(ctx, system, report)
+	}
 	a.owner.Store(ctx.Self())
 	n.open.Add(1)
 	carrier, traces := actors.Of(ctx).Tracer().(traceCarrier)
@@ -99,8 +106,14 @@ func (n *Node) Start(ctx actor.Context, attempt turn.Attempt, permit *limits.Per
 			system.Root.Send(a.owner.Load(), &Returned{a})
 		}()
 		outcome = turn.RunActivity(ctx, &a.Attempt)
+		if a.pulse.stalledAt.Load() != 0 {
+			outcome = outcome.Stalled(a.pulse.timeout)
+		}
 	})
 	permit.OnRevoke(a.cancel)
+	if a.pulse.timeout > 0 {
+		a.watchPulse(env)
+	}
 	return a
 }
 

@@ -111,6 +111,8 @@ func (k *keeper) Receive(ctx actor.Context) {
 	case *check:
 		k.alarm.Stop()
 		k.check(ctx)
+	case *checkPulse:
+		m.watchPulse(k.env)
 	case *Drain:
 		k.drain(ctx, m.Abandon)
 	}
@@ -168,7 +170,7 @@ func (k *keeper) report(ctx actor.Context, g *guest) {
 		return
 	}
 	report, outcome, sentAt := g.NewReport(), g.Outcome(), k.env.Boot()
-	if outcome == nil && sentAt >= g.Overdue {
+	if outcome == nil && g.IsOverdue(sentAt) {
 		outcome = &Overrun
 	}
 	if outcome != nil && g.IsCutOff() {

@@ -251,7 +251,7 @@ func (x *activities) check(ctx actor.Context) {
 		switch {
 		case a.running == nil && now >= a.leaseEnd:
 			x.release(a.activity.GetNumber())
-		case a.running != nil && now >= a.running.Overdue:
+		case a.running != nil && a.running.IsOverdue(now):
 			x.endAttempt(ctx, a, attempts.Overrun)
 		case x.serving && messages.Get(x.replica.State().Tx(), a.activity.GetNumber()) == nil: // by an entry whose outcome was unknown
 			x.close(a)

@@ -44,7 +44,7 @@ func (x *activities) takeStrays(m *protocol.Strays) {
 
 // Running implements turn.Attempts.
 func (x *activities) Running(it *messages.Pending) (r turn.Running) {
-	now, longest := x.env.Boot(), attempts.Longest(x.p.Settings.Activity(it.GetMessage()).Timeout)
+	now, longest := x.env.Boot(), attempts.Longest(x.p.Settings.ActivityFor(it).Timeout)
 	if it.GetNumber() <= x.strays.last {
 		r.StraysLeft = max(x.strays.since+longest-now, 0)
 	}

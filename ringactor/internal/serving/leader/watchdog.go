@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/coroutine"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -189,13 +190,15 @@ func (w *watchdog) stack() string {
 	for size := 1 << 20; ; size *= 4 {
 		all := make([]byte, size)
 		n := runtime.Stack(all, true)
+		var found []byte
+		var isWhole bool
 		for stack := range bytes.SplitSeq(all[:n], []byte("\n\n")) {
 			if bytes.Contains(stack, mark) {
-				return string(stack)
+				found, isWhole = coroutine.Follow(stack, all[:n])
 			}
 		}
-		if n < size || size >= maxStacksBytes {
-			return ""
+		if isWhole || n < size || size >= maxStacksBytes {
+			return string(found)
 		}
 	}
 }

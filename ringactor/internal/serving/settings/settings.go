@@ -77,7 +77,12 @@ type Workflow struct {
 	Private bool
 	// Describe replaces the types of the runtime by those of the app.
 	Describe func(*schema.Kind)
+	// Starts are exposed like methods, but have names that no method can have.
+	Starts []Exchange
 }
+
+// Exchange is the type of a request with that of its answer.
+type Exchange struct{ Request, Answer *plain.Type }
 
 // Uncompensated begins the error of Workflow.Resume for a run whose compensation has failed.
 const Uncompensated = "a compensation of the run has failed"
@@ -99,6 +104,8 @@ type Activity struct {
 	// Progress is set together with In. It is a function because DefineProgress may be called after Implement,
 	// and returns nil if the activity saves no typed progress.
 	Progress func() *plain.Type
+	// ProgressTimeout is the longest time between two reports of an attempt, or 0.
+	ProgressTimeout time.Duration
 }
 
 func (a Activity) hasNameOf(other Activity) bool {
@@ -195,7 +202,9 @@ func (s *Settings) Validate() error {
 		case a.Timeout < 0 || a.Attempts < 0 || a.Concurrency < 0 || a.Concurrency > MaxActivityConcurrency:
 			faults = append(faults, fmt.Errorf("the activity for %s has a timeout of %v, %d attempts and a concurrency of %d: want no negative value, and a concurrency up to %d",
 				a.Message.Descriptor().FullName(), a.Timeout, a.Attempts, a.Concurrency, MaxActivityConcurrency))
-		case a.Backoff != backoff.Policy{} && (a.Backoff.Min < time.Millisecond || a.Backoff.Max < a.Backoff.Min):
+		case a.ProgressTimeout < 0:
+			faults = append(faults, fmt.Errorf("the activity for %s has a progress timeout of %v: want no negative value", a.Message.Descriptor().FullName(), a.ProgressTimeout))
+		case !a.hasValidBackoff():
 			faults = append(faults, fmt.Errorf("the activity for %s has a backoff from %v to %v: want at least 1ms, and the shorter time first",
 				a.Message.Descriptor().FullName(), a.Backoff.Min, a.Backoff.Max))
 		}

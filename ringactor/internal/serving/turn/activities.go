@@ -29,6 +29,14 @@ type Outcome struct {
 	Lost     bool   // a test has discarded the outcome, so the attempt is repeated without counting
 }
 
+// Stalled returns the outcome of an attempt whose context was ended because it reported no progress.
+func (o Outcome) Stalled(timeout time.Duration) Outcome {
+	if o.Failed != nil && !o.Final {
+		o.Failed = protocol.Failedf(partition.CodeUnavailable, "the attempt has reported no progress for %v: %s", timeout, o.Failed.GetMessage())
+	}
+	return o
+}
+
 // RunActivity makes one attempt, and blocks for it. It runs all code of the application, and turns
 // a panic into a failure.
 func RunActivity(ctx context.Context, a *Attempt) Outcome {
@@ -93,7 +101,7 @@ func (ow openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) 
 		return false // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
 	}
 	message := orEmpty(o.Result)
-	activity := ow.p.Settings.Activity(it.GetMessage())
+	activity := ow.p.Settings.ActivityFor(it)
 	switch attempts := activity.Attempts; {
 	case o.Failed == nil:
 	case o.Final:

@@ -27,6 +27,7 @@ func (ow openWork) withOptions(it *messages.Pending, w *work) newWork {
 	}
 	w = cmp.Or(w, &work{})
 	it.Name, it.Tenant, it.Id = w.name, w.tenant, cmp.Or(w.id, it.GetId())
+	it.Policy = w.policy
 	a := &awaited.Awaited{Key: it.GetKey(), Name: w.name, OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey(), SinceMs: it.GetSinceMs()}
 	if w.timed {
 		a.DeadlineMs = ow.deadlineIn(w.timeout)

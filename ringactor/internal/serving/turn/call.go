@@ -179,6 +179,8 @@ func (b *Batch) checkTurn(turn *Turn) error {
 			Message: "messages, activities, events and named reminders need feature level 3: upgrade or remove all older nodes"}
 	case !b.hasWork() && (turn.deferred != nil || len(turn.sentWith)+len(turn.startedWith) > 0):
 		return needsLevelWork("Defer, CallWith and RunWith").AsError()
+	case turn.needsLevelRuns != "" && !b.hasLevelRuns():
+		return LacksLevelRuns(turn.needsLevelRuns)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package turn
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"strings"
 	"sync"
@@ -46,8 +47,12 @@ func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pend
 	l.countStart(k, it)
 	attempt := l.newAttempt(ctx, k, it)
 	var outcome Outcome
-	a := l.addAttempt(ctx, k, it, k.Settings.Activity(it.GetMessage()).Timeout, func(ctx context.Context) { outcome = RunActivity(ctx, attempt) })
+	a := l.addAttempt(ctx, k, it, k.Settings.ActivityFor(it).Timeout, func(ctx context.Context) { outcome = RunActivity(ctx, attempt) })
+	a.progressTimeout = k.Settings.ActivityFor(it).ProgressTimeout
 	a.conclude = func() {
+		if errors.Is(context.Cause(a.ctx), errStalled) {
+			outcome = outcome.Stalled(a.progressTimeout)
+		}
 		l.commit(k, func(b *Batch) {
 			b.Work.NoteLateReturn(it.GetKey(), attempt.LateReport(outcome))
 			if !outcome.Lost {
@@ -70,7 +75,7 @@ func (l *Local) attemptOf(it *messages.Pending) *localAttempt {
 
 func (r localRunner) Running(it *messages.Pending) Running {
 	if a := r.l.attemptOf(it); a != nil {
-		return Running{Left: a.kind.Settings.Activity(it.GetMessage()).Timeout}
+		return Running{Left: a.kind.Settings.ActivityFor(it).Timeout}
 	}
 	return Running{}
 }
@@ -86,6 +91,9 @@ func (l *Local) newAttempt(ctx context.Context, k *localKind, it *messages.Pendi
 		}
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if running := l.attemptOf(it); running != nil {
+			running.reportedMs = l.nowMs
 		}
 		if failed := l.Request(a.Kind, it.GetKey(), consensus.Pack(report), nil).GetFailed(); failed != nil {
 			return failed.AsError()

@@ -33,6 +33,19 @@ type localAttempt struct {
 	sleepCtx   context.Context // nil until it sleeps
 	wakeMs     int64
 	deadlineMs int64
+
+	progressTimeout time.Duration
+	reportedMs      int64
+}
+
+var errStalled = errors.New("the attempt has reported no progress")
+
+// stallsMs returns when the attempt's context ends unless it reports progress.
+func (a *localAttempt) stallsMs() int64 {
+	if a.progressTimeout == 0 {
+		return a.deadlineMs
+	}
+	return min(a.deadlineMs, a.reportedMs+a.progressTimeout.Milliseconds())
 }
 
 // timedContext reports a timeout in virtual time as package context would.
@@ -62,7 +75,7 @@ func AllowSleep(l *Local) (stop func()) {
 
 // addAttempt registers an attempt that is due at once.
 func (l *Local) addAttempt(ctx context.Context, k *localKind, it *messages.Pending, timeout time.Duration, work func(context.Context)) *localAttempt {
-	a := &localAttempt{kind: k, activity: it, conclude: func() {}, wakeMs: l.nowMs, deadlineMs: l.nowMs + timeout.Milliseconds()}
+	a := &localAttempt{kind: k, activity: it, conclude: func() {}, wakeMs: l.nowMs, reportedMs: l.nowMs, deadlineMs: l.nowMs + timeout.Milliseconds()}
 	a.ctx, a.cancel = context.WithCancelCause(ctx)
 	l.attempts = append(l.attempts, a)
 	if l.test.Sleep == nil {
@@ -110,13 +123,15 @@ func (a *localAttempt) dueMs(nowMs int64) int64 {
 	case a.ctx.Err() != nil:
 		return a.wakeMs
 	}
-	return min(a.wakeMs, a.deadlineMs)
+	return min(a.wakeMs, a.stallsMs())
 }
 
 // proceed runs an attempt until it sleeps or returns.
 func (l *Local) proceed(a *localAttempt) {
 	if a.sleepCtx != nil && l.nowMs >= a.deadlineMs {
 		a.cancel(context.DeadlineExceeded)
+	} else if a.sleepCtx != nil && l.nowMs >= a.stallsMs() {
+		a.cancel(errStalled)
 	}
 	sleeps := l.resumeUnlocked(a)
 	if !sleeps {

@@ -6,15 +6,29 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // This is what package workflow needs of a turn beyond its public methods.
 
 // HasLevelRuns reports whether a turn may store what entry.LevelRuns adds.
 func HasLevelRuns(t *Turn) bool { return t.batch.hasLevelRuns() }
+
+// RequireLevelRuns makes a turn fail below entry.LevelRuns. what names the feature that it has used.
+func RequireLevelRuns(t *Turn, what string) { t.needsLevelRuns = what }
+
+// LacksLevelRuns returns the error for a feature that is used below entry.LevelRuns.
+func LacksLevelRuns(what string) error {
+	return protocol.Failedf(partition.CodeUnavailable, "%s needs feature level %d: upgrade or remove all older nodes", what, entry.LevelRuns).AsError()
+}
+
+// Fail makes a turn fail when its handler returns.
+func Fail(t *Turn, why error) { t.fail("%v", why) }
 
 // RandomNumber returns one that is new in each evaluation of a turn.
 func RandomNumber(t *Turn) uint64 { return t.batch.p.Runner.RandomNumber() }
@@ -152,5 +166,12 @@ func Forget(t *Turn, name string) {
 		if a.Lingers() {
 			awaited.Table.Delete(TxOf(t), a.Position())
 		}
+	}
+}
+
+// Abandon stops waiting for the key's call with a name. The call is still delivered, and its answer is dropped.
+func Abandon(t *Turn, name string) {
+	for _, a := range slices.Collect(awaited.Named(TxOf(t), t.key, name)) {
+		awaited.Table.Delete(TxOf(t), a.Position())
 	}
 }

@@ -72,7 +72,7 @@ func (a testedAttempt) possibleFaults() []boundary.Sort {
 	if a.Test.Faults == nil {
 		return nil
 	}
-	activity := a.Settings.Activity(a.Activity.GetMessage())
+	activity := a.Settings.ActivityFor(a.Activity)
 	sorts := []boundary.Sort{boundary.LostResult, boundary.LateResult, boundary.TimedOut}
 	if activity.Limit == nil { // a limit also counts the attempts of former leaders
 		sorts = append(sorts, boundary.Overlap)
@@ -127,7 +127,7 @@ func (a testedAttempt) overlap(ctx context.Context) Outcome {
 	former := testedAttempt{new(*a.Attempt), a.actor, a.name}
 	former.Send = func(context.Context, *protocol.Report) error { return protocol.Superseded.AsError() }
 	var returned atomic.Bool
-	a.Test.Go(min(formerLeaderNotices, a.Settings.Activity(a.Activity.GetMessage()).Timeout), func(formerCtx context.Context) {
+	a.Test.Go(min(formerLeaderNotices, a.Settings.ActivityFor(a.Activity).Timeout), func(formerCtx context.Context) {
 		defer returned.Store(true)
 		a.tellFault("%s also runs on a former leader, so two attempts overlap", a.name)
 		former.call(formerCtx)

@@ -40,6 +40,7 @@ type Turn struct {
 	senderKind            string
 	senderKey             string
 	fault                 string // why the turn fails, whatever the handler returns
+	needsLevelRuns        string // see RequireLevelRuns
 
 	request  *Request             // nil for a turn of New
 	deferred *replies.OpenRequest // nil unless the handler has deferred its answer

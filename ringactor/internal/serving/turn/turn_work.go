@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
 )
 
 // Option configures a call or an activity.
@@ -20,6 +21,8 @@ type work struct {
 	timeout      time.Duration
 	timed        bool
 	cancelled    bool // by the turn that starts it
+	policy       *messages.Policy
+	badPolicy    error
 }
 
 // Named is ringactor.Named.
@@ -31,10 +34,20 @@ func Timeout(d time.Duration) Option { return Option{func(w *work) { w.timeout, 
 // Tenant is ringactor.Tenant.
 func Tenant(tenant string) Option { return Option{func(w *work) { w.tenant = tenant }} }
 
+// Retry is ringactor.Retry. It takes the results of settings.NewPolicy.
+func Retry(policy *messages.Policy, err error) Option {
+	return Option{func(w *work) { w.policy, w.badPolicy = policy, err }}
+}
+
+// HasPolicy reports whether one of the options is a [Retry].
+func HasPolicy(options []Option) bool { return len(options) > 0 && workWith(options).policy != nil }
+
 // CallWith implements durable.Turn.CallWith.
 func (t *Turn) CallWith(kind, key string, message proto.Message, options ...Option) {
 	if w := t.configure(&t.sentWith, len(t.sent), options); w.tenant != "" {
 		t.fail("a call to key %.100q has a tenant, which only activities have", key)
+	} else if w.policy != nil {
+		t.fail("a call to key %.100q has a retry policy, which only activities have", key)
 	}
 	t.sent = append(t.sent, Message{Kind: kind, Key: key, Message: t.given.now(message), Call: true})
 }
@@ -59,6 +72,12 @@ func (t *Turn) configure(all *map[int]*work, index int, options []Option) *work 
 	w := workWith(options)
 	t.checkName("name", w.name)
 	t.checkName("tenant", w.tenant)
+	if w.badPolicy != nil {
+		t.fail("%v", w.badPolicy)
+	}
+	if w.policy != nil {
+		RequireLevelRuns(t, "ringactor.Retry")
+	}
 	if *all == nil {
 		*all = map[int]*work{}
 	}
@@ -71,6 +90,8 @@ func CheckOptions(options []Option, ofCall bool) error {
 	t := &Turn{}
 	if w := t.configure(&t.sentWith, 0, options); ofCall && w.tenant != "" {
 		t.fail("a call has a tenant, which only activities have")
+	} else if ofCall && w.policy != nil {
+		t.fail("a call has a retry policy, which only activities have")
 	}
 	if t.fault != "" {
 		return errors.New(t.fault)

@@ -142,7 +142,9 @@ type Pending struct {
 	// lacked its function or couldn't read its input.
 	Misfits uint32 `protobuf:"varint,31,opt,name=misfits,proto3" json:"misfits,omitempty"`
 	// From feature level 5, in an activity over plain values: the plain.Layout of its input.
-	Layout        string `protobuf:"bytes,32,opt,name=layout,proto3" json:"layout,omitempty"`
+	Layout string `protobuf:"bytes,32,opt,name=layout,proto3" json:"layout,omitempty"`
+	// From feature level 5, in an activity that was started with its own retry policy.
+	Policy        *Policy `protobuf:"bytes,33,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,6 +389,92 @@ func (x *Pending) GetLayout() string {
 	return ""
 }
 
+func (x *Pending) GetPolicy() *Policy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+// Policy overrides the settings of an activity's function. A field that is not set leaves its setting alone.
+type Policy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 means no limit.
+	Attempts  *int64 `protobuf:"varint,1,opt,name=attempts,proto3,oneof" json:"attempts,omitempty"`
+	TimeoutNs int64  `protobuf:"varint,2,opt,name=timeout_ns,json=timeoutNs,proto3" json:"timeout_ns,omitempty"`
+	// 0 means no timeout.
+	ProgressTimeoutNs *int64 `protobuf:"varint,3,opt,name=progress_timeout_ns,json=progressTimeoutNs,proto3,oneof" json:"progress_timeout_ns,omitempty"`
+	ShortestPauseNs   int64  `protobuf:"varint,4,opt,name=shortest_pause_ns,json=shortestPauseNs,proto3" json:"shortest_pause_ns,omitempty"`
+	LongestPauseNs    int64  `protobuf:"varint,5,opt,name=longest_pause_ns,json=longestPauseNs,proto3" json:"longest_pause_ns,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Policy) Reset() {
+	*x = Policy{}
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Policy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Policy) ProtoMessage() {}
+
+func (x *Policy) ProtoReflect() protoreflect.Message {
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Policy.ProtoReflect.Descriptor instead.
+func (*Policy) Descriptor() ([]byte, []int) {
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Policy) GetAttempts() int64 {
+	if x != nil && x.Attempts != nil {
+		return *x.Attempts
+	}
+	return 0
+}
+
+func (x *Policy) GetTimeoutNs() int64 {
+	if x != nil {
+		return x.TimeoutNs
+	}
+	return 0
+}
+
+func (x *Policy) GetProgressTimeoutNs() int64 {
+	if x != nil && x.ProgressTimeoutNs != nil {
+		return *x.ProgressTimeoutNs
+	}
+	return 0
+}
+
+func (x *Policy) GetShortestPauseNs() int64 {
+	if x != nil {
+		return x.ShortestPauseNs
+	}
+	return 0
+}
+
+func (x *Policy) GetLongestPauseNs() int64 {
+	if x != nil {
+		return x.LongestPauseNs
+	}
+	return 0
+}
+
 // Stream is the position of the messages between this partition and another one.
 type Stream struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -410,7 +498,7 @@ type Stream struct {
 
 func (x *Stream) Reset() {
 	*x = Stream{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[1]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +510,7 @@ func (x *Stream) String() string {
 func (*Stream) ProtoMessage() {}
 
 func (x *Stream) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[1]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +523,7 @@ func (x *Stream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stream.ProtoReflect.Descriptor instead.
 func (*Stream) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{1}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Stream) GetKind() string {
@@ -501,7 +589,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[2]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +601,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[2]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +614,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{2}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Failure) GetMessage() *anypb.Any {
@@ -569,7 +657,7 @@ type Inquiry struct {
 
 func (x *Inquiry) Reset() {
 	*x = Inquiry{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[3]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +669,7 @@ func (x *Inquiry) String() string {
 func (*Inquiry) ProtoMessage() {}
 
 func (x *Inquiry) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[3]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +682,7 @@ func (x *Inquiry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inquiry.ProtoReflect.Descriptor instead.
 func (*Inquiry) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{3}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Inquiry) GetName() string {
@@ -622,7 +710,7 @@ type InquiryReply struct {
 
 func (x *InquiryReply) Reset() {
 	*x = InquiryReply{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[4]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -634,7 +722,7 @@ func (x *InquiryReply) String() string {
 func (*InquiryReply) ProtoMessage() {}
 
 func (x *InquiryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[4]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -647,7 +735,7 @@ func (x *InquiryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InquiryReply.ProtoReflect.Descriptor instead.
 func (*InquiryReply) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{4}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *InquiryReply) GetOpen() bool {
@@ -669,7 +757,7 @@ type Late struct {
 
 func (x *Late) Reset() {
 	*x = Late{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[5]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -681,7 +769,7 @@ func (x *Late) String() string {
 func (*Late) ProtoMessage() {}
 
 func (x *Late) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[5]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -694,7 +782,7 @@ func (x *Late) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Late.ProtoReflect.Descriptor instead.
 func (*Late) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{5}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Late) GetOutcome() *anypb.Any {
@@ -713,7 +801,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[6]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +813,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[6]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +826,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{6}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{7}
 }
 
 // Deliver carries the oldest messages of one epoch that a partition has for another one, and that
@@ -763,7 +851,7 @@ type Deliver struct {
 
 func (x *Deliver) Reset() {
 	*x = Deliver{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[7]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -775,7 +863,7 @@ func (x *Deliver) String() string {
 func (*Deliver) ProtoMessage() {}
 
 func (x *Deliver) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[7]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -788,7 +876,7 @@ func (x *Deliver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deliver.ProtoReflect.Descriptor instead.
 func (*Deliver) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{7}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Deliver) GetKind() string {
@@ -859,7 +947,7 @@ type Delivered struct {
 
 func (x *Delivered) Reset() {
 	*x = Delivered{}
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[8]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +959,7 @@ func (x *Delivered) String() string {
 func (*Delivered) ProtoMessage() {}
 
 func (x *Delivered) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[8]
+	mi := &file_ringactor_internal_sorts_messages_messages_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +972,7 @@ func (x *Delivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivered.ProtoReflect.Descriptor instead.
 func (*Delivered) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{8}
+	return file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Delivered) GetNumber() uint64 {
@@ -905,7 +993,7 @@ var File_ringactor_internal_sorts_messages_messages_proto protoreflect.FileDescr
 
 const file_ringactor_internal_sorts_messages_messages_proto_rawDesc = "" +
 	"\n" +
-	"0ringactor/internal/sorts/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a,ringactor/internal/sorts/epochs/epochs.proto\"\xc3\x06\n" +
+	"0ringactor/internal/sorts/messages/messages.proto\x12\x11rivven.effects.v1\x1a\x19google/protobuf/any.proto\x1a,ringactor/internal/sorts/epochs/epochs.proto\"\xf6\x06\n" +
 	"\aPending\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x05place\x18\x02 \x01(\x0e2\x18.rivven.effects.v1.PlaceR\x05place\x12\x10\n" +
@@ -941,7 +1029,17 @@ const file_ringactor_internal_sorts_messages_messages_proto_rawDesc = "" +
 	"locked_out\x18\x1d \x01(\bR\tlockedOut\x12\x15\n" +
 	"\x06is_hop\x18\x1e \x01(\bR\x05isHop\x12\x18\n" +
 	"\amisfits\x18\x1f \x01(\rR\amisfits\x12\x16\n" +
-	"\x06layout\x18  \x01(\tR\x06layout\"\xb8\x01\n" +
+	"\x06layout\x18  \x01(\tR\x06layout\x121\n" +
+	"\x06policy\x18! \x01(\v2\x19.rivven.effects.v1.PolicyR\x06policy\"\xf8\x01\n" +
+	"\x06Policy\x12\x1f\n" +
+	"\battempts\x18\x01 \x01(\x03H\x00R\battempts\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"timeout_ns\x18\x02 \x01(\x03R\ttimeoutNs\x123\n" +
+	"\x13progress_timeout_ns\x18\x03 \x01(\x03H\x01R\x11progressTimeoutNs\x88\x01\x01\x12*\n" +
+	"\x11shortest_pause_ns\x18\x04 \x01(\x03R\x0fshortestPauseNs\x12(\n" +
+	"\x10longest_pause_ns\x18\x05 \x01(\x03R\x0elongestPauseNsB\v\n" +
+	"\t_attemptsB\x16\n" +
+	"\x14_progress_timeout_ns\"\xb8\x01\n" +
 	"\x06Stream\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
@@ -995,35 +1093,37 @@ func file_ringactor_internal_sorts_messages_messages_proto_rawDescGZIP() []byte 
 }
 
 var file_ringactor_internal_sorts_messages_messages_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_internal_sorts_messages_messages_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_ringactor_internal_sorts_messages_messages_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_ringactor_internal_sorts_messages_messages_proto_goTypes = []any{
 	(Place)(0),           // 0: rivven.effects.v1.Place
 	(*Pending)(nil),      // 1: rivven.effects.v1.Pending
-	(*Stream)(nil),       // 2: rivven.effects.v1.Stream
-	(*Failure)(nil),      // 3: rivven.effects.v1.Failure
-	(*Inquiry)(nil),      // 4: rivven.effects.v1.Inquiry
-	(*InquiryReply)(nil), // 5: rivven.effects.v1.InquiryReply
-	(*Late)(nil),         // 6: rivven.effects.v1.Late
-	(*Gap)(nil),          // 7: rivven.effects.v1.Gap
-	(*Deliver)(nil),      // 8: rivven.effects.v1.Deliver
-	(*Delivered)(nil),    // 9: rivven.effects.v1.Delivered
-	(*anypb.Any)(nil),    // 10: google.protobuf.Any
-	(*epochs.Epoch)(nil), // 11: rivven.effects.v1.Epoch
+	(*Policy)(nil),       // 2: rivven.effects.v1.Policy
+	(*Stream)(nil),       // 3: rivven.effects.v1.Stream
+	(*Failure)(nil),      // 4: rivven.effects.v1.Failure
+	(*Inquiry)(nil),      // 5: rivven.effects.v1.Inquiry
+	(*InquiryReply)(nil), // 6: rivven.effects.v1.InquiryReply
+	(*Late)(nil),         // 7: rivven.effects.v1.Late
+	(*Gap)(nil),          // 8: rivven.effects.v1.Gap
+	(*Deliver)(nil),      // 9: rivven.effects.v1.Deliver
+	(*Delivered)(nil),    // 10: rivven.effects.v1.Delivered
+	(*anypb.Any)(nil),    // 11: google.protobuf.Any
+	(*epochs.Epoch)(nil), // 12: rivven.effects.v1.Epoch
 }
 var file_ringactor_internal_sorts_messages_messages_proto_depIdxs = []int32{
 	0,  // 0: rivven.effects.v1.Pending.place:type_name -> rivven.effects.v1.Place
-	10, // 1: rivven.effects.v1.Pending.message:type_name -> google.protobuf.Any
-	10, // 2: rivven.effects.v1.Failure.message:type_name -> google.protobuf.Any
-	10, // 3: rivven.effects.v1.Late.outcome:type_name -> google.protobuf.Any
-	11, // 4: rivven.effects.v1.Deliver.epoch:type_name -> rivven.effects.v1.Epoch
-	2,  // 5: rivven.effects.v1.Deliver.confirmed:type_name -> rivven.effects.v1.Stream
-	1,  // 6: rivven.effects.v1.Deliver.messages:type_name -> rivven.effects.v1.Pending
-	11, // 7: rivven.effects.v1.Deliver.history:type_name -> rivven.effects.v1.Epoch
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	11, // 1: rivven.effects.v1.Pending.message:type_name -> google.protobuf.Any
+	2,  // 2: rivven.effects.v1.Pending.policy:type_name -> rivven.effects.v1.Policy
+	11, // 3: rivven.effects.v1.Failure.message:type_name -> google.protobuf.Any
+	11, // 4: rivven.effects.v1.Late.outcome:type_name -> google.protobuf.Any
+	12, // 5: rivven.effects.v1.Deliver.epoch:type_name -> rivven.effects.v1.Epoch
+	3,  // 6: rivven.effects.v1.Deliver.confirmed:type_name -> rivven.effects.v1.Stream
+	1,  // 7: rivven.effects.v1.Deliver.messages:type_name -> rivven.effects.v1.Pending
+	12, // 8: rivven.effects.v1.Deliver.history:type_name -> rivven.effects.v1.Epoch
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_ringactor_internal_sorts_messages_messages_proto_init() }
@@ -1031,13 +1131,14 @@ func file_ringactor_internal_sorts_messages_messages_proto_init() {
 	if File_ringactor_internal_sorts_messages_messages_proto != nil {
 		return
 	}
+	file_ringactor_internal_sorts_messages_messages_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_sorts_messages_messages_proto_rawDesc), len(file_ringactor_internal_sorts_messages_messages_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

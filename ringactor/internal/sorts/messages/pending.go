@@ -202,6 +202,6 @@ func (x *Pending) Rescheduled(dueMs int64) *Pending {
 	it := x.Moved(x.GetPlace())
 	it.Number, it.Id, it.DueMs = x.GetNumber(), x.GetId(), dueMs
 	it.FirstNumber, it.Misfits, it.Layout = x.GetFirstNumber(), x.GetMisfits(), x.GetLayout()
-	it.Failures, it.Error, it.Tenant = x.GetFailures(), x.GetError(), x.GetTenant()
+	it.Failures, it.Error, it.Tenant, it.Policy = x.GetFailures(), x.GetError(), x.GetTenant(), x.GetPolicy()
 	return it
 }
