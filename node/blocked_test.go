@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 
@@ -118,4 +119,42 @@ func TestShutdownReturnsWhileAMachineBlocks(t *testing.T) {
 	}
 	close(release)
 	<-n.Done()
+}
+
+func TestABlockedBranchIsReportedWithItsStack(t *testing.T) {
+	await.Medium(t)
+	t.Parallel()
+	release := make(chan struct{})
+	flow := workflow.Define("stuck", func(w *workflow.Run, _ int) (int, error) {
+		return workflow.Go(w, func(w *workflow.Run) (int, error) {
+			return workflow.Go(w, func(*workflow.Run) (int, error) {
+				waitInHandler(release)
+				return 1, nil
+			}).Get()
+		}).Get()
+	})
+	n := newFleet(t, 1).start(0, node.WithKinds(flow.Kind))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := flow.Execute(ctx, n, "a", 0)
+		ended <- err
+	}()
+	until(t, "the status shows where the branch blocks", time.Minute, func() error {
+		res, err := n.System().Root.RequestFuture(n.System().NewLocalPID(actors.NameNode), &node.GetDiagnosis{}, time.Minute).Result()
+		if err != nil {
+			return err
+		}
+		for _, f := range res.(*client.Diagnosis).Findings {
+			if f.Cause == client.CauseHandlerBlocked && strings.Contains(f.Message, "waitInHandler (blocked_test.go:") {
+				return nil
+			}
+		}
+		return fmt.Errorf("got %+v", res)
+	})
+	close(release)
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
 }

@@ -28,16 +28,18 @@ type join struct {
 	// Origin identifies the parent's step.
 	Origin int64
 	// Unique refuses a run that another step has started.
-	Unique bool
+	Unique  bool
+	Options terms
 }
 
 type purpose string
 
 const (
-	toStart  purpose = "start"  // the only one that starts a run
-	toRejoin purpose = "rejoin" // after the call or its answer was lost
-	toRetry  purpose = "retry"
-	toSettle purpose = "settle" // asks for an empty report once the run has ended, and its work no longer lingers
+	toStart   purpose = "start"  // the only one that starts a run
+	toRejoin  purpose = "rejoin" // after the call or its answer was lost
+	toRetry   purpose = "retry"
+	toConfirm purpose = "confirm" // asks for an empty report at once
+	toSettle  purpose = "settle"  // asks for an empty report once the run has ended, and its work no longer lingers
 )
 
 type report struct {
@@ -60,7 +62,7 @@ const settlePrefix = "settle/"
 func (j *journal) startChild(s freshStep, isNewWork bool) {
 	name, token := j.workName(s.number), j.token(s.step)
 	input, _ := encodeInput(s.message) // the replay has checked it
-	m := join{Purpose: toStart, Input: input, Origin: seedFrom(binary.BigEndian.Uint64(token[:])), Unique: j.d.uniqueChildren}
+	m := join{Purpose: toStart, Input: input, Origin: seedFrom(binary.BigEndian.Uint64(token[:])), Unique: j.d.uniqueChildren, Options: s.terms}
 	if !isNewWork {
 		turn.Forget(inner(j.t), name)
 		m.Purpose = toRetry
@@ -89,13 +91,26 @@ func askToSettle(t *ringactor.Turn) {
 
 // The child's side.
 
-func (j *journal) onJoin(m join) proto.Message {
-	if m.Purpose == toSettle {
+func (j *journal) onJoin(m join) (proto.Message, error) {
+	switch {
+	case m.Purpose == toConfirm:
+		return report{}.message(), nil
+	case m.Purpose == toSettle:
 		if !j.isSettled() {
 			j.Settlers = append(j.Settlers, j.t.Defer())
 		}
-		return report{}.message()
+		return report{}.message(), nil
+	case m.Purpose == toStart && m.Options.ReuseID && j.Origin != m.Origin:
+		if err := j.vacate(); err != nil {
+			return nil, err
+		}
 	}
+	j.terms = m.Options
+	return j.adopt(m), nil
+}
+
+// adopt makes the run the child of the turn's sender.
+func (j *journal) adopt(m join) proto.Message {
 	exists := j.Phase != ""
 	isOwn := exists && j.Origin == m.Origin
 	reused := exists && !isOwn && (m.Purpose == toStart || j.Origin != 0)

@@ -8,6 +8,8 @@ import (
 	"iter"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -85,25 +87,33 @@ type Handle[Out any] struct {
 	result, unshared *ringactor.Method[state, nothing, Out]
 	n                ringactor.Node
 	id               string
+	start            *start
 }
 
-func (h Handle[Out]) target() (*definition, ringactor.Node, string) { return h.d, h.n, h.id }
+func (h Handle[Out]) target() address { return address{h.d, h.n, h.id, h.start} }
 
 // Run returns the handle of a run, whether or not that exists.
 func (w *Workflow[In, Out]) Run(n ringactor.Node, id string) Handle[Out] {
-	return Handle[Out]{w.definition, w.shared, w.result, n, id}
+	return Handle[Out]{w.definition, w.shared, w.result, n, id, w.orStart}
 }
 
 // Start starts a run, and returns once that is stored. The id has 1 to 1,024 bytes of UTF-8. A run starts
 // only once: another Start with the same id and input does nothing, and one with another input fails with
 // [ErrConflict].
 func (w *Workflow[In, Out]) Start(ctx context.Context, n ringactor.Node, id string, in In) (Handle[Out], error) {
-	_, err := w.begin.Request(ctx, n, id, in)
+	_, err := ringactor.Request[proto.Message](ctx, n, w.kind.Kind, id, w.startMessage(in))
 	return w.Run(n, id), asError(err)
 }
 
-// Execute is [Workflow.Start] and then [Handle.Result], in one request.
-func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id string, in In) (Out, error) {
+// Execute is [Workflow.Start] and then [Handle.Result], in one request unless the run has options.
+func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id string, in In) (none Out, _ error) {
+	if w.options.terms != (terms{}) {
+		run, err := w.Start(ctx, n, id, in)
+		if err != nil {
+			return none, err
+		}
+		return run.Result(ctx)
+	}
 	out, err := w.execute.Request(ctx, n, id, in)
 	if mayGoOn(err) {
 		return w.Run(n, id).Result(ctx)
@@ -166,8 +176,9 @@ func (h Handle[Out]) Cancel(ctx context.Context) error { return h.command(ctx, h
 func (h Handle[Out]) Kill(ctx context.Context) error { return h.command(ctx, h.d.kill) }
 
 // Retry takes the steps again that have failed at the end of a failed run, and lets the run go on from there.
-// A step after whose failure the run has taken others, such as compensations, is never taken again. A failed
-// child is retried in the same way. If compensations have failed, Retry repeats those instead.
+// A step after whose failure the run has taken others, such as compensations, is never taken again, unless
+// those were the independent steps of other branches. A failed child is retried in the same way.
+// If compensations have failed, Retry repeats those instead.
 //
 // A step that may have taken effect keeps its identity: an activity has the same id, and the run waits for the
 // same call or child. Where that is no longer possible, Retry is refused with the reason "not_retryable".

@@ -18,7 +18,7 @@ import (
 // A step whose outcome is unknown may have had its effect. To undo that, too, add the compensation before the
 // step. For other steps, use [Future.Compensate].
 func (w *Run) Compensate(undo func()) {
-	w.enter()
+	w.act()
 	if c := w.current; c != nil {
 		c.added++
 		if c.added <= c.addedEarlier {
@@ -33,6 +33,7 @@ func (w *Run) Compensate(undo func()) {
 // with the reason "bad_result", whose result is the zero value. It returns f.
 func (f Future[T]) Compensate(undo func(result T)) Future[T] {
 	w := f.f.run
+	f.f.isCompensated = true
 	w.Compensate(func() {
 		final := *f.f
 		if a := w.journal.lateSuccess(f.f, len(w.taken)); a != nil {
@@ -109,6 +110,7 @@ type undoStep struct {
 
 // compensate runs all compensations, and returns the errors of their steps.
 func (w *Run) compensate() (failures error) {
+	w.settleDetached()
 	w.compensating, w.interrupted = true, false
 	for failed := w.undoAll(); len(failed) > 0 && w.mark(step{Sort: Patch, Name: retryMarker}, false); failed = w.undoAll() {
 		slices.Reverse(failed)
@@ -144,8 +146,12 @@ func (w *Run) undoAll() (failed []*compensation) {
 // steps, and so needs no entry in the journal.
 func (w *Run) holdBack() {
 	w.stage = compensating
+	if w.journal.hasConcluded() {
+		return
+	}
 	if len(w.taken) >= len(w.journal.steps) && w.journal.lingers() {
 		w.stage = holding
+		w.showReader()
 		w.suspend()
 	}
 }
@@ -212,6 +218,6 @@ func (w *Run) retake(earlier undoStep, what work) undoStep {
 		s.Round = w.round
 		w.start(number, s, what)
 	}
-	w.taken[number] = &future{run: w, asked: earlier.asked, step: number, retaken: true}
+	w.taken[number] = &future{run: w, asked: earlier.asked, step: number, retaken: true, policy: earlier.policy}
 	return undoStep{w.taken[number], what}
 }

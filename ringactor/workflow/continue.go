@@ -23,9 +23,15 @@ const (
 //
 // You can add this to a function that has open runs, because the answer is false wherever a run has already
 // taken further steps. A run that is parked at its limit gets the room to reach the call again.
+//
+// The answer is false while the handler of an update is open. From 1,000 steps, 1,000 signals or 4 MiB on, new updates
+// fail with ringactor.ErrBusy until the open ones have finished their steps, and handlers that only wait no longer count.
 func (w *Run) ShouldContinue() bool {
 	w.enter()
 	w.asksToContinue = true
+	if w.handlersDelayContinue() {
+		return false
+	}
 	if !w.isToldToContinue {
 		isLong := max(len(w.taken), w.read) >= longJournal || w.usedBytes >= longJournalBytes
 		// The key tells the calls between two steps apart.

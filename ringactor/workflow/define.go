@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
@@ -27,10 +29,14 @@ type definition struct {
 	functions map[int]function // by version
 	version   int
 	retention time.Duration
-	signals   map[string]*plain.Type
+	timeoutMs int64
 	exposed   bool
 	input     plain.Form    // of the newest version
 	types     []typedSource // under their names in a schema
+
+	signals, queries, updates map[string]*operation
+	starts                    map[protoreflect.FullName]*operation // by the name of their withStart
+	startWithOptions          *plain.Type
 
 	uniqueChildren bool
 	checkResult    func(result []byte) error
@@ -55,6 +61,9 @@ type Workflow[In, Out any] struct {
 	execute *ringactor.Method[state, In, Out]
 	result  *ringactor.Method[state, nothing, Out]
 	shared  *ringactor.Method[state, nothing, Out] // result, for callers that share a request id
+
+	options startOptions
+	orStart *start
 }
 
 // Option configures a workflow.
@@ -113,6 +122,11 @@ func overJSON[In, Out any](f func(*Run, In) (Out, error)) function {
 		}
 		w.expect(inputSource, plain.For[In]())
 		w.checkValue(inputSource, plain.For[In](), input)
+		if delay := w.journal.DelayMs; delay > 0 {
+			if err := w.Sleep(time.Duration(delay) * time.Millisecond); err != nil {
+				return nil, err
+			}
+		}
 		out, err := f(w, in)
 		if err != nil {
 			return nil, err
@@ -143,6 +157,9 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 		return resultOf[Out](run, result)
 	}
 	begin := func(t *ringactor.Turn, run *state) error {
+		if d.timeoutMs > 0 && run.Phase == "" {
+			turn.RequireLevelRuns(inner(t), "RunTimeout")
+		}
 		return d.open(t, run).begin(turn.EncodedMessageOf(inner(t)), 0).orNil() // a newer program may have sent fields that a later leader will need
 	}
 	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) { return nothing{}, begin(t, run) })
@@ -186,7 +203,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	}
 	d.input = plain.For[In]()
 	addVersion(d, d.version, f)
-	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{Resume: plain.Name(name, resumeName), Private: !d.exposed, Describe: d.describeTo}))
+	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{Resume: plain.Name(name, resumeName), Private: !d.exposed, Describe: d.describeTo, Starts: d.declareStarts()}))
 	return w
 }
 
@@ -206,7 +223,8 @@ func newDefinition(name string) *definition {
 	k := ringactor.Define[state](name)
 	d := &definition{
 		kind: k, steps: ringactor.DefineItems[uint64, step](k, stepsName), arrivals: ringactor.DefineItems[uint64, arrival](k, arrivalsName),
-		functions: map[int]function{}, version: 1, retention: DefaultRetention, signals: map[string]*plain.Type{},
+		functions: map[int]function{}, version: 1, retention: DefaultRetention,
+		signals: map[string]*operation{}, queries: map[string]*operation{}, updates: map[string]*operation{}, starts: map[protoreflect.FullName]*operation{},
 		start: plain.NewType(plain.Name(name, startName), nil), indexes: indexRuns(k),
 	}
 	command := func(name string, obey func(*journal) error) *ringactor.Method[state, nothing, nothing] {

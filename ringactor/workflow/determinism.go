@@ -99,7 +99,7 @@ func (j *journal) checkInputs(w *Run) {
 	for _, number := range changed {
 		s := j.steps[number]
 		_, hasMoved := slices.BinarySearch(moved, number)
-		isSameBuild := j.Build != 0 && j.Build == j.build() && number >= j.BuildSince
+		isSameBuild := j.wasTakenByThisBuild(number)
 		isNewChange := !slices.Contains(j.Changed, s.Name)
 		comesBack := func(other *Run) bool { return number < len(other.inputs) && other.inputs[number] == s.Input }
 		switch {
@@ -118,6 +118,10 @@ func (j *journal) checkInputs(w *Run) {
 			j.Changed = append(j.Changed, s.Name)
 		}
 	}
+}
+
+func (j *journal) wasTakenByThisBuild(step int) bool {
+	return j.Build != 0 && j.Build == j.build() && step >= j.BuildSince
 }
 
 func movedText(s step) string {

@@ -16,7 +16,7 @@
 // what has arrived for it. Whenever something arrives, the function runs again from the top, takes all
 // earlier results from the journal, and stops at the first one that is missing. So a run that waits takes
 // no memory, and the function must be deterministic: it takes the time and random numbers from its [Run],
-// starts no goroutine, ranges over no map, and does everything else in steps.
+// uses [Go] instead of goroutines, ranges over no map, and does everything else in steps.
 //
 // docs/workflows.md is the manual.
 package workflow

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -63,7 +64,16 @@ const (
 	purged       = "purged"
 	dropped      = "dropped"
 	notRetryable = "not_retryable"
+	notReady     = "not_ready"
+	ended        = "ended"
+	unfinished   = "unfinished"
+	tooLarge     = "too_large"
 )
+
+// busy refuses a request for now. The runtime tries a key's message again.
+func busy(why string) error {
+	return &ringactor.Error{Code: partition.CodeBusy, Message: why + ", so this had no effect: try again later"}
+}
 
 // isFailure reports whether the error of a step, which may be nil, means that it has not succeeded.
 func isFailure(e *Error) bool { return e != nil && e.Reason != badResult }

@@ -8,16 +8,22 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
-// future is the outcome of a step, or a signal, that may not have come yet.
+// future is the outcome of a step or a branch, a signal or a condition, that may not have come yet.
 type future struct {
 	run     *Run
-	asked   step // zero for a signal
+	asked   step // zero if it is no step
 	step    int  // -1 if it was not taken
 	revoked bool // the function has cancelled it
 	retaken bool // by a later round of its compensation
 	// distribute gives the steps of a transaction their results, in place of a value.
 	distribute func(value []byte) error
 
+	child         *definition
+	policy        childPolicy
+	isCompensated bool
+
+	branch      *branch
+	condition   func() bool
 	signal      string
 	cancelledAt int // as order
 
@@ -40,12 +46,18 @@ func (f *future) resolve(value []byte, err *Error) {
 
 func (f *future) hasFailed() bool { return isFailure(f.err) }
 
+// isWork reports whether a future is that of a step other than a timer.
+func (f *future) isWork() bool { return f.asked.Sort != "" && f.asked.Sort != Timer }
+
 // readyAt returns the order that a future has or would get now, and 0 if it has to wait.
 func (f *future) readyAt() int {
 	if f.done {
 		return f.order
 	}
-	if f.signal == "" {
+	if f.condition != nil && f.condition() {
+		return f.run.resolved + 1
+	}
+	if f.signal == "" || f.run.continues { // a branch leaves the signals to the next generation
 		return 0
 	}
 	if i := f.oldest(); i >= 0 {
@@ -68,6 +80,9 @@ func earliest(futures []*future) int {
 // reveal is called when the function learns that a future is ready. A signal counts as read from then on.
 func (f *future) reveal() {
 	f.seen = true
+	if f.condition != nil {
+		f.resolve(nil, nil)
+	}
 	if !f.done {
 		f.takeSignal()
 	}
@@ -75,9 +90,13 @@ func (f *future) reveal() {
 
 func (f *future) cancel() {
 	w := f.run
-	w.enter()
+	w.act()
 	switch {
-	case f.done || f.revoked || f.cancelledAt != 0 || f.asked.Sort == Called:
+	case f.done || f.revoked || f.cancelledAt != 0 || f.asked.Sort == Called || f.asked.Sort == Wait:
+	case f.branch != nil:
+		f.branch.cancel()
+	case f.condition != nil:
+		f.resolve(nil, ErrCancelled)
 	case f.signal != "":
 		w.resolved++
 		f.cancelledAt = w.resolved
@@ -91,17 +110,26 @@ func (f *future) cancel() {
 	}
 }
 
-// Future is the result of a step, or the next signal. The step runs whether or not the function waits for it.
+// Future is the result of a step or a branch, or the next signal. The step runs whether or not the function waits for it.
 type Future[T any] struct{ f *future }
 
-// Get waits for the result. Its error is an *[Error]. If the run is cancelled meanwhile, Get returns
+// Get waits for the result. The error of a step is an *[Error]. If the run is cancelled meanwhile, Get returns
 // [ErrCancelled] at once; a second Get waits for what has become of the step.
 func (f Future[T]) Get() (value T, _ error) {
-	w := f.f.run
-	if _, err := w.wait(f.f); err != nil {
+	if _, err := f.f.run.wait(f.f); err != nil {
 		return value, err
 	}
+	return f.result()
+}
+
+// result is Get for a future that is ready.
+func (f Future[T]) result() (value T, _ error) {
+	w := f.f.run
 	f.f.reveal()
+	if b := f.f.branch; b != nil {
+		value, _ = b.result.(T)
+		return value, b.err
+	}
 	if f.f.err != nil {
 		return value, f.f.err
 	}
@@ -116,7 +144,7 @@ func (f Future[T]) Get() (value T, _ error) {
 	return value, nil
 }
 
-// Cancel ends a timer or the wait for a signal, and asks an activity or a child to end. Get then returns
+// Cancel ends a timer or the wait for a signal, and asks an activity, a child or a branch to end. Get then returns
 // [ErrCancelled], unless the result was quicker. A call to a key can't be cancelled. A signal that the
 // function has not read stays for a later wait.
 func (f Future[T]) Cancel() { f.f.cancel() }
@@ -153,6 +181,9 @@ func All[T any](w *Run, futures ...Future[T]) (results []T, err error) {
 				taken.returnSignal()
 			}
 			return nil, err
+		}
+		if f.f.condition != nil {
+			f.f.reveal()
 		}
 		if !f.f.done && f.f.oldest() >= 0 {
 			f.f.takeSignal()

@@ -25,12 +25,17 @@ func (j *journal) issue(s freshStep) {
 	j.tellStep(&s)
 	since := j.Arrivals
 	switch name := j.workName(s.number); {
-	case s.Sort == Timer && s.Lost:
+	case s.Sort == Timer && (s.Lost || s.isFixed):
 		j.setTimer(name, s.due.Sub(j.t.Time()))
 	case s.Sort == Timer:
 		j.setTimer(name, s.delay)
 	case s.Sort == Cancellation:
 		j.revoke(s.target)
+	case s.Sort == Updated:
+		s.Error = s.result.err.shortened(shownBytes)
+		j.answerUpdate(s.target, s.result)
+	case s.Sort == Wait:
+		j.Waits = append(j.Waits, s.number)
 	case s.Sort == Child:
 		s.Joins = !isNewWork && j.isUpgraded
 		j.startChild(s, isNewWork)
@@ -63,6 +68,9 @@ func (j *journal) identify(s *freshStep, isNew bool) {
 	if s.Sort == Child && s.Key == "" {
 		token := j.token(identity)
 		s.Key = fmt.Sprintf("%s/%x", cut(j.id, maxIDPrefix), token[:8])
+	}
+	if s.Child > 0 {
+		s.Key = j.steps[s.Child-1].Key
 	}
 	j.Bytes += len(s.Key)
 	if !j.isUpgraded {

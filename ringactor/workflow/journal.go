@@ -82,6 +82,12 @@ type state struct {
 	// Layouts lists, by source, the types that may have written the values in the journal. See layouts.go.
 	Layouts map[string][]plain.Layout
 
+	// DelayMs is the time of the timer that comes before the function.
+	DelayMs  int64
+	Deadline *deadline
+	Updates  []openUpdate
+	Waits    []int // the open steps of AwaitStop
+
 	UnreadSignals map[string]int
 	Notes         []string
 
@@ -93,6 +99,19 @@ type state struct {
 
 func (s *state) wasCancelled() bool { return s.Cancelled || s.CancelledBefore }
 func (s *state) needsUndoing() bool { return s.NotUndone != nil && !s.GivenUp }
+
+// deadline is the timeout of a run.
+type deadline struct {
+	TimeoutMs, AtMs int64
+	Passed          bool // and has cancelled the run
+}
+
+// openUpdate is an update whose caller waits for its handler.
+type openUpdate struct {
+	Arrival  int
+	Token    string
+	isOfTurn bool `json:"-"` // so it needs no token yet
+}
 
 // stage says what an open run does after its function has returned. It is empty before that.
 type stage string
@@ -144,12 +163,17 @@ type step struct {
 	Since, Round int
 	// Joins says that an earlier call may have started the child. Reused says that something else has.
 	Joins, Reused bool
+	Policy        childPolicy
+	// Child is set in a call that goes to a child, whatever its id. It is the number of the child's step, plus 1.
+	Child int
+	// Error is that of an update's handler, whose caller may have left.
+	Error *Error
 }
 
 // matches reports whether a step in the journal is the one that the function asks for. A child that is asked
 // for without an id keeps the id that it has.
 func (s step) matches(asked step) bool {
-	return s.Sort == asked.Sort && s.Name == asked.Name && (s.Key == asked.Key || s.Sort == Child && asked.Key == "")
+	return s.Sort == asked.Sort && s.Name == asked.Name && s.Child == asked.Child && (s.Key == asked.Key || asked.Key == "" && (s.Sort == Child || s.Child > 0))
 }
 
 // The names of the patches that this package records itself.
@@ -162,7 +186,7 @@ const (
 type arrival struct {
 	Sort   arrivalSort
 	Step   int    // of an outcome
-	Signal string // the name
+	Signal string // the name, also of an update
 	Value  plain.Encoded
 	Error  *Error
 	AtMs   int64
@@ -170,6 +194,12 @@ type arrival struct {
 	Steps int
 	// From feature level 5. Refused says that a step has had no effect, and AfterEnd that the run had ended.
 	Refused, AfterEnd bool
+	// Queued says that a signal came before the function had seen the previous arrival, so Poll may look ahead to it.
+	Queued bool
+}
+
+func (a arrival) isRetryable() bool {
+	return a.Sort == outcome && a.Error != nil && !a.Error.Is(ErrCancelled)
 }
 
 type arrivalSort string
@@ -178,6 +208,7 @@ const (
 	started   arrivalSort = "start" // always the first one
 	outcome   arrivalSort = "outcome"
 	signalled arrivalSort = "signal"
+	updated   arrivalSort = "update"
 	cancelled arrivalSort = "cancel"
 	retried   arrivalSort = "retried" // a failure that no longer counts
 	late      arrivalSort = "late"    // the outcome of a step that was given up
@@ -240,6 +271,12 @@ type journal struct {
 	arrivals []arrival
 	// isUpgraded says that all nodes have feature level 5.
 	isUpgraded bool
+
+	terms  terms   // for the run that the turn starts
+	reader *reader // see inspect
+	// ownResult is that of the turn's own update, and answeredBytes the size of all such results in the turn.
+	ownResult     *updateResult
+	answeredBytes int
 }
 
 func (d *definition) open(t *ringactor.Turn, run *state) *journal {
@@ -265,6 +302,7 @@ func (j *journal) putArrival(number int, a arrival) {
 func (j *journal) add(a arrival) {
 	j.load()
 	a.AtMs, a.Steps = j.t.Time().UnixMilli(), j.Steps
+	a.Queued = a.Sort == signalled && j.isUpgraded && j.Consumed < j.Arrivals
 	j.arrivals = append(j.arrivals, a)
 	j.putArrival(j.Arrivals, a)
 	j.Arrivals, j.Bytes, j.Cancelled = j.Arrivals+1, j.Bytes+a.size(), j.Cancelled || a.Sort == cancelled

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
+	"reflect"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -31,5 +32,30 @@ func TestTheSecondRulesKeepTheirFormat(t *testing.T) {
 	j, first := &journal{d: newDefinition("flow"), id: "a", state: &all.Run}, all.Run.FirstSteps[0]
 	if id, hash := j.activityID(freshStep{step: first}), hashOf([]byte(`"charge"`)); id != "f79219aa-2910-4aa3-94c0-a3e6ff93d10d" || hash != first.Input {
 		t.Errorf("the first activity now has the id %s and the input %d", id, hash)
+	}
+}
+
+// testdata/composing.json is golden data with the fields for updates, options of starts, and waits.
+func TestComposedRunsKeepTheirFormat(t *testing.T) {
+	type stored struct {
+		Run   state
+		Joins []join
+		Start start
+	}
+	want := stored{
+		Run: state{
+			FirstSteps:    []step{{Sort: Child, Policy: bound}, {Sort: Child, Policy: detached}, {Sort: Called, Name: startedName, Child: 2}, {Sort: Wait}, {Sort: Updated, Error: &Error{Reason: unfinished}}},
+			FirstArrivals: []arrival{{Sort: signalled, Queued: true}, {Sort: updated}},
+			DelayMs:       1, Deadline: &deadline{2, 3, true}, Updates: []openUpdate{{Arrival: 1, Token: "t"}}, Waits: []int{3},
+		},
+		Joins: []join{{Purpose: toConfirm}, {Options: terms{DelayMs: 1}}},
+		Start: start{Input: plain.Encoded("1"), Value: plain.Encoded("2"), Options: terms{1, 2, true}},
+	}
+	golden, err := os.ReadFile("testdata/composing.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := plain.For[stored]().Decode(golden); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("it now reads as %+v: %v", got, err)
 	}
 }

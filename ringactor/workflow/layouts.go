@@ -17,6 +17,7 @@ const (
 	inputSource  = "$input"
 	resultSource = "$result"
 	signalSource = "$signal." // and the name
+	updateSource = "$update."
 )
 
 const (

@@ -27,6 +27,9 @@ const (
 	// answers that one turn gives.
 	maxCallers     = 256
 	maxAnswerBytes = 1 << 20
+	// maxBranches and maxUpdates bound those that are open. Each takes a coroutine in every replay.
+	maxBranches = 1000
+	maxUpdates  = 256
 	// maxValue bounds the JSON of an input or a result.
 	maxValue = 512 << 10
 	// maxFreshBytes bounds the inputs of the steps that a run takes without waiting in between.
@@ -58,7 +61,7 @@ func (w *Run) checkRoom(s step) {
 		steps, bytes = steps+reserve, bytes+reserveBytes
 	}
 	switch taken := len(w.taken) - w.revoked; {
-	case s.Sort == Cancellation:
+	case s.Sort == Cancellation || s.Sort == Updated:
 	case taken >= maxAllSteps:
 		w.park("the run has reached its limit of %d steps, compensations included: deploy a function that needs fewer, or end the run with Kill", maxAllSteps)
 	case w.compensating || s.Sort == Patch || w.sawCancel && taken < steps+maxSteps:
@@ -77,7 +80,7 @@ func (w *Run) checked(s freshStep) []byte {
 		err = fmt.Errorf("the input of %s can't be stored: %w", s.step, err)
 	case len(encoded) > maxValue || w.freshBytes > maxFreshBytes:
 		err = fmt.Errorf("the input of %s has %d bytes: allowed are %d, and %d for all steps between two waits", s.step, len(encoded), maxValue, maxFreshBytes)
-	case s.Sort == Called && s.Key == "" || len(s.Key) > durable.MaxKey || !utf8.ValidString(s.Key):
+	case s.Sort == Called && s.Key == "" && s.Child == 0 || len(s.Key) > durable.MaxKey || !utf8.ValidString(s.Key):
 		err = fmt.Errorf("%s has the key %.100q: want 1 to %d bytes of UTF-8", s.step, s.Key, durable.MaxKey)
 	case len(s.options) > 0:
 		err = turn.CheckOptions(s.options, s.Sort == Called)
@@ -102,7 +105,7 @@ func (w *Run) skips() bool {
 	switch cuts := w.journal.Cuts; {
 	case w.compensating:
 		return false
-	case w.skipped > 0 && w.interrupted:
+	case w.skipped > 0 && *w.interruption():
 		w.abandoned = w.skipped == maxSteps
 	case w.cuts < len(cuts) && len(w.taken) >= cuts[w.cuts]:
 		w.cuts, w.abandoned = w.cuts+1, w.sawCancel

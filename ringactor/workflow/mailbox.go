@@ -29,14 +29,20 @@ func (w *Run) receiveSignal(a arrival) {
 	w.matchEagerly()
 }
 
-func (w *Run) expectSignal(name string) *future {
+func (w *Run) addReceiver(f *future) {
 	w.taking.Lock()
 	defer w.taking.Unlock()
-	w.enter()
-	f := &future{run: w, signal: name}
+	w.act()
 	w.receivers = append(w.receivers, f)
+	w.own(f)
 	w.matchEagerly()
-	return f
+}
+
+// receiveQueued consumes the signals that were in the journal already when the function first got this far.
+func (w *Run) receiveQueued() {
+	for !w.isAtEnd() && w.journal.arrivals[w.consumed].Queued {
+		w.receive(w.consume())
+	}
 }
 
 func (w *Run) cancelReceivers() {
@@ -83,6 +89,10 @@ func (f *future) asSignal() arrival {
 // checkSignals is called for a wait that suspends the function. It reports signals that can never come, and
 // parks the run if nothing else can end the wait. An upgrade parks no run, though.
 func (w *Run) checkSignals(futures []*future) {
+	futures = slices.Clip(futures)
+	for _, b := range w.live {
+		futures = append(futures, b.waitsFor...)
+	}
 	var hopeless []string
 	for _, f := range futures {
 		if f.signal != "" && w.journal.d.signals[f.signal] == nil {

@@ -28,16 +28,20 @@ func (j *journal) onCancel() error {
 	if obeys, err := j.obeys(); !obeys {
 		return err
 	}
+	j.cancel()
+	return nil
+}
+
+func (j *journal) cancel() {
 	wasStranded := j.takeUpStranded()
 	if j.Cancelled && !wasStranded {
-		return nil
+		return
 	}
 	if !j.Cancelled {
 		j.add(arrival{Sort: cancelled})
 	}
 	turn.Urge(inner(j.t))
 	j.advance()
-	return nil
 }
 
 func (j *journal) onKill() error {
@@ -52,7 +56,7 @@ func (j *journal) onKill() error {
 	j.load()
 	for number, a := range j.outcomes() {
 		switch s := j.steps[number]; {
-		case a != nil:
+		case a != nil || s.Policy == detached:
 		case s.Sort == Activity:
 			j.revoke(number)
 		case s.Sort == Child:
@@ -86,6 +90,7 @@ func (j *journal) onRetry() error {
 		return err
 	}
 	j.t.CancelReminders()
+	j.Deadline.restart(j.t.Time())
 	j.Phase, j.Failure, j.NotUndone, j.GivenUp = Running, nil, nil, false
 	j.Ended, j.Lifetime = time.Time{}, max(j.t.Time().UnixMilli(), j.Lifetime+1)
 	j.advance()
@@ -97,9 +102,7 @@ func (j *journal) failedToUndo() []*future {
 	if !j.isUpgraded || j.Phase != Failed && j.Phase != Cancelled {
 		return nil
 	}
-	ended := *j
-	ended.t = nil // so that nothing holds the replay back
-	return j.d.replay(&ended).notUndone
+	return j.d.replay(j).notUndone
 }
 
 func (j *journal) retryCompensations(failed []*future) error {
@@ -107,6 +110,7 @@ func (j *journal) retryCompensations(failed []*future) error {
 	if !slices.ContainsFunc(failed, func(f *future) bool { return f.step < 0 || j.canRepeat(f.step, open) }) {
 		return j.cannotRepeat(failed[0].step)
 	}
+	j.rejoinDetached()
 	j.steps, j.Steps = append(j.steps, step{}), j.Steps+1
 	j.putStep(j.Steps-1, step{Sort: Patch, Name: retryMarker})
 	return nil
@@ -117,8 +121,10 @@ func (j *journal) retryCompensations(failed []*future) error {
 func (j *journal) retrySteps() error {
 	var failures []int
 	open := turn.WorkOf(inner(j.t))
+	from := j.sinceLastUpdate()
+	ofBranches := j.failuresOfBranches(from)
 	for i, a := range j.arrivals {
-		if j.Phase == Failed && a.Sort == outcome && a.Error != nil && !a.Error.Is(ErrCancelled) && a.Steps == j.Steps {
+		if j.Phase == Failed && i >= from && a.isRetryable() && (a.Steps == j.Steps || slices.Contains(ofBranches, i)) {
 			if !j.canRepeat(a.Step, open) {
 				return j.cannotRepeat(a.Step)
 			}
@@ -128,6 +134,7 @@ func (j *journal) retrySteps() error {
 	if len(failures) == 0 {
 		return ringactor.Refuse(notRetryable, "the run is %s: only one that has failed, and has taken no step after a failed one, can be retried", j.Phase)
 	}
+	j.rejoinDetached()
 	for _, i := range failures {
 		a := j.arrivals[i]
 		a.Sort, j.Consumed = retried, min(j.Consumed, i)
@@ -141,6 +148,16 @@ func (j *journal) retrySteps() error {
 	return nil
 }
 
+// sinceLastUpdate returns the number of the first arrival that no validator has seen.
+func (j *journal) sinceLastUpdate() int {
+	for i, a := range slices.Backward(j.arrivals) {
+		if a.Sort == updated {
+			return i + 1
+		}
+	}
+	return 0
+}
+
 func (j *journal) cannotRepeat(number int) error {
 	return ringactor.Refuse(notRetryable, "step %d, %s, may have taken effect, and taking it again could repeat that: find out what it has done, and start a new run for the rest",
 		number, j.steps[number])
@@ -149,7 +166,7 @@ func (j *journal) cannotRepeat(number int) error {
 // openSteps returns the steps that wait for an outcome.
 func (j *journal) openSteps() (open []int) {
 	for number, a := range j.outcomes() {
-		if sort := j.steps[number].Sort; a == nil && sort != Patch && sort != Cancellation && (sort != Timer || !j.hasCancelled(number)) {
+		if sort := j.steps[number].Sort; a == nil && sort != Patch && sort != Cancellation && sort != Updated && (sort != Timer || !j.hasCancelled(number)) {
 			open = append(open, number)
 		}
 	}
@@ -172,7 +189,7 @@ func (j *journal) stranded() []int {
 	}
 	return slices.DeleteFunc(j.openSteps(), func(number int) bool {
 		s, name := j.steps[number], j.workName(number)
-		return s.Again || isOpen[name] || s.Sort == Timer && turn.HasReminder(inner(j.t), name)
+		return s.Again || s.Sort == Wait || isOpen[name] || s.Sort == Timer && turn.HasReminder(inner(j.t), name)
 	})
 }
 

@@ -24,7 +24,7 @@ type news struct {
 	isDropped bool
 }
 
-// onOther gets the messages that are no methods: the outcomes of steps, the timers, and the joins of parents.
+// onOther gets the messages that are no methods: the outcomes of steps, the timers, and the runtime's own.
 func (d *definition) onOther(t *ringactor.Turn, run *state, message proto.Message) (proto.Message, error) {
 	j := d.open(t, run)
 	if text, isJoin := joinType.TextOf(message); isJoin {
@@ -33,16 +33,26 @@ func (d *definition) onOther(t *ringactor.Turn, run *state, message proto.Messag
 			return nil, err
 		}
 		j.isUpgraded = true // the parent has seen the level
-		return j.onJoin(m), nil
+		return j.onJoin(m)
+	}
+	if op := d.starts[proto.MessageName(message)]; op != nil {
+		return j.onStart(op)
+	}
+	if _, isCancel := cancelType.TextOf(message); isCancel {
+		return nil, j.onCancelFrom()
 	}
 	n, err := newsIn(t, message)
 	if err != nil || j.Phase == "" {
 		return nil, err
 	}
+	if n.name == deadlineName {
+		j.onDeadline()
+		return nil, nil
+	}
 	if n.report.Lingers || n.cutOff && strings.HasPrefix(n.name, settlePrefix) {
 		askToSettle(t)
 	}
-	advances := j.Stage == holding
+	advances := j.Stage == holding || len(j.Waits) > 0
 	if number, isCurrent := j.stepOf(n.name); isCurrent && number < j.Steps {
 		advances = j.takeNews(number, n) || advances
 	} else {
@@ -110,7 +120,7 @@ func (j *journal) takeNews(number int, n news) bool {
 		s.Again, s.Lost = true, true
 		j.putStep(number, s)
 		return true
-	case s.Sort == Child && n.isDropped && j.isUpgraded: // the child goes on
+	case s.Sort == Child && n.isDropped && j.isUpgraded && s.Policy != detached: // the child goes on
 		askToSettle(j.t)
 	case s.Joins && n.report.Refused && a.Error.Reason == lost:
 		a.Error = j.withEarlierCause(number, a.Error)
@@ -152,7 +162,7 @@ func (j *journal) fitted(a arrival) arrival {
 func (j *journal) remindChild(number int) {
 	switch s := j.steps[number]; {
 	case s.Sort != Child:
-	case j.Phase == Killed:
+	case j.Phase == Killed && s.Policy != detached:
 		j.commandChild(s, killName)
 	case j.hasCancelled(number):
 		j.commandChild(s, cancelName)

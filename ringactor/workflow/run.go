@@ -34,6 +34,13 @@ type Run struct {
 	mailbox
 	undoing
 	allowance
+	branching
+
+	responders  map[string]responder
+	handling    int     // updates
+	reader      *reader // nil unless the replay is for a query or a validator
+	inCondition bool
+	continues   bool // the function has returned the error of Continue
 
 	// sawCancel says that the cancellation is among the consumed arrivals. interrupted is set from then
 	// until the next wait has returned it.
@@ -75,7 +82,7 @@ type function func(w *Run, input []byte) (result []byte, err error)
 
 // replay runs a function as far as a journal lets it. It has no effect.
 func replay(f function, j *journal) *Run {
-	w := &Run{journal: j, patches: map[string]bool{}}
+	w := &Run{journal: j, reader: j.reader, patches: map[string]bool{}}
 	w.source.Seed(xxhash.Sum64String(j.id), uint64(j.Generation)) //nolint:gosec // any bits will do
 	w.guard(func() { w.conclude(f(w, w.consume().Value)) })
 	if w.abandoned {
@@ -94,19 +101,24 @@ func replay(f function, j *journal) *Run {
 // outcome is lost.
 func (w *Run) conclude(result []byte, err error) {
 	w.enter()
+	next, continues := errors.AsType[*continuation](err)
+	w.stage, w.continues = settling, continues
+	w.finishBranches()
 	w.cancelReceivers()
-	w.stage = settling
+	w.cancelBoundChildren()
 	w.settle(w.taken)
 	if len(result) > maxValue {
 		result, err = nil, w.parkUnlessCancelled("the result has %d bytes, allowed are %d", len(result), maxValue)
 	}
 	w.noteUnheeded()
-	if next, continues := errors.AsType[*continuation](err); continues {
+	w.noteUnheededBranches()
+	if continues {
 		w.next = next
 	} else if err != nil {
 		w.failure = newError(ringactor.RefusalReason(err), errors.Join(err, w.compensate()).Error())
 	}
 	w.ended, w.result = true, result
+	w.showReader()
 }
 
 // noteUnheeded makes sure that somebody can see the failures that the function has never asked for.
@@ -118,11 +130,11 @@ func (w *Run) noteUnheeded() {
 	}
 }
 
-// settle waits for steps, except for timers.
+// settle waits for steps, except for timers and detached children.
 func (w *Run) settle(steps []*future) {
 	w.enter()
 	for _, f := range steps {
-		for f.asked.Sort != Timer && !f.done {
+		for f.asked.Sort != Timer && f.policy != detached && !f.done {
 			w.receive(w.consume())
 		}
 	}
@@ -133,6 +145,7 @@ func (w *Run) settle(steps []*future) {
 func (w *Run) consume() arrival {
 	w.enter()
 	if w.isAtEnd() {
+		w.showReader()
 		w.suspend()
 	}
 	a := w.journal.arrivals[w.consumed]
@@ -152,18 +165,25 @@ func (w *Run) receive(a arrival) {
 		w.taken[a.Step].resolve(a.Value, a.Error)
 	case signalled:
 		w.receiveSignal(a)
+	case updated:
+		w.receiveUpdate(a)
 	case cancelled:
 		w.sawCancel = true
 		if !w.compensating {
 			w.cancelAll()
 			w.interrupted = true
+			for _, b := range w.live {
+				b.interrupted = true
+			}
 		}
 	}
 }
 
 func (w *Run) cancelAll() {
 	for _, f := range slices.Clone(w.taken) {
-		f.cancel()
+		if f.policy != detached {
+			f.cancel()
+		}
 	}
 	w.cancelReceivers()
 }
@@ -171,18 +191,27 @@ func (w *Run) cancelAll() {
 // wait returns the index of the future that was ready first, once there is one. It returns ErrCancelled as
 // soon as the run is cancelled.
 func (w *Run) wait(futures ...*future) (first int, _ error) {
-	w.enter()
-	for first = earliest(futures); first < 0 && !w.interrupted; first = earliest(futures) {
-		if w.isAtEnd() {
-			if !isReplaying() {
-				return first, w.refuseForeignWait()
-			}
-			w.checkSignals(futures)
+	w.act()
+	interrupted, othersWait := w.interruption(), len(w.live) == 0
+	for first = earliest(futures); first < 0 && !*interrupted; first = earliest(futures) {
+		if (w.isAtEnd() || len(w.live) > 0) && !isReplaying() {
+			return first, w.refuseForeignWait()
 		}
-		w.receive(w.consume())
+		if w.running != nil {
+			w.yield(futures)
+			continue
+		}
+		if othersWait {
+			if w.isAtEnd() {
+				w.checkSignals(futures)
+			}
+			w.receive(w.consume())
+		}
+		w.runBranches()
+		othersWait = true
 	}
-	if w.interrupted {
-		w.interrupted = false
+	if *interrupted {
+		*interrupted = false
 		return first, ErrCancelled
 	}
 	return first, nil
@@ -207,14 +236,16 @@ func (w *Run) Rand() *rand.Rand {
 	return w.random
 }
 
-// Cancelled reports whether a cancellation has reached the function, also before a [Continue]. Only one wait
-// returns [ErrCancelled], so ask this after a step whose error you ignore:
+// Cancelled reports whether a cancellation has reached the function, also before a [Continue], or the branch that
+// asks. Only one wait returns [ErrCancelled], so ask this after a step whose error you ignore:
 //
 //	_, _ = workflow.Do(w, recommend, o).Get()
 //	if w.Cancelled() {
 //		return Receipt{}, workflow.ErrCancelled
 //	}
-func (w *Run) Cancelled() bool { return w.sawCancel || w.journal.CancelledBefore }
+func (w *Run) Cancelled() bool {
+	return w.sawCancel || w.journal.CancelledBefore || w.running != nil && w.running.cancelled
+}
 
 // SetStatus sets the text that callers see in [Status], of up to 2 KiB.
 func (w *Run) SetStatus(text string) {

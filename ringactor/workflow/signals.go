@@ -3,11 +3,7 @@ package workflow
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -28,61 +24,86 @@ func DefineSignal[T any](name string) Signal[T] { return Signal[T]{name} }
 type AnySignal interface{ addTo(*definition) }
 
 func (s Signal[T]) addTo(d *definition) {
-	ringactor.Handle(d.kind, s.name, func(t *ringactor.Turn, run *state, _ T) (nothing, error) {
-		j := d.open(t, run)
-		j.remember(signalSource+s.name, plain.For[T]())
-		return nothing{}, j.signal(s.name)
-	}).Expose()
+	d.signals[s.name] = addOperation[T, nothing](d, s.name, func(j *journal, name string, value []byte) ([]byte, error) {
+		j.remember(signalSource+name, plain.For[T]())
+		return nil, j.signal(name, value)
+	})
 	d.types = append(d.types, typedSource{s.name, plain.For[T]()})
-	d.signals[s.name] = plain.NewType(plain.Name(d.kind.Name, s.name), plain.For[T]())
 }
 
-// checkType refuses a signal that only shares its name with the one that the workflow lists.
-func (s Signal[T]) checkType(d *definition) error {
-	if listed, own := d.signals[s.name], plain.For[T](); listed != nil && plain.Conflict(own, listed.Form) {
-		return fmt.Errorf("the signal %s is used with a %v, but workflow %q lists it with a %v: give each signal its own name", s.name, own.GoType(), d.kind.Name, listed.Form.GoType())
-	}
-	return nil
-}
-
-// Target is a [Handle] of any workflow.
-type Target interface {
-	target() (*definition, ringactor.Node, string)
+func (s Signal[T]) in(d *definition) (*operation, error) {
+	return findOperation[T, nothing](d, d.signals, "signal", s.name)
 }
 
 // Send gives a run the signal, and returns once that is stored. It fails with ringactor.ErrNotFound if the
 // run doesn't exist, and with the reason "ended" if it has ended. With a request id it can be repeated.
+// [Workflow.OrStart] starts the run if necessary.
 func (s Signal[T]) Send(ctx context.Context, run Target, value T, options ...ringactor.RequestOption) error {
-	d, n, id := run.target()
-	t := d.signals[s.name]
-	if t == nil {
-		return fmt.Errorf("%w: workflow %q takes no signal %s; it takes %q", ringactor.ErrInvalid, d.kind.Name, s.name, slices.Sorted(maps.Keys(d.signals)))
-	}
-	if err := s.checkType(d); err != nil {
+	to := run.target()
+	op, err := s.in(to.d)
+	if err != nil {
 		return fmt.Errorf("%w: %w", ringactor.ErrInvalid, err)
 	}
-	_, err := ringactor.Request[proto.Message](ctx, n, d.kind.Kind, id, t.Of(plain.For[T]().Encode(&value)), options...)
+	_, err = request[nothing](ctx, to, op, messageFor(to, op, value), options...)
 	return err
 }
 
 // Next returns a future for the next signal. It takes the oldest unread one when the function gets its value, or when
 // [First] names it. Until then the signal stays for any other wait.
 func (s Signal[T]) Next(w *Run) Future[T] {
+	next := s.newFuture(w)
+	w.addReceiver(next.f)
+	return next
+}
+
+func (s Signal[T]) newFuture(w *Run) Future[T] {
+	w.act()
 	w.expect(signalSource+s.name, plain.For[T]())
-	next := w.expectSignal(s.name)
-	if err := s.checkType(w.journal.d); err != nil && w.journal.Rules > firstRules {
+	if listed, err := s.in(w.journal.d); listed != nil && err != nil && w.journal.Rules > firstRules {
 		w.park("%v", err)
 	}
-	return Future[T]{next}
+	return Future[T]{&future{run: w, signal: s.name}}
+}
+
+// Poll returns the oldest unread signal, or false if there is none. It never waits, and is no step. Further signals
+// arrive only while the function waits, so use it to take those that have piled up, for example before you return.
+func (s Signal[T]) Poll(w *Run) (value T, ok bool) {
+	next := s.newFuture(w)
+	if listed, err := s.in(w.journal.d); listed == nil {
+		w.mistakes = append(w.mistakes, err.Error())
+	}
+	if next.f.readyAt() == 0 {
+		w.receiveQueued()
+	}
+	if next.f.readyAt() == 0 {
+		return value, false
+	}
+	value, _ = next.result() // only a cancelled future has an error
+	return value, true
+}
+
+// ReceiveUntil waits for the next signal, or fails with [ErrTimeout] at a deadline. If that has passed, it still
+// returns a signal that has arrived.
+func (s Signal[T]) ReceiveUntil(w *Run, deadline time.Time) (T, error) {
+	w.act()
+	w.receiveQueued()
+	next := s.Next(w)
+	if next.f.readyAt() != 0 {
+		return next.Get()
+	}
+	return s.race(w, next, w.At(deadline), "by "+deadline.UTC().Format(time.RFC3339))
 }
 
 // Receive waits for the next signal, or fails with [ErrTimeout]. A timeout of 0 waits for ever.
-func (s Signal[T]) Receive(w *Run, timeout time.Duration) (none T, _ error) {
+func (s Signal[T]) Receive(w *Run, timeout time.Duration) (T, error) {
 	next := s.Next(w)
 	if next.f.readyAt() != 0 || timeout == 0 {
 		return next.Get()
 	}
-	timer := w.After(timeout)
+	return s.race(w, next, w.After(timeout), "within "+timeout.String())
+}
+
+func (s Signal[T]) race(w *Run, next Future[T], timer Future[struct{}], when string) (none T, _ error) {
 	first, err := First(w, next, timer)
 	next.Cancel()
 	timer.Cancel()
@@ -90,7 +111,7 @@ func (s Signal[T]) Receive(w *Run, timeout time.Duration) (none T, _ error) {
 	case err != nil:
 		return none, err
 	case first == 1:
-		return none, newError(ErrTimeout.Reason, fmt.Sprintf("the signal %s has not come within %v", s.name, timeout)).withoutSentinel()
+		return none, newError(ErrTimeout.Reason, fmt.Sprintf("the signal %s has not come %s", s.name, when)).withoutSentinel()
 	}
 	return next.Get()
 }

@@ -100,6 +100,9 @@ func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []St
 	for number, a := range j.outcomes() {
 		s, attempts := j.steps[number], failing[j.workName(number)]
 		shown := Step{Sort: s.Sort, Name: s.Name, Key: shortened(s.Key, textBytes), Reused: s.Reused, Attempts: attempts.Attempts, LastError: shortened(attempts.Error, errorBytes)}
+		if s.Sort == Updated {
+			shown.Key, shown.Error = "", s.Error.shortened(errorBytes)
+		}
 		if a != nil {
 			shown.Ended, shown.Result, shown.Error = time.UnixMilli(a.AtMs).UTC(), shortened(string(a.Value), textBytes), a.Error.shortened(errorBytes)
 		} else if s.Sort == Timer && j.hasCancelled(number) {

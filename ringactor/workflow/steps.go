@@ -22,10 +22,12 @@ const (
 	Timer        StepSort = "timer"
 	Patch        StepSort = "patch"
 	Cancellation StepSort = "cancellation" // of the step whose number is its name
+	Wait         StepSort = "wait"         // for the work of such a step to stop
+	Updated      StepSort = "update"       // the end of an update's handler
 )
 
 func (s step) String() string {
-	if s.Key != "" {
+	if s.Key != "" && s.Sort != Updated {
 		return fmt.Sprintf("the %s %s for %.100q", s.Sort, s.Name, s.Key)
 	}
 	return strings.TrimSpace(fmt.Sprintf("the %s %s", s.Sort, s.Name))
@@ -33,7 +35,7 @@ func (s step) String() string {
 
 // Do starts an activity. The workflow's kind needs its function: see ringactor.TypedActivity.Implement. It
 // is tried again until it has a result, is refused, or has used up its attempts. The options are
-// ringactor.Timeout and ringactor.Tenant.
+// ringactor.Timeout, ringactor.Retry and ringactor.Tenant.
 func Do[In, Out any](w *Run, activity *ringactor.TypedActivity[In, Out], in In, options ...ringactor.WorkOption) Future[Out] {
 	return takeFor[Out](w, step{Sort: Activity, Name: activity.Name()}, work{input: func() proto.Message { return activity.Message(in) }, options: options})
 }
@@ -46,17 +48,29 @@ func Call[S, In, Out any](w *Run, method *ringactor.Method[S, In, Out], key stri
 }
 
 // Start starts a run of another workflow as a child, which is cancelled, killed and retried with this one.
+// This run ends only after the child, unless [Workflow.Using] says otherwise.
 //
 // With an empty id, the child gets one that is unique to this step. If you choose the id, a run with the same id
 // and input counts as the same run: the step then does no new work, but gets that run's result. [Step] says so, and
 // [UniqueChildren] makes it an error.
 func Start[In, Out any](w *Run, child *Workflow[In, Out], id string, in In) Future[Out] {
-	return takeFor[Out](w, step{Sort: Child, Name: child.Name, Key: id}, work{input: func() proto.Message { return child.execute.Message(in) }})
+	what := work{input: func() proto.Message { return child.execute.Message(in) }, startOptions: child.options}
+	started := takeFor[Out](w, step{Sort: Child, Name: child.Name, Key: id}, what)
+	started.f.child = child.definition
+	if started.f.policy == detached {
+		w.confirmStart(started.f)
+	}
+	return started
 }
 
 // After returns a future that is done after d. The time during which the cluster is down counts.
 func (w *Run) After(d time.Duration) Future[struct{}] {
 	return Future[struct{}]{w.take(step{Sort: Timer}, work{delay: d, due: w.now.Add(d)})}
+}
+
+// At returns a future that is done at a time, or at once if that has passed.
+func (w *Run) At(t time.Time) Future[struct{}] {
+	return Future[struct{}]{w.take(step{Sort: Timer}, work{delay: t.Sub(w.now), due: t, isFixed: true})}
 }
 
 // timerType is that of a timer's reminder, which has the name of its step.

@@ -17,15 +17,21 @@ type suspension struct{}
 func (w *Run) guard(call func()) {
 	w.stopped.Store(false)
 	defer func() {
-		w.taking.Lock()
-		defer w.taking.Unlock()
-		if fault := recover(); fault != nil && !w.stopped.Load() {
-			w.problem = fmt.Sprintf("the function panicked before step %d: %v", len(w.taken), fault)
-			w.journal.test().Recovered(boundary.Actor{Kind: w.journal.d.kind.Name, Key: w.journal.id}, w.problem)
-		}
-		w.stopped.Store(true)
+		w.noteFault(recover())
+		w.stopBranches()
 	}()
 	call()
+}
+
+// noteFault stops the replay. It gets what a deferred function has recovered from the function or a branch, or nil.
+func (w *Run) noteFault(fault any) {
+	w.taking.Lock()
+	defer w.taking.Unlock()
+	if fault != nil && !w.stopped.Load() {
+		w.problem = fmt.Sprintf("the function panicked before step %d: %v", len(w.taken), fault)
+		w.journal.test().Recovered(boundary.Actor{Kind: w.journal.d.kind.Name, Key: w.journal.id}, w.problem)
+	}
+	w.stopped.Store(true)
 }
 
 func (w *Run) suspend() {
@@ -54,9 +60,20 @@ func (w *Run) enter() {
 	if w.stopped.Load() {
 		w.suspend()
 	}
+	if w.reader != nil && w.reader.isReading {
+		w.refuseEffect()
+	}
 }
 
-var errForeignWait = newError("", "the function waits on another goroutine: start all steps on its own one, and then wait for them with All or First")
+// act is enter for what a condition must not do.
+func (w *Run) act() {
+	w.enter()
+	if w.inCondition {
+		w.park("a condition of Await or When takes a step or waits, but may only read variables")
+	}
+}
+
+var errForeignWait = newError("", "the function waits on another goroutine: use workflow.Go instead, or start several steps and wait for them with All or First")
 
 // refuseForeignWait lets a goroutine return as after any error, because the function may be waiting for it.
 func (w *Run) refuseForeignWait() error {

@@ -17,10 +17,15 @@ type work struct {
 	input   func() proto.Message // nil if the step has none
 	options []ringactor.WorkOption
 
-	delay time.Duration // of a timer
-	due   time.Time
+	delay   time.Duration // of a timer
+	due     time.Time
+	isFixed bool // it ends at due even if it is set late
 
-	target int // the step that a cancellation is for
+	target int // the step that a cancellation is for, or the arrival of an update
+	result *updateResult
+
+	startOptions        // of a child
+	feature      string // names what the step needs feature level 5 for, if it does
 }
 
 // freshStep is a step that this replay asks the turn to start, for the first time or again.
@@ -34,7 +39,7 @@ type freshStep struct {
 
 // take takes a step that the function asks for.
 func (w *Run) take(s step, what work) *future {
-	w.enter()
+	w.act()
 	if w.skips() {
 		return w.refused(s, ErrCancelled)
 	}
@@ -61,7 +66,9 @@ func (w *Run) record(s step, what work) *future {
 	switch {
 	case number >= len(known):
 		w.checkRoom(s)
-		hash = w.start(number, s, what)
+		fresh := s
+		fresh.Policy = what.policy
+		hash = w.start(number, fresh, what)
 	case !known[number].matches(s):
 		w.park("the journal has %s as step %d, but the function asks for %s", known[number], number, s)
 	case known[number].Again:
@@ -70,7 +77,11 @@ func (w *Run) record(s step, what work) *future {
 		encoded, _ := encodeInput(what.input()) // one that can't be encoded has changed, too
 		hash = hashOf(encoded)
 	}
-	f := &future{run: w, asked: s, step: number}
+	f := &future{run: w, asked: s, step: number, policy: what.policy}
+	if number < len(known) {
+		f.policy = known[number].Policy
+	}
+	w.own(f)
 	w.taken, w.inputs = append(w.taken, f), append(w.inputs, hash)
 	return f
 }
@@ -78,6 +89,7 @@ func (w *Run) record(s step, what work) *future {
 // start adds a step to the verdict, and returns the hash of its input.
 func (w *Run) start(number int, s step, what work) uint32 {
 	fresh := freshStep{step: s, work: what, number: number}
+	w.checkLevel(what)
 	if what.input != nil {
 		fresh.message = what.input()
 		fresh.hash = hashOf(w.checked(fresh))
@@ -89,6 +101,19 @@ func (w *Run) start(number int, s step, what work) uint32 {
 	}
 	w.fresh = append(w.fresh, fresh)
 	return fresh.hash
+}
+
+// checkLevel parks the run until all nodes know what a step needs.
+func (w *Run) checkLevel(what work) {
+	switch {
+	case w.journal.isUpgraded:
+	case what.feature != "":
+		w.park("%v", turn.LacksLevelRuns(what.feature))
+	case what.startOptions != startOptions{}:
+		w.park("%v", turn.LacksLevelRuns("a child with options"))
+	case turn.HasPolicy(what.options):
+		w.park("%v", turn.LacksLevelRuns("ringactor.Retry"))
+	}
 }
 
 func encodeInput(input proto.Message) ([]byte, error) {

@@ -16,25 +16,46 @@ import (
 
 // These are the turns of a run's key. Each adds what has arrived to the journal, and advances the run.
 
+// notFound is a refusal for a key, whose message would otherwise be tried again and hold up its later ones.
 func (j *journal) notFound() error {
-	return &ringactor.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("workflow %q has no run %.100q", j.d.kind.Name, j.id)}
+	text := fmt.Sprintf("workflow %q has no run %.100q", j.d.kind.Name, j.id)
+	if senderOf(j.t) != "" {
+		return newError("not_found", text)
+	}
+	return &ringactor.Error{Code: partition.CodeNotFound, Message: text}
 }
 
 // begin starts the run, unless it exists with the same input. origin is 0 unless a parent's step starts it.
 func (j *journal) begin(input []byte, origin int64) *Error {
-	switch hash := xxhash.Sum64(input); {
-	case j.Cron != "" || j.Phase != "" && j.First != hash:
-		return ErrConflict
-	case j.Phase != "":
+	if j.Phase != "" && j.First == xxhash.Sum64(input) {
 		return nil
-	case len(input) > maxValue:
-		return newError("too_large", fmt.Sprintf("the input has %d bytes, allowed are %d", len(input), maxValue))
-	default:
-		now := j.t.Time()
-		j.First, j.Started, j.Lifetime, j.Origin, j.Seed = hash, now.UTC(), now.UnixMilli(), origin, origin
-		j.restart(now.UnixMilli(), input, nil)
+	}
+	if err := j.create(input, origin); err != nil {
+		return err
 	}
 	j.advance()
+	return nil
+}
+
+// create stores a new run, and doesn't call its function yet.
+func (j *journal) create(input []byte, origin int64) *Error {
+	switch {
+	case j.Cron != "" || j.Phase != "":
+		return ErrConflict
+	case len(input) > maxValue:
+		return newError(tooLarge, fmt.Sprintf("the input has %d bytes, allowed are %d", len(input), maxValue))
+	}
+	now := j.t.Time()
+	if last := max(j.Generation, j.Lifetime); last != 0 && last >= now.UnixMilli() { // of the run that this one replaces
+		now = time.UnixMilli(last + 1)
+	}
+	origin = cmp.Or(origin, j.Origin)
+	j.First, j.Started, j.Lifetime, j.Origin, j.Seed = xxhash.Sum64(input), now.UTC(), now.UnixMilli(), origin, origin
+	j.restart(now.UnixMilli(), input, nil)
+	j.DelayMs = j.terms.DelayMs
+	if timeout := cmp.Or(j.terms.TimeoutMs, j.d.timeoutMs); timeout > 0 {
+		j.Deadline = &deadline{TimeoutMs: timeout, AtMs: now.UnixMilli() + j.DelayMs + timeout}
+	}
 	return nil
 }
 
@@ -44,7 +65,7 @@ func (j *journal) restart(generation int64, input []byte, leftOver []arrival) {
 		Phase: Running, Version: j.d.version, Rules: firstRules, First: j.First, Started: j.Started, Status: j.Status, Attributes: j.Attributes,
 		Generation: generation, Lifetime: j.Lifetime, Waiters: j.Waiters,
 		Origin: j.Origin, Seed: j.Seed, Settlers: j.Settlers, Notes: j.Notes, CancelledBefore: j.isUpgraded && j.wasCancelled(),
-		Layouts: j.layoutsOf(inputSource, signalSource),
+		Layouts: j.layoutsOf(inputSource, signalSource), Deadline: j.Deadline,
 	}
 	if j.isUpgraded {
 		j.Rules = rules
@@ -67,6 +88,7 @@ func (d *definition) replay(j *journal) *Run {
 // advance replays the function, and does what it asks for now.
 func (j *journal) advance() {
 	j.load()
+	j.keepDeadline()
 	if j.Phase == Parked && (j.Problem == notDeterministic || j.parkIfStranded()) {
 		return
 	}
@@ -91,6 +113,7 @@ func (j *journal) advance() {
 	for _, s := range w.fresh {
 		j.issue(s)
 	}
+	j.endWaits()
 	switch {
 	case w.next != nil:
 		j.continueAs(w)
@@ -98,7 +121,7 @@ func (j *journal) advance() {
 		j.end(nil, w.failure, w.notUndone[0].err)
 	case w.ended:
 		j.end(w.result, w.failure, nil)
-	case j.Arrivals > arrivals: // a step that was taken again has its outcome already
+	case j.Arrivals > arrivals: // a wait, or a step that was taken again, has its outcome already
 		j.advance()
 	}
 }
@@ -149,18 +172,28 @@ func (j *journal) continueAs(w *Run) {
 	if tooMany > 0 {
 		j.note(fmt.Sprintf("%d signals that the function never read were too large to keep through Continue", tooMany))
 	}
-	j.t.CancelReminders()
-	j.d.steps.Clear(j.t)
-	j.d.arrivals.Clear(j.t)
+	j.giveUpUpdates("continued")
+	j.leaveDetached()
+	j.clear()
 	j.restart(j.Generation+1, w.next.input, carried)
 	j.forgetDeferred(false)
 	j.sendResume() // a function that never waits must not keep the partition
 }
 
+// clear removes the reminders, and the part of the journal that is not in the state.
+func (j *journal) clear() {
+	j.t.CancelReminders()
+	j.d.steps.Clear(j.t)
+	j.d.arrivals.Clear(j.t)
+}
+
 // end ends the run. notUndone is the error of a compensation, or nil.
 func (j *journal) end(result []byte, failure, notUndone *Error) {
+	failure = j.Deadline.explain(failure)
 	j.Result, j.Failure, j.Ended, j.Problem, j.Stage = result, failure, j.t.Time().UTC(), "", ""
 	switch {
+	case failure == nil && len(j.d.queries) > 0: // they replay the journal
+		j.Phase = Completed
 	case failure == nil:
 		j.Phase, j.Layouts = Completed, j.layoutsOf(resultSource)
 	case failure == ErrKilled:
@@ -171,6 +204,8 @@ func (j *journal) end(result []byte, failure, notUndone *Error) {
 		j.Phase = Failed
 	}
 	j.tellPhase()
+	j.giveUpUpdates("ended")
+	j.leaveDetached()
 	j.answerWaiters()
 	j.answerSettlers()
 	j.t.CancelReminders()
@@ -186,7 +221,7 @@ func (j *journal) expireIn(d time.Duration) { j.t.After(d, j.d.expire.Message(no
 
 // answerWaiters answers as many as fit into a turn, and leaves the others to the next one.
 func (j *journal) answerWaiters() {
-	count := min(len(j.Waiters), maxAnswerBytes/(len(j.Result)+maxErrorText))
+	count := min(len(j.Waiters), (maxAnswerBytes-j.answeredBytes)/(len(j.Result)+maxErrorText))
 	for _, to := range j.Waiters[:count] {
 		j.answer(to)
 	}
@@ -233,18 +268,17 @@ func senderOf(t *ringactor.Turn) string {
 	return ""
 }
 
-func (j *journal) signal(name string) error {
-	value := turn.EncodedMessageOf(inner(j.t))
+func (j *journal) signal(name string, value []byte) error {
 	switch {
 	case j.Phase == "":
 		return j.notFound()
 	case j.Phase.hasEnded():
-		return ringactor.Refuse("ended", "the run is %s, and takes no further signal", j.Phase)
+		return ringactor.Refuse(ended, "the run is %s, and takes no further signal", j.Phase)
 	case len(value) > maxValue || !j.hasRoomForSignal():
-		return ringactor.Refuse("too_large", "a signal has at most %d bytes, and a run at most %d of them and %d MiB of journal: a function that needs more must use Continue when ShouldContinue says so",
+		return ringactor.Refuse(tooLarge, "a signal has at most %d bytes, and a run at most %d of them and %d MiB of journal: a function that needs more must use Continue when ShouldContinue says so",
 			maxValue, maxSignals, maxBytes>>20)
 	case j.Unread+len(value) > maxUnreadBytes:
-		return ringactor.Refuse("too_large", "the signals that the run hasn't read would have more than %d bytes: send this one later", maxUnreadBytes)
+		return ringactor.Refuse(tooLarge, "the signals that the run hasn't read would have more than %d bytes: send this one later", maxUnreadBytes)
 	}
 	j.add(arrival{Sort: signalled, Signal: name, Value: value})
 	j.advance()

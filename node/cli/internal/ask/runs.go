@@ -133,7 +133,7 @@ func (s runStep) outcome() string {
 	switch {
 	case s.Error != nil:
 		return s.Error.String()
-	case s.Ended.IsZero() && s.Sort != "patch" && s.Sort != "cancellation":
+	case s.Ended.IsZero() && s.Sort != "patch" && s.Sort != "cancellation" && s.Sort != "update":
 		return "open"
 	}
 	return cmp.Or(s.Result, "done")

@@ -1,0 +1,38 @@
+package page
+
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+)
+
+var (
+	pack     = ringactor.DefineActivity[string, string]("Pack")
+	ship     = ringactor.DefineActivity[string, string]("Ship")
+	answered = workflow.DefineSignal[string]("Answered")
+	survey   = workflow.Define("survey", func(w *workflow.Run, _ string) (string, error) { return answered.Receive(w, 0) }, workflow.Signals(answered))
+)
+
+func _(w *workflow.Run, items []string) ([]string, error) {
+	// insert: var parcels
+}
+
+func _(w *workflow.Run) {
+	// insert: run, err := survey.Using(
+	use(run, err)
+}
+
+func _(t *ringactor.Turn) {
+	// insert: survey.StartFrom(
+}
+
+func _(w *workflow.Run) {
+	// insert: child := workflow.Start(
+	use(err)
+}
+
+func _() {
+	// insert: err := answered.Send(ctx
+	use(err)
+}

@@ -1,0 +1,55 @@
+package workflow
+
+import (
+	"maps"
+	"slices"
+)
+
+// When one branch fails, the others usually take further steps. Those needn't depend on the failure, so they don't rule
+// out a retry. A trial decides: without the failure, a replay must take the same steps in the same branches.
+
+// failuresOfBranches returns the arrivals, from a number on, with which branches of a failed run have ended and which
+// a retry can void although steps have followed them.
+func (j *journal) failuresOfBranches(from int) (failures []int) {
+	if j.Phase != Failed || !j.isUpgraded {
+		return nil
+	}
+	before := j.d.replay(j)
+	if before.problem != "" {
+		return nil
+	}
+	owners, trial := before.owners(), *j
+	trial.arrivals = slices.Clone(j.arrivals)
+	for i, a := range j.arrivals {
+		owner, isOfBranch := owners[a.Step]
+		if i >= from && a.isRetryable() && isOfBranch && before.branches[owner].hasFailedWithin(a.Steps) {
+			trial.arrivals[i].Sort, failures = retried, append(failures, i)
+		}
+	}
+	if len(failures) == 0 {
+		return nil
+	}
+	after := j.d.replay(&trial)
+	if after.problem != "" || !slices.Equal(before.inputs, after.inputs) || !maps.Equal(owners, after.owners()) {
+		return nil
+	}
+	return failures
+}
+
+// owners returns the index of the branch for each step that a branch has taken.
+func (w *Run) owners() map[int]int {
+	owners := map[int]int{}
+	for i, b := range w.branches {
+		for _, f := range b.owned {
+			if f.asked.Sort != "" {
+				owners[f.step] = i
+			}
+		}
+	}
+	return owners
+}
+
+// hasFailedWithin reports whether a branch has failed, and has taken no step beyond the run's first ones.
+func (b *branch) hasFailedWithin(steps int) bool {
+	return b.err != nil && !slices.ContainsFunc(b.owned, func(f *future) bool { return f.step >= steps })
+}

@@ -1,0 +1,125 @@
+package workflow
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+)
+
+// operation is a signal, a query or an update, as one workflow lists it. Each is a method of the workflow's kind.
+type operation struct {
+	settings.Exchange
+	name string
+	// take is its turn. The answer is nil if it is empty or deferred.
+	take func(j *journal, name string, input []byte) (answer []byte, _ error)
+	// withStart is the message that first starts a run, unless one is open. A query has none.
+	withStart *plain.Type
+}
+
+func addOperation[In, Out any](d *definition, name string, take func(*journal, string, []byte) ([]byte, error)) *operation {
+	ringactor.Handle(d.kind, name, func(t *ringactor.Turn, run *state, _ In) (none Out, _ error) {
+		answer, err := take(d.open(t, run), name, turn.EncodedMessageOf(inner(t)))
+		if err != nil {
+			return none, err
+		}
+		return plain.For[Out]().Decode(answer)
+	}).Expose()
+	return &operation{name: name, take: take, Exchange: settings.Exchange{
+		Request: plain.NewType(plain.Name(d.kind.Name, name), plain.For[In]()),
+		Answer:  plain.NewType(plain.Name(d.kind.Name, name, "Result"), plain.For[Out]()),
+	}}
+}
+
+// findOperation refuses an operation that the workflow doesn't list, or that only shares its name with a listed one.
+func findOperation[In, Out any](d *definition, listed map[string]*operation, sort, name string) (*operation, error) {
+	op := listed[name]
+	if op == nil {
+		return nil, fmt.Errorf("workflow %q takes no %s %s; it takes %q", d.kind.Name, sort, name, slices.Sorted(maps.Keys(listed)))
+	}
+	for _, forms := range [...][2]plain.Form{{plain.For[In](), op.Request.Form}, {plain.For[Out](), op.Answer.Form}} {
+		if own, theirs := forms[0], forms[1]; plain.Conflict(own, theirs) {
+			return op, fmt.Errorf("the %s %s is used with a %v, but workflow %q lists it with a %v: give each %[1]s its own name", sort, name, own.GoType(), d.kind.Name, theirs.GoType())
+		}
+	}
+	return op, nil
+}
+
+// Target is a [Handle] of any workflow.
+type Target interface{ target() address }
+
+// address says where an operation goes. n is nil in a turn, and start unless the run is to be started if necessary.
+type address struct {
+	d     *definition
+	n     ringactor.Node
+	id    string
+	start *start
+}
+
+// messageFor returns the message of a signal or an update.
+func messageFor[In any](to address, op *operation, in In) proto.Message {
+	value, err := plain.For[In]().Encode(&in)
+	if to.start == nil || err != nil {
+		return op.Request.Of(value, err)
+	}
+	s := *to.start
+	s.Value = value
+	return s.as(op.withStart)
+}
+
+func request[Out any](ctx context.Context, to address, op *operation, message proto.Message, options ...ringactor.RequestOption) (none Out, _ error) {
+	answer, err := ringactor.Request[proto.Message](ctx, to.n, to.d.kind.Kind, to.id, message, options...)
+	if err != nil {
+		return none, err
+	}
+	text, isAnswer := op.Answer.TextOf(answer)
+	out, err := plain.For[Out]().Decode(text)
+	if err != nil || !isAnswer {
+		return none, fmt.Errorf("%w: the request was handled, but its answer, a %s, can't be read as %v", ringactor.ErrUnknownOutcome, proto.MessageName(answer), reflect.TypeFor[Out]())
+	}
+	return out, nil
+}
+
+// responder is what the function has registered for a query or an update.
+type responder struct {
+	// read answers a query, or validates an update.
+	read   func(input []byte) ([]byte, error)
+	handle func(input []byte) ([]byte, error)
+}
+
+// register adds a responder, unless findOperation has refused it.
+func (w *Run) register(name string, refusal error, r responder) {
+	w.act()
+	w.taking.Lock()
+	defer w.taking.Unlock()
+	if refusal != nil {
+		w.mistakes = append(w.mistakes, refusal.Error())
+		return
+	}
+	if w.responders == nil {
+		w.responders = map[string]responder{}
+	}
+	w.responders[name] = r
+}
+
+func encodeAnswer[Out any](out Out, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	answer, err := plain.For[Out]().Encode(&out)
+	switch {
+	case err != nil:
+		return nil, newError(badResult, fmt.Sprint("the answer can't be encoded: ", err))
+	case len(answer) > maxValue:
+		return nil, newError(badResult, fmt.Sprintf("the answer has %d bytes, allowed are %d", len(answer), maxValue))
+	}
+	return answer, nil
+}

@@ -1,0 +1,74 @@
+package workflow
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+)
+
+// childPolicy says what becomes of an open child when its parent's function returns. A step keeps the policy with
+// which it was taken.
+type childPolicy string
+
+// These are stored.
+const (
+	awaited  childPolicy = ""
+	bound    childPolicy = "cancel"
+	detached childPolicy = "detach"
+
+	// startedName is that of the call which follows the start of a detached child.
+	startedName = "$started"
+)
+
+// CancelWithParent cancels a child when its parent's function returns, also for [Continue]. The parent then waits
+// until the child has compensated and ended. The option does nothing for a run that is no child.
+func CancelWithParent() StartOption { return StartOption{func(o *startOptions) { o.policy = bound }} }
+
+// Detached lets a child go on when its parent ends, continues, is cancelled or is killed. The parent waits only
+// until the child has started, which takes a second step. It can still get the child's result, signal it and cancel
+// it. Its compensations wait for the child only if it has cancelled it, or has called [Future.Compensate] for it.
+// The option does nothing for a run that is no child.
+func Detached() StartOption { return StartOption{func(o *startOptions) { o.policy = detached }} }
+
+// confirmStart keeps the run open until a detached child has had the turn of its start. Answers keep their order, so
+// a refusal of the start arrives first.
+func (w *Run) confirmStart(child *future) {
+	what := work{kind: child.asked.Name, input: func() proto.Message { return join{Purpose: toConfirm}.message() }}
+	w.take(step{Sort: Called, Name: startedName, Child: child.step + 1}, what)
+}
+
+func (w *Run) cancelBoundChildren() {
+	for _, f := range w.taken {
+		if f.policy == bound {
+			f.cancel()
+		}
+	}
+}
+
+// settleDetached keeps compensations from overtaking the detached children that they may undo.
+func (w *Run) settleDetached() {
+	for _, f := range w.taken {
+		for f.policy == detached && !f.done && (f.revoked || f.isCompensated) && len(w.compensations) > 0 {
+			w.receive(w.consume())
+		}
+	}
+}
+
+// leaveDetached stops listening to the detached children when a journal ends.
+func (j *journal) leaveDetached() {
+	for number, s := range j.steps {
+		if s.Policy == detached {
+			turn.Abandon(inner(j.t), j.workName(number))
+		}
+	}
+}
+
+// rejoinDetached undoes leaveDetached for a retry.
+func (j *journal) rejoinDetached() {
+	for _, number := range j.openSteps() {
+		if s := j.steps[number]; s.Policy == detached {
+			s.Again, s.Lost = true, true
+			j.putStep(number, s)
+		}
+	}
+}

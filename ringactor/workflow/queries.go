@@ -1,0 +1,155 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+)
+
+// Query is a question that a run answers from the variables of its function. It stores nothing, and also works on
+// a run that has ended.
+//
+//	var total = workflow.DefineQuery[struct{}, int]("Total")
+//
+// List it with [Queries] in the workflows that answer it.
+type Query[In, Out any] struct{ name string }
+
+// DefineQuery names a query. The name follows the rules of ringactor.Handle.
+func DefineQuery[In, Out any](name string) Query[In, Out] { return Query[In, Out]{name} }
+
+// AnyQuery is a [Query] of any types.
+type AnyQuery interface{ addQueryTo(*definition) }
+
+// Queries lists the queries that a workflow answers.
+func Queries(queries ...AnyQuery) Option {
+	return Option{func(d *definition) {
+		for _, q := range queries {
+			q.addQueryTo(d)
+		}
+	}}
+}
+
+func (q Query[In, Out]) addQueryTo(d *definition) {
+	d.queries[q.name] = addOperation[In, Out](d, q.name, (*journal).query)
+}
+
+// Answer makes f the function that answers the query from here on. It is no step, so a workflow may gain or lose
+// this call at any time. f sees the variables as they are while the run waits, and can't take steps.
+func (q Query[In, Out]) Answer(w *Run, f func(In) (Out, error)) {
+	_, err := findOperation[In, Out](w.journal.d, w.journal.d.queries, "query", q.name)
+	w.register(q.name, err, responder{read: func(input []byte) ([]byte, error) {
+		in, err := plain.For[In]().Decode(input)
+		if err != nil {
+			return nil, err
+		}
+		return encodeAnswer(f(in))
+	}})
+}
+
+// Ask returns a run's answer, which reflects all that the run has accepted before. It fails with
+// ringactor.ErrRefused if the answering function returns an error, and also with these reasons:
+//
+//	not_ready   the workflow's function hasn't called Answer yet
+//	parked      the run is parked
+//	no_replay   the run has ended, and the deployed function no longer matches its journal
+//	read_only   the answering function has tried to take a step, or to wait
+//	panicked    it has panicked
+//	bad_result  its answer can't be encoded, or has more than 512 KiB
+func (q Query[In, Out]) Ask(ctx context.Context, run Target, in In) (none Out, _ error) {
+	to := run.target()
+	op, err := findOperation[In, Out](to.d, to.d.queries, "query", q.name)
+	if err != nil {
+		return none, fmt.Errorf("%w: %w", ringactor.ErrInvalid, err)
+	}
+	return request[Out](ctx, to, op, op.Request.Of(plain.For[In]().Encode(&in)))
+}
+
+func (j *journal) query(name string, input []byte) (answer []byte, err error) {
+	err = j.inspect("the query "+name, func(w *Run) error {
+		r, isKnown := w.responders[name]
+		if !isKnown {
+			return ringactor.Refuse(notReady, "the run's function has not called Answer for the query %s", name)
+		}
+		answer, err = r.read(input)
+		return errorOf(err).orNil()
+	})
+	return answer, err
+}
+
+// reader looks at the variables of a function, in a replay that is then thrown away.
+type reader struct {
+	what      string
+	read      func(*Run) error
+	isReading bool
+	err       error
+}
+
+// inspect replays the function, and calls read at the point where the run now stands.
+func (j *journal) inspect(what string, read func(*Run) error) error {
+	switch j.Phase {
+	case "":
+		return j.notFound()
+	case Parked:
+		return ringactor.Refuse(string(Parked), "the run is parked: %s", j.Problem)
+	}
+	j.load()
+	view := *j
+	view.reader = &reader{what: what, read: read}
+	w := j.d.replay(&view)
+	switch problem := cmp.Or(w.problem, w.deviation()); {
+	case problem == "":
+		return view.reader.err
+	case j.Phase.isOpen():
+		return ringactor.Refuse(string(Parked), "the run can't be replayed: %s", problem)
+	default:
+		return ringactor.Refuse("no_replay", "the run has ended, and can't be replayed: %s", problem)
+	}
+}
+
+// deviation says why the variables of a replay can't be trusted, although it has no problem.
+func (w *Run) deviation() string {
+	j := w.journal
+	if j.hasConcluded() && (!w.ended || w.next != nil || len(w.taken) > len(j.steps)) {
+		return "the function now goes on where the run has ended"
+	}
+	for _, number := range w.movedInputs(w.changedInputs()) {
+		if j.Phase.hasEnded() || j.wasTakenByThisBuild(number) {
+			return fmt.Sprintf("the steps of %s have changed their order", j.steps[number].Name)
+		}
+	}
+	return ""
+}
+
+// hasConcluded reports whether the run has ended by the return of its function.
+func (s *state) hasConcluded() bool { return s.Phase.hasEnded() && s.Phase != Killed }
+
+// showReader is called when the function has got as far as it can, and before it is unwound. Its deferred
+// functions would change what the reader sees.
+func (w *Run) showReader() {
+	r := w.reader
+	if r == nil {
+		return
+	}
+	defer func() {
+		r.isReading = false
+		if fault := recover(); fault != nil && r.err == nil {
+			r.err = ringactor.Refuse("panicked", "%s panicked: %v", r.what, fault)
+			turn.TestOf(inner(w.journal.t)).Recovered(boundary.Actor{Kind: w.journal.d.kind.Name, Key: w.journal.id}, r.err.Error())
+		}
+	}()
+	r.isReading = true
+	if err := r.read(w); r.err == nil {
+		r.err = err
+	}
+}
+
+// refuseEffect unwinds a reader that has tried to have an effect.
+func (w *Run) refuseEffect() {
+	w.reader.err = ringactor.Refuse("read_only", "%s has tried to take a step or to wait, but may only read variables", w.reader.what)
+	w.suspend()
+}

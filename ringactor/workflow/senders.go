@@ -1,0 +1,83 @@
+package workflow
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+)
+
+// These are the ways in which turns and other runs reach a run. The messages of one sender keep their order.
+
+// AnyWorkflow is a [Workflow] of any types.
+type AnyWorkflow interface{ addressOf(id string) address }
+
+func (w *Workflow[In, Out]) addressOf(id string) address {
+	return address{d: w.definition, id: id, start: w.orStart}
+}
+
+// cancelType is a cancellation from a key that needn't be the run's parent. It is stored.
+var cancelType = plain.NewType(plain.Name("workflow", "runtime", "Cancel"), plain.For[nothing]())
+
+// CancelFrom is [Handle.Cancel] from the turn of a durable actor. It does nothing if the run has ended, and
+// becomes a dead letter if there is no such run.
+func (w *Workflow[In, Out]) CancelFrom(t *ringactor.Turn, id string) {
+	turn.RequireLevelRuns(inner(t), "CancelFrom")
+	t.Send(w.Name, id, cancelType.Of([]byte("{}"), nil))
+}
+
+func (j *journal) onCancelFrom() error {
+	if j.Phase == "" {
+		return j.notFound()
+	}
+	if j.Phase.isOpen() {
+		j.cancel()
+	}
+	return nil
+}
+
+// SendFrom gives a run the signal from the turn of a durable actor. It takes effect once, and after an earlier
+// [Workflow.StartFrom] of the same key. If the run doesn't exist, has ended or is full, the signal becomes a dead
+// letter. The turn fails if the workflow doesn't list the signal.
+func (s Signal[T]) SendFrom(t *ringactor.Turn, workflow AnyWorkflow, id string, value T) {
+	to := workflow.addressOf(id)
+	op, err := s.in(to.d)
+	if err != nil {
+		turn.Fail(inner(t), err)
+		return
+	}
+	if to.start != nil {
+		turn.RequireLevelRuns(inner(t), "OrStart")
+	}
+	t.Send(to.d.kind.Name, id, messageFor(to, op, value))
+}
+
+// SendTo is a step that gives another run the signal. It takes effect once, and after an earlier [Start] by this
+// run. The future is done when the signal is stored. It fails with the reason "not_found", "ended" or "too_large" if
+// the other run doesn't exist, has ended or is full.
+func (s Signal[T]) SendTo(w *Run, workflow AnyWorkflow, id string, value T) Future[struct{}] {
+	return s.send(w, workflow.addressOf(id), 0, value)
+}
+
+// SendToChild is [Signal.SendTo] for the future that [Start] has returned, so the child needs no id.
+func (s Signal[T]) SendToChild(w *Run, child Awaitable, value T) Future[struct{}] {
+	w.act()
+	f := child.future()
+	if f.child == nil {
+		w.park("SendToChild needs a future of Start")
+	}
+	if f.step < 0 {
+		return Future[struct{}]{w.refused(step{Sort: Called}, f.err)}
+	}
+	return s.send(w, address{d: f.child}, f.step+1, value)
+}
+
+func (s Signal[T]) send(w *Run, to address, child int, value T) Future[struct{}] {
+	op, err := s.in(to.d)
+	if err != nil {
+		w.park("%v", err)
+	}
+	what := work{kind: to.d.kind.Name, input: func() proto.Message { return messageFor(to, op, value) }, feature: "a signal to another run"}
+	return Future[struct{}]{w.take(step{Sort: Called, Name: string(op.Request.FullName()), Key: to.id, Child: child}, what)}
+}

@@ -1,0 +1,252 @@
+package workflow
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// StartOption configures the runs that are started through [Workflow.Using].
+type StartOption struct{ apply func(*startOptions) }
+
+type startOptions struct {
+	terms
+	policy childPolicy
+}
+
+// terms are the options that the new run itself needs. They are stored in messages.
+type terms struct {
+	DelayMs, TimeoutMs int64
+	ReuseID            bool
+}
+
+// maxTermMs bounds a delay and a timeout, so that their sum fits a time.Duration. It is about 146 years.
+const maxTermMs = math.MaxInt64 / 2 / int64(time.Millisecond)
+
+func termMs(d time.Duration) int64 {
+	if d <= 0 {
+		return 0
+	}
+	return min((d-1).Milliseconds()+1, maxTermMs)
+}
+
+// Delay makes a run wait for d before its function is called. The run exists in the meantime, so it keeps
+// signals and can be cancelled.
+func Delay(d time.Duration) StartOption {
+	return StartOption{func(o *startOptions) { o.DelayMs = termMs(d) }}
+}
+
+// Timeout gives a run its own [RunTimeout]. If d is 0 or less, the run times out at once.
+func Timeout(d time.Duration) StartOption {
+	return StartOption{func(o *startOptions) { o.TimeoutMs = max(termMs(d), 1) }}
+}
+
+// ReuseID replaces a run with the same id if that has ended, whatever its input was. So a start that you repeat after
+// ringactor.ErrUnknownOutcome may run twice. A run whose compensation has failed is never replaced.
+func ReuseID() StartOption { return StartOption{func(o *startOptions) { o.ReuseID = true }} }
+
+// Using returns the same workflow with options for the runs that are started through it: by [Workflow.Start],
+// [Workflow.Execute], [Workflow.StartFrom], [Workflow.OrStart], or as children. They don't change a run that exists.
+//
+//	run, err := reminder.Using(workflow.Delay(time.Hour)).Start(ctx, n, id, in)
+func (w *Workflow[In, Out]) Using(options ...StartOption) *Workflow[In, Out] {
+	using := *w
+	for _, option := range options {
+		option.apply(&using.options)
+	}
+	if w.orStart != nil {
+		using.orStart = new(*w.orStart)
+		using.orStart.Options = using.options.terms
+	}
+	return &using
+}
+
+// OrStart returns the same workflow for signals and updates that start their run if necessary, in the same request.
+//
+//	err := added.Send(ctx, digest.OrStart(Digest{}).Run(n, "ann"), item)
+//
+// An open run gets the message, whatever its input was. Otherwise a run starts with this input, and replaces one that
+// has ended, as with [ReuseID]. If the message is refused, no run starts. While a run is about to end, the request
+// fails with ringactor.ErrBusy, and a message from a turn or a run waits.
+func (w *Workflow[In, Out]) OrStart(in In) *Workflow[In, Out] {
+	starting := *w
+	starting.orStart = new(w.startOf(in))
+	return &starting
+}
+
+func (w *Workflow[In, Out]) startOf(in In) start {
+	input, err := plain.For[In]().Encode(&in)
+	return start{Input: input, Options: w.options.terms, err: err}
+}
+
+// startMessage is the plain Start unless there are options.
+func (w *Workflow[In, Out]) startMessage(in In) proto.Message {
+	if w.options.terms == (terms{}) {
+		return w.begin.Message(in)
+	}
+	return w.startOf(in).as(w.startWithOptions)
+}
+
+// startPrefix is the name of a start with options. Followed by "_" and the name of a signal or an update, it
+// is the name of a start with that message. No method's name can begin with an underscore.
+const startPrefix = "_Start"
+
+// start is the body of those messages. It is stored.
+type start struct {
+	Input   plain.Encoded
+	Value   plain.Encoded // of the signal or the update
+	Options terms
+	err     error `json:"-"` // why Input is missing
+}
+
+func (s start) as(t *plain.Type) proto.Message {
+	text, err := plain.For[start]().Encode(&s)
+	return t.Of(text, cmp.Or(s.err, err))
+}
+
+// startForm checks and measures a start from outside by the types of the values in it.
+type startForm struct {
+	plain.Form
+	input, value plain.Form
+}
+
+func (f startForm) Parse(text []byte) ([]byte, error) {
+	text, err := f.Form.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	s, _ := plain.For[start]().Decode(text)
+	if s.Input, err = parsePart("Input", f.input, s.Input); err != nil {
+		return nil, err
+	}
+	if s.Value, err = parsePart("Value", f.value, s.Value); err != nil {
+		return nil, err
+	}
+	return plain.For[start]().Encode(&s)
+}
+
+// parsePart takes a missing part for the zero value.
+func parsePart(name string, form plain.Form, text []byte) (_ []byte, err error) {
+	if len(text) == 0 {
+		text, _ = form.Complete(nil)
+	}
+	if text, err = form.Parse(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
+}
+
+func (f startForm) Footprint(text []byte) int {
+	s, _ := plain.For[start]().Decode(text)
+	return len(text) + f.input.Footprint(s.Input) + f.value.Footprint(s.Value)
+}
+
+// declareStarts is called once all signals and updates are listed.
+func (d *definition) declareStarts() (all []settings.Exchange) {
+	declare := func(name string, value plain.Form, op *operation) *plain.Type {
+		op.withStart = plain.NewType(plain.Name(d.kind.Name, name), startForm{plain.For[start](), d.input, value})
+		d.starts[op.withStart.FullName()], all = op, append(all, settings.Exchange{Request: op.withStart, Answer: op.Answer})
+		return op.withStart
+	}
+	started := plain.NewType(plain.Name(d.kind.Name, startName, "Result"), plain.For[nothing]())
+	d.startWithOptions = declare(startPrefix, plain.For[nothing](), &operation{Exchange: settings.Exchange{Answer: started}})
+	for _, listed := range []map[string]*operation{d.signals, d.updates} {
+		for _, name := range slices.Sorted(maps.Keys(listed)) {
+			declare(startPrefix+"_"+name, listed[name].Request.Form, listed[name])
+		}
+	}
+	return all
+}
+
+// readStart refuses a start whose values this program can't read.
+func (j *journal) readStart(op *operation) (start, error) {
+	s, err := plain.For[start]().Decode(turn.EncodedMessageOf(inner(j.t)))
+	if err == nil {
+		_, err = j.d.input.Complete(s.Input)
+	}
+	if err == nil && op.take != nil {
+		_, err = op.Request.Form.Complete(s.Value)
+	}
+	switch o := s.Options; {
+	case err != nil:
+		return s, protocol.Invalid("%s can't be read: %v", op.withStart.FullName(), err)
+	case min(o.DelayMs, o.TimeoutMs) < 0 || max(o.DelayMs, o.TimeoutMs) > maxTermMs:
+		return s, protocol.Invalid("the start has a delay of %d ms and a timeout of %d ms: want 0 to %d", o.DelayMs, o.TimeoutMs, maxTermMs)
+	case !j.isUpgraded:
+		return s, turn.LacksLevelRuns("a start with options or with a message")
+	}
+	return s, nil
+}
+
+// onStart is the turn of a start. If it returns an error, the runtime discards all that it has done.
+func (j *journal) onStart(op *operation) (proto.Message, error) {
+	s, err := j.readStart(op)
+	if err == nil && (s.Options.ReuseID || op.take != nil) {
+		err = j.vacate()
+	}
+	if err != nil {
+		return nil, err
+	}
+	j.terms = s.Options
+	if op.take == nil {
+		return op.Answer.Of([]byte("{}"), nil), j.begin(s.Input, 0).orNil()
+	}
+	if j.Phase == "" {
+		if err := j.create(s.Input, 0); err != nil {
+			return nil, err
+		}
+	}
+	answer, err := op.take(j, op.name, s.Value)
+	if answer == nil {
+		answer = []byte("{}")
+	}
+	return op.Answer.Of(answer, nil), err
+}
+
+// vacate removes a run that has ended, so that the turn can start another one under its id.
+func (j *journal) vacate() error {
+	switch {
+	case j.Phase.isOpen() && j.Stage != "":
+		j.load()
+		if !j.d.replay(j).continues {
+			return busy("the run with this id is about to end")
+		}
+		return nil
+	case !j.Phase.hasEnded():
+		return nil
+	case j.needsUndoing():
+		return newError(ErrConflict.Reason, "a compensation of the run with this id has failed: retry or kill that run first")
+	case len(j.Waiters) > 0 || j.lingers():
+		return busy("the run with this id has ended, but some of its work has not")
+	}
+	j.answerSettlers()
+	j.forgetDeferred(true)
+	j.clear()
+	unread := j.UnreadSignals
+	// The origin tells a parent of the old run that the new one is not its child.
+	*j.state = state{Generation: j.Generation, Lifetime: j.Lifetime, Origin: seedFrom(turn.RandomNumber(inner(j.t)))}
+	if len(unread) > 0 {
+		j.note(fmt.Sprint("the run has replaced one that ended with unread signals: ", unread))
+	}
+	return nil
+}
+
+// StartFrom starts a run from the turn of a durable actor. Like any message, the start is committed with the turn
+// and takes effect once. If it is refused, as with [ErrConflict], it becomes a dead letter.
+func (w *Workflow[In, Out]) StartFrom(t *ringactor.Turn, id string, in In) {
+	if w.options.terms != (terms{}) {
+		turn.RequireLevelRuns(inner(t), "a start with options")
+	}
+	t.Send(w.Name, id, w.startMessage(in))
+}

@@ -1,0 +1,269 @@
+package workflow_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
+	"github.com/hupe1980/rivven-cluster/testkit/await"
+)
+
+// misbehave is for queries and validators.
+func misbehave(w *workflow.Run, how string) error {
+	switch how {
+	case "step":
+		defer func() { _ = recover() }()
+		workflow.Do(w, work, "never")
+	case "wait":
+		_, _ = said.Receive(w, 0)
+	case "panic":
+		panic("boom")
+	case "refuse":
+		return errDeclined
+	case "error":
+		return errors.New("plain")
+	}
+	return nil
+}
+
+// notebook collects the results of its updates, whose inputs are those of sequence. A signal tells it how to end.
+func notebook(_ *desk, w *workflow.Run, _ int) (string, error) {
+	text := ""
+	defer func() { text += "." }()
+	peek.Answer(w, func(how string) (string, error) { return text, misbehave(w, how) })
+	edit.Handle(w, func(how string) error { return misbehave(w, how) }, func(w *workflow.Run, in string) (string, error) {
+		switch {
+		case in == "crash":
+			panic("boom")
+		case in == "large":
+			return strings.Repeat("x", 512<<10), nil
+		case strings.HasPrefix(in, "forever"):
+			return "", w.Await(func() bool { return false })
+		}
+		last, err := sequence(strings.Fields(in)...)(w)
+		text += last
+		return text, err
+	})
+	how, err := said.Receive(w, 0)
+	if how == "continue" {
+		return "", workflow.Continue(w, 0)
+	}
+	return text, err
+}
+
+// stored returns the states of all runs, which count the entries of their journals.
+func (d *desk) stored() (all string) {
+	for run, err := range ringactor.Scan[*plain.Value](d.t.Context(), d.Harness, d.flow.Kind) {
+		d.must(err)
+		all += string(run.State.JSON())
+	}
+	return all
+}
+
+func TestAQueryReadsOpenAndEndedRuns(t *testing.T) {
+	d := newDesk(t, notebook)
+	d.peek(d.run("a"), "", "missing")
+	run, killed, cancelled := d.start("a", 0), d.start("b", 0), d.start("c", 0)
+	d.peek(run, "", "=")
+	d.edit(run, "x", "=x")
+	d.edit(killed, "y", "=y")
+	d.peek(run, "", "=x")
+	d.say(run, "end")
+	d.must(errors.Join(killed.Kill(t.Context()), cancelled.Cancel(t.Context())))
+	d.peek(run, "", "=x.")
+	d.peek(killed, "", "=y")
+	d.peek(cancelled, "", "=.")
+	d.body = func(w *workflow.Run, in int) (string, error) {
+		_, _ = notebook(d, w, in)
+		return sequence("new")(w)
+	}
+	d.peek(run, "", "refused no_replay")
+}
+
+func TestQueriesAndRefusedUpdatesStoreNothing(t *testing.T) {
+	d := newDesk(t, notebook)
+	run := d.start("a", 0)
+	delayed, err := d.flow.Using(workflow.Delay(time.Hour)).Start(t.Context(), d.Harness, "b", 0)
+	d.must(err)
+	before := d.stored()
+	d.Advance(time.Second)
+	for in, reason := range map[string]string{"step": "read_only", "wait": "read_only", "panic": "panicked", "refuse": "declined"} {
+		d.peek(run, in, "refused "+reason)
+		d.edit(run, in, "refused "+reason)
+	}
+	d.peek(run, "", "=")
+	d.edit(run, "error", "refused invalid")
+	d.edit(run, "crash", "refused parked")
+	d.edit(run, strings.Repeat("x", 512<<10), "refused too_large")
+	d.peek(delayed, "", "refused not_ready")
+	d.edit(delayed, "x", "refused not_ready")
+	d.edit(d.run("c"), "x", "missing")
+	d.edit(d.flow.OrStart(0).Run(d.Harness, "c"), "refuse", "refused declined")
+	_, err = workflow.DefineQuery[string, string]("Edit").Ask(t.Context(), run, "x")
+	d.expectOutcome("", err, "invalid")
+	_, err = workflow.DefineUpdate[int, string]("Edit").Send(t.Context(), run, 1)
+	d.expectOutcome("", err, "invalid")
+	if after := d.stored(); after != before {
+		t.Errorf("the runs have changed from\n%s to\n%s", before, after)
+	}
+	d.expectDone("")
+}
+
+func TestAnUpdateTakesEffectOnceUnderItsID(t *testing.T) {
+	d := newDesk(t, notebook)
+	run := d.flow.OrStart(0).Run(d.Harness, "a")
+	for range 2 {
+		d.edit(run, "1s b", "open")
+		d.edit(run, "a", "=a")
+		d.edit(run, "no", "rejected no")
+		d.edit(run, "large", "rejected bad_result")
+	}
+	d.Advance(time.Second)
+	d.edit(run, "1s b", "=ab")
+	if s := d.step(run, 4); s.Sort != workflow.Updated || s.Error == nil || s.Error.Reason != "no" {
+		t.Errorf("the failed update is shown as %+v", s)
+	}
+	d.say(run, "continue")
+	d.edit(run, "a", "=a")
+	d.say(run, "end")
+	d.edit(run, "1s b", "=ab")
+	d.edit(d.run("a"), "late", "refused ended")
+	d.expectDone("a b")
+}
+
+func TestTheCallersOfOpenHandlersLearnHowTheRunEnded(t *testing.T) {
+	for _, c := range []struct{ end, later, working, waiting, done string }{
+		{"return", "refused ended", "=.a", "rejected unfinished", "a"},
+		{"continue", "busy", "rejected unfinished", "rejected unfinished", "a"},
+		{"cancel", "refused ended", "rejected cancelled", "rejected cancelled", ""},
+		{"kill", "refused ended", "rejected unfinished", "rejected unfinished", ""},
+	} {
+		t.Run(c.end, func(t *testing.T) {
+			d := newDesk(t, notebook)
+			run := d.start("a", 0)
+			d.edit(run, "1s a", "open")
+			d.edit(run, "forever", "open")
+			switch c.end {
+			case "cancel":
+				d.must(run.Cancel(t.Context()))
+			case "kill":
+				d.must(run.Kill(t.Context()))
+			default:
+				d.say(run, c.end)
+			}
+			d.edit(run, "later", c.later)
+			d.Advance(time.Second)
+			d.edit(run, "1s a", c.working)
+			d.edit(run, "forever", c.waiting)
+			d.expectDone(c.done)
+		})
+	}
+}
+
+func TestAnUpdateOutlastsARollback(t *testing.T) {
+	d := newDesk(t, notebook)
+	run, newer := d.start("a", 0), d.body
+	d.edit(run, "1s a", "open")
+	d.body = func(w *workflow.Run, _ int) (string, error) { return said.Receive(w, 0) }
+	d.peek(run, "", "refused parked")
+	d.Advance(time.Second)
+	d.expect(run, "parked the journal has the update Edit")
+	d.edit(run, "b", "refused parked")
+	d.body = newer
+	d.Advance(time.Minute)
+	d.edit(run, "1s a", "=a")
+}
+
+// tally counts its updates one at a time, and continues when it should. Its timers fill the journal.
+func tally(timers int) func(*desk, *workflow.Run, int) (string, error) {
+	return func(_ *desk, w *workflow.Run, sum int) (string, error) {
+		for i := 0; i < timers && sum == 0; i++ {
+			w.After(time.Hour)
+		}
+		isLocked := false
+		edit.Handle(w, nil, func(w *workflow.Run, in string) (string, error) {
+			_ = w.Await(func() bool { return !isLocked && in != "forever" })
+			before := sum
+			isLocked = true
+			err := w.Sleep(time.Second)
+			sum, isLocked = before+1, false
+			return fmt.Sprint(sum), err
+		})
+		_, _ = workflow.First(w, w.When(w.Updating))
+		if err := w.Await(w.ShouldContinue); err != nil {
+			return "", err
+		}
+		return "", workflow.Continue(w, sum)
+	}
+}
+
+func TestShouldContinueWaitsForHandlers(t *testing.T) {
+	d := newDesk(t, tally(199))
+	run := d.start("a", 0)
+	for _, in := range []string{"1", "2", "3"} {
+		d.edit(run, in, "open")
+	}
+	d.Advance(3 * time.Second)
+	d.edit(run, "4", "open")
+	d.Advance(time.Second)
+	for _, in := range []string{"1", "2", "3", "4"} {
+		d.edit(run, in, "="+in)
+	}
+	if steps := d.status(run).Steps; steps != 2 {
+		t.Errorf("the run has %d steps, want the 2 since it continued", steps)
+	}
+}
+
+func TestHandlersCannotKeepARunFromContinuing(t *testing.T) {
+	d := newDesk(t, tally(999))
+	run := d.start("a", 0)
+	d.edit(run, "forever", "open")
+	d.edit(run, "1", "open")
+	d.edit(run, "2", "busy")
+	d.Advance(time.Second)
+	d.edit(run, "forever", "rejected unfinished")
+	d.edit(run, "2", "open")
+	d.Advance(time.Second)
+	d.edit(run, "2", "=2")
+
+	d = newDesk(t, tally(2000))
+	d.edit(d.start("full", 0), "1", "refused too_large")
+}
+
+func TestOpenUpdatesAndTheirResultsHaveLimits(t *testing.T) {
+	await.Medium(t)
+	d := newDesk(t, func(_ *desk, w *workflow.Run, _ int) (string, error) {
+		ready := w.After(time.Second)
+		edit.Handle(w, nil, func(*workflow.Run, string) (string, error) {
+			_, err := ready.Get()
+			return strings.Repeat(" ", 16<<10-len(`""`)), err
+		})
+		return said.Receive(w, 0)
+	})
+	run := d.start("a", 0)
+	for i := range 256 {
+		d.edit(run, fmt.Sprint(i), "open")
+	}
+	d.edit(run, "more", "busy")
+	d.Advance(time.Second)
+	d.edit(run, "63", "=")
+	d.edit(run, "64", "rejected bad_result")
+	d.edit(run, "more", "=")
+}
+
+func TestRetryKeepsAFailureThatAValidatorHasSeen(t *testing.T) {
+	d := newDesk(t, func(d *desk, w *workflow.Run, _ int) (string, error) {
+		_, err := sequence("no")(w)
+		_, _ = notebook(d, w, 0)
+		return "", err
+	})
+	run := d.start("a", 0)
+	d.edit(run, "forever", "open")
+	d.say(run, "end")
+	d.expectNoRetry(run)
+}
