@@ -54,6 +54,7 @@
 //   - Keep a value to one key: [Unique].
 //   - Follow events: [TypedEvent.Watch], [WatchKind] and [Since].
 //   - Serve methods and events over HTTP: [Method.Expose] and [Handler].
+//   - Call them from another Go service: [Via].
 //
 // # Configuring and changing a kind
 //
@@ -86,5 +87,5 @@
 // These names only wire the node. Package node starts the partition manager with [Props], [Config],
 // [Reconfigure], [Replica], [DrainAttempts], [KindTags], [WireTypes] and the tags. The admin API and the
 // commands use [Inspect], [InspectedKind], [InspectLimits], [InspectSaved], [InspectProgram],
-// [HandlerForOperators] and [DefaultHistory]. Package workflow uses [AsWorkflow].
+// [HandlerForOperators], [HandlerForServices] and [DefaultHistory]. Package workflow uses [AsWorkflow].
 package ringactor

@@ -232,7 +232,7 @@ func (k Kind) PID(key string) *actor.PID { return router.PID(k.Name, k.keyFor(ke
 //	ctx.Request(carts.PID("user-42"), &ringactor.Call{Message: add, ID: order, Timeout: time.Minute})
 type Call = router.Call
 
-// Node is a running node; *node.Node implements it.
+// Node is a running node; *node.Node implements it. A [Harness] and the result of [Via] can take its place.
 type Node interface{ System() *actor.ActorSystem }
 
 // RequestOption configures one request.
@@ -261,21 +261,24 @@ func WithRequestID(id string) RequestOption { return router.WithRequestID(id) }
 // error after a timeout also matches context.DeadlineExceeded, and that after a cancellation
 // context.Canceled. Nothing is sent once ctx has ended. No request waits for more than 30 minutes.
 func Request[T proto.Message](ctx context.Context, n Node, k Kind, key string, message proto.Message, options ...RequestOption) (T, error) {
-	if h, ok := n.(*Harness); ok {
-		return typed[T](h.request(ctx, k.Name, key, message, options))
-	}
-	return typed[T](router.Request(ctx, n.System(), k.Name, k.keyFor(key), message, options...))
+	return typed[T](backendOf(n).request(ctx, k, k.keyFor(key), message, options))
 }
 
 // Apply applies a command to the state machine of a key's partition and returns its result. Errors are as for [Request].
 // The key may be any string; an empty one means partition 0. A result that can't be encoded, or
 // has about 4 MiB or more and comes from another node, is ErrUnknownOutcome.
-func Apply[T proto.Message](ctx context.Context, n Node, k Kind, key string, command proto.Message) (T, error) {
+func Apply[T proto.Message](ctx context.Context, n Node, k Kind, key string, command proto.Message) (none T, _ error) {
+	if err := checkMachines(n, k); err != nil {
+		return none, err
+	}
 	return router.Propose[T](ctx, n.System(), router.Target{Kind: k.Name, Key: key}, command)
 }
 
 // Read sends a query to the state machine of a key's partition. The answer contains all commands that were applied before. To read the state of a durable actor, use [Request].
-func Read[T proto.Message](ctx context.Context, n Node, k Kind, key string, query proto.Message) (T, error) {
+func Read[T proto.Message](ctx context.Context, n Node, k Kind, key string, query proto.Message) (none T, _ error) {
+	if err := checkMachines(n, k); err != nil {
+		return none, err
+	}
 	return router.Query[T](ctx, n.System(), router.Target{Kind: k.Name, Key: key}, query)
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
 )
 
 // Event is a message that a key has published.
@@ -61,21 +60,21 @@ func Since(c Cursor) WatchOption { return WatchOption{c} }
 // the node stops or has had no answer from a partition for 12 seconds. After that one, watch again
 // since the last event's cursor, on another node if you can. An actor sends [NextEvents] instead.
 func Watch(ctx context.Context, n Node, k Kind, key string, options ...WatchOption) iter.Seq2[Event, error] {
-	return follow(ctx, n, k, key, false, options)
+	return follow(ctx, n, reach.Watch{Kind: k.Name, Key: key}, options)
 }
 
 // WatchKind is [Watch] for all keys of a kind. The events of each key keep their order.
 func WatchKind(ctx context.Context, n Node, k Kind, options ...WatchOption) iter.Seq2[Event, error] {
-	return follow(ctx, n, k, "", true, options)
+	return follow(ctx, n, reach.Watch{Kind: k.Name, AllKeys: true}, options)
 }
 
-func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, options []WatchOption) iter.Seq2[Event, error] {
+func follow(ctx context.Context, n Node, w reach.Watch, options []WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		next := watch.Next{AllKeys: allKeys}
+		next := w
 		for _, option := range options {
 			next.After = watch.Cursor(option.after)
 		}
-		for page, err := range pages(ctx, n, k, key, next, untilServerStops) {
+		for page, err := range pages(ctx, next, untilServerStops(backendOf(n).reader().NextEvents)) {
 			if err != nil {
 				yield(Event{}, err)
 				return
@@ -89,22 +88,15 @@ func follow(ctx context.Context, n Node, k Kind, key string, allKeys bool, optio
 	}
 }
 
-// pageWaiter waits for one page of events on a running node.
-type pageWaiter func(ctx context.Context, n Node, kind, key string, next watch.Next) (*watch.Page, error)
+// pageWaiter waits for one page of events, which is nil if a harness has no more.
+type pageWaiter func(context.Context, reach.Watch) (*watch.Page, error)
 
 // pages yields one page after the other, until an error occurs or a harness has no more events.
-func pages(ctx context.Context, n Node, k Kind, key string, next watch.Next, wait pageWaiter) iter.Seq2[*watch.Page, error] {
+func pages(ctx context.Context, next reach.Watch, wait pageWaiter) iter.Seq2[*watch.Page, error] {
 	return func(yield func(*watch.Page, error) bool) {
-		h, isHarness := n.(*Harness)
 		for {
-			var page *watch.Page
-			var err error
-			if isHarness {
-				page, err = h.nextEvents(k.Name, key, next)
-			} else {
-				page, err = wait(ctx, n, k.Name, key, next)
-			}
-			if err == nil && isHarness && len(page.Events) == 0 {
+			page, err := wait(ctx, next)
+			if page == nil && err == nil {
 				return
 			}
 			if !yield(page, err) || err != nil {
@@ -117,35 +109,26 @@ func pages(ctx context.Context, n Node, k Kind, key string, next watch.Next, wai
 
 // untilServerStops gives up if ctx is of an HTTP request whose server stops. The node only stops
 // after that server, which would wait for the watch.
-func untilServerStops(ctx context.Context, n Node, kind, key string, next watch.Next) (*watch.Page, error) {
-	request := stopping.Of(ctx)
-	if request == nil {
-		return reach.NextEvents(ctx, n.System(), kind, key, next)
+func untilServerStops(wait pageWaiter) pageWaiter {
+	return func(ctx context.Context, next reach.Watch) (*watch.Page, error) {
+		request := stopping.Of(ctx)
+		if request == nil {
+			return wait(ctx, next)
+		}
+		ctx, cancel := request.UntilStop(ctx)
+		defer cancel()
+		page, err := wait(ctx, next)
+		if request.Server.Err() != nil {
+			return nil, fmt.Errorf("%w: the node is stopping: watch from your last cursor on another one", ErrUnavailable)
+		}
+		return page, err
 	}
-	ctx, cancel := request.UntilStop(ctx)
-	defer cancel()
-	page, err := reach.NextEvents(ctx, n.System(), kind, key, next)
-	if request.Server.Err() != nil {
-		return nil, fmt.Errorf("%w: the node is stopping: watch from your last cursor on another one", ErrUnavailable)
-	}
-	return page, err
 }
 
 // CurrentCursor returns the position behind all events that a kind has published. To follow states
 // without missing a change, get the cursor, then read the states, and then watch since the cursor.
 func CurrentCursor(ctx context.Context, n Node, k Kind) (Cursor, error) {
-	if h, ok := n.(*Harness); ok {
-		page, err := readOf[*events.EventPage](h, k.Name, &events.ReadEvents{Latest: true})
-		if err != nil {
-			return "", err
-		}
-		return Cursor(watch.CursorAt(k.Name, []uint32{0}, []*events.Position{page.GetEnd()})), nil
-	}
-	kind, err := reach.Open(ctx, n.System(), k.Name)
-	if err != nil {
-		return "", err
-	}
-	cursor, err := kind.CurrentCursor(ctx)
+	cursor, err := backendOf(n).reader().CurrentCursor(ctx, k.Name)
 	return Cursor(cursor), err
 }
 

@@ -1,6 +1,7 @@
 package ringactor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -12,10 +13,14 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
+	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
 
 // Expose lets HTTP clients send messages of type M to the keys of a durable kind, through [Handler]
@@ -68,7 +73,7 @@ func exposedType[M proto.Message]() func() protoreflect.MessageType {
 // http.Server shuts down. A body has at most 2 MiB. The handlers of a node serve at most 4,096 calls
 // and 10,000 streams at once. docs/http.md describes the errors.
 func Handler(n Node, kinds ...Kind) http.Handler {
-	return newGateway(n, withoutPrivate(kinds), nil)
+	return newGateway(n, kinds, audience{}, nil)
 }
 
 // HandlerWithTransactions is [Handler] with one more route, on which a client sends up to 16 exposed messages as in
@@ -89,7 +94,7 @@ func HandlerWithTransactions(n Node, allow func(r *http.Request, kind, key, mess
 	if allow == nil {
 		panic("ringactor: HandlerWithTransactions needs a function that says which steps a client may send")
 	}
-	return newGateway(n, withoutPrivate(kinds), &gateway.Transactions{Allow: allow, Run: func(ctx context.Context, id string, sent []gateway.Step) ([]proto.Message, error) {
+	return newGateway(n, kinds, audience{}, &gateway.Transactions{Allow: allow, Run: func(ctx context.Context, id string, sent []gateway.Step) ([]proto.Message, error) {
 		steps, answers := make([]Step, len(sent)), make([]proto.Message, len(sent))
 		for i, s := range sent {
 			steps[i] = newStep(s.Kind, s.Key, s.Message, func(answer proto.Message) (struct{}, bool) {
@@ -101,31 +106,67 @@ func HandlerWithTransactions(n Node, allow func(r *http.Request, kind, key, mess
 	}})
 }
 
-func withoutPrivate(kinds []Kind) []Kind {
-	return slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.settings.Workflow.Private })
-}
-
 // HandlerForOperators is for the admin API, and apps don't need it. It is [Handler], but also serves the
 // workflows that are not exposed.
-func HandlerForOperators(n Node, kinds ...Kind) http.Handler { return newGateway(n, kinds, nil) }
+func HandlerForOperators(n Node, kinds ...Kind) http.Handler {
+	return newGateway(n, kinds, audience{isOperator: true}, nil)
+}
 
-func newGateway(n Node, kinds []Kind, transactions *gateway.Transactions) http.Handler {
+// HandlerForServices is for the admin API, and apps don't need it. It serves the clients of [Via], and leaves it to
+// its caller to check who may read states and events. allow is asked about each message.
+func HandlerForServices(n Node, isOperator bool, allow func(r *http.Request, kind, key, message string) bool, kinds ...Kind) http.Handler {
+	return newGateway(n, kinds, audience{isOperator: isOperator, usesGo: true}, &gateway.Transactions{Allow: allow})
+}
+
+func newGateway(n Node, kinds []Kind, to audience, transactions *gateway.Transactions) http.Handler {
 	metrics := actors.NoMetrics
 	if system, ok := actors.From(n.System()); ok {
 		metrics = system.Metrics()
 	}
 	served := make([]gateway.Kind, len(kinds))
 	for i, k := range kinds {
-		served[i] = k.forGateway(n)
+		served[i] = k.forGateway(n, to)
+		if to.usesGo {
+			served[i].Relayed = k.forServices(n)
+		}
 	}
 	return gateway.NewWithTransactions(n.System(), metrics, served, transactions)
 }
 
-func (k Kind) forGateway(n Node) gateway.Kind {
-	var exposed gateway.Exposed
+// audience is whom a handler serves. Only workflows make a difference between them.
+type audience struct{ isOperator, usesGo bool }
+
+func (k Kind) exposedTo(a audience) (exposed gateway.Exposed) {
+	w := k.settings.Workflow
+	if w.Private && !a.isOperator {
+		return exposed
+	}
 	for _, add := range k.exposed {
 		exposed = add(exposed)
 	}
+	if !w.Is() {
+		return exposed
+	}
+	return exposed.Select(func(message protoreflect.FullName) (settings.MessageSort, bool) {
+		offer := w.Offer(message)
+		return offer.Sort, (a.isOperator || offer.ForCallers) && (a.usesGo || !offer.OnlyFromGo)
+	})
+}
+
+func (k Kind) forServices(n Node) *gateway.Relayed {
+	return &gateway.Relayed{
+		Reader: backendOf(n).reader(), Renames: k.settings.Renames, IDRetention: cmp.Or(k.idRetention, requestids.Retention),
+		Request: func(ctx context.Context, key string, message proto.Message, of *relay.Call) (proto.Message, error) {
+			withID := WithRequestID
+			if of.IsOnlyAttempt {
+				withID = router.WithFirstAttemptID
+			}
+			return Request[proto.Message](ctx, n, k, key, message, withID(string(of.ID)))
+		},
+	}
+}
+
+func (k Kind) forGateway(n Node, to audience) gateway.Kind {
 	sort := gateway.Other
 	if k.Type == metadata.KindDurable {
 		sort = gateway.Durable
@@ -135,7 +176,7 @@ func (k Kind) forGateway(n Node) gateway.Kind {
 	return gateway.Kind{
 		Name:    k.Name,
 		Sort:    sort,
-		Exposed: exposed,
+		Exposed: k.exposedTo(to),
 		Request: func(ctx context.Context, key, id string, message proto.Message) (proto.Message, error) {
 			return Request[proto.Message](ctx, n, k, key, message, WithRequestID(id))
 		},
@@ -152,11 +193,8 @@ func (k Kind) forGateway(n Node) gateway.Kind {
 // eventsForGateway yields the events of a key, or of all keys if key is empty, and also the cursor
 // whenever that has moved past the events of other keys.
 func eventsForGateway(ctx context.Context, n Node, k Kind, key string, last watch.Cursor) iter.Seq2[gateway.Event, error] {
-	wait := func(ctx context.Context, n Node, kind, key string, next watch.Next) (*watch.Page, error) {
-		return reach.NextEvents(ctx, n.System(), kind, key, watch.NextOrProgress(next))
-	}
 	return func(yield func(gateway.Event, error) bool) {
-		for page, err := range pages(ctx, n, k, key, watch.Next{After: last, AllKeys: key == ""}, wait) {
+		for page, err := range pages(ctx, reach.Watch{Kind: k.Name, Key: key, AllKeys: key == "", After: last, Progress: true}, backendOf(n).reader().NextEvents) {
 			if err != nil {
 				yield(gateway.Event{}, err)
 				return

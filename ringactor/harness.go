@@ -13,9 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -144,7 +142,8 @@ func (h *Harness) Stuck() []string {
 // System makes the harness a [Node]. The system has no actors, and doesn't reach the kinds.
 func (h *Harness) System() *actor.ActorSystem { return h.system() }
 
-func (h *Harness) request(ctx context.Context, kind, key string, message proto.Message, options []RequestOption) (proto.Message, error) {
+func (h *Harness) request(ctx context.Context, k Kind, key string, message proto.Message, options []RequestOption) (proto.Message, error) {
+	kind := k.Name
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("%w: the request to %s/%s was not sent: %w", ErrUnavailable, kind, key, err)
 	}
@@ -159,26 +158,7 @@ func (h *Harness) send(kind, key string, message proto.Message, options []Reques
 		answer, err = router.RequestLocal(h.local, kind, key, &protocol.AwaitReply{Token: deferred.GetToken()})
 	}
 	if _, open := answer.(*protocol.Deferred); open {
-		return nil, fmt.Errorf("%w: %s/%s has accepted the request and not answered it yet: repeat it with the same request id", ErrUnknownOutcome, kind, key)
+		return nil, fmt.Errorf("%w: %s: repeat it with the same request id", ErrUnknownOutcome, protocol.StillDeferred(kind, key))
 	}
 	return answer, err
-}
-
-// readOf sends a request of the runtime to a kind of a harness.
-func readOf[T proto.Message](h *Harness, kind string, request proto.Message) (T, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return typed[T](h.local.Serve(kind, request))
-}
-
-func (h *Harness) nextEvents(kind, key string, next watch.Next) (*watch.Page, error) {
-	if key == "" && !next.AllKeys {
-		return nil, fmt.Errorf("%w: a key of kind %q is empty", ErrInvalid, kind)
-	}
-	if next.AllKeys {
-		key = ""
-	}
-	return watch.Read(&watch.Pull{Kind: kind, Key: key, After: next.After}, func(m *events.ReadEvents) (*events.EventPage, error) {
-		return readOf[*events.EventPage](h, kind, m)
-	})
 }

@@ -2,6 +2,7 @@ package ringactor
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/gateway"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/inspect"
@@ -31,5 +32,6 @@ func AsWorkflow(w settings.Workflow) KindOption {
 			k.settings.Plain.Messages[start.Request.FullName()] = start.Request
 			expose(func(e gateway.Exposed) gateway.Exposed { return e.WithMessage(start.Request, start.Answer) })(k)
 		}
+		k.settings.Checks = append(slices.Clip(k.settings.Checks), w.Check)
 	}
 }

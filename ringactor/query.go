@@ -113,7 +113,7 @@ func (x *DeclaredIndex[S]) Find(ctx context.Context, n Node, options ...QueryOpt
 			if r.skips(err) {
 				continue
 			}
-			if !yield(found, r.explain(err)) || endsIteration(err) {
+			if !yield(found, explainQuery(err)) || endsIteration(err) {
 				return
 			}
 		}
@@ -134,7 +134,7 @@ func (x *DeclaredIndex[S]) Page(ctx context.Context, n Node, size int, options .
 	}
 	hits, last, err := r.querier.Page(r.rest, protocol.QueryIndex_WANT_STATES, size, reach.MaxPageBytes)
 	if err != nil {
-		return Page[S]{}, r.explain(err)
+		return Page[S]{}, explainQuery(err)
 	}
 	page := Page[S]{Found: make([]Found[S], 0, len(hits)), Next: r.whole.Cursor(last)}
 	for _, hit := range hits {
@@ -156,7 +156,7 @@ func (x *DeclaredIndex[S]) Count(ctx context.Context, n Node, options ...QueryOp
 	}
 	count, err := r.querier.Count(r.rest)
 	if err != nil {
-		return 0, r.explain(err)
+		return 0, explainQuery(err)
 	}
 	return int(count), nil //nolint:gosec // a count
 }
@@ -165,7 +165,6 @@ func (x *DeclaredIndex[S]) Count(ctx context.Context, n Node, options ...QueryOp
 type runningQuery struct {
 	whole, rest reach.Query // rest is what follows the cursor
 	querier     reach.Querier
-	progress    func(error) error // nil in a harness
 }
 
 func (x *DeclaredIndex[S]) begin(ctx context.Context, n Node, options []QueryOption) (*runningQuery, error) {
@@ -185,12 +184,7 @@ func (x *DeclaredIndex[S]) begin(ctx context.Context, n Node, options []QueryOpt
 	if r.rest, err = r.whole.Continue(q.cursor); err != nil {
 		return nil, err
 	}
-	if h, ok := n.(*Harness); ok {
-		r.querier = h.querier(ctx, x.kind)
-		return r, nil
-	}
-	kind, err := reach.Open(ctx, n.System(), x.kind)
-	r.querier, r.progress = kind.Querier(ctx), func(err error) error { return kind.WithProgress(ctx, r.whole, err) }
+	r.querier, err = backendOf(n).reader().Querier(ctx, r.whole)
 	return r, err
 }
 
@@ -198,14 +192,9 @@ func (r *runningQuery) skips(err error) bool {
 	return r.whole.SkipFailed && errors.Is(err, ErrUnreadable)
 }
 
-func (r *runningQuery) explain(err error) error { return explainQuery(err, r.progress) }
-
-func explainQuery(err error, progress func(error) error) error {
+func explainQuery(err error) error {
 	switch reach.ReasonOf(err) {
 	case protocol.ReasonIndexUnknown, protocol.ReasonIndexFilling, protocol.ReasonIndexBehind, protocol.ReasonIndexFailing:
-		if progress != nil {
-			err = progress(err)
-		}
 		return fmt.Errorf("%w: %w", ErrIndexNotReady, err)
 	}
 	return err
@@ -220,17 +209,4 @@ func (x *DeclaredIndex[S]) found(r *runningQuery, hit *reach.Hit) (Found[S], err
 	}
 	found.State = state
 	return found, nil
-}
-
-func (h *Harness) querier(ctx context.Context, kind string) reach.Querier {
-	ask := func(requests []*protocol.QueryIndex) ([]*protocol.IndexPage, error) {
-		if err := ctx.Err(); err != nil {
-			return nil, fmt.Errorf("%w: the query of %s was not sent: %w", ErrUnavailable, kind, err)
-		}
-		page, err := readOf[*protocol.IndexPage](h, kind, requests[0])
-		return []*protocol.IndexPage{page}, err
-	}
-	return func(read func(reach.Source) error) error {
-		return read(reach.Source{Partitions: []uint32{0}, Ask: ask})
-	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -42,7 +41,7 @@ func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanO
 		option.apply(&within)
 	}
 	return func(yield func(KeyState[S], error) bool) {
-		for stored, err := range scanStates(ctx, n, k, within) {
+		for stored, err := range backendOf(n).reader().Scan(ctx, k.Name, within.prefix, within.after) {
 			next := KeyState[S]{Key: stored.GetKey()}
 			if err == nil {
 				next.State, err = decodeState[S](k, stored)
@@ -52,19 +51,6 @@ func Scan[S proto.Message](ctx context.Context, n Node, k Kind, options ...ScanO
 			}
 		}
 	}
-}
-
-func scanStates(ctx context.Context, n Node, k Kind, within scanRange) iter.Seq2[*protocol.KeyState, error] {
-	if h, ok := n.(*Harness); ok {
-		return reach.Merge([]uint32{0}, within.prefix, within.after, func(_ uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
-			return func() (*protocol.KeyPage, error) { return readOf[*protocol.KeyPage](h, k.Name, m) }
-		})
-	}
-	kind, err := reach.Open(ctx, n.System(), k.Name)
-	if err != nil {
-		return func(yield func(*protocol.KeyState, error) bool) { yield(nil, err) }
-	}
-	return kind.Scan(ctx, within.prefix, within.after)
 }
 
 func decodeState[S proto.Message](k Kind, stored *protocol.KeyState) (none S, _ error) {

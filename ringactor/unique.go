@@ -10,9 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
@@ -86,16 +84,8 @@ func (u *UniqueIndex) Lookup(ctx context.Context, n Node, value string) (key str
 	if value == "" || len(value) > claims.MaxValue || !utf8.ValidString(value) { // no key can have it
 		return "", nil
 	}
-	if h, ok := n.(*Harness); ok {
-		address := claims.Address{Kind: u.kind, KindID: turn.LocalKindID, Index: u.name, Value: value}
-		owner, err := typed[*claims.Owner](h.request(ctx, claims.Kind, address.String(), &claims.Lookup{}, nil))
-		return owner.GetKey(), err
-	}
-	kind, err := reach.Open(ctx, n.System(), u.kind)
-	if err == nil {
-		key, err = kind.Owner(ctx, u.name, value, u.program.EditionOf(u.declared, 0))
-	}
-	return key, explainQuery(err, nil)
+	key, err := backendOf(n).reader().Owner(ctx, u.kind, u.name, value, u.program.EditionOf(u.declared, 0))
+	return key, explainQuery(err)
 }
 
 // valuesKind returns the hidden kind whose keys are unique values.

@@ -38,14 +38,14 @@ func (s *Server) exposedTable() []route {
 		callSlots:    make(chan struct{}, max(s.cfg.MaxRequests/2, 1)),
 		streamSlots:  make(chan struct{}, max(s.cfg.MaxRequests/4, 1)),
 	}
-	return []route{
+	return append([]route{
 		{pattern: "GET " + documentPath, serve: h.getDocument, needs: access.Describe},
 		{pattern: "GET /v1/kinds/{name}/openapi.json", serve: h.getKindDocument, needs: access.Describe},
 		{pattern: "GET /v1/kinds/{name}/events", serve: h.getEvents, needs: access.Watch, query: []string{"after"}, slow: true},
 		{pattern: "GET /v1/kinds/{name}/keys/{key}/events", serve: h.getEvents, needs: access.Watch, query: []string{"after"}, slow: true},
-		{pattern: "POST /v1/kinds/{name}/keys/{key}/{message}", serve: h.postMessage, needs: access.Call, body: streamedBody},
+		{pattern: "POST /v1/kinds/{name}/keys/{key}/{message}", serve: h.postMessage, needs: access.Call, query: []string{"sort"}, body: streamedBody},
 		{pattern: "POST /v1/transactions", serve: h.postMessage, needs: access.Call, body: jsonBody},
-	}
+	}, h.relayTable()...)
 }
 
 // allowStep needs for each step of a transaction what a call would need. It adds the step to the audit record, whose path
@@ -102,6 +102,13 @@ func (s exposedHandlers) getEvents(w http.ResponseWriter, r *http.Request) error
 }
 
 func (s exposedHandlers) pass(w http.ResponseWriter, r *http.Request, slots chan struct{}, what string) error {
+	if name := r.PathValue("name"); name != "" && s.mayUse(r, adminOnly, name) {
+		return s.passTo(s.forOperators, w, r, slots, what)
+	}
+	return s.passTo(s.kinds, w, r, slots, what)
+}
+
+func (s exposedHandlers) passTo(next http.Handler, w http.ResponseWriter, r *http.Request, slots chan struct{}, what string) error {
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
@@ -113,11 +120,7 @@ func (s exposedHandlers) pass(w http.ResponseWriter, r *http.Request, slots chan
 	if failure, audited := r.Context().Value(failureKey{}).(*client.Code); audited {
 		w = &failureReader{ResponseWriter: w, failure: failure}
 	}
-	if name := r.PathValue("name"); name != "" && s.mayUse(r, adminOnly, name) {
-		s.forOperators.ServeHTTP(w, r)
-	} else {
-		s.kinds.ServeHTTP(w, r)
-	}
+	next.ServeHTTP(w, r)
 	return nil
 }
 

@@ -72,6 +72,7 @@ func exchangeWithKinds(t *testing.T, judge func(operation, base string, r reques
 	}
 	call := request{path: cartCall, body: `"x"`}
 	post(call, 200, "")
+	exchangeRelayed(w.url, judge)
 	post(request{path: cartCall}, 415, client.CodeMediaType)
 	post(request{path: cartCall + "s", body: `"x"`}, 404, client.CodeNotFound)
 	for sent, want := range map[partition.Code]client.Code{
@@ -81,10 +82,12 @@ func exchangeWithKinds(t *testing.T, judge func(operation, base string, r reques
 	} {
 		failure.Store(&partition.Failed{Code: sent, Message: "no", Reason: "why"})
 		post(call, want.HTTPStatus(), want)
+		judge(postRelayed+"calls", w.url, relayedCall, want.HTTPStatus(), want)
 		judge(postTransaction, w.url, transactionTo("cart", "order"), want.HTTPStatus(), want)
 	}
 	failure.Store(&partition.Failed{Code: partition.CodeRejected, Message: "no", Reason: "results_lost"})
 	judge(postTransaction, w.url, transactionTo("cart"), 424, client.CodeRejected)
+	judge(postRelayed+"calls", w.url, relayedCall, 424, client.CodeRejected)
 	judge(postTransaction, w.url, transactionTo("cart", "cart"), 400, client.CodeInvalid)
 	judge(postTransaction, w.url, transactionTo("nil"), 404, client.CodeNotFound)
 	judge(postTransaction, w.url, request{method: "POST", path: "/v1/transactions"}, 415, client.CodeMediaType)
@@ -93,6 +96,37 @@ func exchangeWithKinds(t *testing.T, judge func(operation, base string, r reques
 		"GET /v1/kinds/{name}/keys/{key}/events": "/v1/kinds/nil/keys/k/events",
 	} {
 		judge(operation, w.url, request{method: "GET", path: path}, 404, client.CodeNotFound)
+	}
+}
+
+const postRelayed = "POST /v1/kinds/{name}/relay/"
+
+func relayed(kind, route, field string) request {
+	return request{method: "POST", path: "/v1/kinds/" + kind + "/relay/" + route, body: `{"wait_ms":10000,` + field + `}`}
+}
+
+const relayedStep = `{"kind":"cart","key":"k","type":"google.protobuf.StringValue","value":"CgF4"}`
+
+var relayedCall = relayed("cart", "calls", `"call":{"steps":[`+relayedStep+`]}`)
+
+func exchangeRelayed(base string, judge func(operation, base string, r request, want int, code client.Code)) {
+	judge(postRelayed+"calls", base, relayedCall, 200, "")
+	for _, route := range []string{"calls", "states", "events"} {
+		judge(postRelayed+route, base, relayed("nil", route, `"scan":{}`), 404, client.CodeNotFound)
+		judge(postRelayed+route, base, request{method: "POST", path: "/v1/kinds/cart/relay/" + route}, 415, client.CodeMediaType)
+	}
+	for _, wrong := range []struct{ route, field string }{
+		{"calls", `"scan":{}`}, // each route has its own permission
+		{"events", `"scan":{}`},
+		{"states", `"call":{"steps":[` + relayedStep + `]}`},
+		{"states", `"query":{"encoded":"/w=="}`},
+		{"states", `"later":{}`},
+		{"calls", `"call":{"steps":null}`},
+		{"calls", `"call":{"steps":7}`},
+		{"calls", `"call":{"steps":[` + strings.Replace(relayedStep, "CgF4", "/w==", 1) + `]}`},
+		{"calls", `"call":{"transaction":true,"steps":[` + strings.Repeat("{},", 16) + `{}]}`},
+	} {
+		judge(postRelayed+wrong.route, base, relayed("cart", wrong.route, wrong.field), 400, client.CodeInvalid)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/internal/web/loopback"
 	"github.com/hupe1980/rivven-cluster/internal/web/origin"
+	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/access"
 	"github.com/hupe1980/rivven-cluster/node/client"
 )
@@ -29,7 +30,7 @@ func (s *Server) limitByClass(next http.Handler) http.Handler {
 		switch {
 		case isKeepAlive(r):
 			keepAlives.ServeHTTP(w, r)
-		case mayWait(r):
+		case mayWait(r), isRelayed(r, relay.Calls), isRelayed(r, relay.Events):
 			waits.ServeHTTP(w, r)
 		default:
 			others.ServeHTTP(w, r)

@@ -121,6 +121,9 @@ func exchangeTransaction(t *testing.T, shop *shoptest.Shop, judge func(operation
 	}
 	body := `{"steps":[{"kind":"user","key":"u1","message":"Get","body":{}}]}`
 	judge(postTransaction, "http://"+shop.AdminAddress(), request{method: "POST", path: "/v1/transactions", body: body, header: bearer(shoptest.AdminToken)}, 200, "")
+	scan := relayed("user", "states", `"scan":{}`)
+	scan.header = bearer(shoptest.AdminToken)
+	judge(postRelayed+"states", "http://"+shop.AdminAddress(), scan, 200, "")
 	shop.Until("the audit stream names the steps", func() bool {
 		audit, _ := os.ReadFile(shop.AuditFile)
 		return strings.Contains(string(audit), `\"user\" \"u2\" \"Get\", \"user\" \"u1\" \"Get\"`)

@@ -541,6 +541,7 @@ paths:
     post:
       summary: Send an exposed message to a key, as protobuf JSON.
       parameters:
+        - {name: sort, in: query, description: Send the message to a run only if it is of this sort., schema: {type: string, enum: [signal, query, update]}}
         - {name: Idempotency-Key, in: header, description: "For durable kinds only; others refuse it. A request that repeats this value has no further effect, and gets the first answer.", schema: {type: string, minLength: 1, maxLength: 64}}
         - {name: Prefer, in: header, description: "wait=SECONDS sets how long the call waits for a deferred reply, up to 30 minutes.", schema: {type: string}}
       requestBody:
@@ -586,6 +587,75 @@ paths:
         "500": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
         "504": {$ref: "#/components/responses/Error"}
+  /v1/kinds/{name}/relay/calls:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Send an exposed message or a transaction for a Go service.
+      description: Only for ringactor.Via, which exchanges values in their stored encoding.
+      parameters:
+        - {name: waits, in: query, description: The request is expected to wait for long., schema: {type: boolean}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {}}}
+      responses:
+        "200":
+          description: The answer.
+          content: {application/json: {schema: {}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "424": {$ref: "#/components/responses/Error"}
+        "500": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+        "504": {$ref: "#/components/responses/Error"}
+  /v1/kinds/{name}/relay/states:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Read an index or the states of a kind for a Go service.
+      description: Only for ringactor.Via, which exchanges values in their stored encoding.
+      parameters:
+        - {name: waits, in: query, description: The request is expected to wait for long., schema: {type: boolean}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {}}}
+      responses:
+        "200":
+          description: The answer.
+          content: {application/json: {schema: {}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+  /v1/kinds/{name}/relay/events:
+    parameters:
+      - $ref: "#/components/parameters/kind"
+    post:
+      summary: Wait for exposed events for a Go service.
+      description: Only for ringactor.Via, which exchanges values in their stored encoding.
+      parameters:
+        - {name: waits, in: query, description: The request is expected to wait for long., schema: {type: boolean}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {}}}
+      responses:
+        "200":
+          description: The answer.
+          content: {application/json: {schema: {}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "401": {$ref: "#/components/responses/Error"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "415": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
   /v1/kinds/{name}/keys/{key}/events:
     parameters:
       - $ref: "#/components/parameters/kind"

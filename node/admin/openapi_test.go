@@ -585,8 +585,8 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 
 	for operation, op := range operations {
 		for status := range op["responses"].(object) {
-			// Events of kinds need real partitions: TestHTTPEvents in package node has these answers.
-			streamed := strings.HasPrefix(operation, "GET /v1/kinds/") && strings.HasSuffix(operation, "/events") && (status == "200" || status == "410")
+			// Events of kinds need real partitions: TestHTTPEvents in package node and the tests of package client have these answers.
+			streamed := strings.Contains(operation, " /v1/kinds/") && strings.HasSuffix(operation, "/events") && (status == "200" || status == "410")
 			if !seen[operation+" "+status] && !streamed && !await.Quick() {
 				t.Errorf("%s never answered with the documented status %s", operation, status)
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 	"unicode"
@@ -36,7 +37,19 @@ type Call struct {
 	// the client also keeps trying while no node is available. With 0 it asks each node once, and a node
 	// waits for ten seconds. Without a RequestID it can't wait for more than 30 minutes.
 	Wait time.Duration
+	// Sort, unless it is empty, sends the message to a run only if it is of that sort. Otherwise the call fails with CodeNotFound.
+	Sort MessageSort
 }
+
+// MessageSort says what a message is to the run of a workflow.
+type MessageSort string
+
+// The sorts of messages.
+const (
+	SortSignal MessageSort = "signal"
+	SortQuery  MessageSort = "query"
+	SortUpdate MessageSort = "update"
+)
 
 // Call sends a message to a key, and returns the reply as protobuf JSON.
 //
@@ -109,7 +122,10 @@ func (m Call) check() error {
 
 // request returns what is sent to one node while so much of Wait is left.
 func (m Call) request(path string, left time.Duration) call {
-	r := call{method: http.MethodPost, path: path, body: m.Body, write: true, header: http.Header{}}
+	r := call{method: http.MethodPost, path: path, body: m.Body, write: m.Sort != SortQuery, header: http.Header{}}
+	if m.Sort != "" {
+		r.query = url.Values{"sort": {string(m.Sort)}}
+	}
 	if m.RequestID != "" {
 		r.header.Set("Idempotency-Key", `"`+m.RequestID+`"`) // the quotes protect spaces and quotes at its ends
 		left = min(left, waitAtOneNode)
@@ -127,7 +143,7 @@ func keyPath(kind, key string) string { return "/v1/kinds/" + segment(kind) + "/
 // goesOnAfter reports whether it is safe to ask another node, and may help. A node serves only the kinds
 // and messages that its own program has.
 func (m Call) goesOnAfter(failure *Error) bool {
-	return failure.Code.isTemporary() || failure.Code == CodeNotFound || m.RequestID != "" && failure.Code == CodeUnknownOutcome
+	return failure.Code.isTemporary() || failure.Code == CodeNotFound || (m.RequestID != "" || m.Sort == SortQuery) && failure.Code == CodeUnknownOutcome
 }
 
 // outcomeAfter returns what the caller is told after a further attempt has failed. earlier may be nil.

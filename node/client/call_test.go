@@ -32,6 +32,8 @@ func TestCallIsRepeatedOnlyWhereThatIsSafe(t *testing.T) {
 		"unknown with an id":            {failing(client.CodeUnknownOutcome), replying, "id", 1, nil},
 		"cut with an id":                {cutInBody, replying, "id", 1, nil},
 		"it stays unknown":              {cut, failing(client.CodeUnauthorized), "id", 1, client.CodeUnknownOutcome},
+		"refused after a lost attempt":  {cut, failing(client.CodeRefused), "id", 1, client.CodeUnknownOutcome},
+		"a panic after a lost attempt":  {cut, failing(client.CodePanicked), "id", 1, client.CodeUnknownOutcome},
 		"the key settles it":            {cut, failing(client.CodeRejected), "id", 1, client.CodeRejected},
 		"refused":                       {failing(client.CodeRefused), replying, "id", 0, client.CodeRefused},
 		"an id that can't be a header":  {replying, replying, "a\nb", 0, client.CodeInvalid},
@@ -84,4 +86,20 @@ func TestKindEventsContinueOnTheNextNode(t *testing.T) {
 			t.Errorf("%s: %s", last, all)
 		}
 	}
+}
+
+// Package http repeats a request with an Idempotency-Key by itself when a reused connection breaks.
+func TestAnAttemptThatTheTransportRepeatsStaysUnknown(t *testing.T) {
+	c := connect(t, serve(t, inTurn(replying, cut, failing(client.CodeBusy))).URL)
+	for _, want := range []error{nil, client.CodeUnknownOutcome} {
+		if _, err := c.Call(t.Context(), client.Call{Kind: "cart", Key: "k", Message: "Add", RequestID: "id"}); !errors.Is(err, want) {
+			t.Errorf("got %#v, want %v", err, want)
+		}
+	}
+}
+
+// inTurn gives each request to the next handler, and all further requests to the last one.
+func inTurn(handlers ...http.HandlerFunc) http.HandlerFunc {
+	var count atomic.Int32
+	return func(w http.ResponseWriter, r *http.Request) { handlers[min(int(count.Add(1)), len(handlers))-1](w, r) }
 }

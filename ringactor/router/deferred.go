@@ -68,8 +68,8 @@ func (r *router) countWaiters(change int) {
 }
 
 func (w *waiter) unanswered(why string) *partition.Failed {
-	return failed(partition.CodeUnknownOutcome, "%s/%s has accepted the request and not answered it yet, but %s: repeat it with the same request id to go on waiting",
-		w.request.kind, w.request.key, why)
+	return failed(partition.CodeUnknownOutcome, "%s, but %s: repeat it with the same request id to go on waiting",
+		protocol.StillDeferred(w.request.kind, w.request.key), why)
 }
 
 func (r *router) setTimer(ctx actor.Context, w *waiter) {

@@ -141,7 +141,10 @@ func (p *partitionRoute) nextBatch(traced *actors.Traces) []*durable.Request {
 		if p.isOrdinary && q.sender == nil {
 			timeoutMs = 0
 		}
-		batch = append(batch, &durable.Request{Number: q.number, Key: q.key, Message: q.content, Id: q.id, TimeoutMs: timeoutMs, Modulus: q.modulus, Baggage: q.trace.Baggage()})
+		batch = append(batch, &durable.Request{
+			Number: q.number, Key: q.key, Message: q.content, Id: q.id, IdOnlyForChanges: q.idOnlyForChanges, TimeoutMs: timeoutMs, Modulus: q.modulus,
+			Baggage: q.trace.Baggage(),
+		})
 		traced.Add(q.number, q.trace)
 		bytes += q.bytes
 		p.inFlightBytes += q.bytes

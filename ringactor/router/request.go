@@ -48,6 +48,8 @@ type request struct {
 	ofRuntime *protocol.ToPartition // nil for the requests of apps
 	modulus   uint32                // see durable.Request
 
+	idOnlyForChanges bool // see [WithFirstAttemptID]
+
 	// The rest belongs to the router.
 	priority.Slot // in the queue of deadlines
 

@@ -115,16 +115,36 @@ func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id st
 		return run.Result(ctx)
 	}
 	out, err := w.execute.Request(ctx, n, id, in)
-	if mayGoOn(err) {
-		return w.Run(n, id).Result(ctx)
+	if !mayGoOn(err) {
+		return out, asError(err)
 	}
-	return out, asError(err)
+	out, err = w.Run(n, id).Result(ctx)
+	if errors.Is(err, ringactor.ErrNotExposed) {
+		return out, fmt.Errorf("%w: the run has started, and has not ended yet: repeat the request", ringactor.ErrUnknownOutcome)
+	}
+	return out, err
 }
 
 // Result waits for the run to end, and returns its result or its *[Error]. It waits as long as a request
 // does, which is until the deadline of ctx or for 10 s. After that it fails with
 // ringactor.ErrUnknownOutcome, and the run goes on.
-func (h Handle[Out]) Result(ctx context.Context) (out Out, _ error) {
+func (h Handle[Out]) Result(ctx context.Context) (Out, error) {
+	out, err := h.sharedResult(ctx)
+	if !errors.Is(err, ringactor.ErrNotExposed) {
+		return out, err
+	}
+	// The app may expose the result without the status.
+	out, err = h.unshared.Request(ctx, h.n, h.id, nothing{})
+	if mayGoOn(err) {
+		out, err = h.unshared.Request(ctx, h.n, h.id, nothing{})
+	}
+	if ringactor.RefusalReason(err) == askAgain {
+		return out, fmt.Errorf("%w: %s", ringactor.ErrUnknownOutcome, err.Error())
+	}
+	return out, asError(err)
+}
+
+func (h Handle[Out]) sharedResult(ctx context.Context) (out Out, _ error) {
 	status, err := h.Status(ctx)
 	switch {
 	case err != nil:

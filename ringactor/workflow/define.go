@@ -30,7 +30,7 @@ type definition struct {
 	version   int
 	retention time.Duration
 	timeoutMs int64
-	exposed   bool
+	exposed   exposure
 	input     plain.Form    // of the newest version
 	types     []typedSource // under their names in a schema
 
@@ -83,10 +83,6 @@ func Signals(signals ...AnySignal) Option {
 func Retention(d time.Duration) Option {
 	return Option{func(w *definition) { w.retention = max(d, time.Minute) }}
 }
-
-// Expose lets HTTP clients send Start, Execute, Result, Status, Steps, Cancel, Kill, Retry and the signals
-// to a run, through ringactor.Handler and the admin API. Without it, only the role admin can send them.
-func Expose() Option { return Option{func(d *definition) { d.exposed = true }} }
 
 // UniqueChildren makes a step of [Start] fail with [ErrChildExists] if a run with the child's id and input exists
 // already. Without it, the step gets the result of that run.
@@ -198,12 +194,17 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	w.begin.Expose()
 	w.execute.Expose()
 	w.result.Expose()
+	w.shared.Expose()
+	d.schedule.Expose()
 	for _, option := range options {
 		option.apply(d)
 	}
 	d.input = plain.For[In]()
 	addVersion(d, d.version, f)
-	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{Resume: plain.Name(name, resumeName), Private: !d.exposed, Describe: d.describeTo, Starts: d.declareStarts()}))
+	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{
+		Resume: plain.Name(name, resumeName), Describe: d.describeTo, Starts: d.declareStarts(),
+		Private: d.exposed.isPrivate(), Offer: d.offer, Check: d.checkExposure,
+	}))
 	return w
 }
 

@@ -33,6 +33,7 @@ const (
 	SupportToken = "support-s3cret" // read-only, and reads states
 	CallerToken  = "caller-s3cret"  // for the kind "letter"
 	ClerkToken   = "clerk-s3cret"   // read-only, and reads the states of the kind "account"
+	ServiceToken = "service-s3cret" // calls the kinds "letter" and "account", and reads their states
 	WorkerToken  = "worker-s3cret"  // for the prefix "jobs/"
 	WatcherToken = "watcher-s3cret" // read-only, for the prefix "jobs/"
 )
@@ -136,10 +137,10 @@ func StartWithBudget(t *testing.T, budget config.Budget) *Shop {
 	return start(t, budget, nil)
 }
 
-// StartWithKind is [Start] with one more kind, which may not answer yet.
-func StartWithKind(t *testing.T, kind ringactor.Kind) *Shop {
+// StartWithKind is [Start] with further kinds, which may not answer yet.
+func StartWithKind(t *testing.T, kinds ...ringactor.Kind) *Shop {
 	t.Helper()
-	return start(t, config.Budget{}, []ringactor.Kind{kind})
+	return start(t, config.Budget{}, kinds)
 }
 
 // StartWithLimit is [Start] with the activity under a limit, which operators can see already.
@@ -175,7 +176,7 @@ func start(t *testing.T, budget config.Budget, others []ringactor.Kind, charging
 	s := &Shop{t: t, charging: charging, AuditFile: filepath.Join(dir, "audit")}
 	tokens := "admin alice " + AdminToken + "\nread-only grafana " + ViewerToken + "\nread-only+states support " + SupportToken + "\n"
 	tokens += "keys:jobs/ worker " + WorkerToken + "\nread-only+keys:jobs/ watcher " + WatcherToken + "\ncaller:letter app " + CallerToken + "\n"
-	tokens += "read-only+states:account clerk " + ClerkToken + "\n"
+	tokens += "read-only+states:account clerk " + ClerkToken + "\ncaller+states:letter,account service " + ServiceToken + "\n"
 	s.config = node.Config{
 		ID: 1, NodeName: "node1", Bind: "127.0.0.1:0", DataDir: filepath.Join(dir, "data"), Gossip: config.Gossip{BindPort: config.AnyPort},
 		TLS:   config.TLSFiles(write("ca.pem", ca.CertificatePEM()), write("node.pem", cert), write("node.key", key)),

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/stopping"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
 )
 
@@ -30,7 +31,7 @@ const (
 
 // serveCall sends the message in the body to a key.
 func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to target) *failure {
-	m, f := k.message(to.last)
+	m, f := k.messageOfSort(to.last, settings.MessageSort(r.URL.Query().Get(sortParameter)))
 	if f != nil {
 		return f
 	}
@@ -54,7 +55,7 @@ func (h *handler) serveCall(w http.ResponseWriter, r *http.Request, k Kind, to t
 			return nil, failureOf(err)
 		}
 		return m.encodeAnswer(k.Name, answer)
-	})
+	}, sortParameter)
 }
 
 func (k Kind) message(name string) (message, *failure) {
@@ -73,9 +74,16 @@ func (m message) footprint(body []byte) int {
 	return footprint.OfJSON(m.request.Descriptor(), body, maxDepth)
 }
 
+func (m message) checkAnswer(kind, got string) *failure {
+	if got != fullName(m.answer) {
+		return failf(codeInternal, "the request was handled, but its answer is %s, and kind %s exposes it as %s", got, kind, fullName(m.answer))
+	}
+	return nil
+}
+
 func (m message) encodeAnswer(kind string, answer proto.Message) ([]byte, *failure) {
-	if got := fullName(answer.ProtoReflect().Type()); got != fullName(m.answer) {
-		return nil, failf(codeInternal, "the request was handled, but its answer is %s, and kind %s exposes it as %s", got, kind, fullName(m.answer))
+	if f := m.checkAnswer(kind, fullName(answer.ProtoReflect().Type())); f != nil {
+		return nil, f
 	}
 	body, err := encodeAs(m.answer, answer)
 	if err != nil {
@@ -85,8 +93,8 @@ func (m message) encodeAnswer(kind string, answer proto.Message) ([]byte, *failu
 }
 
 // servePost reads the body and the request id within the node's limits, and answers with what handle makes of them.
-func (h *handler) servePost(w http.ResponseWriter, r *http.Request, handle func(id string, body []byte) ([]byte, *failure)) *failure {
-	if _, f := accept(w, r, http.MethodPost); f != nil {
+func (h *handler) servePost(w http.ResponseWriter, r *http.Request, handle func(id string, body []byte) ([]byte, *failure), parameters ...string) *failure {
+	if _, f := accept(w, r, http.MethodPost, parameters...); f != nil {
 		return f
 	}
 	if f := checkHeaders(r.Header); f != nil {
@@ -170,6 +178,10 @@ func waitingContext(w http.ResponseWriter, r *http.Request) (context.Context, co
 	if wait == 0 {
 		return r.Context(), func() {}
 	}
+	return waitUpTo(w, r, wait)
+}
+
+func waitUpTo(w http.ResponseWriter, r *http.Request, wait time.Duration) (context.Context, context.CancelFunc) {
 	if server := serverOf(r); server != nil && server.WriteTimeout > 0 {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + server.WriteTimeout))
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 )
 
 // Exposed is what a kind offers over HTTP. Its methods return copies, because kinds share it.
@@ -16,6 +18,7 @@ type message struct {
 	name    string // in the path
 	request protoreflect.MessageType
 	answer  protoreflect.MessageType
+	sort    settings.MessageSort
 }
 
 // WithMessage adds a message, or replaces the type of its answer.
@@ -31,8 +34,20 @@ func (e Exposed) WithMessage(request, answer protoreflect.MessageType) Exposed {
 	if _, taken := e.message(name); taken {
 		name = fullName(request)
 	}
-	e.messages = append(e.messages, message{name, request, answer})
+	e.messages = append(e.messages, message{name: name, request: request, answer: answer})
 	return e
+}
+
+// Select keeps those messages of a workflow for which a function returns true, and gives them their sorts.
+func (e Exposed) Select(choose func(protoreflect.FullName) (settings.MessageSort, bool)) Exposed {
+	selected := Exposed{events: e.events}
+	for _, m := range e.messages {
+		if sort, ok := choose(m.request.Descriptor().FullName()); ok {
+			m.sort = sort
+			selected.messages = append(selected.messages, m)
+		}
+	}
+	return selected
 }
 
 // WithEvent adds a type of events.

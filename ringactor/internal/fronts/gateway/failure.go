@@ -14,6 +14,7 @@ type code string
 
 const (
 	codeInvalid        code = "invalid"
+	codeUnauthorized   code = "unauthorized" // only from the server in front
 	codeForbidden      code = "forbidden"
 	codeNotFound       code = "not_found"
 	codeMethod         code = "method_not_allowed"

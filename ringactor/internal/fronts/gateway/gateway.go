@@ -18,6 +18,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/web/origin"
+	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/internal/web/urlpath"
 )
 
@@ -34,6 +35,8 @@ type Kind struct {
 	Watch func(ctx context.Context, key, cursor string) iter.Seq2[Event, error]
 	// CurrentCursor returns the cursor after the latest event.
 	CurrentCursor func(ctx context.Context) (string, error)
+	// Relayed is what the clients of ringactor.Via reach. It is nil if the handler doesn't serve them.
+	Relayed *Relayed
 }
 
 // Sort says which requests the keys of a kind take, so that the OpenAPI document offers no others.
@@ -95,7 +98,7 @@ func NewWithTransactions[Node comparable](node Node, metrics actors.Metrics, kin
 	}
 	h.succeeded = map[string]func() actors.Counter{"": okOf("")}
 	for _, k := range kinds {
-		if len(k.Exposed.messages)+len(k.Exposed.events) > 0 {
+		if len(k.Exposed.messages)+len(k.Exposed.events) > 0 || k.Relayed != nil {
 			h.kinds[k.Name], h.succeeded[k.Name] = k, okOf(k.Name)
 		}
 	}
@@ -134,6 +137,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, to target) *fail
 	if to.last == transactionsName && to.kind == "" {
 		return h.serveTransaction(w, r)
 	}
+	if to.isRelayed {
+		return h.serveRelayed(w, r, to)
+	}
 	k, f := h.kind(to.kind)
 	if f != nil {
 		return f
@@ -154,7 +160,10 @@ func (h *handler) kind(name string) (Kind, *failure) {
 
 // target is what a path names: the document, transactions, the events of a kind, or a message to a key or the
 // key's events.
-type target struct{ kind, key, last string }
+type target struct {
+	kind, key, last string
+	isRelayed       bool // last is a relay.Route
+}
 
 func parsePath(u *url.URL) (target, *failure) {
 	s := urlpath.Segments(u)
@@ -166,6 +175,8 @@ func parsePath(u *url.URL) (target, *failure) {
 		return target{last: documentName}, nil
 	case len(s) == 5 && s[4] == eventsName:
 		return target{kind: s[3], last: eventsName}, nil
+	case len(s) == 6 && s[4] == relay.Segment:
+		return target{kind: s[3], last: s[5], isRelayed: true}, nil
 	case len(s) == 7 && s[4] == "keys":
 		to := target{kind: s[3], key: s[5], last: s[6]}
 		return to, checkKey(to.key)

@@ -59,7 +59,7 @@ func (h *handler) document(server string) object {
 		}
 		keyPath := kindsPath + name + "/keys/{key}/"
 		for _, m := range k.Exposed.messages {
-			paths[keyPath+m.name] = object{"post": callOperation(k, m, types)}
+			paths[keyPath+m.name] = object{"post": withSort(callOperation(k, m, types), m.sort)}
 		}
 		if len(k.Exposed.events) == 0 || k.Sort != Durable {
 			continue

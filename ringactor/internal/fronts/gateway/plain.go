@@ -10,6 +10,7 @@ import (
 // plainType is the type of a plain Go value, which has JSON of its own.
 type plainType interface {
 	ParseJSON(text []byte) (proto.Message, error)
+	Import(text []byte) ([]byte, error)
 	CompleteJSON(m proto.Message) ([]byte, error)
 	JSONSchema(complete bool) object
 	Footprint(text []byte) int

@@ -12,12 +12,13 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
+	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 )
 
 const (
 	// The route is outside of /v1/kinds/, so a server that mounts only that prefix doesn't have it.
 	transactionsName = "transactions"
-	maxSteps         = 16 // as in any transaction
+	maxSteps         = relay.MaxSteps
 )
 
 // Transactions lets clients send several exposed messages as one transaction. Their keys are in the body, where a check
@@ -42,7 +43,7 @@ type sentStep struct {
 }
 
 func (h *handler) serveTransaction(w http.ResponseWriter, r *http.Request) *failure {
-	if h.transactions == nil {
+	if h.transactions == nil || h.transactions.Run == nil {
 		return failf(codeNotFound, "this server takes no transactions: it needs ringactor.HandlerWithTransactions")
 	}
 	return h.servePost(w, r, func(id string, body []byte) ([]byte, *failure) {
@@ -76,7 +77,7 @@ func (h *handler) admit(r *http.Request, s sentStep) (message, *failure) {
 		name = m.name
 	}
 	if !h.transactions.Allow(r, s.kind, s.key, name) {
-		return message{}, failf(codeForbidden, "you may not send %.100q to key %.100q of kind %.70q", s.name, s.key, s.kind)
+		return message{}, forbidden(s.kind, s.key, s.name)
 	}
 	k, f := h.kind(s.kind)
 	if f != nil {
@@ -86,6 +87,10 @@ func (h *handler) admit(r *http.Request, s sentStep) (message, *failure) {
 		return message{}, failf(codeInvalid, "kind %s is not durable, so it can't be part of a transaction", k.Name)
 	}
 	return k.message(s.name)
+}
+
+func forbidden(kind, key, message string) *failure {
+	return failf(codeForbidden, "you may not send %.100q to key %.100q of kind %.70q", message, key, kind)
 }
 
 func (h *handler) transact(ctx context.Context, id string, sent []sentStep, messages []message) ([]byte, *failure) {

@@ -26,7 +26,8 @@ const (
 	MaxPageBytes = 16 << 20
 	// firstRound is small because many callers only want a few entries. Each further round of Find is
 	// four times as large.
-	firstRound = 64
+	firstRound   = 64
+	largestRound = 16 * MaxPageEntries
 )
 
 // Query asks for the entries of an index within a span. It is comparable.
@@ -221,7 +222,7 @@ func (querier Querier) round(q Query, want protocol.QueryIndex_Want, limit int) 
 // Find iterates over the entries of a query. An error ends it.
 func (querier Querier) Find(q Query) iter.Seq2[*Hit, error] {
 	return func(yield func(*Hit, error) bool) {
-		for q, limit := q, firstRound; ; limit = min(4*limit, 16*MaxPageEntries) {
+		for q, limit := q, firstRound; ; limit = min(4*limit, largestRound) {
 			hits, last, err := querier.round(q, protocol.QueryIndex_WANT_STATES, limit)
 			if err != nil {
 				yield(nil, err)
@@ -279,4 +280,32 @@ func (querier Querier) Count(q Query) (count uint64, err error) {
 		return nil
 	})
 	return count, err
+}
+
+// AsOnePartition answers a request to a partition for the whole kind, so that a client needs to know of no partitions.
+func (querier Querier) AsOnePartition(q Query, m *protocol.QueryIndex) (page *protocol.IndexPage, err error) {
+	page = &protocol.IndexPage{}
+	if m.GetWant() == protocol.QueryIndex_WANT_COUNT {
+		page.Count, err = querier.Count(q)
+	} else {
+		page.Hits, page.Last, err = querier.round(q, protocol.QueryIndex_WANT_STATES, int(min(max(m.GetLimit(), 1), largestRound)))
+	}
+	return page, err
+}
+
+// QueryOf returns the query that a request to a partition is part of.
+func QueryOf(kind string, m *protocol.QueryIndex) Query {
+	return Query{
+		Kind: kind, Index: m.GetName(), Version: m.GetVersion(), Span: indexes.Span{From: string(m.GetFrom()), To: string(m.GetTo())},
+		Descending: m.GetDescending(), StateVersion: m.GetStateVersion(), SkipFailed: m.GetSkipFailed(),
+	}
+}
+
+// OnePartition returns the querier of a kind that has, or seems to have, a single partition.
+func OnePartition(read func(*protocol.QueryIndex) (*protocol.IndexPage, error)) Querier {
+	source := Source{Partitions: []uint32{0}, Ask: func(requests []*protocol.QueryIndex) ([]*protocol.IndexPage, error) {
+		page, err := read(requests[0])
+		return []*protocol.IndexPage{page}, err
+	}}
+	return func(use func(Source) error) error { return use(source) }
 }

@@ -46,6 +46,29 @@ func (k Kind) pageReader(ctx context.Context) PageReader {
 	}
 }
 
+// ScanOnePartition is Scan for a kind that has, or seems to have, a single partition.
+func ScanOnePartition(prefix, after string, read func(*protocol.ReadKeys) (*protocol.KeyPage, error)) iter.Seq2[*protocol.KeyState, error] {
+	return Merge([]uint32{0}, prefix, after, func(_ uint32, m *protocol.ReadKeys) func() (*protocol.KeyPage, error) {
+		return func() (*protocol.KeyPage, error) { return read(m) }
+	})
+}
+
+// FirstPage returns about so many bytes from the beginning of a scan.
+func FirstPage(scan iter.Seq2[*protocol.KeyState, error], bytes uint32) (*protocol.KeyPage, error) {
+	page, room := &protocol.KeyPage{}, int(min(bytes, scanBytes))
+	for next, err := range scan {
+		if err != nil {
+			return nil, err
+		}
+		if room < 0 {
+			page.More = true
+			break
+		}
+		page.Keys, room = append(page.Keys, next), room-next.SizeVT()
+	}
+	return page, nil
+}
+
 // Merge is Scan over the pages that read returns.
 func Merge(partitions []uint32, prefix, after string, read PageReader) iter.Seq2[*protocol.KeyState, error] {
 	return func(yield func(*protocol.KeyState, error) bool) {

@@ -20,14 +20,18 @@ type Event struct {
 
 // Bookmark is the position of an event. Its cursor is encoded only when somebody asks for it.
 type Bookmark struct {
-	before *position // of its page
-	at     place
+	before  *position // of its page
+	at      place
+	encoded Cursor // in place of those
 }
+
+// BookmarkAt returns the bookmark of an event whose cursor another process has encoded.
+func BookmarkAt(c Cursor) Bookmark { return Bookmark{encoded: c} }
 
 // Cursor returns the position behind the event.
 func (b Bookmark) Cursor() Cursor {
 	if b.before == nil {
-		return ""
+		return b.encoded
 	}
 	return b.before.with(b.at).cursor()
 }

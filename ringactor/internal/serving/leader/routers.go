@@ -113,8 +113,11 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 		return busy
 	}
 	accepted := &request{
-		Request: turn.Request{Caller: &r.Caller, Number: number, Key: key, Message: q.GetMessage(), ID: q.GetId(), OfRuntime: ofRuntime, Modulus: q.GetModulus()},
-		router:  r, size: size + len(key), arrived: now, timeout: time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond,
+		Request: turn.Request{
+			Caller: &r.Caller, Number: number, Key: key, Message: q.GetMessage(), OfRuntime: ofRuntime, Modulus: q.GetModulus(),
+			ID: q.GetId(), IDOnlyForChanges: q.GetIdOnlyForChanges(),
+		},
+		router: r, size: size + len(key), arrived: now, timeout: time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond,
 	}
 	if q.GetBaggage() != "" && rs.replica.Level.Load() >= entry.LevelRuns {
 		accepted.Trace = accepted.Trace.WithBaggage(q.GetBaggage())

@@ -75,6 +75,10 @@ type Workflow struct {
 	Resume protoreflect.FullName
 	// Private keeps the exposed messages from all but operators.
 	Private bool
+	// Offer says who may send an exposed message.
+	Offer func(message protoreflect.FullName) Offer
+	// Check returns what is wrong with the options of the workflow.
+	Check func() error
 	// Describe replaces the types of the runtime by those of the app.
 	Describe func(*schema.Kind)
 	// Starts are exposed like methods, but have names that no method can have.
@@ -83,6 +87,24 @@ type Workflow struct {
 
 // Exchange is the type of a request with that of its answer.
 type Exchange struct{ Request, Answer *plain.Type }
+
+// Offer describes an exposed message of a workflow.
+type Offer struct {
+	// ForCallers lets others than operators send it, and OnlyFromGo leaves it out of the routes for JSON.
+	ForCallers, OnlyFromGo bool
+	// Sort is empty for the built-in messages.
+	Sort MessageSort
+}
+
+// MessageSort says what a message is to a run. The values are part of the HTTP API.
+type MessageSort string
+
+// The sorts of messages.
+const (
+	Signal MessageSort = "signal"
+	Query  MessageSort = "query"
+	Update MessageSort = "update"
+)
 
 // Uncompensated begins the error of Workflow.Resume for a run whose compensation has failed.
 const Uncompensated = "a compensation of the run has failed"

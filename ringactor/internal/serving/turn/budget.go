@@ -26,7 +26,11 @@ type allowance struct {
 // onlyDeletes reports whether a turn changes stored data while the disk has no room for any change.
 func (a allowance) onlyDeletes(e changes) bool {
 	disk, ok := a.budget.(interface{ NoRoom() bool })
-	return ok && disk.NoRoom() && (!bytes.Equal(e.before, e.after) || len(e.draft.Changes())+len(e.tx.Changes()) > 0)
+	return ok && disk.NoRoom() && e.changesData()
+}
+
+func (e *changes) changesData() bool {
+	return !bytes.Equal(e.before, e.after) || len(e.draft.Changes())+len(e.tx.Changes()) > 0
 }
 
 // admit refuses a turn that grows the state while a node is at its budget. The answer in the
@@ -40,7 +44,7 @@ func (b *Batch) admit(r *Request, e changes) error {
 	// A delete works with an id, too, and if it tells others.
 	frees := len(e.after) == 0 && len(e.before) > 0 || e.tx.Growth() < 0
 	deletes := len(e.after) == 0 && growth < 0 || frees && growth < effects && growth < deleteAllowance
-	if len(r.ID) > 0 {
+	if b.storesID(r, growth != 0 || len(e.added) > 0 || e.changesData()) {
 		reply := &protocol.Reply{Number: r.Number, Message: e.answer}
 		growth += requestids.Table.MemoryOf((&requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: b.Entry.TimeMs, Reply: reply}).SizeVT())
 	}

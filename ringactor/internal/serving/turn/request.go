@@ -28,6 +28,8 @@ type Request struct {
 	ID        []byte
 	OfRuntime bool   // it is for the partition, and not for a key
 	Modulus   uint32 // see protocol.Request
+	// IDOnlyForChanges keeps a read from being stored under its ID.
+	IDOnlyForChanges bool
 
 	// Each of the others has one of these.
 	Reminder  *reminders.ReminderID  // is due
@@ -126,12 +128,13 @@ func (b *Batch) handle(r *Request, command proto.Message) *protocol.Reply {
 	if reply := b.checkID(r); reply != nil {
 		return reply
 	}
+	edits := b.edits
 	res := b.dispatch(r, command)
 	if res.stack != "" {
 		b.Panicked = append(b.Panicked, res.of(r))
 	}
 	reply := &protocol.Reply{Number: r.Number, Message: res.answer, Failed: res.failed}
-	if res.failed == nil && len(r.ID) > 0 && !res.deferred {
+	if res.failed == nil && b.storesID(r, b.edits != edits) && !res.deferred {
 		b.addID(r, reply)
 	}
 	return reply

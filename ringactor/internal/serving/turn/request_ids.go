@@ -50,6 +50,11 @@ func (b *Batch) isRenamed(message *anypb.Any, stored uint64) bool {
 	return slices.ContainsFunc(append(renames.Former(current), current), func(m *anypb.Any) bool { return requestids.TypeOf(m) == stored })
 }
 
+// storesID reports whether a request that succeeds is remembered under an id.
+func (b *Batch) storesID(r *Request, hasEffect bool) bool {
+	return len(r.ID) > 0 && (hasEffect || !r.IDOnlyForChanges || !b.hasLevelRuns())
+}
+
 // addID remembers the answer to a request with an id.
 func (b *Batch) addID(r *Request, reply *protocol.Reply) {
 	id := &requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: b.Entry.TimeMs, Reply: reply}

@@ -83,3 +83,8 @@ func Encodable(text string, limit int) string {
 	}
 	return strings.ToValidUTF8(text, "\uFFFD")
 }
+
+// StillDeferred begins the text of an unknown outcome whose request is stored, and waits for a deferred reply.
+func StillDeferred(kind, key string) string {
+	return kind + "/" + key + " has accepted the request and not answered it yet"
+}

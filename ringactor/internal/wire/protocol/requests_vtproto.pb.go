@@ -129,6 +129,16 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x7a
 	}
+	if m.IdOnlyForChanges {
+		i--
+		if m.IdOnlyForChanges {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Modulus != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Modulus))
 		i--
@@ -444,6 +454,9 @@ func (m *Request) SizeVT() (n int) {
 	}
 	if m.Modulus != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Modulus))
+	}
+	if m.IdOnlyForChanges {
+		n += 2
 	}
 	l = len(m.Baggage)
 	if l > 0 {
@@ -910,6 +923,26 @@ func (m *Request) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IdOnlyForChanges", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.IdOnlyForChanges = bool(v != 0)
 		case 15:
 			if wireType != 2 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Baggage", wireType)

@@ -1,0 +1,58 @@
+package admin
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/web/relay"
+	"github.com/hupe1980/rivven-cluster/node/access"
+	"github.com/hupe1980/rivven-cluster/ringactor"
+)
+
+// relayHandlers serve the clients of ringactor.Via.
+type relayHandlers struct {
+	exposedHandlers
+	forCallers, forAdmins http.Handler
+	// Requests that wait have slots of their own, so they can't keep out the call that they wait for.
+	quickSlots, waitSlots chan struct{}
+}
+
+func (s exposedHandlers) relayTable() []route {
+	n, share := systemNode{s.cfg.System}, waitsPerRequest*s.cfg.MaxRequests/4
+	h := relayHandlers{
+		exposedHandlers: s,
+		forCallers:      ringactor.HandlerForServices(n, false, s.allowStep, s.cfg.Kinds...),
+		forAdmins:       ringactor.HandlerForServices(n, true, s.allowStep, s.cfg.Kinds...),
+		quickSlots:      make(chan struct{}, share),
+		waitSlots:       make(chan struct{}, share),
+	}
+	query := []string{relay.Waits}
+	return []route{
+		{pattern: "POST /v1/kinds/{name}/relay/calls", serve: h.post, needs: access.Call, query: query, body: streamedBody, polls: true},
+		{pattern: "POST /v1/kinds/{name}/relay/states", serve: h.post, needs: access.ReadStates, query: query, body: streamedBody, polls: true},
+		{pattern: "POST /v1/kinds/{name}/relay/events", serve: h.post, needs: access.Watch, query: query, body: streamedBody, slow: true},
+	}
+}
+
+// isRelayed reports whether a request is for one of these routes.
+func isRelayed(r *http.Request, route relay.Route) bool {
+	rest, ok := strings.CutPrefix(r.URL.Path, kindsPath)
+	_, rest, _ = strings.Cut(rest, "/")
+	return ok && rest == relay.Segment+"/"+string(route)
+}
+
+func (s relayHandlers) post(w http.ResponseWriter, r *http.Request) error {
+	next, slots, what := s.forCallers, s.quickSlots, "calls of services"
+	if s.mayUse(r, adminOnly, r.PathValue("name")) {
+		next = s.forAdmins
+	}
+	if r.URL.Query().Has(relay.Waits) { // it must not hold up a drain
+		ctx, cancel := s.streams.UntilEnd(r.Context())
+		defer cancel()
+		r, slots, what = r.WithContext(ctx), s.waitSlots, "waiting calls and watches of services"
+	}
+	if isRelayed(r, relay.States) { // their answers are large
+		slots, what = s.callSlots, "calls to kinds"
+	}
+	return s.passTo(next, w, r, slots, what)
+}

@@ -1,0 +1,165 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/web/relay"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// ErrNotExposed is documented as ringactor.ErrNotExposed.
+var ErrNotExposed = errors.New("not exposed")
+
+// Client is the end of ringactor.Via in the calling process. To its queries and scans, each kind seems to have one partition.
+type Client struct{ Nodes relay.Client }
+
+// CallOf returns the call with a message to a key, which may be a transaction.
+func CallOf(kind, key string, message proto.Message, encoded *anypb.Any) *relay.Call {
+	t, ok := message.(*transactions.Transaction)
+	if !ok {
+		return &relay.Call{Steps: relay.Steps{{Kind: kind, Key: key, Message: relayed(encoded)}}}
+	}
+	steps := make(relay.Steps, len(t.GetSteps()))
+	for _, s := range t.GetSteps() {
+		steps[s.GetPlace()] = relay.Step{Kind: s.GetKind(), Key: s.GetKey(), Message: relayed(s.GetMessage())}
+	}
+	return &relay.Call{Steps: steps, IsTransaction: true}
+}
+
+// Call returns the answer of a key, or the results of a transaction.
+func (c Client) Call(ctx context.Context, call *relay.Call) (proto.Message, error) {
+	first := call.Steps[0]
+	what := first.Type
+	if call.IsTransaction {
+		what = "the transaction"
+	}
+	answer, err := c.ask(ctx, what, relay.Request{Kind: first.Kind, Call: call})
+	if err != nil {
+		return nil, err
+	}
+	m, err := consensus.Unpack(packed(answer.Message))
+	if err != nil {
+		return nil, protocol.Failedf(partition.CodeUnknownOutcome, "the request took effect, but this program can't decode the answer: %v", err).AsError()
+	}
+	return m, nil
+}
+
+func (c Client) readPage(ctx context.Context, what string, r relay.Request, page proto.Message) error {
+	answer, err := c.ask(ctx, what, r)
+	if err != nil {
+		return err
+	}
+	if answer.Type != string(proto.MessageName(page)) {
+		return protocol.Invalid("%s was answered with %.100q", what, answer.Type)
+	}
+	return proto.Unmarshal(answer.Value, page)
+}
+
+// Scan implements [reach.Reader].
+func (c Client) Scan(ctx context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
+	return reach.ScanOnePartition(prefix, after, func(m *protocol.ReadKeys) (*protocol.KeyPage, error) {
+		page, scan := &protocol.KeyPage{}, &relay.Scan{Prefix: m.GetPrefix(), After: m.GetAfter(), Bytes: m.GetBytes()}
+		return page, c.readPage(ctx, "the scan", relay.Request{Kind: kind, Scan: scan}, page)
+	})
+}
+
+// Querier implements [reach.Reader].
+func (c Client) Querier(ctx context.Context, q reach.Query) (reach.Querier, error) {
+	return reach.OnePartition(func(m *protocol.QueryIndex) (*protocol.IndexPage, error) {
+		page, query := &protocol.IndexPage{}, &relay.Query{Encoded: consensus.Pack(m).GetValue(), Counts: m.GetWant() == protocol.QueryIndex_WANT_COUNT}
+		return page, c.readPage(ctx, "the index "+q.Index, relay.Request{Kind: q.Kind, Query: query}, page)
+	}), nil
+}
+
+// Owner implements [reach.Reader].
+func (c Client) Owner(ctx context.Context, kind, index, value string, caller claims.Edition) (string, error) {
+	lookup := &relay.Lookup{Index: index, Value: value, Version: caller.Version, StateVersion: caller.StateVersion}
+	answer, err := c.ask(ctx, "the index "+index, relay.Request{Kind: kind, Lookup: lookup})
+	return answer.Owner, err
+}
+
+// NextEvents implements [reach.Reader].
+func (c Client) NextEvents(ctx context.Context, w reach.Watch) (*watch.Page, error) {
+	next := &relay.Watch{Key: []byte(w.Key), AllKeys: w.AllKeys, After: string(w.After), Type: w.Type}
+	answer, err := c.ask(ctx, "the watch", relay.Request{Kind: w.Kind, Watch: next})
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	page := &watch.Page{Cursor: watch.Cursor(answer.Cursor)}
+	for _, e := range answer.Events {
+		m, err := consensus.Unpack(packed(e.Message))
+		if err != nil { // only the node's program knows the type
+			m = packed(e.Message)
+		}
+		page.Events = append(page.Events, watch.Event{Key: e.Key, Sequence: e.Sequence, Time: e.Time, Message: m, Bookmark: watch.BookmarkAt(watch.Cursor(e.Cursor))})
+	}
+	return page, nil
+}
+
+// CurrentCursor implements [reach.Reader].
+func (c Client) CurrentCursor(ctx context.Context, kind string) (watch.Cursor, error) {
+	answer, err := c.ask(ctx, "the cursor", relay.Request{Kind: kind, Watch: &relay.Watch{OnlyCursor: true}})
+	return watch.Cursor(answer.Cursor), err
+}
+
+// ask returns the error that the same request has inside a node. what names the request, in case the token doesn't allow it.
+func (c Client) ask(ctx context.Context, what string, r relay.Request) (none relay.Answer, _ error) {
+	if r.Kind == "" {
+		return none, protocol.Invalid("the kind has no name")
+	}
+	answer, err := c.Nodes.Relay(ctx, r)
+	if err == nil {
+		return *answer, nil
+	}
+	f, ok := errors.AsType[*relay.Failure](err)
+	if !ok {
+		return none, err
+	}
+	e := &partition.Error{Code: cmp.Or(meanings[code(f.Code)], partition.CodeUnavailable), Message: f.Error(), Reason: f.Reason}
+	switch got := code(f.Code); {
+	case got == codeNotFound && f.Reason == relay.ReasonNotExposed: // ErrNotFound would say that a run doesn't exist
+		e.Code = partition.CodeInvalid
+		return none, relayedError{e, ErrNotExposed}
+	case got == codeForbidden, got == codeUnauthorized:
+		e.Message = fmt.Sprintf("%s is not allowed: %v", what, f)
+	case r.Call != nil && (got == codeInternal || got == codeUnknownOutcome):
+		e.Code = partition.CodeUnknownOutcome
+	}
+	return none, relayedError{e, f.Cause}
+}
+
+// meanings has the codes of definite outcomes, except for those that mean ErrUnavailable.
+var meanings = map[code]partition.Code{
+	codeInvalid:      partition.CodeInvalid,
+	codeCursorLost:   partition.CodeInvalid,
+	codeForbidden:    partition.CodeInvalid,
+	codeUnauthorized: partition.CodeInvalid,
+	codeNotFound:     partition.CodeNotFound,
+	codeRefused:      partition.CodeRefused,
+	codeRejected:     partition.CodeRejected,
+	codeTooLarge:     partition.CodeTooLarge,
+	codePanicked:     partition.CodePanicked,
+	codeNoLeader:     partition.CodeNoLeader,
+	codeBusy:         partition.CodeBusy,
+}
+
+// relayedError is the error of a request, and also matches its cause.
+type relayedError struct {
+	error
+	cause error
+}
+
+func (e relayedError) Unwrap() []error { return []error{e.error, e.cause} }

@@ -1,0 +1,41 @@
+package gateway
+
+import (
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+)
+
+// sortParameter lets a client say what it takes a message for. Signals, queries, updates and commands share their
+// route, so a name that a person has typed for a query could otherwise change the run.
+const sortParameter = "sort"
+
+var sortDescriptions = map[settings.MessageSort]string{
+	settings.Signal: "A signal to the run with this id. The answer comes once the signal is stored.",
+	settings.Query:  "A query of the run with this id. It changes nothing.",
+	settings.Update: "An update of the run with this id. The run validates it first, and answers when its handler has returned.",
+}
+
+// messageOfSort is [Kind.message] among the messages of a sort, or among all if that is empty.
+func (k Kind) messageOfSort(name string, sort settings.MessageSort) (message, *failure) {
+	if sort == "" {
+		return k.message(name)
+	}
+	if sortDescriptions[sort] == "" {
+		return message{}, failf(codeInvalid, "parameter %s is %.50q, want signal, query or update", sortParameter, sort)
+	}
+	among := Exposed{messages: slices.DeleteFunc(slices.Clone(k.Exposed.messages), func(m message) bool { return m.sort != sort })}
+	m, ok := among.message(name)
+	if !ok {
+		return m, failf(codeNotFound, "kind %s exposes no %s %.100q; those that it exposes: %s", k.Name, sort, name, listOf(among.messageNames()))
+	}
+	return m, nil
+}
+
+// withSort adds to an OpenAPI operation what its message is to a run.
+func withSort(operation object, sort settings.MessageSort) object {
+	if sort != "" {
+		operation["description"], operation["x-rivven-sort"] = sortDescriptions[sort], sort
+	}
+	return operation
+}

@@ -1,0 +1,80 @@
+package reach
+
+import (
+	"context"
+	"iter"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Reader reads the states and events of durable kinds: through a node, in a harness, or from another process.
+type Reader interface {
+	// Scan iterates in order over the keys with a prefix that come after a key. An error ends it.
+	Scan(ctx context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error]
+	// Querier returns the way to the partitions of a query.
+	Querier(ctx context.Context, q Query) (Querier, error)
+	// Owner returns the key that has a value in a unique index, as [Kind.Owner] does.
+	Owner(ctx context.Context, kind, index, value string, caller claims.Edition) (string, error)
+	// NextEvents waits for a page of events. The page is nil if no more can come.
+	NextEvents(ctx context.Context, w Watch) (*watch.Page, error)
+	// CurrentCursor returns the position after all events of a kind.
+	CurrentCursor(ctx context.Context, kind string) (watch.Cursor, error)
+}
+
+// Watch says which events somebody follows.
+type Watch struct {
+	Kind, Key string
+	AllKeys   bool
+	After     watch.Cursor
+	// Progress also asks for pages in which only the cursor has moved.
+	Progress bool
+	// Type is the name of the events that the watcher waits for, if it skips the others.
+	Type string
+}
+
+// ReaderOf returns the reader of a running node.
+func ReaderOf(system *actor.ActorSystem) Reader { return nodeReader{system} }
+
+type nodeReader struct{ system *actor.ActorSystem }
+
+func (n nodeReader) Scan(ctx context.Context, kind, prefix, after string) iter.Seq2[*protocol.KeyState, error] {
+	k, err := Open(ctx, n.system, kind)
+	if err != nil {
+		return func(yield func(*protocol.KeyState, error) bool) { yield(nil, err) }
+	}
+	return k.Scan(ctx, prefix, after)
+}
+
+func (n nodeReader) Querier(ctx context.Context, q Query) (Querier, error) {
+	k, err := Open(ctx, n.system, q.Kind)
+	querier := k.Querier(ctx)
+	return func(read func(Source) error) error { return k.WithProgress(ctx, q, querier(read)) }, err
+}
+
+func (n nodeReader) Owner(ctx context.Context, kind, index, value string, caller claims.Edition) (string, error) {
+	k, err := Open(ctx, n.system, kind)
+	if err != nil {
+		return "", err
+	}
+	return k.Owner(ctx, index, value, caller)
+}
+
+func (n nodeReader) NextEvents(ctx context.Context, w Watch) (*watch.Page, error) {
+	next := watch.Next{After: w.After, AllKeys: w.AllKeys}
+	if w.Progress {
+		return NextEvents(ctx, n.system, w.Kind, w.Key, watch.NextOrProgress(next))
+	}
+	return NextEvents(ctx, n.system, w.Kind, w.Key, next)
+}
+
+func (n nodeReader) CurrentCursor(ctx context.Context, kind string) (watch.Cursor, error) {
+	k, err := Open(ctx, n.system, kind)
+	if err != nil {
+		return "", err
+	}
+	return k.CurrentCursor(ctx)
+}

@@ -1,0 +1,73 @@
+package workflow
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+)
+
+// Expose lets clients send Start, Execute, Result, Status, Steps, Cancel, Kill, Retry and the workflow's own messages
+// to a run: through ringactor.Handler, the admin API and ringactor.Via. Without it or [ExposeOnly], only the role admin can.
+func Expose() Option { return Option{func(d *definition) { d.exposed.all = true }} }
+
+// ExposeOnly is [Expose] for some messages:
+//
+//	workflow.ExposeOnly("Start", "Result", "Approve")
+//
+// A name is one of those that Expose lists, or that of a signal, a query or an update. "Schedule" lets clients set and steer
+// schedules, which Expose doesn't. Several of these options add up. A node refuses to start if a name is unknown.
+func ExposeOnly(names ...string) Option {
+	return Option{func(d *definition) { d.exposed.names = append(d.exposed.names, names...) }}
+}
+
+// exposure is what others than operators may send.
+type exposure struct {
+	all   bool
+	names []string
+}
+
+const scheduleExposure = "Schedule"
+
+var builtInExposures = []string{startName, executeName, "Result", "Status", "Steps", cancelName, killName, "Retry", scheduleExposure}
+
+func (e exposure) isPrivate() bool { return !e.all && len(e.names) == 0 }
+
+func (e exposure) has(name string) bool {
+	return e.all && name != scheduleExposure || slices.Contains(e.names, name)
+}
+
+func (d *definition) offer(message protoreflect.FullName) settings.Offer {
+	switch name := string(message.Name()); {
+	case message == plain.Name(d.kind.Name, awaitName):
+		return settings.Offer{ForCallers: d.exposed.has("Result"), OnlyFromGo: true}
+	case message == plain.Name(d.kind.Name, scheduleExposure):
+		return settings.Offer{ForCallers: d.exposed.has(name), OnlyFromGo: true}
+	default:
+		return settings.Offer{ForCallers: d.exposed.has(name), Sort: d.sorts()[name]}
+	}
+}
+
+// sorts returns the workflow's own messages.
+func (d *definition) sorts() map[string]settings.MessageSort {
+	sorts := map[string]settings.MessageSort{}
+	for _, name := range slices.Sorted(maps.Keys(d.signals)) {
+		sorts[name] = settings.Signal
+	}
+	return sorts
+}
+
+func (d *definition) checkExposure() error {
+	known := slices.Concat(builtInExposures, slices.Sorted(maps.Keys(d.sorts())))
+	for _, name := range d.exposed.names {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("ExposeOnly names %.100q, which is none of the workflow's messages: %s", name, strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
