@@ -148,13 +148,13 @@ func (m Call) goesOnAfter(failure *Error) bool {
 
 // outcomeAfter returns what the caller is told after a further attempt has failed. earlier may be nil.
 func outcomeAfter(earlier, failure *Error) *Error {
-	switch failure.Code {
-	case CodeRefused, CodeRejected, CodePanicked, CodeInternal, CodeUnknownOutcome: // it has reached the key, or may have
-		return failure
-	}
 	switch {
-	case earlier == nil:
+	case earlier == nil, failure.Code == CodeRejected, failure.Code == CodeInternal, failure.Code == CodeUnknownOutcome:
 		return failure
+	case earlier.Code == CodeUnknownOutcome && !failure.Code.isTemporary(): // a refusal isn't stored, so the earlier attempt may still succeed
+		unknown := *earlier
+		unknown.Message = "an attempt has had no answer and may take effect, and a later one has failed: " + failure.Message
+		return &unknown
 	case earlier.Code == CodeUnknownOutcome, failure.Code == CodeNotFound: // another node may run the kind
 		return earlier
 	case failure.Code == CodeUnreachable && earlier.Code != CodeNotFound: // an answer says more than a node that is down

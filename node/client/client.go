@@ -215,10 +215,11 @@ func (n *nodes) attempt(ctx context.Context, node int, r call, body []byte, out 
 			defer n.polls.add(node, cancel)()
 		}
 	}
-	// If the connection fails, nothing was sent. Later, the transport retries a write only if it has not sent a single byte.
-	var connected atomic.Bool
+	// If the connection fails, nothing was sent. Later, the transport retries a write only if it has not sent a single byte,
+	// or if the write has an Idempotency-Key.
+	var connections atomic.Int32
 	if r.write {
-		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connections.Add(1) }})
 	}
 	req, err := n.newRequest(ctx, n.bases[node], r, body)
 	if err != nil {
@@ -226,14 +227,18 @@ func (n *nodes) attempt(ctx context.Context, node int, r call, body []byte, out 
 	}
 	res, err := n.calls.Do(req)
 	if err != nil {
-		return lost(r, connected.Load(), 0, err)
+		return lost(r, connections.Load() > 0, 0, err)
 	}
 	defer func() { _ = res.Body.Close() }() // read to its end or given up
 	answer, err := readAnswer(res.Body)
 	if err != nil {
 		return lost(r, true, res.StatusCode, fmt.Errorf("%s %s: reading the answer: %w", r.method, req.URL, err))
 	}
-	return r.classifyError(res, answer, out)
+	failure := r.classifyError(res, answer, out)
+	if failure != nil && connections.Load() > 1 && r.header.Get("Idempotency-Key") != "" {
+		return outcomeAfter(lost(r, true, res.StatusCode, errors.New("the connection broke")), failure)
+	}
+	return failure
 }
 
 // withoutTimeout returns a client for answers that may take long, with connections of its own.
