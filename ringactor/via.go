@@ -56,7 +56,8 @@ func (o *outsider) request(ctx context.Context, k Kind, key string, message prot
 		return nil, err
 	}
 	call := gateway.CallOf(k.Name, key, message, encoded)
-	call.ID, call.NeedsID = id, len(id) == 0 && !k.Type.IsOrdinary()
+	call.IsRead = k.settings.Workflow.Is() && k.settings.Workflow.Offer(encoded.MessageName()).IsRead
+	call.ID, call.NeedsID = id, len(id) == 0 && !call.IsRead && !k.Type.IsOrdinary()
 	return o.client.Call(ctx, call)
 }
 

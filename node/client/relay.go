@@ -79,7 +79,7 @@ func newRelaying(n *nodes, request relay.Request) *relaying {
 	switch call := request.Call; {
 	case call != nil && call.NeedsID:
 		call.ID, call.IsOnlyAttempt = []byte(rand.Text()), true
-	case call != nil && len(call.ID) == 0, request.Query != nil && request.Query.Counts:
+	case request.MayChange() && len(call.ID) == 0, request.Query != nil && request.Query.Counts:
 		r.wait = longestRelay
 	case r.isWatch():
 		r.wait = waitAtOneNode
@@ -118,7 +118,7 @@ func (r *relaying) setbackOf(e *Error) setback {
 		return silent
 	case e.Code == CodeUnauthorized, e.Code == CodeForbidden, e.Code == CodeNotFound && e.Reason == relay.ReasonNotExposed:
 		return denied
-	case e.Code == CodeUnknownOutcome && r.request.Call != nil && len(r.request.Call.ID) > 0:
+	case e.Code == CodeUnknownOutcome && len(r.request.Call.ID) > 0:
 		if e.Reason == relay.ReasonTooOld {
 			return final
 		}
@@ -163,14 +163,18 @@ func (r *relaying) ask(ctx context.Context, node int) (*relay.Answer, *Error) {
 		return nil, &Error{Code: CodeInvalid, Message: fmt.Sprintf("encoding the request: %v", err), Cause: err}
 	}
 	path := fmt.Sprintf("/v1/kinds/%s/%s/%s", segment(r.request.Kind), relay.Segment, r.request.Route())
-	sent := call{method: http.MethodPost, path: path, body: body, write: r.request.Call != nil, slow: true}
+	sent := call{method: http.MethodPost, path: path, body: body, write: r.request.MayChange(), slow: true}
 	if wait > relayTimeout || r.wait == waitAtOneNode {
 		sent.query = url.Values{relay.Waits: {"true"}}
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait+answerTime)
 	defer cancel()
 	answer := &relay.Answer{}
-	return answer, r.attempt(ctx, node, sent, body, answer)
+	failure := r.attempt(ctx, node, sent, body, answer)
+	if failure != nil && failure.Code == CodeUnknownOutcome && !sent.write {
+		failure.Code, failure.Reason, failure.Message = CodeUnavailable, "", "a partition of kind "+r.request.Kind+" has not answered"
+	}
+	return answer, failure
 }
 
 // note records a failed attempt.
@@ -179,7 +183,7 @@ func (r *relaying) note(failure *Error, began time.Time) {
 	switch {
 	case failure.Code == CodeUnknownOutcome && failure.Reason == relay.ReasonDeferred: // the id stays until after the reply
 		r.unknown, r.since, r.wait = failure, began, waitAtOneNode
-	case r.request.Call != nil && (failure.Code == CodeUnknownOutcome || failure.Code == CodeInternal):
+	case r.request.MayChange() && (failure.Code == CodeUnknownOutcome || failure.Code == CodeInternal):
 		r.unknown, r.since = failure, cmp.Or(r.since, began)
 	case r.clearest == nil || r.setbackOf(failure) >= r.setbackOf(r.clearest):
 		r.clearest = failure

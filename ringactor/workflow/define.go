@@ -205,6 +205,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 		Resume: plain.Name(name, resumeName), Describe: d.describeTo, Starts: d.declareStarts(),
 		Private: d.exposed.isPrivate(), Offer: d.offer, Check: d.checkExposure,
 	}))
+	d.kind.Kind = w.Kind // ringactor.Via asks it which requests are reads
 	return w
 }
 

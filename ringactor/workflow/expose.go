@@ -49,7 +49,7 @@ func (d *definition) offer(message protoreflect.FullName) settings.Offer {
 	case message == plain.Name(d.kind.Name, scheduleExposure):
 		return settings.Offer{ForCallers: d.exposed.has(name), OnlyFromGo: true}
 	default:
-		return settings.Offer{ForCallers: d.exposed.has(name), Sort: d.sorts()[name]}
+		return settings.Offer{ForCallers: d.exposed.has(name), Sort: d.sorts()[name], IsRead: name == "Status" || name == "Steps"}
 	}
 }
 

@@ -61,11 +61,16 @@ func (r Request) Route() Route {
 	return States
 }
 
+// MayChange reports whether the request can have an effect.
+func (r Request) MayChange() bool { return r.Call != nil && !r.Call.IsRead }
+
 // Call is a request to one key, or a transaction.
 type Call struct {
 	Steps         Steps  `json:"steps"`
 	IsTransaction bool   `json:"transaction,omitempty"`
 	ID            []byte `json:"id,omitempty"`
+	// IsRead says that a lost attempt does no harm.
+	IsRead bool `json:"-"`
 	// NeedsID asks the client to choose an id.
 	NeedsID bool `json:"-"`
 	// IsOnlyAttempt says that the client has chosen the id, and that no earlier attempt can take effect.

@@ -135,7 +135,7 @@ func (c Client) ask(ctx context.Context, what string, r relay.Request) (none rel
 		return none, relayedError{e, ErrNotExposed}
 	case got == codeForbidden, got == codeUnauthorized:
 		e.Message = fmt.Sprintf("%s is not allowed: %v", what, f)
-	case r.Call != nil && (got == codeInternal || got == codeUnknownOutcome):
+	case r.MayChange() && (got == codeInternal || got == codeUnknownOutcome):
 		e.Code = partition.CodeUnknownOutcome
 	}
 	return none, relayedError{e, f.Cause}

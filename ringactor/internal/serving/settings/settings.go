@@ -92,6 +92,8 @@ type Exchange struct{ Request, Answer *plain.Type }
 type Offer struct {
 	// ForCallers lets others than operators send it, and OnlyFromGo leaves it out of the routes for JSON.
 	ForCallers, OnlyFromGo bool
+	// IsRead says that it can be repeated without a request id.
+	IsRead bool
 	// Sort is empty for the built-in messages.
 	Sort MessageSort
 }
