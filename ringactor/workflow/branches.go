@@ -178,6 +178,11 @@ func (w *Run) finishBranches() {
 		w.receive(w.consume())
 	}
 	w.live = nil
+	for _, b := range w.branches {
+		if !b.outcome.done { // a compensation may wait for it
+			b.end(nil, ErrCancelled)
+		}
+	}
 }
 
 // stopBranches unwinds the coroutines at the end of a replay.

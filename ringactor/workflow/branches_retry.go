@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"errors"
 	"maps"
 	"slices"
 )
@@ -51,5 +52,5 @@ func (w *Run) owners() map[int]int {
 
 // hasFailedWithin reports whether a branch has failed, and has taken no step beyond the run's first ones.
 func (b *branch) hasFailedWithin(steps int) bool {
-	return b.err != nil && !slices.ContainsFunc(b.owned, func(f *future) bool { return f.step >= steps })
+	return b.err != nil && !errors.Is(b.err, ErrCancelled) && !slices.ContainsFunc(b.owned, func(f *future) bool { return f.step >= steps })
 }

@@ -183,3 +183,16 @@ func TestALimitInABranchBlocksNoCancellation(t *testing.T) {
 		d.expectDone("undo")
 	}
 }
+
+func TestACompensationDoesNotWaitForADroppedBranch(t *testing.T) {
+	d := newDesk(t, func(_ *desk, w *workflow.Run, _ int) (string, error) {
+		sleeper := workflow.Go(w, sequence("1h"))
+		w.Compensate(func() {
+			_, err := sleeper.Get()
+			workflow.Do(w, work, ringactor.RefusalReason(err))
+		})
+		return "", errDeclined
+	})
+	d.expect(d.start("a", 0), "failed")
+	d.expectDone("cancelled")
+}

@@ -38,7 +38,7 @@ const (
 	toStart   purpose = "start"  // the only one that starts a run
 	toRejoin  purpose = "rejoin" // after the call or its answer was lost
 	toRetry   purpose = "retry"
-	toConfirm purpose = "confirm" // asks for an empty report at once
+	toConfirm purpose = "confirm" // asks only for Reused, and at once
 	toSettle  purpose = "settle"  // asks for an empty report once the run has ended, and its work no longer lingers
 )
 
@@ -94,7 +94,7 @@ func askToSettle(t *ringactor.Turn) {
 func (j *journal) onJoin(m join) (proto.Message, error) {
 	switch {
 	case m.Purpose == toConfirm:
-		return report{}.message(), nil
+		return report{Reused: j.isReusedBySender()}.message(), nil
 	case m.Purpose == toSettle:
 		if !j.isSettled() {
 			j.Settlers = append(j.Settlers, j.t.Defer())

@@ -62,7 +62,11 @@ func (v *verdict) equals(o *verdict) bool {
 		return v.problem != "" && o.problem != "" // the text of a panic may have an address
 	}
 	return v.ended == o.ended && v.status == o.status && bytes.Equal(v.result, o.result) && reflect.DeepEqual(v.failure, o.failure) && reflect.DeepEqual(v.next, o.next) &&
-		maps.Equal(v.attributes, o.attributes) && slices.Equal(v.inputs, o.inputs) && slices.EqualFunc(v.fresh, o.fresh, func(a, b freshStep) bool { return a.step == b.step })
+		maps.Equal(v.attributes, o.attributes) && slices.Equal(v.inputs, o.inputs) && slices.EqualFunc(v.fresh, o.fresh, freshStep.equals)
+}
+
+func (s freshStep) equals(o freshStep) bool {
+	return s.step == o.step && reflect.DeepEqual(s.result, o.result)
 }
 
 // changedInputs returns the steps to which a replay gives another input than they were started with.

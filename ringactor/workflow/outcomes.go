@@ -125,6 +125,9 @@ func (j *journal) takeNews(number int, n news) bool {
 	case s.Joins && n.report.Refused && a.Error.Reason == lost:
 		a.Error = j.withEarlierCause(number, a.Error)
 	case n.report.Reused:
+		if s.Child > 0 { // the confirmation of a detached child
+			number, s = s.Child-1, j.steps[s.Child-1]
+		}
 		s.Reused = true
 		j.putStep(number, s)
 		j.noteMistake(fmt.Sprintf("%s did no new work, because that run existed already: give each child an id of its own, or an empty one", s))

@@ -1,6 +1,8 @@
 package workflow
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
@@ -35,6 +37,16 @@ func Detached() StartOption { return StartOption{func(o *startOptions) { o.polic
 func (w *Run) confirmStart(child *future) {
 	what := work{kind: child.asked.Name, input: func() proto.Message { return join{Purpose: toConfirm}.message() }}
 	w.take(step{Sort: Called, Name: startedName, Child: child.step + 1}, what)
+}
+
+// isReusedBySender reports whether the last start by the turn's sender has found the run open already.
+func (j *journal) isReusedBySender() bool {
+	for _, w := range slices.Backward(j.Waiters) {
+		if w.Parent == senderOf(j.t) {
+			return w.Reused
+		}
+	}
+	return false
 }
 
 func (w *Run) cancelBoundChildren() {

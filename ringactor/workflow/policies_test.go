@@ -99,3 +99,13 @@ func TestAChildIsCancelledWhenItsParentReturns(t *testing.T) {
 		d.expectDone("slow-undo")
 	}
 }
+
+func TestAStepSaysThatItsDetachedChildExistedAlready(t *testing.T) {
+	d := newDesk(t, family(workflow.Detached()))
+	first, second := d.start("a", 0), d.start("b", 0)
+	d.say(second, "return")
+	if d.step(first, 0).Reused || !d.step(second, 0).Reused {
+		t.Errorf("the steps are %+v and %+v", d.step(first, 0), d.step(second, 0))
+	}
+	d.expectStuck(`the child flow for "child" did no new work`)
+}

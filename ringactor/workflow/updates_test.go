@@ -267,3 +267,18 @@ func TestRetryKeepsAFailureThatAValidatorHasSeen(t *testing.T) {
 	d.say(run, "end")
 	d.expectNoRetry(run)
 }
+
+func TestTheHarnessFailsAnUpdateWhoseResultDiffersInAReplay(t *testing.T) {
+	calls := 0
+	s := newShop(t, func(_ *shop, w *workflow.Run, _ int) (string, error) {
+		edit.Handle(w, nil, func(*workflow.Run, string) (string, error) {
+			calls++
+			return fmt.Sprint(calls), nil
+		})
+		return said.Receive(w, 0)
+	}, workflow.Updates(edit))
+	if _, err := edit.Send(t.Context(), s.start("a", 0), ""); err == nil || len(s.failures) == 0 {
+		t.Errorf("the update returns %v, and the test fails with %q", err, s.failures)
+	}
+	s.failures = nil
+}
