@@ -27,6 +27,8 @@ const (
 	blockedChecks = 4
 	// maxStacksBytes bounds the stacks of all goroutines, among which the handler's is looked for.
 	maxStacksBytes = 64 << 20
+	// maxFramesBytes keeps the innermost calls within the text of a finding, which is cut at its end.
+	maxFramesBytes = 400
 )
 
 // watchdog is a child of the server that reports a handler that doesn't return, and then leaves it behind,
@@ -215,5 +217,10 @@ func handlerFrames(stack string) string {
 	}
 	slices.Reverse(frames)
 	frames = frames[min(1, len(frames)):] // the closure that enterApp was given
-	return strings.Join(frames, " > ")
+	line := strings.Join(frames, " > ")
+	for len(line) > maxFramesBytes && len(frames) > 1 {
+		frames = frames[1:]
+		line = "… > " + strings.Join(frames, " > ")
+	}
+	return line
 }
