@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sort"
 )
 
 // When one branch fails, the others usually take further steps. Those needn't depend on the failure, so they don't rule
@@ -19,22 +20,24 @@ func (j *journal) failuresOfBranches(from int) (failures []int) {
 	if before.problem != "" {
 		return nil
 	}
-	owners, trial := before.owners(), *j
-	trial.arrivals = slices.Clone(j.arrivals)
+	owners := before.owners()
 	for i, a := range j.arrivals {
 		owner, isOfBranch := owners[a.Step]
 		if i >= from && a.isRetryable() && isOfBranch && before.branches[owner].hasFailedWithin(a.Steps) {
-			trial.arrivals[i].Sort, failures = retried, append(failures, i)
+			failures = append(failures, i)
 		}
 	}
-	if len(failures) == 0 {
-		return nil
-	}
-	after := j.d.replay(&trial)
-	if after.problem != "" || !slices.Equal(before.inputs, after.inputs) || !maps.Equal(owners, after.owners()) {
-		return nil
-	}
-	return failures
+	// The function may have handled the older failures, and gone on. So it takes a search, and each trial is a replay.
+	first := sort.Search(len(failures), func(first int) bool {
+		trial := *j
+		trial.arrivals = slices.Clone(j.arrivals)
+		for _, i := range failures[first:] {
+			trial.arrivals[i].Sort = retried
+		}
+		after := j.d.replay(&trial)
+		return after.problem == "" && slices.Equal(before.inputs, after.inputs) && maps.Equal(owners, after.owners())
+	})
+	return failures[first:]
 }
 
 // owners returns the index of the branch for each step that a branch has taken.

@@ -118,6 +118,7 @@ func TestAMistakeInABranchParksTheRun(t *testing.T) {
 
 func TestRetryRepeatsABranchUnlessStepsDependOnItsFailure(t *testing.T) {
 	d := newDesk(t, func(_ *desk, w *workflow.Run, compensates int) (string, error) {
+		_, _ = workflow.Go(w, sequence("not needed")).Get()
 		if compensates == 1 {
 			undoWith(w, "undo")
 		}

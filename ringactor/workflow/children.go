@@ -30,6 +30,8 @@ type join struct {
 	// Unique refuses a run that another step has started.
 	Unique  bool
 	Options terms
+	// Signal is the name of the signal in Input, for toSignal.
+	Signal string
 }
 
 type purpose string
@@ -38,6 +40,7 @@ const (
 	toStart   purpose = "start"  // the only one that starts a run
 	toRejoin  purpose = "rejoin" // after the call or its answer was lost
 	toRetry   purpose = "retry"
+	toSignal  purpose = "signal"
 	toConfirm purpose = "confirm" // asks only for Reused, and at once
 	toSettle  purpose = "settle"  // asks for an empty report once the run has ended, and its work no longer lingers
 )
@@ -93,6 +96,8 @@ func askToSettle(t *ringactor.Turn) {
 
 func (j *journal) onJoin(m join) (proto.Message, error) {
 	switch {
+	case m.Purpose == toSignal:
+		return report{}.message(), j.signalFromParent(m)
 	case m.Purpose == toConfirm:
 		return report{Reused: j.isReusedBySender()}.message(), nil
 	case m.Purpose == toSettle:

@@ -48,7 +48,7 @@ func TestComposedRunsKeepTheirFormat(t *testing.T) {
 			FirstArrivals: []arrival{{Sort: signalled, Queued: true}, {Sort: updated}},
 			DelayMs:       1, Deadline: &deadline{2, 3, true}, Updates: []openUpdate{{Arrival: 1, Token: "t"}}, Waits: []int{3},
 		},
-		Joins: []join{{Purpose: toConfirm}, {Options: terms{DelayMs: 1}}},
+		Joins: []join{{Purpose: toConfirm}, {Purpose: toSignal, Signal: "Paid"}, {Options: terms{DelayMs: 1}}},
 		Start: start{Input: plain.Encoded("1"), Value: plain.Encoded("2"), Options: terms{1, 2, true}},
 	}
 	golden, err := os.ReadFile("testdata/composing.json")

@@ -83,6 +83,7 @@ type function func(w *Run, input []byte) (result []byte, err error)
 // replay runs a function as far as a journal lets it. It has no effect.
 func replay(f function, j *journal) *Run {
 	w := &Run{journal: j, reader: j.reader, patches: map[string]bool{}}
+	w.taken, w.inputs = make([]*future, 0, len(j.steps)+1), make([]uint32, 0, len(j.steps)+1)
 	w.source.Seed(xxhash.Sum64String(j.id), uint64(j.Generation)) //nolint:gosec // any bits will do
 	w.guard(func() { w.conclude(f(w, w.consume().Value)) })
 	if w.abandoned {
@@ -204,6 +205,8 @@ func (w *Run) wait(futures ...*future) (first int, _ error) {
 		if othersWait {
 			if w.isAtEnd() {
 				w.checkSignals(futures)
+				w.showReader()
+				w.unwind() // as consume would, but without a second look at the stack
 			}
 			w.receive(w.consume())
 		}

@@ -1,11 +1,14 @@
 package workflow
 
 import (
+	"fmt"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // These are the ways in which turns and other runs reach a run. The messages of one sender keep their order.
@@ -60,7 +63,8 @@ func (s Signal[T]) SendTo(w *Run, workflow AnyWorkflow, id string, value T) Futu
 	return s.send(w, workflow.addressOf(id), 0, value)
 }
 
-// SendToChild is [Signal.SendTo] for the future that [Start] has returned, so the child needs no id.
+// SendToChild is [Signal.SendTo] for the future that [Start] has returned, so the child needs no id. If the start
+// was refused because another run has that id, the signal fails too.
 func (s Signal[T]) SendToChild(w *Run, child Awaitable, value T) Future[struct{}] {
 	w.act()
 	f := child.future()
@@ -79,5 +83,29 @@ func (s Signal[T]) send(w *Run, to address, child int, value T) Future[struct{}]
 		w.park("%v", err)
 	}
 	what := work{kind: to.d.kind.Name, input: func() proto.Message { return messageFor(to, op, value) }, feature: "a signal to another run"}
+	if child > 0 {
+		what.input = func() proto.Message {
+			encoded, err := plain.For[T]().Encode(&value)
+			if err != nil {
+				return joinType.Of(nil, err)
+			}
+			return join{Purpose: toSignal, Signal: s.name, Input: encoded}.message()
+		}
+	}
 	return Future[struct{}]{w.take(step{Sort: Called, Name: string(op.Request.FullName()), Key: to.id, Child: child}, what)}
+}
+
+func (j *journal) signalFromParent(m join) error {
+	if isChild, _ := j.obeys(); !isChild && j.Phase.isOpen() {
+		return newError("not_found", fmt.Sprintf("the run %.100q is not the sender's child", j.id))
+	}
+	op := j.d.signals[m.Signal]
+	if op == nil { // the call is tried again, because a deployment may be under way
+		return protocol.Invalid("workflow %q takes no signal %s", j.d.kind.Name, m.Signal)
+	}
+	if _, err := op.Request.Form.Complete(m.Input); err != nil {
+		return protocol.Invalid("the signal %s can't be read: %v", m.Signal, err)
+	}
+	_, err := op.take(j, m.Signal, m.Input)
+	return err
 }

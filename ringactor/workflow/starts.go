@@ -217,9 +217,9 @@ func (j *journal) onStart(op *operation) (proto.Message, error) {
 // vacate removes a run that has ended, so that the turn can start another one under its id.
 func (j *journal) vacate() error {
 	switch {
-	case j.Phase.isOpen() && j.Stage != "":
+	case j.Phase.isOpen() && (j.Stage != "" || j.Consumed == 0):
 		j.load()
-		if !j.d.replay(j).continues {
+		if w := j.d.replay(j); w.stage != "" && !w.continues {
 			return busy("the run with this id is about to end")
 		}
 		return nil

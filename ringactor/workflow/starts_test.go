@@ -225,3 +225,34 @@ func TestComposingWaitsForFeatureLevel5(t *testing.T) {
 		d.expect(run, "completed")
 	}
 }
+
+func TestASignalForAChildDoesNotReachAStrangerWithItsID(t *testing.T) {
+	d := newDesk(t, func(d *desk, w *workflow.Run, in int) (string, error) {
+		if in > 0 {
+			return listener(d, w, in)
+		}
+		_, err := said.SendToChild(w, workflow.Start(w, d.flow, "taken", 1), "x").Get()
+		return ringactor.RefusalReason(err), nil
+	})
+	stranger := d.start("taken", 2)
+	d.expect(d.start("a", 0), "completed not_found")
+	d.expect(stranger, "running")
+}
+
+func TestASignalWithStartWaitsForARunThatEndsRightAfterContinue(t *testing.T) {
+	d := newDesk(t, func(d *desk, w *workflow.Run, in int) (string, error) {
+		switch in {
+		case 0:
+			return "", workflow.Continue(w, 1)
+		case 1:
+			return "", nil
+		}
+		return listener(d, w, in)
+	})
+	d.must(d.inTurn(func(t *ringactor.Turn) {
+		d.flow.StartFrom(t, "a", 0)
+		said.SendFrom(t, d.flow.OrStart(2), "a", "x")
+	}))
+	d.Advance(time.Minute)
+	d.expect(d.run("a"), "completed 2x")
+}

@@ -42,6 +42,11 @@ func (w *Run) suspend() {
 		})
 		runtime.Goexit()
 	}
+	w.unwind()
+}
+
+// unwind is suspend on a goroutine that is known to be replaying.
+func (w *Run) unwind() {
 	w.stopped.Store(true)
 	panic(suspension{})
 }
