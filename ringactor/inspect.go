@@ -28,9 +28,9 @@ func InspectSaved(k Kind) *inspect.Saved { return inspect.NewSaved(k.settings) }
 func AsWorkflow(w settings.Workflow) KindOption {
 	return func(k *Kind) {
 		k.settings.Workflow, k.isBareWorkflow = w, true
-		for _, start := range w.Starts {
-			k.settings.Plain.Messages[start.Request.FullName()] = start.Request
-			expose(func(e gateway.Exposed) gateway.Exposed { return e.WithMessage(start.Request, start.Answer) })(k)
+		for _, m := range w.BuiltIn {
+			k.settings.Plain.Messages[m.Request.FullName()] = m.Request
+			expose(func(e gateway.Exposed) gateway.Exposed { return e.WithMessage(m.Request, m.Answer) })(k)
 		}
 		k.settings.Checks = append(slices.Clip(k.settings.Checks), w.Check)
 	}

@@ -116,11 +116,11 @@ func TestCommandListsTheSkipsOfASchedule(t *testing.T) {
 	trips := shoptest.StartTrips(t)
 	expect := commandsFor(t, trips.Shop)
 	trips.Until("the schedule is set", func() bool { return trips.Flow.Schedule(t.Context(), trips.Node, "yearly", "@yearly", 0) == nil })
-	expect("runs skips trip yearly", 0, "no skips")
-	expect("runs skips trip yearly -o json", 0, `"skips":[]`)
-	expect("runs skips trip year", 3)
-	expect("runs skips trip parked", 3, `no schedule "parked"`)
-	expect("runs skips trip nightly", 0, "2026-03-01T02:00:00Z", "2026-03-03T02:00:00Z", " 3 ", "missed")
+	expect("schedules show trip yearly", 0, "none")
+	expect("schedules show trip yearly -o json", 0, `"skips":[]`)
+	expect("schedules show trip year", 3)
+	expect("schedules show trip parked", 3, `no schedule "parked"`)
+	expect("schedules show trip nightly", 0, "2026-03-01T02:00:00Z", "2026-03-03T02:00:00Z", " 3 ", "missed")
 	if skips, err := trips.Flow.Skips(t.Context(), trips.Node, "nightly"); err != nil || len(skips) != 1 || skips[0].Count != 3 {
 		t.Errorf("the skips are %v: %v", skips, err)
 	}

@@ -26,12 +26,14 @@ type definition struct {
 	steps     ringactor.TypedItems[uint64, step]
 	arrivals  ringactor.TypedItems[uint64, arrival]
 	indexes   runIndexes
+	schedules *ringactor.DeclaredIndex[state]
 	functions map[int]function // by version
 	version   int
 	retention time.Duration
 	timeoutMs int64
 	exposed   exposure
-	input     plain.Form    // of the newest version
+	input     plain.Form // of the newest version
+	output    plain.Form
 	types     []typedSource // under their names in a schema
 
 	signals, queries, updates map[string]*operation
@@ -190,7 +192,6 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 			w.result.Reply(t, to.Token, out)
 		}
 	}
-	ringactor.OnResult(d.kind, w.begin, d.onStarted)
 	w.begin.Expose()
 	w.execute.Expose()
 	w.result.Expose()
@@ -199,10 +200,11 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	for _, option := range options {
 		option.apply(d)
 	}
-	d.input = plain.For[In]()
+	d.input, d.output = plain.For[In](), plain.For[Out]()
 	addVersion(d, d.version, f)
 	w.Kind = d.kind.With(ringactor.AsWorkflow(settings.Workflow{
-		Resume: plain.Name(name, resumeName), Describe: d.describeTo, Starts: d.declareStarts(),
+		Resume: plain.Name(name, resumeName), Describe: d.describeTo,
+		BuiltIn: append(d.declareStarts(), settings.Exchange{Request: orderType, Answer: receiptType}),
 		Private: d.exposed.isPrivate(), Offer: d.offer, Check: d.checkExposure,
 	}))
 	d.kind.Kind = w.Kind // ringactor.Via asks it which requests are reads
@@ -227,7 +229,7 @@ func newDefinition(name string) *definition {
 		kind: k, steps: ringactor.DefineItems[uint64, step](k, stepsName), arrivals: ringactor.DefineItems[uint64, arrival](k, arrivalsName),
 		functions: map[int]function{}, version: 1, retention: DefaultRetention,
 		signals: map[string]*operation{}, queries: map[string]*operation{}, updates: map[string]*operation{}, starts: map[protoreflect.FullName]*operation{},
-		start: plain.NewType(plain.Name(name, startName), nil), indexes: indexRuns(k),
+		start: plain.NewType(plain.Name(name, startName), nil), indexes: indexRuns(k), schedules: indexSchedules(k),
 	}
 	command := func(name string, obey func(*journal) error) *ringactor.Method[state, nothing, nothing] {
 		return ringactor.Handle(k, name, func(t *ringactor.Turn, run *state, _ nothing) (nothing, error) {
@@ -238,6 +240,6 @@ func newDefinition(name string) *definition {
 	d.resume, d.expire, d.tick = command(resumeName, (*journal).onResume), command("Expire", (*journal).onExpire), command("Tick", func(j *journal) error { return d.onTick(j.t, j.state) })
 	d.status, d.describe = ringactor.Handle(k, "Status", d.onStatus).Expose(), ringactor.Handle(k, "Steps", d.onSteps).Expose()
 	d.schedule = ringactor.Handle(k, "Schedule", d.onSchedule)
-	k.Otherwise(d.onOther)
+	k.Otherwise(d.scheduling(d.onOther))
 	return d
 }

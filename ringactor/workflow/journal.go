@@ -88,6 +88,8 @@ type state struct {
 	Updates  []openUpdate
 	Waits    []int // the open steps of AwaitStop
 
+	Scheduled *occasion
+
 	UnreadSignals map[string]int
 	Notes         []string
 

@@ -2,281 +2,304 @@ package workflow
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// A schedule is a key of the workflow's kind, with a repeating reminder. Every turn that delivers or replaces
-// that reminder first accounts for the times that have come, each as a run or as a skip.
-
-// Limits of a schedule. They bound its state, and the work of a turn after a long outage.
-const (
-	maxSkips       = 100
-	maxCounted     = 10_000
-	maxUnconfirmed = 100
-)
-
-// These are stored.
-const (
-	scheduleReminder = "schedule"
-	dueLayout        = "2006-01-02T15:04Z" // in the id of a run, and as the name of the call that starts it
-
-	skipMissed     = "missed"
-	skipDropped    = "dropped"
-	skipUnreadable = "unreadable"
-	skipEarlier    = "earlier"
-)
-
-// Skip describes due times at which a schedule has started no run.
-type Skip struct {
-	// First and Last are the earliest and the latest of the times, in UTC.
-	First, Last time.Time
-	// Count is the number of times. At most 10,000 are counted for one outage.
-	Count int
-	// Reason is one of these, or that of the ringactor.Failure of the start:
-	//
-	//	missed     a later time had come before the schedule could act, as after an outage or a pause
-	//	conflict   the id was taken by a run with another input, or by a schedule
-	//	dropped    an operator dropped or purged the schedule's work; a start on its way may still have arrived
-	//	unreadable the schedule was replaced while a field of its input had another name in the program
-	//	earlier    this entry sums up the oldest skips, whatever their reasons
-	Reason string
-}
-
-// timetable is what a schedule stores about its due times, from feature level 5 on. The command
-// "runs skips" and the console read it.
-type timetable struct {
-	// Next is the first time that is not accounted for. The reminder can't be relied on for that: it
-	// forgets its time when its turn fails, and an operator can drop it.
-	Next time.Time
-	// Unconfirmed lists the times whose runs have not answered their start yet.
-	Unconfirmed []time.Time
-	Skips       []Skip
-}
-
-// Schedule starts a run at each time of a cron expression, which is as in ringactor's Turn.Cron. The id of
-// each run is the name, a slash, and its due time in UTC, such as nightly/2026-03-01T02:00Z. If several times
-// have passed, as while the cluster was down, only the last one gets a run. [Workflow.Skips] reports the others.
+// A schedule is a key of the workflow's kind, with a reminder for its next time. Every turn that delivers that
+// reminder or changes the schedule first accounts for the times that have come. Each time takes this path:
 //
-// Schedule replaces the schedule of that name, and an empty expression removes it. That affects only future
-// times: an overdue run still starts, with the previous input. So every node can call Schedule when it starts.
-func (w *Workflow[In, Out]) Schedule(ctx context.Context, n ringactor.Node, name, cron string, in In) error {
-	if len(name) > maxName {
-		return fmt.Errorf("%w: the name of a schedule has at most %d bytes", ringactor.ErrInvalid, maxName)
-	}
-	input, err := plain.For[In]().Encode(&in)
-	if err != nil || len(input) > maxValue {
-		return fmt.Errorf("%w: the input can't be stored, or has more than %d bytes: %w", ringactor.ErrInvalid, maxValue, cmp.Or(err, ringactor.ErrTooLarge))
-	}
-	_, err = w.schedule.Request(ctx, n, name, state{Cron: cron, Input: input})
-	return asError(err)
+//	due ──► waiting ──► open ──► ended
+//	 └─────────┴─────────┴─────► skipped
+
+// scheduleReminder is stored.
+const scheduleReminder = "schedule"
+
+// scheduler is a schedule in one turn of its key.
+type scheduler struct {
+	d   *definition
+	t   *ringactor.Turn
+	key *state
+	// Below feature level 5 the timetable lasts only for the turn.
+	*timetable
 }
 
-// Skips returns the due times at which a schedule has started no run, in up to 100 entries, in the order in
-// which they were recorded. The skips of a removed schedule are kept for the workflow's [Retention].
-//
-// It fails with ringactor.ErrNotFound if there is no such schedule. Other errors are those of ringactor.Scan.
-func (w *Workflow[In, Out]) Skips(ctx context.Context, n ringactor.Node, schedule string) ([]Skip, error) {
-	// Unlike a request, a scan also reads a paused key. The schedule sorts before its runs.
-	for first, err := range w.kind.Scan(ctx, n, ringactor.Prefix(schedule)) {
-		if err != nil {
-			return nil, err
-		}
-		if first.Key == schedule && first.State.Phase == "" {
-			return cmp.Or(first.State.Timetable, &timetable{}).Skips, nil
-		}
-		break
+func (d *definition) openSchedule(t *ringactor.Turn, key *state) scheduler {
+	s := scheduler{d, t, key, key.Timetable}
+	if s.timetable == nil {
+		s.timetable = &timetable{}
+		s.Next, _ = turn.DueTimeOf(inner(t), scheduleReminder)
+		s.keepTimetable()
 	}
-	return nil, fmt.Errorf("%w: workflow %q has no schedule %.100q", ringactor.ErrNotFound, w.Name, schedule)
+	turn.SetTrace(inner(t), "") // or each run would pass its trace on to the next one
+	return s
 }
 
-// onSchedule sets the schedule of its key, or without a Cron removes it.
+func (s scheduler) keepTimetable() {
+	if s.key.Cron != "" && turn.HasLevelRuns(inner(s.t)) {
+		s.key.Timetable = s.timetable
+	}
+}
+
+func (s scheduler) times() dueTimes { return dueTimesOf(s.key.Cron) }
+
+func (s scheduler) checkInput() error { return s.key.checkStored(inputSource, s.d.input, s.key.Input) }
+
+// isSchedule is also true for a removed schedule that is still kept.
+func (s *state) isSchedule() bool { return s.Phase == "" && (s.Cron != "" || s.Timetable != nil) }
+
+// The message of operators. No signal can have the last part of its name, which is its path over HTTP.
+var (
+	orderType   = plain.NewType(plain.Name("workflow", "runtime", "Schedule"), plain.For[scheduleOrder]())
+	receiptType = plain.NewType(plain.Name("workflow", "runtime", "Schedule", "Result"), plain.For[scheduleReceipt]())
+)
+
+type scheduleOrder struct {
+	Do scheduleVerb
+
+	Cron   string
+	Input  plain.Encoded
+	Policy Policy
+
+	Note        string    // of a pause
+	First, Last time.Time // of a backfill
+}
+
+type scheduleVerb string
+
+const (
+	toSet      scheduleVerb = "set"
+	toPause    scheduleVerb = "pause"
+	toResume   scheduleVerb = "resume"
+	toTrigger  scheduleVerb = "trigger"
+	toBackfill scheduleVerb = "backfill"
+)
+
+type scheduleReceipt struct {
+	ID    string // of a triggered run
+	Count int    // of backfilled times
+}
+
+var errSchedulesNeedUpgrade = &ringactor.Error{
+	Code: partition.CodeUnavailable, Message: "the policies, intervals and commands of schedules need feature level 5: upgrade or remove all older nodes",
+}
+
+// scheduling returns a handler that takes the messages of schedules, and passes all others to next.
+func (d *definition) scheduling(next messageHandler) messageHandler {
+	return func(t *ringactor.Turn, key *state, message proto.Message) (proto.Message, error) {
+		if text, isOrder := orderType.TextOf(message); isOrder {
+			return d.onOrder(t, key, text)
+		}
+		if text, isLaunch := launchType.TextOf(message); isLaunch {
+			return d.open(t, key).onLaunch(text)
+		}
+		if key.isSchedule() && t.Cause() != "" {
+			return nil, d.openSchedule(t, key).onAnswer(message)
+		}
+		return next(t, key, message)
+	}
+}
+
+type messageHandler = func(*ringactor.Turn, *state, proto.Message) (proto.Message, error)
+
+// onSchedule is the order toSet without a policy, which nodes of every feature level understand.
 func (d *definition) onSchedule(t *ringactor.Turn, key *state, wanted state) (nothing, error) {
+	return nothing{}, d.openSchedule(t, key).set(scheduleOrder{Cron: wanted.Cron, Input: wanted.Input})
+}
+
+func (d *definition) onOrder(t *ringactor.Turn, key *state, text []byte) (proto.Message, error) {
+	var receipt scheduleReceipt
+	o, err := plain.For[scheduleOrder]().Decode(text)
+	switch {
+	case err != nil:
+		err = protocol.Invalid("the command for the schedule can't be read: %v", err)
+	case !turn.HasLevelRuns(inner(t)):
+		err = errSchedulesNeedUpgrade
+	case o.Do == toSet:
+		if err = d.checkSetting(t.Key(), o); err == nil {
+			err = d.openSchedule(t, key).set(o)
+		}
+	case key.Cron == "":
+		err = d.noSuchSchedule(t.Key())
+	default:
+		receipt, err = d.openSchedule(t, key).obey(o)
+	}
+	return receiptType.Of(plain.For[scheduleReceipt]().Encode(&receipt)), err
+}
+
+func (d *definition) noSuchSchedule(name string) error {
+	return &ringactor.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("workflow %q has no schedule %.100q", d.kind.Name, name)}
+}
+
+func (d *definition) checkSetting(name string, o scheduleOrder) error {
+	if len(name) > maxName || len(o.Input) > maxValue {
+		return protocol.Invalid("the name of a schedule has at most %d bytes, and its input %d", maxName, maxValue)
+	}
+	if _, err := d.input.Complete(o.Input); err != nil && o.Cron != "" {
+		return protocol.Invalid("the input can't be read as %v: %v", d.input.GoType(), err)
+	}
+	return o.Policy.check()
+}
+
+// set sets the schedule, or without a Cron removes it.
+func (s scheduler) set(o scheduleOrder) error {
+	key := s.key
 	if key.Phase != "" {
-		return nothing{}, ringactor.Refuse(ErrConflict.Reason, "%.100q is the id of a run", t.Key())
+		return ringactor.Refuse(ErrConflict.Reason, "%.100q is the id of a run", s.t.Key())
 	}
-	if key.Cron == "" && wanted.Cron == "" {
-		return nothing{}, nil
+	if key.Cron == "" && o.Cron == "" {
+		return nil
 	}
-	due, isSet := turn.DueTimeOf(inner(t), scheduleReminder)
-	if isSet && due.After(t.Time()) && key.Cron == wanted.Cron && bytes.Equal(key.Input, wanted.Input) {
-		key.setNext(t, due)
-		d.open(t, key).remember(inputSource, d.input)
-		return nothing{}, nil
+	isAhead := turn.HasReminder(inner(s.t), scheduleReminder) && s.Next.After(s.t.Time())
+	if isAhead && key.Cron == o.Cron && bytes.Equal(key.Input, o.Input) && s.Policy == o.Policy {
+		s.d.open(s.t, key).remember(inputSource, s.d.input)
+		return nil
 	}
-	// If this node can't read the old expression, for example its zone, replacing it is the way out.
-	_ = d.catchUp(t, key)
-	if wanted.Cron == "" {
-		d.removeSchedule(t, key)
-		return nothing{}, nil
+	_ = s.catchUp() // if this node can't read the old expression, for example its zone, replacing it is the way out
+	if s.checkInput() != nil {
+		s.skipWaiting(skipUnreadable, slot.isRegular)
 	}
-	key.Cron, key.Input, key.Layouts = wanted.Cron, wanted.Input, nil
-	d.open(t, key).remember(inputSource, d.input)
-	d.awaitNextTime(t, key)
-	return nothing{}, nil
+	s.dispatch()
+	if o.Cron == "" {
+		s.remove()
+		return nil
+	}
+	next, err := dueTimesOf(o.Cron).after(s.t.Time())
+	if err != nil {
+		return protocol.Invalid("%v", err)
+	}
+	key.Cron, key.Input, key.Layouts = o.Cron, o.Input, nil
+	s.Next, s.Policy, s.AfterSkips = next, o.Policy, time.Time{}
+	s.keepTimetable()
+	s.d.open(s.t, key).remember(inputSource, s.d.input)
+	s.awaitNext()
+	s.goOnLater()
+	return nil
+}
+
+// remove deletes the key, or keeps only its timetable for the retention if that has something to report.
+func (s scheduler) remove() {
+	s.skipWaiting(skipRemoved, func(slot) bool { return true })
+	if s.key.Timetable == nil || len(s.Skips)+len(s.Open) == 0 {
+		s.t.Delete()
+		return
+	}
+	s.key.Cron, s.key.Input = "", nil
+	*s.timetable = timetable{Open: s.Open, Skips: s.Skips, Triggered: s.Triggered}
+	s.t.Remind(scheduleReminder, s.d.retention, s.d.tick.Message(nothing{})) // Expire would delete a run that takes the name
+}
+
+func (s scheduler) obey(o scheduleOrder) (receipt scheduleReceipt, err error) {
+	if err = s.catchUp(); err != nil {
+		return receipt, err
+	}
+	switch o.Do {
+	case toPause:
+		turn.Urge(inner(s.t))
+		s.Paused, s.Note = true, shortened(o.Note, maxNoteBytes)
+	case toResume:
+		s.Paused, s.Note = false, ""
+	case toTrigger:
+		s.Triggered = max(s.t.Time().UnixMilli(), s.Triggered+1)
+		at := dueLabel(time.UnixMilli(s.Triggered).UTC().Format(triggerLayout))
+		receipt.ID, err = at.runOf(s.t.Key()), s.request([]dueLabel{at})
+	case toBackfill:
+		receipt.Count, err = s.backfill(o.First, o.Last)
+	default:
+		err = protocol.Invalid("a schedule has no command %.100q: want set, pause, resume, trigger or backfill", o.Do)
+	}
+	s.dispatch()
+	return receipt, err
+}
+
+func (s scheduler) backfill(first, last time.Time) (int, error) {
+	if first.Unix() <= 0 || last.Before(first) || first.After(s.t.Time()) {
+		return 0, protocol.Invalid("a backfill from %s to %s: want a first time in the past, and a last one that is not before it", first.Format(time.RFC3339), last.Format(time.RFC3339))
+	}
+	var all []dueLabel
+	times := s.times()
+	at, err := times.after(first.Add(-time.Nanosecond))
+	for ; err == nil && !at.After(last) && at.Before(s.Next) && len(all) <= maxWaiting; at, err = times.after(at) {
+		all = append(all, times.label(at))
+	}
+	if err != nil {
+		return 0, err
+	}
+	return len(all), s.request(all)
+}
+
+// request lets times wait that somebody has asked for.
+func (s scheduler) request(all []dueLabel) error {
+	for _, at := range all {
+		if i := slices.IndexFunc(s.Waiting, func(w slot) bool { return w.At == at }); i >= 0 {
+			s.Waiting[i].Requested = true
+		} else if s.indexOfOpen(at) < 0 {
+			s.Waiting = append(s.Waiting, slot{At: at, Requested: true})
+		}
+	}
+	if len(all) > maxWaiting || s.count(slot.isRequested) > maxWaiting {
+		return ringactor.Refuse(tooLarge, "more than %d triggered and backfilled times would wait: ask for fewer, or try again when some have started", maxWaiting)
+	}
+	return s.checkInput()
 }
 
 func (d *definition) onTick(t *ringactor.Turn, key *state) error {
-	if key.Cron == "" && key.Phase == "" { // the retention of a removed schedule has passed
-		t.Delete()
+	if key.Cron == "" {
+		if key.Phase == "" { // the retention of a removed schedule has passed
+			t.Delete()
+		}
+		return nil
 	}
-	if err := key.checkStored(inputSource, d.input, key.Input); err != nil {
+	s := d.openSchedule(t, key)
+	if err := s.checkInput(); err != nil {
 		return err // the reminder is reported, and comes again
 	}
-	return d.catchUp(t, key)
+	if err := s.catchUp(); err != nil {
+		return err
+	}
+	if s.times().isInterval { // a cron reminder repeats by itself
+		s.awaitNext()
+	}
+	s.dispatch()
+	return nil
 }
 
-// resumeSchedule records the times that an operator has dropped or purged, and lets the schedule go on.
+// resumeSchedule replaces the work that an operator has dropped or purged, and starts further waiting times.
 func (d *definition) resumeSchedule(t *ringactor.Turn, key *state) error {
-	if times := key.Timetable; times != nil {
-		work, unconfirmed := turn.WorkOf(inner(t)), times.Unconfirmed
-		times.Unconfirmed = nil
-		for _, due := range unconfirmed {
-			if slices.Contains(work, turn.Work{Name: due.Format(dueLayout), Stage: turn.Open}) {
-				times.Unconfirmed = append(times.Unconfirmed, due)
-			} else {
-				times.recordFailedStart(t, due, skipDropped)
-			}
-		}
+	if !key.isSchedule() {
+		return nil
 	}
+	s := d.openSchedule(t, key)
+	s.recallPurged()
 	switch {
 	case turn.HasReminder(inner(t), scheduleReminder):
-	case key.Cron != "":
-		if err := d.catchUp(t, key); err != nil {
+	case key.Cron == "":
+		s.remove()
+	default:
+		if err := s.catchUp(); err != nil {
 			return err
 		}
-		d.awaitNextTime(t, key)
-	case key.Timetable != nil:
-		d.removeSchedule(t, key)
+		s.awaitNext()
 	}
+	s.dispatch()
 	return nil
 }
 
-// catchUp accounts for all times that have come. The last one gets a run, unless an operator has removed
-// the reminder.
-func (d *definition) catchUp(t *ringactor.Turn, key *state) error {
-	first, isSet := turn.DueTimeOf(inner(t), scheduleReminder)
-	now := t.Time()
-	if turn.IsForReminder(inner(t)) && first.After(now) { // clocks drift
-		now = first
-	}
-	if key.Timetable != nil {
-		first = key.Timetable.Next
-	}
-	if key.Cron == "" || first.IsZero() || first.After(now) {
-		return nil
-	}
-	next, err := reminders.NextCron(key.Cron, now)
-	if err != nil {
-		return err
-	}
-	key.setNext(t, next)
-	if !isSet {
-		key.skipTimes(first, now, skipDropped)
-		return nil
-	}
-	last := reminders.LastCron(key.Cron, first, now)
-	if last.After(first) {
-		key.skipTimes(first, last.Add(-time.Second), skipMissed)
-	}
-	d.startScheduled(t, key, last)
-	return nil
-}
-
-// awaitNextTime sets the reminder for the first time in the future.
-func (d *definition) awaitNextTime(t *ringactor.Turn, key *state) {
-	t.Cancel(scheduleReminder) // or Cron would keep an overdue time, which catchUp has accounted for
-	t.Cron(scheduleReminder, key.Cron, d.tick.Message(nothing{}))
-	next, _ := reminders.NextCron(key.Cron, t.Time()) // Cron fails the turn with the same error
-	key.setNext(t, next)
-}
-
-func (d *definition) startScheduled(t *ringactor.Turn, key *state, due time.Time) {
-	if key.checkStored(inputSource, d.input, key.Input) != nil {
-		key.skipTimes(due, due, skipUnreadable)
+func (s scheduler) awaitNext() {
+	tick := s.d.tick.Message(nothing{})
+	if s.times().isInterval {
+		s.t.RemindAt(scheduleReminder, s.Next, tick)
 		return
 	}
-	name, start := due.Format(dueLayout), d.start.Of(key.Input, nil)
-	times := key.Timetable
-	if times == nil { // a refusal becomes a dead letter
-		t.Send(d.kind.Name, t.Key()+"/"+name, start)
-		return
-	}
-	t.CallWith(d.kind.Name, t.Key()+"/"+name, start, ringactor.Named(name))
-	if len(times.Unconfirmed) < maxUnconfirmed {
-		times.Unconfirmed = append(times.Unconfirmed, due)
-	}
-}
-
-// onStarted gets the answer to startScheduled.
-func (d *definition) onStarted(t *ringactor.Turn, key *state, _ nothing, failed *ringactor.Failure) error {
-	times := key.Timetable
-	if times == nil { // the key was deleted, or is a run now
-		return nil
-	}
-	due, err := time.Parse(dueLayout, t.Cause())
-	if err != nil {
-		return err
-	}
-	times.Unconfirmed = slices.DeleteFunc(times.Unconfirmed, due.Equal)
-	if failed != nil {
-		times.recordFailedStart(t, due, failed.Reason)
-	}
-	if key.Cron == "" {
-		d.removeSchedule(t, key)
-	}
-	return nil
-}
-
-// removeSchedule deletes the key, or keeps only its timetable for the retention if that has something to report.
-func (d *definition) removeSchedule(t *ringactor.Turn, key *state) {
-	times := key.Timetable
-	if times == nil || len(times.Skips)+len(times.Unconfirmed) == 0 {
-		t.Delete()
-		return
-	}
-	key.Cron, key.Input, times.Next = "", nil, time.Time{}
-	t.Remind(scheduleReminder, d.retention, d.tick.Message(nothing{})) // Expire would delete a run that takes the name
-}
-
-// setNext stores the next due time, if the feature level allows that.
-func (s *state) setNext(t *ringactor.Turn, next time.Time) {
-	if s.Timetable == nil && turn.HasLevelRuns(inner(t)) {
-		s.Timetable = &timetable{}
-	}
-	if s.Timetable != nil {
-		s.Timetable.Next = next.UTC()
-	}
-}
-
-// skipTimes records the due time first, and those that follow it up to and including until.
-func (s *state) skipTimes(first, until time.Time, reason string) {
-	if s.Timetable != nil {
-		last := reminders.LastCron(s.Cron, first, until)
-		s.Timetable.record(Skip{First: first, Last: last, Count: reminders.CountCron(s.Cron, first, last, maxCounted), Reason: reason})
-	}
-}
-
-func (times *timetable) recordFailedStart(t *ringactor.Turn, due time.Time, reason string) {
-	turn.Forget(inner(t), due.Format(dueLayout)) // a schedule has no use for a late answer
-	times.record(Skip{First: due, Last: due, Count: 1, Reason: reason})
-}
-
-func (times *timetable) record(skip Skip) {
-	times.Skips = append(times.Skips, skip)
-	if len(times.Skips) <= maxSkips {
-		return
-	}
-	a, b := times.Skips[0], times.Skips[1]
-	ends := []time.Time{a.First, a.Last, b.First, b.Last}
-	slices.SortFunc(ends, time.Time.Compare)
-	times.Skips = slices.Replace(times.Skips, 0, 2, Skip{First: ends[0], Last: ends[3], Count: a.Count + b.Count, Reason: skipEarlier})
+	s.t.Cancel(scheduleReminder) // or Cron would keep an overdue time, which catchUp has accounted for
+	s.t.Cron(scheduleReminder, s.key.Cron, tick)
 }

@@ -66,6 +66,7 @@ func (j *journal) restart(generation int64, input []byte, leftOver []arrival) {
 		Generation: generation, Lifetime: j.Lifetime, Waiters: j.Waiters,
 		Origin: j.Origin, Seed: j.Seed, Settlers: j.Settlers, Notes: j.Notes, CancelledBefore: j.isUpgraded && j.wasCancelled(),
 		Layouts: j.layoutsOf(inputSource, signalSource), Deadline: j.Deadline,
+		Scheduled: j.Scheduled,
 	}
 	if j.isUpgraded {
 		j.Rules = rules
@@ -234,6 +235,8 @@ func (j *journal) answer(to waiter) {
 	switch {
 	case to.Method == joinName:
 		j.t.Reply(to.Token, j.report(to.Reused))
+	case to.Method == launchName:
+		j.t.Reply(to.Token, j.landing())
 	case j.Failure != nil:
 		j.t.Reject(to.Token, j.Failure)
 	default:

@@ -2,8 +2,9 @@
 
 import { attempt, get, kindPath, post } from "./api.js";
 import { actionButton } from "./dialog.js";
-import { count, shortType } from "./format.js";
+import { count, plural, shortType } from "./format.js";
 import { isOpen, needsUndoing, wasCancelled, whyStillRunning } from "./journal.js";
+import { field } from "./parts.js";
 import { signalForm } from "./signals.js";
 import { isAdmin } from "./state.js";
 
@@ -115,5 +116,22 @@ export function runButtons(kind, id, run, retryable) {
     signalButton(kind, id),
     !run.Cancelled && steer(kind, id, "Cancel", "Its open steps are cancelled, and it ends after its compensations, unless its function ignores that. This can't be undone.", true),
     steer(kind, id, "Kill", "It ends at once with its children, and runs no compensations. This can't be undone.", true),
+  ];
+}
+
+// scheduleButtons proposes the times of a skip, if there is one, for a backfill.
+export function scheduleButtons(kind, name, paused, skip) {
+  const what = `schedule ${quoted(name)}`;
+  const order = (verb, effect, done, fields) => offer(`${verb} schedule`, {
+    question: `${verb} the ${what}?`,
+    effect,
+    fields,
+    run: async (form, id) => `The ${what} ${done(await send(kind, name, "go.workflow.runtime.Schedule", JSON.stringify({ Do: verb.toLowerCase(), ...Object.fromEntries(form) }), id))}.`,
+  });
+  const bounds = () => ["First", "Last"].map((end) => field(`${end} time`, end, skip?.[end] ?? "", { required: true, placeholder: "2026-03-01T02:00:00Z" }));
+  return [
+    paused ? order("Resume", "It starts runs again. The times of the pause stay skipped.", () => "is active") : order("Pause", "It skips its times until you resume it. Open runs go on.", () => "is paused", () => field("Note", "Note", "")),
+    order("Trigger", "It starts one extra run, as soon as its policy allows.", ({ ID: id }) => `will start the run ${quoted(id)}`),
+    order("Backfill", "Each of these times gets a run, unless it has one. A time whose run has expired runs again.", ({ Count: times = 0 }) => `will start the missing runs of ${plural(times, "time")}`, bounds),
   ];
 }

@@ -11,6 +11,7 @@ import { callout, dotted, empty, link, notAllowed, tabs, title } from "./parts.j
 import { pendingList } from "./pending.js";
 import { clusterUrl, kindUrl, parameter } from "./routes.js";
 import { runList } from "./runs.js";
+import { scheduleList } from "./schedule.js";
 import { isWorkflow, readShape } from "./shapes.js";
 import { kindNamed, mayReadStates } from "./state.js";
 
@@ -53,7 +54,7 @@ function warnings({ answer, error }) {
 // viewsOf returns the lists of a kind by their parameter, each with its name and its function.
 function viewsOf(name) {
   return {
-    ...(isWorkflow(name) ? { runs: ["Runs", runList], keys: ["By id", keyList] } : { keys: ["Keys", keyList] }),
+    ...(isWorkflow(name) ? { runs: ["Runs", runList], schedules: ["Schedules", scheduleList], keys: ["By id", keyList] } : { keys: ["Keys", keyList] }),
     index: ["By index", indexList],
     stuck: ["Stuck", (kind) => pendingList(kind, true)],
     pending: ["Pending", (kind) => pendingList(kind, false)],

@@ -6,7 +6,7 @@ import { field } from "./parts.js";
 import { readPath } from "./reads.js";
 
 // Every workflow takes these messages. Its others are signals.
-const commands = ["Start", "Execute", "Result", "Status", "Steps", "Cancel", "Kill", "Retry"];
+const commands = ["Start", "Execute", "Result", "Status", "Steps", "Cancel", "Kill", "Retry", "Schedule", "go.workflow.runtime.Schedule"];
 const maxDepth = 4;
 
 // blank returns the zero value of a schema, for the operator to fill in.

@@ -100,10 +100,8 @@ func (l *runList) query(ctx context.Context, kind client.Durable) error {
 	}
 	q.Limit = min(rowsLeft(l.limit, 0)+1, pageRows)
 	for more := true; more; more = q.After != "" {
-		page, err := kind.Query(ctx, index, q)
-		if failure, ok := errors.AsType[*client.Error](err); ok && failure.Code == client.CodeNotFound && strings.Contains(failure.Message, "has no index") {
-			return &client.Error{Code: client.CodeNotFound, Message: "the kind is no workflow"}
-		} else if err != nil {
+		page, err := queryWorkflow(ctx, kind, index, q)
+		if err != nil {
 			return err
 		}
 		for _, entry := range page.Entries {

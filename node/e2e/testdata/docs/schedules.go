@@ -1,15 +1,25 @@
 package page
 
 import (
-	"fmt"
+	"errors"
+	"time"
 
+	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
-var report = workflow.Define("report", func(_ *workflow.Run, topic string) (string, error) { return topic, nil })
+type Period struct{ From, To time.Time }
 
-func _() {
+var (
+	report   = workflow.Define("report", func(_ *workflow.Run, topic string) (string, error) { return topic, nil })
+	copyRows = ringactor.DefineActivity[Period, int]("CopyRows")
+)
+
+// insert: var export
+
+func _(outage time.Time) {
 	// insert: report.Schedule(
+	// insert: report.ScheduleWith(
 	// insert: report.Skips(
 	use(err)
 }

@@ -81,8 +81,8 @@ type Workflow struct {
 	Check func() error
 	// Describe replaces the types of the runtime by those of the app.
 	Describe func(*schema.Kind)
-	// Starts are exposed like methods, but have names that no method can have.
-	Starts []Exchange
+	// BuiltIn messages are exposed like methods, but have names that no method can have.
+	BuiltIn []Exchange
 }
 
 // Exchange is the type of a request with that of its answer.

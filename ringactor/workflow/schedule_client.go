@@ -1,0 +1,246 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// Policy says what a schedule does with times that can't simply start. With the zero value, runs may overlap, and
+// only the latest of several missed times gets a run.
+type Policy struct {
+	Overlap Overlap
+	Missed  Missed
+	// MaxDelay skips a time whose run can't start within so long. It is at least a second, or 0 for no limit.
+	MaxDelay time.Duration
+}
+
+// Overlap says what happens when a time is due while a run of the schedule is open. The values are stored.
+type Overlap string
+
+// With all but the first of these, a schedule starts a run only when its previous one has ended.
+const (
+	OverlapAllow  Overlap = ""       // the run starts anyway
+	OverlapSkip   Overlap = "skip"   // the time is skipped
+	OverlapQueue  Overlap = "queue"  // up to 1,000 times wait, and start in their order
+	OverlapLatest Overlap = "latest" // the time waits, until a later one takes its place
+	OverlapCancel Overlap = "cancel" // like OverlapLatest, and the open run is cancelled
+)
+
+// Missed says what happens when several times have passed before a schedule can act, as after an outage of the
+// cluster. The values are stored.
+type Missed string
+
+// MissedAll needs [OverlapAllow] or [OverlapQueue], because the others would keep only one of the times.
+const (
+	MissedLatest Missed = ""    // only the latest time gets a run
+	MissedAll    Missed = "all" // up to 1,000 times get a run, the oldest first
+)
+
+func (p Policy) check() error {
+	switch {
+	case !slices.Contains([]Overlap{OverlapAllow, OverlapSkip, OverlapQueue, OverlapLatest, OverlapCancel}, p.Overlap):
+		return protocol.Invalid("the policy has the Overlap %.100q: want none, skip, queue, latest or cancel", p.Overlap)
+	case p.Missed != MissedLatest && p.Missed != MissedAll:
+		return protocol.Invalid("the policy has the Missed %.100q: want none or all", p.Missed)
+	case p.Missed == MissedAll && p.Overlap != OverlapAllow && p.Overlap != OverlapQueue:
+		return protocol.Invalid("the Overlap %q would keep only one of the missed times: use MissedAll with OverlapQueue or OverlapAllow", p.Overlap)
+	case p.MaxDelay != 0 && p.MaxDelay < time.Second:
+		return protocol.Invalid("the policy has the MaxDelay %v: want at least 1s, or 0 for no limit", p.MaxDelay)
+	}
+	return nil
+}
+
+// ScheduleStatus describes a schedule.
+type ScheduleStatus struct {
+	Name string
+	// Cron is empty if the schedule was removed.
+	Cron   string
+	Policy Policy
+	Paused bool
+	// Note is that of [ScheduleHandle.Pause].
+	Note string
+	// Next is the next due time. Each earlier one waits, has got a run, or is among the Skips.
+	Next time.Time
+	// Waiting lists the ids of the runs that are still to start, and Open those that have not ended, the oldest
+	// first. A run that starts while 100 are open is listed only until it has confirmed its start.
+	Waiting, Open []string
+	// Recent lists the last ten runs that have ended, in that order.
+	Recent []ScheduledRun
+	// Skips has up to 100 entries, in the order in which they were recorded.
+	Skips []Skip
+}
+
+// ScheduledRun says how a run of a schedule has ended.
+type ScheduledRun struct {
+	ID    string
+	Phase Phase
+	Error *Error
+}
+
+// Skip describes due times at which a schedule has started no run. It stays on record after a backfill.
+type Skip struct {
+	// First and Last are the earliest and the latest of the times, in UTC.
+	First, Last time.Time
+	// Count is the number of times. At most 10,000 are counted for one outage.
+	Count int
+	// Reason is one of these, or that of the ringactor.Failure of the start:
+	//
+	//	missed     a later time had come before the schedule could act, as after an outage
+	//	overlap    another run of the schedule was open
+	//	paused     the schedule was paused
+	//	late       the run could not start within the policy's MaxDelay
+	//	full       1,000 times were waiting already
+	//	removed    the schedule was removed while the time waited
+	//	conflict   the id was taken by a run with another input, or by a schedule
+	//	dropped    an operator dropped or purged the schedule's work
+	//	unreadable the schedule was replaced while a field of its input had another name in the program
+	//	earlier    this entry sums up the oldest skips, whatever their reasons
+	Reason string
+}
+
+// Schedule starts a run at each time of a cron expression, which is as in ringactor's Turn.Cron, or an interval of
+// whole seconds such as "@every 10s". The id of each run is the name, a slash, and its due time in UTC, such as
+// nightly/2026-03-01T02:00Z. The schedule has the zero [Policy].
+//
+// Schedule replaces the schedule of that name, and an empty expression removes it. An overdue run still starts, with
+// the previous input, and a paused schedule stays paused. So every node can call Schedule when it starts.
+func (w *Workflow[In, Out]) Schedule(ctx context.Context, n ringactor.Node, name, cron string, in In) error {
+	return w.ScheduleWith(ctx, n, name, cron, in, Policy{})
+}
+
+// ScheduleWith is [Workflow.Schedule] with a policy. Times that are waiting stay, and get the new input.
+func (w *Workflow[In, Out]) ScheduleWith(ctx context.Context, n ringactor.Node, name, cron string, in In, policy Policy) error {
+	if len(name) > maxName {
+		return fmt.Errorf("%w: the name of a schedule has at most %d bytes", ringactor.ErrInvalid, maxName)
+	}
+	input, err := plain.For[In]().Encode(&in)
+	if err != nil || len(input) > maxValue {
+		return fmt.Errorf("%w: the input can't be stored, or has more than %d bytes: %w", ringactor.ErrInvalid, maxValue, cmp.Or(err, ringactor.ErrTooLarge))
+	}
+	if policy == (Policy{}) && !dueTimesOf(cron).isInterval {
+		_, err = w.schedule.Request(ctx, n, name, state{Cron: cron, Input: input})
+		return asError(err)
+	}
+	_, err = w.Scheduled(n, name).order(ctx, scheduleOrder{Do: toSet, Cron: cron, Input: input, Policy: policy})
+	return err
+}
+
+// Skips returns the due times at which a schedule has started no run. It is a part of [ScheduleHandle.Describe].
+func (w *Workflow[In, Out]) Skips(ctx context.Context, n ringactor.Node, schedule string) ([]Skip, error) {
+	status, err := w.Scheduled(n, schedule).Describe(ctx)
+	return status.Skips, err
+}
+
+// indexSchedules declares an index whose name is stored. The command "schedules list" and the console rely on it.
+func indexSchedules(k *ringactor.Typed[state]) *ringactor.DeclaredIndex[state] {
+	return ringactor.Index(k, "schedule", func(key *state) ringactor.Tuple {
+		if key.Cron == "" {
+			return nil
+		}
+		return ringactor.Values(true)
+	})
+}
+
+// Schedules iterates over the workflow's schedules, by name. Its errors are those of ringactor.DeclaredIndex.Find.
+func (w *Workflow[In, Out]) Schedules(ctx context.Context, n ringactor.Node) iter.Seq2[ScheduleStatus, error] {
+	return func(yield func(ScheduleStatus, error) bool) {
+		for found, err := range w.schedules.Find(ctx, n) {
+			if !yield(cmp.Or(found.State, &state{}).scheduleStatus(found.Key), err) {
+				return
+			}
+		}
+	}
+}
+
+func (s *state) scheduleStatus(name string) ScheduleStatus {
+	t := cmp.Or(s.Timetable, &timetable{})
+	status := ScheduleStatus{Name: name, Cron: s.Cron, Policy: t.Policy, Paused: t.Paused, Note: t.Note, Next: t.Next, Recent: t.Recent, Skips: t.Skips}
+	for _, w := range t.Waiting {
+		status.Waiting = append(status.Waiting, w.At.runOf(name))
+	}
+	for _, l := range t.Open {
+		status.Open = append(status.Open, l.At.runOf(name))
+	}
+	return status
+}
+
+// ScheduleHandle reaches one schedule through a node. Its methods fail with ringactor.ErrNotFound if there is no such
+// schedule. After ringactor.ErrUnknownOutcome they can simply be repeated, but Trigger needs a request id for that.
+type ScheduleHandle struct {
+	d    *definition
+	n    ringactor.Node
+	name string
+}
+
+// Scheduled returns the handle of a schedule, whether or not that exists.
+func (w *Workflow[In, Out]) Scheduled(n ringactor.Node, name string) ScheduleHandle {
+	return ScheduleHandle{w.definition, n, name}
+}
+
+// Describe returns the status of the schedule. A removed schedule that has skips or open runs is kept for the
+// workflow's [Retention]. Errors are those of ringactor.Scan.
+func (h ScheduleHandle) Describe(ctx context.Context) (ScheduleStatus, error) {
+	// Unlike a request, a scan also reads a paused key. The schedule sorts before its runs.
+	for first, err := range h.d.kind.Scan(ctx, h.n, ringactor.Prefix(h.name)) {
+		if err != nil {
+			return ScheduleStatus{}, err
+		}
+		if first.Key == h.name && first.State.isSchedule() {
+			return first.State.scheduleStatus(h.name), nil
+		}
+		break
+	}
+	return ScheduleStatus{}, h.d.noSuchSchedule(h.name)
+}
+
+// Pause makes the schedule skip its times until [ScheduleHandle.Resume]. Open runs go on, and times that are already
+// waiting keep waiting. The note tells others why, and is cut at 400 bytes.
+func (h ScheduleHandle) Pause(ctx context.Context, note string) error {
+	_, err := h.order(ctx, scheduleOrder{Do: toPause, Note: note})
+	return err
+}
+
+// Resume ends a pause. The times of the pause stay skipped, unless you backfill them.
+func (h ScheduleHandle) Resume(ctx context.Context) error {
+	_, err := h.order(ctx, scheduleOrder{Do: toResume})
+	return err
+}
+
+// Trigger asks for one extra run, even during a pause, and returns the id that it will have. Unless the policy allows
+// overlap, the run waits for its turn. The policy never skips or cancels it.
+func (h ScheduleHandle) Trigger(ctx context.Context, options ...ringactor.RequestOption) (id string, _ error) {
+	receipt, err := h.order(ctx, scheduleOrder{Do: toTrigger}, options...)
+	return receipt.ID, err
+}
+
+// Backfill asks for a run at each past time of the expression from first to last, including both, and returns how many
+// times that is. They start like triggered runs, but have the usual ids. So a time doesn't run again while its run
+// is kept, but it does after the [Retention].
+//
+// It fails with the reason "too_large" if more than 1,000 triggered and backfilled times would wait.
+func (h ScheduleHandle) Backfill(ctx context.Context, first, last time.Time) (count int, _ error) {
+	receipt, err := h.order(ctx, scheduleOrder{Do: toBackfill, First: first, Last: last})
+	return receipt.Count, err
+}
+
+func (h ScheduleHandle) order(ctx context.Context, o scheduleOrder, options ...ringactor.RequestOption) (none scheduleReceipt, _ error) {
+	answer, err := ringactor.Request[proto.Message](ctx, h.n, h.d.kind.Kind, h.name, orderType.Of(plain.For[scheduleOrder]().Encode(&o)), options...)
+	if err != nil {
+		return none, asError(err)
+	}
+	text, isReceipt := receiptType.TextOf(answer)
+	if !isReceipt { // an older leader ignores the message
+		return none, errSchedulesNeedUpgrade
+	}
+	return plain.For[scheduleReceipt]().Decode(text)
+}

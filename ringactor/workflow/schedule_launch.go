@@ -1,0 +1,219 @@
+package workflow
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
+)
+
+// A schedule calls a run with a launch, and the run answers with a landing when it has ended. If that call is cut
+// off, the schedule doesn't guess whether the run exists, but asks it. Both messages are stored.
+
+const (
+	// maxFollowed is for how many runs a schedule waits to end. Further ones only confirm their start, and
+	// as many of those can be on their way.
+	maxFollowed = 100
+	// These bound the starts of one turn.
+	maxLaunches    = 8
+	maxLaunchBytes = 1 << 20
+)
+
+var (
+	launchType  = plain.NewType(plain.Name("workflow", "runtime", "Launch"), plain.For[launch]())
+	landingType = plain.NewType(plain.Name("workflow", "runtime", "Landing"), plain.For[landing]())
+)
+
+// launchName is the method of a schedule among the waiters of its run.
+const launchName = "Launch"
+
+type launch struct {
+	// Start is nil if the schedule only asks for the run, or cancels it.
+	Start  *occasion
+	Input  plain.Encoded
+	Cancel bool
+	// Brief asks for the landing at once.
+	Brief bool
+}
+
+type landing struct {
+	// Phase is empty if there is no such run. Error may then say why.
+	Phase  Phase
+	Error  *Error
+	Result passedResult
+}
+
+func (m launch) message() proto.Message  { return launchType.Of(plain.For[launch]().Encode(&m)) }
+func (m landing) message() proto.Message { return landingType.Of(plain.For[landing]().Encode(&m)) }
+
+// launched is a time whose run has not answered yet.
+type launched struct {
+	At               dueLabel
+	Requested, Brief bool
+	// CutOff is the reason for which its first call has failed.
+	CutOff string
+}
+
+func (times *timetable) indexOfOpen(at dueLabel) int {
+	return slices.IndexFunc(times.Open, func(l launched) bool { return l.At == at })
+}
+
+// The schedule's side.
+
+// dispatch starts the waiting times that the policy lets start.
+func (s scheduler) dispatch() {
+	s.skipLate()
+	for range min(maxLaunches, maxLaunchBytes/(len(s.key.Input)+maxPassedResult)) {
+		i := s.nextToStart()
+		if i < 0 {
+			return
+		}
+		s.launch(s.Waiting[i])
+		s.Waiting = slices.Delete(s.Waiting, i, i+1)
+	}
+	s.goOnLater()
+}
+
+// goOnLater gives the schedule another turn if a time can start.
+func (s scheduler) goOnLater() {
+	if s.nextToStart() >= 0 {
+		s.d.resume.Send(s.t, s.t.Key(), nothing{})
+	}
+}
+
+// nextToStart returns an index of Waiting, or -1.
+func (s scheduler) nextToStart() int {
+	if len(s.Open) >= 2*maxFollowed || len(s.Open) > 0 && s.Policy.Overlap != OverlapAllow || s.checkInput() != nil {
+		return -1
+	}
+	return slices.IndexFunc(s.Waiting, func(w slot) bool { return w.Requested || !s.Paused })
+}
+
+func (s scheduler) launch(due slot) {
+	if s.key.Timetable == nil { // a refusal becomes a dead letter
+		s.t.Send(s.d.kind.Name, due.At.runOf(s.t.Key()), s.d.start.Of(s.key.Input, nil))
+		return
+	}
+	l := launched{At: due.At, Requested: due.Requested, Brief: len(s.Open) >= maxFollowed}
+	s.Open = append(s.Open, l)
+	s.call(l.At, launch{Start: &occasion{At: l.At, Last: s.Last}, Input: s.key.Input, Brief: l.Brief})
+}
+
+func (s scheduler) call(at dueLabel, m launch) {
+	s.t.CallWith(s.d.kind.Name, at.runOf(s.t.Key()), m.message(), ringactor.Named(string(at)))
+}
+
+func (s scheduler) cancelOpen() {
+	for _, l := range s.Open {
+		if !l.Requested {
+			s.t.Send(s.d.kind.Name, l.At.runOf(s.t.Key()), launch{Cancel: true}.message())
+		}
+	}
+}
+
+// recall asks whether a run exists. Messages between two keys keep their order, so no start can arrive after that.
+func (s scheduler) recall(l *launched, reason string) {
+	turn.Forget(inner(s.t), string(l.At))
+	l.CutOff = cmp.Or(l.CutOff, reason)
+	s.call(l.At, launch{Brief: l.Brief})
+}
+
+func (s scheduler) recallPurged() {
+	work := turn.WorkOf(inner(s.t))
+	for i, l := range s.Open {
+		if !slices.Contains(work, turn.Work{Name: string(l.At), Stage: turn.Open}) {
+			s.recall(&s.Open[i], skipDropped)
+		}
+	}
+}
+
+// onAnswer gets the outcome of a launch.
+func (s scheduler) onAnswer(message proto.Message) error {
+	n, err := newsIn(s.t, message)
+	i := s.indexOfOpen(dueLabel(n.name))
+	if err != nil || i < 0 {
+		return err
+	}
+	var landed landing
+	switch failure := n.report.Error; {
+	case n.Message == nil, n.Late && failure != nil: // a call is still open, or has been replaced
+		return nil
+	case failure == nil:
+		if landed, err = plain.For[landing]().Decode(n.report.Result); err != nil {
+			return err
+		}
+	case n.cutOff || failure.Reason == dropped:
+		s.recall(&s.Open[i], failure.Reason)
+		return nil
+	case failure.Reason == "deleted":
+		landed = landing{Phase: Killed, Error: failure}
+	default:
+		landed.Error = failure
+	}
+	s.land(s.Open[i], landed)
+	s.Open = slices.Delete(s.Open, i, i+1)
+	if s.key.Cron == "" {
+		s.remove()
+	}
+	s.dispatch()
+	return nil
+}
+
+func (s scheduler) land(l launched, m landing) {
+	turn.Forget(inner(s.t), string(l.At))
+	switch {
+	case m.Phase == "" && m.Error != nil:
+		s.skipOne(l.At, m.Error.Reason)
+	case m.Phase == "":
+		s.skipOne(l.At, cmp.Or(l.CutOff, lost))
+	case m.Phase.hasEnded():
+		id := l.At.runOf(s.t.Key())
+		s.Recent = slices.DeleteFunc(s.Recent, func(r ScheduledRun) bool { return r.ID == id })
+		s.Recent = append(s.Recent[max(len(s.Recent)+1-maxRecent, 0):], ScheduledRun{ID: id, Phase: m.Phase, Error: m.Error.shortened(maxNoteBytes)})
+		s.Last.add(l.At, m)
+	}
+}
+
+// The run's side.
+
+func (j *journal) onLaunch(text []byte) (proto.Message, error) {
+	m, err := plain.For[launch]().Decode(text)
+	j.isUpgraded = true // the schedule has seen the level
+	switch {
+	case err != nil:
+		return nil, err
+	case m.Cancel && j.Phase.isOpen():
+		return nil, j.onCancelFrom()
+	case m.Start != nil:
+		if refusal := j.beginScheduled(m); refusal != nil {
+			return landing{Error: refusal}.message(), nil
+		}
+	}
+	if m.Brief || !j.Phase.isOpen() {
+		return j.landing(), nil
+	}
+	j.Waiters = append(j.Waiters, waiter{Token: j.t.Defer(), Method: launchName, Parent: senderOf(j.t)})
+	return nil, nil
+}
+
+// beginScheduled accepts a run that the schedule has started before, even with an input that has changed since.
+func (j *journal) beginScheduled(m launch) *Error {
+	switch {
+	case j.Cron != "" || j.Phase != "" && j.Scheduled == nil && j.First != xxhash.Sum64(m.Input):
+		return ErrConflict
+	case j.Phase != "":
+		return nil
+	}
+	j.Scheduled = m.Start
+	j.Scheduled.Last.Result.dropIfUnreadable(j.d.output)
+	return j.begin(m.Input, 0)
+}
+
+func (j *journal) landing() proto.Message {
+	return landing{Phase: j.Phase, Error: j.Failure, Result: j.resultToPass()}.message()
+}
