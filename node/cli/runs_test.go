@@ -117,7 +117,7 @@ func TestCommandListsTheSkipsOfASchedule(t *testing.T) {
 	expect := commandsFor(t, trips.Shop)
 	trips.Until("the schedule is set", func() bool { return trips.Flow.Schedule(t.Context(), trips.Node, "yearly", "@yearly", 0) == nil })
 	expect("schedules show trip yearly", 0, "none")
-	expect("schedules show trip yearly -o json", 0, `"skips":[]`)
+	expect("schedules show trip yearly -o json", 0, `"skips": []`)
 	expect("schedules show trip year", 3)
 	expect("schedules show trip parked", 3, `no schedule "parked"`)
 	expect("schedules show trip nightly", 0, "2026-03-01T02:00:00Z", "2026-03-03T02:00:00Z", " 3 ", "missed")

@@ -37,7 +37,7 @@ func TestCommandsShowAndSteerSchedules(t *testing.T) {
 	expect("schedules show letter leap", 0, "is paused", "moving", "overlap: skip", "1h0m0s", `failed: closed: the bank says <b>no</b>\u001b`, "2, beginning with leap/2012-02-29T00:00Z")
 	expect("schedules list letter --limit 1", 0, "leap", "paused", "more schedules follow")
 	expect("schedules resume letter leap", 0, "is active")
-	expect("schedules list letter -o json", 0, `"name":"leap","state":"active"`, `"open":["leap/2008-02-29T00:00Z"]`, `"name":"other"`)
+	expect("schedules list letter -o json", 0, `"state": "active"`, `"leap/2008-02-29T00:00Z"`, `"name": "other"`)
 
 	expect("schedules pause letter none", 3, `no schedule "none"`)
 	expect("schedules list order", 3, "no workflow")

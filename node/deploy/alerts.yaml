@@ -437,3 +437,14 @@ groups:
           summary: Parts of {{ $labels.instance }} fail and are restarted
           description: "{{ $value | humanize }} failures in 15 minutes. After ten within a minute the node stops."
           runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenactorsfailing
+
+      - alert: RivvenRunsFailing
+        expr: |
+          sum by (job, kind) (rate(rivven_workflow_runs_ended_total{outcome="failed"}[30m]))
+            / sum by (job, kind) (rate(rivven_workflow_runs_ended_total[30m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the runs of {{ $labels.kind }} fail"
+          description: Their functions have returned errors, or they have timed out. They are not retried by themselves.
+          runbook_url: https://github.com/hupe1980/rivven-cluster/blob/main/node/deploy/runbooks.md#rivvenrunsfailing

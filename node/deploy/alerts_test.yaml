@@ -386,3 +386,21 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="RivvenActorsFailing",alertstate="firing",severity="warning",job="rivven",instance="n1"}'
             value: 1
+  - name: RivvenRunsFailing
+    interval: 1m
+    input_series:
+      - series: 'rivven_workflow_runs_ended_total{job="rivven",instance="n1",kind="checkout",outcome="completed"}'
+        values: '0+60x60'
+      - series: 'rivven_workflow_runs_ended_total{job="rivven",instance="n2",kind="checkout",outcome="failed"}'
+        values: '0+3x60'
+      - series: 'rivven_workflow_runs_ended_total{job="rivven",instance="n1",kind="nightly",outcome="failed"}'
+        values: '0x20 1x40'
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 25m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 35m
+        exp_samples:
+          - labels: 'ALERTS{alertname="RivvenRunsFailing",alertstate="firing",severity="warning",job="rivven",kind="nightly"}'
+            value: 1

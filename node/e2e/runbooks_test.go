@@ -173,7 +173,7 @@ func checkQueriedMetrics(t *testing.T, c *cluster) {
 		t.Fatalf("only %d metrics are asked for: %v", len(asked), asked)
 	}
 	for _, metric := range slices.Sorted(maps.Keys(asked)) {
-		if !exported[metric] {
+		if !exported[metric] && !strings.HasPrefix(metric, "rivven_workflow_") { // this program has no workflow: see TestRunsAreCountedOnce
 			t.Errorf("a query asks for %s, which no node exports", metric)
 		}
 	}

@@ -69,7 +69,7 @@ type Step struct {
 	Error  *Error
 	// LateResult is set if the step has succeeded after all, when the function had already got its Error.
 	LateResult string
-	// Attempts counts the failed attempts of an open activity, and LastError is why the last one failed.
+	// Attempts counts the attempts of an activity that have failed without ending the step, and LastError is why the last one did.
 	Attempts  int
 	LastError string
 	// Reused says that a child's run existed before this step, which therefore did no new work.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -90,6 +91,12 @@ type state struct {
 
 	Scheduled *occasion
 
+	// These are for observers: see observe.go. Parent is the kind and the key that have started the run, and Stack is
+	// that of the panic which has parked it.
+	Parent, Stack string
+	Trace         actors.TraceContext
+	Logged        *logPosition
+
 	UnreadSignals map[string]int
 	Notes         []string
 
@@ -165,7 +172,9 @@ type step struct {
 	Since, Round int
 	// Joins says that an earlier call may have started the child. Reused says that something else has.
 	Joins, Reused bool
-	Policy        childPolicy
+	// Shown is the beginning of its input, for the console.
+	Shown  string
+	Policy childPolicy
 	// Child is set in a call that goes to a child, whatever its id. It is the number of the child's step, plus 1.
 	Child int
 	// Error is that of an update's handler, whose caller may have left.
@@ -196,6 +205,9 @@ type arrival struct {
 	Steps int
 	// From feature level 5. Refused says that a step has had no effect, and AfterEnd that the run had ended.
 	Refused, AfterEnd bool
+	// Attempts of an activity had failed before its outcome, the last of them with LastError.
+	Attempts  int
+	LastError string
 	// Queued says that a signal came before the function had seen the previous arrival, so Poll may look ahead to it.
 	Queued bool
 }

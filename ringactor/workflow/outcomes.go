@@ -135,7 +135,7 @@ func (j *journal) takeNews(number int, n news) bool {
 		s.ID = n.ActivityID
 		j.putStep(number, s)
 	}
-	j.add(a)
+	j.add(j.withAttempts(a))
 	return true
 }
 

@@ -52,6 +52,7 @@ type Run struct {
 	taking       sync.Mutex
 	foreignWaits atomic.Int64
 
+	log logging
 	verdict
 }
 
@@ -70,6 +71,7 @@ type verdict struct {
 	doubt   string
 	// problem is why the run is to be parked. Nothing else counts then.
 	problem string
+	stack   string // if that is a panic
 
 	ended   bool
 	result  []byte

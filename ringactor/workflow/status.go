@@ -105,6 +105,7 @@ func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []St
 		}
 		if a != nil {
 			shown.Ended, shown.Result, shown.Error = time.UnixMilli(a.AtMs).UTC(), shortened(string(a.Value), textBytes), a.Error.shortened(errorBytes)
+			shown.Attempts, shown.LastError = a.Attempts, shortened(a.LastError, errorBytes/2)
 		} else if s.Sort == Timer && j.hasCancelled(number) {
 			shown.Error = ErrCancelled
 		}

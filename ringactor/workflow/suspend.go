@@ -29,6 +29,7 @@ func (w *Run) noteFault(fault any) {
 	defer w.taking.Unlock()
 	if fault != nil && !w.stopped.Load() {
 		w.problem = fmt.Sprintf("the function panicked before step %d: %v", len(w.taken), fault)
+		w.stack = stackOfPanic()
 		w.journal.test().Recovered(boundary.Actor{Kind: w.journal.d.kind.Name, Key: w.journal.id}, w.problem)
 	}
 	w.stopped.Store(true)

@@ -52,6 +52,7 @@ func (j *journal) create(input []byte, origin int64) *Error {
 	origin = cmp.Or(origin, j.Origin)
 	j.First, j.Started, j.Lifetime, j.Origin, j.Seed = xxhash.Sum64(input), now.UTC(), now.UnixMilli(), origin, origin
 	j.restart(now.UnixMilli(), input, nil)
+	j.observeStart()
 	j.DelayMs = j.terms.DelayMs
 	if timeout := cmp.Or(j.terms.TimeoutMs, j.d.timeoutMs); timeout > 0 {
 		j.Deadline = &deadline{TimeoutMs: timeout, AtMs: now.UnixMilli() + j.DelayMs + timeout}
@@ -66,7 +67,7 @@ func (j *journal) restart(generation int64, input []byte, leftOver []arrival) {
 		Generation: generation, Lifetime: j.Lifetime, Waiters: j.Waiters,
 		Origin: j.Origin, Seed: j.Seed, Settlers: j.Settlers, Notes: j.Notes, CancelledBefore: j.isUpgraded && j.wasCancelled(),
 		Layouts: j.layoutsOf(inputSource, signalSource), Deadline: j.Deadline,
-		Scheduled: j.Scheduled,
+		Scheduled: j.Scheduled, Parent: j.Parent, Trace: j.Trace,
 	}
 	if j.isUpgraded {
 		j.Rules = rules
@@ -96,6 +97,7 @@ func (j *journal) advance() {
 	w := j.d.replayPastLimits(j)
 	j.checkInTest(w)
 	j.checkInputs(w)
+	j.observeReplay(w)
 	for _, s := range w.sources {
 		j.remember(s.name, s.form)
 	}
@@ -129,6 +131,7 @@ func (j *journal) advance() {
 
 func (j *journal) park(problem string) {
 	if j.Phase != Parked {
+		turn.Observe(inner(j.t), turn.RunParked{})
 		j.sendResume()
 	}
 	j.Phase, j.Problem = Parked, shortened(problem, maxErrorText)
@@ -173,6 +176,7 @@ func (j *journal) continueAs(w *Run) {
 	if tooMany > 0 {
 		j.note(fmt.Sprintf("%d signals that the function never read were too large to keep through Continue", tooMany))
 	}
+	j.observeContinue()
 	j.giveUpUpdates("continued")
 	j.leaveDetached()
 	j.clear()
@@ -205,6 +209,7 @@ func (j *journal) end(result []byte, failure, notUndone *Error) {
 		j.Phase = Failed
 	}
 	j.tellPhase()
+	j.observeEnd()
 	j.giveUpUpdates("ended")
 	j.leaveDetached()
 	j.answerWaiters()

@@ -74,14 +74,14 @@ export async function readRun(kind, id, signal, previous) {
 const isCancellation = (error) => error?.Reason === "cancelled";
 
 // arrive notes the outcome of a step, or returns an entry for another arrival.
-function arrive(run, taken, position, { Sort: sort, Step: number = 0, Steps: before = 0, AtMs: at, Signal: name, Value: value, Error: error }) {
+function arrive(run, taken, position, { Sort: sort, Step: number = 0, Steps: before = 0, AtMs: at, Signal: name, Value: value, Error: error, Attempts: attempts, LastError: lastError }) {
   const step = taken.get(number);
   if (sort !== "outcome" && sort !== "retried" && sort !== "late") return { sort, name, value, from: at, to: at, outcome: "arrived" };
   if (step && sort === "late") step.late = { value, error, at };
   else if (step && (sort === "retried" || position < step.since)) step.earlier.push({ error, at });
   else if (step) {
     const failed = Boolean(error) && !isCancellation(error);
-    Object.assign(step, { to: at, value, error, outcome: failed ? "failed" : error ? "cancelled" : "done", retryable: failed && run.Phase === "failed" && !run.NotUndone && before === run.Steps });
+    Object.assign(step, { to: at, value, error, attempts, lastError, outcome: failed ? "failed" : error ? "cancelled" : "done", retryable: failed && run.Phase === "failed" && !run.NotUndone && before === run.Steps });
   }
   return null;
 }
@@ -96,7 +96,7 @@ export function entriesOf({ run, steps, arrivals }, work) {
     entries.push(arrive(run, taken, i, arrival));
     const until = i + 1 < arrivals.length ? (arrivals[i + 1].Steps ?? 0) : steps.length;
     for (let number = arrival.Steps ?? 0; number < Math.min(until, steps.length); number++) {
-      const { Sort: sort, Name: name, Key: key, Since: since = 0, Reused: reused } = steps[number];
+      const { Sort: sort, Name: name, Key: key, Since: since = 0, Reused: reused, Shown: input, Error: error, Policy: policy } = steps[number];
       const at = arrival.AtMs;
       if (sort === "cancellation") {
         const target = taken.get(Number(name));
@@ -104,14 +104,18 @@ export function entriesOf({ run, steps, arrivals }, work) {
         if (target?.sort === "timer" && target.to === null) Object.assign(target, { to: at, outcome: "cancelled" }); // the others get an outcome
         continue;
       }
-      const step = { number, sort, name, key, since, reused, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
+      if (sort === "update") { // the end of a handler, whose key is the number of its arrival
+        entries.push({ number, sort, name, error, from: arrivals[Number(key)]?.AtMs ?? at, to: at, outcome: error ? "failed" : "done" });
+        continue;
+      }
+      const step = { number, sort, name, key, since, reused, input, policy, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
       entries.push(sort === "patch" ? { ...step, to: at, outcome: "done" } : step);
       taken.set(number, step);
     }
   });
   for (const step of taken.values()) {
     if (step.to !== null) continue;
-    if (!isOpen(run)) Object.assign(step, { to: endOf(run), outcome: "abandoned" });
+    if (!isOpen(run)) Object.assign(step, { to: endOf(run), outcome: step.policy === "detach" ? "detached" : "abandoned" });
     else if (step.work.some((it) => it.stuck)) step.outcome = "failing";
   }
   return entries.filter(Boolean);

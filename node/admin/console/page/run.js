@@ -11,8 +11,21 @@ import { readData } from "./reads.js";
 import { here, keyUrl, kindUrl } from "./routes.js";
 import { attributeLinks, phaseBadge } from "./runs.js";
 import { scheduleLink, scheduleSection } from "./schedule.js";
-import { mayReadStates } from "./state.js";
+import { addressLink, readShape } from "./shapes.js";
+import { kindNamed, mayReadStates } from "./state.js";
 import { errorText, nameOf, timeline } from "./timeline.js";
+
+// parentLink leads to the run or the actor that has started a run.
+function parentLink({ Parent: parent = "" }) {
+  const [, kind, key] = /^([^/]+)\/(.+)$/s.exec(parent) ?? [];
+  if (kindNamed(kind)) readShape(kind);
+  return kind && ["started by ", addressLink({ kind, key })];
+}
+
+function traceOf({ Trace: trace = "" }) {
+  const [, id] = /^00-(\w{32})-/.exec(trace) ?? [];
+  return id && ["trace ", h("code", {}, id)];
+}
 
 function about(kind, id, run) {
   const end = endOf(run);
@@ -24,6 +37,8 @@ function about(kind, id, run) {
     end && `took ${duration(end - Date.parse(run.Started))}`,
     `version ${run.Version}`,
     ...attributeLinks(kind, run.Attributes),
+    parentLink(run),
+    traceOf(run),
     scheduleLink(kind, id),
     link(keyUrl(kind, id), "State and history"),
   ]);
@@ -64,6 +79,7 @@ function content(kind, id, { key, run }, entries, at) {
   const otherWork = workOf(key).filter((it) => it.stuck && !isReport(it) && !entries.some((entry) => entry.to === null && entry.number === stepOfWork(it)));
   return [
     h("div", {}, restraints(kind, key), trouble(run, entries), delay && callout("degraded", h("p", {}, h("strong", {}, "The run hasn't ended. "), delay))),
+    run.Stack && section("Stack", h("pre", {}, run.Stack)),
     run.Notes && section("Notes", h("ul", { class: "entries" }, run.Notes.map((note) => h("li", {}, sentence(note))))),
     run.Result !== undefined && section("Result", payload({ value: run.Result })),
     section("Steps", timeline(kind, id, run, entries, at)),

@@ -11,9 +11,9 @@ import { state } from "./state.js";
 
 const maxEntries = 100; // at the end of a long run; of the earlier ones, only those that went wrong or are open are shown
 
-const symbols = { done: "healthy", failed: "unavailable", failing: "degraded", open: "open", cancelled: "neutral", abandoned: "neutral", arrived: "arrival" };
-const labels = { start: "Start", cancel: "Cancellation", timer: "Timer" };
-const markers = new Map([["$retry", "Retry of the compensations"], ["$continue", "Time to continue"]]); // patches that the runtime records
+const symbols = { done: "healthy", failed: "unavailable", failing: "degraded", open: "open", cancelled: "neutral", abandoned: "neutral", detached: "neutral", arrived: "arrival" };
+const labels = { start: "Start", cancel: "Cancellation", timer: "Timer", wait: "Wait" };
+const markers = new Map([["$retry", "Retry of the compensations"], ["$continue", "Time to continue"], ["$started", "Start of the child"]]); // steps that the runtime records
 
 export const errorText = ({ Reason: reason, Text: text }) => [reason, text].filter(Boolean).join(": ");
 
@@ -33,12 +33,20 @@ function bar({ from, to }, { start, end }) {
 }
 
 function workDetails(kind, it) {
-  return [it.error && h("p", { class: "fault" }, it.error), h("p", { class: "quiet" }, dotted(progressOf(it))), it.stuck && [payload(it.message), remedy(kind, it)]];
+  return [it.error && h("p", { class: "fault" }, it.error), h("p", { class: "quiet" }, dotted(progressOf(it))), it.stuck && [it.place !== "activities" && payload(it.message), remedy(kind, it)]];
 }
 
 function valueOf({ value = {} }) {
   const json = JSON.stringify(value);
   return json !== "{}" && folded(json);
+}
+
+const labelled = (label, content) => content && h("div", { class: "value" }, h("span", { class: "quiet" }, label), h("div", {}, content));
+
+// The journal has only the beginning of an input, but an open activity has all of it.
+function inputOf({ input, work = [] }) {
+  const activity = work.find(({ place }) => place === "activities");
+  return activity ? payload(activity.message).findLast(Boolean) : input && folded(input);
 }
 
 // lateDetails is for an outcome that came after the run had given the step up.
@@ -48,10 +56,12 @@ function details(kind, id, entry) {
   return h(
     "div",
     { class: "details" },
+    labelled("Input", inputOf(entry)),
     entry.earlier?.map(({ error, at }) => h("p", { class: "quiet" }, "Retried after it failed at ", time(at), ` with ${errorText(error)}`)),
+    entry.attempts && h("p", { class: "quiet" }, `${plural(entry.attempts, "earlier attempt")} failed: ${entry.lastError ?? ""}`),
     entry.outcome === "failed" && h("p", { class: "fault" }, errorText(entry.error)),
     entry.outcome === "cancelled" && entry.error && h("p", { class: "quiet" }, entry.error.Text),
-    valueOf(entry),
+    entry.number === undefined ? valueOf(entry) : labelled("Result", valueOf(entry)),
     entry.error && entry.late && lateDetails(entry.late),
     entry.reused && h("p", { class: "quiet" }, "This run existed already, so the step did no new work."),
     entry.to === null && entry.work.map((it) => workDetails(kind, it)),
@@ -62,7 +72,7 @@ function details(kind, id, entry) {
 function row(kind, id, entry, position, scale) {
   const { number, sort, outcome, from, to } = entry;
   const isStep = number !== undefined;
-  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && !markers.has(entry.name) && sort, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
+  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && !markers.has(entry.name) && sort, sort === "wait" && `until step ${entry.name} has stopped`, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
   const label = `${isStep ? `Step ${number}, ` : ""}${nameOf(entry)}, ${outcome}`;
   return h(
     "li",

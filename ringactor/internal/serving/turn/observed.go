@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
 )
 
 // Observation is something that a workflow wants counted, traced or logged. A turn may be evaluated several times,
@@ -61,6 +62,24 @@ func TraceOf(t *Turn) actors.TraceContext { return t.request.Trace }
 
 // SetTrace gives all messages and activities of a turn another trace than that of its input.
 func SetTrace(t *Turn, trace actors.TraceContext) { t.trace = trace }
+
+// fitTrace leaves only the traceparent on the work of a very large turn. Each message and activity has its own copy of
+// the baggage and the tracestate, and a caller's headers must not make a turn fail that would otherwise fit.
+func fitTrace(t *Turn, all []newWork) {
+	parent, _ := t.trace.Split()
+	if len(parent) == len(t.trace) {
+		return
+	}
+	room := maxTurnBytes / 2
+	if t.request.IsStep {
+		room = transactions.MaxIntent / 2
+	}
+	if e := (changes{pending: all}); e.effectBytes() > room {
+		for _, it := range all {
+			it.Trace = parent
+		}
+	}
+}
 
 // EarlierAttemptsOf describes the attempts that had failed before the outcome which a run's turn handles.
 func EarlierAttemptsOf(t *Turn) Failing {

@@ -46,6 +46,7 @@ func (out outbox) encodePending(turn *Turn) (all []newWork, _ error) {
 		}
 		all = append(all, out.Work.withOptions(it, turn.startedWith[i]))
 	}
+	fitTrace(turn, all)
 	return all, nil
 }
 

@@ -1,0 +1,132 @@
+package workflow
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+)
+
+// Limits of what one turn of a run logs. Each text is also cut at maxErrorText.
+const (
+	maxLines    = 1000
+	maxLogBytes = 256 << 10
+)
+
+// Logger returns a logger that writes each line once, however often the function is replayed. It is silent in
+// queries and validators. Logging is no step, so a function may gain or lose a line at any time.
+//
+// The lines go to the log of the node that leads the run, when their turn is committed, with the fields "kind" and
+// "run". A harness passes them to its test's Logf. One turn logs up to 1,000 lines and 256 KiB, and drops the rest.
+func (w *Run) Logger() *slog.Logger { return slog.New(logHandler{w: w}) }
+
+// logPosition says how far a function has got: it has consumed so many arrivals, and has logged so many lines
+// since the last of them. A single count would shift when a deployment adds a line to the past of a run. It is stored.
+type logPosition struct{ Arrivals, Lines int }
+
+// logging collects the new lines of a replay.
+type logging struct {
+	position       logPosition
+	lines          []slog.Record
+	bytes, dropped int
+}
+
+func (j *journal) emitLines(w *Run) {
+	if len(w.log.lines)+w.log.dropped == 0 {
+		return
+	}
+	turn.Observe(inner(j.t), turn.Logged{Run: j.id, Lines: w.log.lines, Dropped: w.log.dropped})
+	if j.isUpgraded {
+		j.Logged = new(w.log.position)
+	}
+}
+
+// isRepeating reports whether an earlier turn has got further than the function is now.
+func (w *Run) isRepeating() bool {
+	j := w.journal
+	if !j.isUpgraded {
+		return w.consumed <= j.Consumed || j.Phase == Parked
+	}
+	return w.consumed < j.Consumed || j.Logged != nil && w.consumed < j.Logged.Arrivals
+}
+
+type logHandler struct {
+	w      *Run
+	prefix string // the open groups, each followed by a dot
+	attrs  []slog.Attr
+}
+
+func (h logHandler) Enabled(context.Context, slog.Level) bool {
+	return !h.w.stopped.Load() && h.w.journal.t != nil && h.w.reader == nil && !h.w.isRepeating()
+}
+
+func (h logHandler) Handle(ctx context.Context, r slog.Record) error {
+	if !h.Enabled(ctx, r.Level) {
+		return nil
+	}
+	attrs := slices.Clone(h.attrs)
+	for a := range r.Attrs {
+		attrs = appendFrozen(attrs, h.prefix, a)
+	}
+	line := slog.NewRecord(h.w.journal.t.Time(), r.Level, shortened(r.Message, maxErrorText), r.PC)
+	line.AddAttrs(attrs...)
+	h.w.addLine(line)
+	return nil
+}
+
+func (w *Run) addLine(line slog.Record) {
+	w.taking.Lock()
+	defer w.taking.Unlock()
+	l := &w.log
+	if l.position.Arrivals != w.consumed {
+		l.position = logPosition{Arrivals: w.consumed}
+	}
+	l.position.Lines++
+	if done := w.journal.Logged; w.stopped.Load() || done != nil && done.Arrivals == w.consumed && l.position.Lines <= done.Lines {
+		return
+	}
+	l.bytes += len(line.Message)
+	for a := range line.Attrs {
+		l.bytes += len(a.Key) + len(a.Value.String())
+	}
+	if len(l.lines) == maxLines || l.bytes > maxLogBytes {
+		l.dropped++
+		return
+	}
+	l.lines = append(l.lines, line)
+}
+
+func (h logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	h.attrs = slices.Clip(h.attrs)
+	for _, a := range attrs {
+		h.attrs = appendFrozen(h.attrs, h.prefix, a)
+	}
+	return h
+}
+
+func (h logHandler) WithGroup(name string) slog.Handler {
+	h.prefix += name + "."
+	return h
+}
+
+// appendFrozen formats a value now. By the time of the commit the function may have changed it, and its methods
+// must not run outside of the turn.
+func appendFrozen(all []slog.Attr, prefix string, a slog.Attr) []slog.Attr {
+	switch v := a.Value.Resolve(); {
+	case v.Kind() == slog.KindGroup:
+		if a.Key != "" {
+			prefix += a.Key + "."
+		}
+		for _, member := range v.Group() {
+			all = appendFrozen(all, prefix, member)
+		}
+		return all
+	case a.Key == "":
+		return all
+	case v.Kind() == slog.KindAny, v.Kind() == slog.KindString:
+		return append(all, slog.String(prefix+a.Key, shortened(v.String(), maxErrorText)))
+	default:
+		return append(all, slog.Attr{Key: prefix + a.Key, Value: v})
+	}
+}
