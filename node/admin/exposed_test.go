@@ -130,6 +130,31 @@ func exchangeRelayed(base string, judge func(operation, base string, r request, 
 	}
 }
 
+// exchangeWhileServicesWait fills the four slots for waiting calls. Other calls and operators still get in.
+func exchangeWhileServicesWait(t *testing.T, judge func(operation, base string, r request, want int, code client.Code)) {
+	release, statuses := make(chan struct{}), make(chan int, 5)
+	w := newKindWorld(t, func() proto.Message { <-release; return agree() }, func(c *admin.Config) { c.MaxRequests = 1 })
+	waiting := relayedCall
+	waiting.path += "?waits=true"
+	for range cap(statuses) {
+		go func() {
+			res, _ := waiting.do(t, w.url)
+			statuses <- res.StatusCode
+		}()
+	}
+	got := []int{await.Value(t, statuses)}
+	judge(postRelayed+"events", w.url, relayed("cart", "events?waits=true", `"watch":{}`), 503, client.CodeBusy)
+	judge(postRelayed+"calls", w.url, relayed("nil", "calls", `"call":{}`), 404, client.CodeNotFound)
+	judge("GET /v1/whoami", w.url, request{method: "GET", path: "/v1/whoami"}, 200, "")
+	close(release)
+	for len(got) < cap(statuses) {
+		got = append(got, await.Value(t, statuses))
+	}
+	if !slices.Equal(got, []int{503, 200, 200, 200, 200}) {
+		t.Errorf("the waiting calls got %v", got)
+	}
+}
+
 const postTransaction = "POST /v1/transactions"
 
 func transactionTo(kinds ...string) request {

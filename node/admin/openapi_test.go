@@ -559,6 +559,7 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 	judge("PUT /v1/log/level", embedded.url, request{method: "PUT", path: "/v1/log/level"}, 404, client.CodeNotFound)
 
 	exchangeWithKinds(t, judge)
+	exchangeWhileServicesWait(t, judge)
 	exchangeWithShop(t, judge)
 	exchangeCoordination(t, judge)
 	exchangeWithLimits(t, judge)
@@ -575,6 +576,9 @@ func TestServerMatchesOpenAPI(t *testing.T) {
 			judge(operation, locked.url, request{method: method, path: path}, 401, client.CodeUnauthorized)
 		}
 		judge(operation, w.url, request{method: method, path: path, host: "evil.example"}, 403, client.CodeForbidden)
+		if operation == postRelayed+"calls" || operation == postRelayed+"events" { // see exchangeWhileServicesWait
+			continue
+		}
 		refusal := client.CodeBusy
 		if strings.HasSuffix(path, "/keepalive") { // they have slots of their own, and this server has no leases
 			refusal = client.CodeUnavailable
