@@ -54,6 +54,9 @@ func TestMain(m *testing.M) {
 	if version := os.Getenv(versionEnvironment); version != "" {
 		os.Exit(runShopVersion(version))
 	}
+	if version := os.Getenv(tillEnvironment); version != "" {
+		os.Exit(runTillVersion(version))
+	}
 	if os.Getenv(busyEnvironment) != "" {
 		for sum := sha256.Sum256(nil); ; {
 			sum = sha256.Sum256(sum[:])
