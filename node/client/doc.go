@@ -7,7 +7,7 @@
 //	configuration         GetConfig, PutConfig, CompareAndSetConfig, DeleteConfig, ListConfig, WatchConfig
 //	coordination          Coordination(): transactions, leases, locks, elections; for operators Leases() and Locks()
 //	topics and kinds      Topics, CreateTopic, DeleteTopic, Kinds, DeleteKind, Plan, Explain
-//	keys of kinds         Call, KindEvents
+//	keys of kinds         Call, Transact, KindEvents; with your Go types, pass the client to ringactor.Via
 //	nodes                 Drain, Undrain, RemoveMember, BlockNode, UnblockNode
 //	Raft groups           Raft, Group(name): Status, TransferLeadership, TakeSnapshot, ChangeMember
 //	certificates          Certificates(): Request, Install, PutBundle, TakeBundle

@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -51,14 +53,23 @@ var (
 	share = ringactor.Handle(accounts, "Share", func(_ *ringactor.Turn, a *account, parts int) (int, error) { return a.Cents / parts, nil }).Expose()
 	seize = ringactor.Handle(accounts, "Seize", func(t *ringactor.Turn, _ *account, _ int) (int, error) { t.Delete(); return 0, nil })
 
-	sign, shred = workflow.DefineSignal[string]("Sign"), workflow.DefineSignal[string]("Shred")
-	letters     = workflow.Define("letter", func(w *workflow.Run, text string) (string, error) {
+	sign, shred  = workflow.DefineSignal[string]("Sign"), workflow.DefineSignal[string]("Shred")
+	draft, amend = workflow.DefineQuery[struct{}, string]("Draft"), workflow.DefineUpdate[string, string]("Amend")
+	letters      = workflow.Define("letter", func(w *workflow.Run, text string) (string, error) {
 		if text == "" {
 			return "", errOverdraft
 		}
+		draft.Answer(w, func(struct{}) (string, error) { return text, nil })
+		amend.Handle(w, nil, func(_ *workflow.Run, more string) (string, error) {
+			if more == "" {
+				return "", errOverdraft
+			}
+			text += more
+			return text, nil
+		})
 		name, err := sign.Receive(w, 0)
 		return text + name, err
-	}, workflow.Signals(sign, shred), workflow.ExposeOnly("Start", "Result", "Sign"))
+	}, workflow.Signals(sign, shred), workflow.Queries(draft), workflow.Updates(amend), workflow.ExposeOnly("Start", "_Start", "Result", "Sign", "Draft", "Amend"))
 )
 
 func must(t *testing.T, err error) {
@@ -115,7 +126,7 @@ type service struct {
 }
 
 func newService(t *testing.T, ofLetters ...ringactor.KindOption) service {
-	s := service{shop: shoptest.StartWithKind(t, accounts.Kind, letters.With(ringactor.Replicas(1)).With(ofLetters...))}
+	s := service{shop: shoptest.StartWithKind(t, accounts.Kind, echoes, letters.With(ringactor.Replicas(1)).With(ofLetters...))}
 	s.cluster = ringactor.Via(s.client(t, shoptest.ServiceToken, refusedAddress(t)))
 	s.shop.Until("the indexes are ready", func() bool {
 		return errors.Join(errorOf(byOwner.Lookup(t.Context(), s.shop, "x")), errorOf(byCents.Count(t.Context(), s.shop)),
@@ -151,6 +162,8 @@ func TestAServiceCallsWithTheAppsDefinitions(t *testing.T) {
 	t.Run("indexes and scans", s.indexes)
 	t.Run("events", s.events)
 	t.Run("workflows", s.workflows)
+	t.Run("queries and updates", s.updates)
+	t.Run("protobuf", s.protobuf)
 	t.Run("what is not exposed", s.hidden)
 	t.Run("tokens", s.tokens)
 	t.Run("request ids", s.ids)
@@ -236,20 +249,34 @@ func (s service) workflows(t *testing.T) {
 	same(t, shown(failed.ID, err), "empty")
 }
 
+func (s service) updates(t *testing.T) {
+	ctx := t.Context()
+	is(t, errorOf(draft.Ask(ctx, letters.Run(s.losing(t), "u"), struct{}{})), ringactor.ErrNotFound) // a lost read changes nothing
+	same(t, shown(amend.Send(ctx, letters.OrStart("a").Run(s.losing(t), "u"), "b")), "ab")
+	same(t, shown(amend.Send(ctx, letters.Run(s.losing(t), "u"), "c")), "abc")
+	is(t, errorOf(amend.Send(ctx, letters.Run(s.losing(t), "u"), "")), ringactor.ErrRejected, errOverdraft)
+	failsByName(t, shred.Send(ctx, letters.OrStart("a").Run(s.cluster, "u"), ""), ringactor.ErrNotExposed, "Shred")
+	same(t, shown(draft.Ask(ctx, letters.Run(s.cluster, "u"), struct{}{})), "abc")
+
+	front := serve(t, inTurn(s.proxy().ServeHTTP, failing(client.CodeInvalid)))
+	is(t, errorOf(letters.Using(workflow.Delay(time.Hour)).Execute(ctx, ringactor.Via(s.client(t, shoptest.ServiceToken, front.URL)), "v", "x")), ringactor.ErrUnknownOutcome)
+}
+
 func (s service) hidden(t *testing.T) {
 	ctx, c := t.Context(), s.client(t, shoptest.ServiceToken)
 	run, err := letters.Start(ctx, s.cluster, "safe", "x")
 	must(t, err)
 	kill := ringactor.Declare[struct{}, struct{}](ringactor.Define[int]("letter"), "Kill")
 	for name, err := range map[string]error{
-		"Kill":        run.Kill(ctx),
-		"letter.Kill": ringactor.Transact(ctx, s.cluster, add.On("hal", 1), kill.On("safe", struct{}{})),
-		"Status":      errorOf(run.Status(ctx)),
-		"Shred":       shred.Send(ctx, run, ""),
-		"Schedule":    letters.Schedule(ctx, s.cluster, "daily", "0 0 * * *", "x"),
-		"Seize":       errorOf(seize.Request(ctx, s.cluster, "zed", 0)),
-		"Checked":     errorOf(firstOf(checked.Watch(ctx, s.cluster, ""))),
-		"tally":       errorOf(ringactor.Apply[*emptypb.Empty](ctx, s.cluster, ringactor.Machine("tally", nil), "", &emptypb.Empty{})),
+		"Kill":             run.Kill(ctx),
+		"letter.Kill":      ringactor.Transact(ctx, s.cluster, add.On("hal", 1), kill.On("safe", struct{}{})),
+		"Status":           errorOf(run.Status(ctx)),
+		"Shred":            shred.Send(ctx, run, ""),
+		"Schedule":         letters.Schedule(ctx, s.cluster, "daily", "0 0 * * *", "x"),
+		"runtime.Schedule": letters.Scheduled(s.cluster, "daily").Pause(ctx, ""),
+		"Seize":            errorOf(seize.Request(ctx, s.cluster, "zed", 0)),
+		"Checked":          errorOf(firstOf(checked.Watch(ctx, s.cluster, ""))),
+		"tally":            errorOf(ringactor.Apply[*emptypb.Empty](ctx, s.cluster, ringactor.Machine("tally", nil), "", &emptypb.Empty{})),
 	} {
 		failsByName(t, err, ringactor.ErrNotExposed, name)
 		is(t, err, ringactor.ErrInvalid)
@@ -268,6 +295,9 @@ func (s service) hidden(t *testing.T) {
 	status, err := run.Status(ctx)
 	same(t, shown(status.Phase, err), "running")
 	must(t, errors.Join(run.Kill(ctx), letters.Schedule(ctx, operator, "yearly", "0 0 1 1 *", "x")))
+	must(t, letters.Scheduled(operator, "yearly").Pause(ctx, "later"))
+	schedule, err := firstOf(letters.Schedules(ctx, s.cluster))
+	same(t, shown(schedule.Note, err), "later")
 	is(t, errorOf(run.Result(ctx)), workflow.ErrKilled)
 	is(t, errorOf(seize.Request(ctx, operator, "zed", 0)), ringactor.ErrNotExposed)
 }
@@ -300,6 +330,22 @@ func (s service) ids(t *testing.T) {
 	same(t, read(relay.Call{IsOnlyAttempt: true}), "2")
 	same(t, read(relay.Call{AgeMs: 300_000}), "2")
 	same(t, read(relay.Call{AgeMs: 300_001}), relay.ReasonTooOld)
+}
+
+// The messages of an echo are strings, and were bytes in an earlier version.
+var echoes = ringactor.Durable("echo", func(_ *ringactor.Turn, _ *emptypb.Empty, m proto.Message) (proto.Message, error) { return m, nil },
+	ringactor.Replicas(1), ringactor.Renamed("google.protobuf.BytesValue", "google.protobuf.StringValue"),
+	ringactor.Expose[*wrapperspb.StringValue, *wrapperspb.StringValue](), ringactor.Expose[*wrapperspb.BoolValue, *emptypb.Empty]())
+
+func (s service) protobuf(t *testing.T) {
+	ctx, cluster := t.Context(), ringactor.Via(s.shop.Admin)
+	for _, sent := range []proto.Message{wrapperspb.String("new"), wrapperspb.Bytes([]byte("old"))} {
+		step := ringactor.On[proto.Message](echoes, "k", sent)
+		got, err := ringactor.Request[proto.Message](ctx, cluster, echoes, "k", sent)
+		must(t, errors.Join(err, ringactor.Transact(ctx, cluster, step)))
+		same(t, proto.Equal(got, sent) && proto.Equal(step.Result(), sent), true)
+	}
+	failsByName(t, errorOf(ringactor.Request[proto.Message](ctx, cluster, echoes, "k", wrapperspb.Bool(true))), ringactor.ErrUnknownOutcome, "exposes it as")
 }
 
 func (s service) otherVersion(t *testing.T) {

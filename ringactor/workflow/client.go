@@ -112,17 +112,22 @@ func (w *Workflow[In, Out]) Execute(ctx context.Context, n ringactor.Node, id st
 		if err != nil {
 			return none, err
 		}
-		return run.Result(ctx)
+		return run.resultAfterStart(ctx)
 	}
 	out, err := w.execute.Request(ctx, n, id, in)
-	if !mayGoOn(err) {
-		return out, asError(err)
+	if mayGoOn(err) {
+		return w.Run(n, id).resultAfterStart(ctx)
 	}
-	out, err = w.Run(n, id).Result(ctx)
-	if errors.Is(err, ringactor.ErrNotExposed) {
-		return out, fmt.Errorf("%w: the run has started, and has not ended yet: repeat the request", ringactor.ErrUnknownOutcome)
+	return out, asError(err)
+}
+
+// resultAfterStart is Result for a request that has had its effect, so its error must not say that it had none.
+func (h Handle[Out]) resultAfterStart(ctx context.Context) (Out, error) {
+	out, err := h.Result(ctx)
+	if _, hasEnded := errors.AsType[*Error](err); err == nil || hasEnded || errors.Is(err, ringactor.ErrUnknownOutcome) || errors.Is(err, ringactor.ErrNotFound) {
+		return out, err
 	}
-	return out, err
+	return out, errors.Join(fmt.Errorf("%w: the run has started, but its result is not known: %s", ringactor.ErrUnknownOutcome, err.Error()), ctx.Err())
 }
 
 // Result waits for the run to end, and returns its result or its *[Error]. It waits as long as a request

@@ -22,6 +22,8 @@ func Expose() Option { return Option{func(d *definition) { d.exposed.all = true 
 //
 // A name is one of those that Expose lists, or that of a signal, a query or an update. "Schedule" lets clients set and steer
 // schedules, which Expose doesn't. Several of these options add up. A node refuses to start if a name is unknown.
+//
+// [Workflow.Using] and [Workflow.OrStart] can replace a run that has ended, so they need the name "_Start".
 func ExposeOnly(names ...string) Option {
 	return Option{func(d *definition) { d.exposed.names = append(d.exposed.names, names...) }}
 }
@@ -34,7 +36,7 @@ type exposure struct {
 
 const scheduleExposure = "Schedule"
 
-var builtInExposures = []string{startName, executeName, "Result", "Status", "Steps", cancelName, killName, "Retry", scheduleExposure}
+var builtInExposures = []string{startName, startPrefix, executeName, "Result", "Status", "Steps", cancelName, killName, "Retry", scheduleExposure}
 
 func (e exposure) isPrivate() bool { return !e.all && len(e.names) == 0 }
 
@@ -43,27 +45,32 @@ func (e exposure) has(name string) bool {
 }
 
 func (d *definition) offer(message protoreflect.FullName) settings.Offer {
-	switch name := string(message.Name()); {
+	switch name, start := string(message.Name()), d.starts[message]; {
 	case message == plain.Name(d.kind.Name, awaitName):
 		return settings.Offer{ForCallers: d.exposed.has("Result"), OnlyFromGo: true}
 	case message == plain.Name(d.kind.Name, scheduleExposure):
 		return settings.Offer{ForCallers: d.exposed.has(name), OnlyFromGo: true}
+	case start != nil:
+		return settings.Offer{ForCallers: d.exposed.has(startPrefix) && (start.name == "" || d.exposed.has(start.name)), Sort: d.sortOf(start.name)}
 	default:
-		return settings.Offer{ForCallers: d.exposed.has(name), Sort: d.sorts()[name], IsRead: name == "Status" || name == "Steps"}
+		return settings.Offer{ForCallers: d.exposed.has(name), Sort: d.sortOf(name), IsRead: name == "Status" || name == "Steps" || d.queries[name] != nil}
 	}
 }
 
-// sorts returns the workflow's own messages.
-func (d *definition) sorts() map[string]settings.MessageSort {
-	sorts := map[string]settings.MessageSort{}
-	for _, name := range slices.Sorted(maps.Keys(d.signals)) {
-		sorts[name] = settings.Signal
+func (d *definition) sortOf(name string) settings.MessageSort {
+	switch {
+	case d.signals[name] != nil:
+		return settings.Signal
+	case d.queries[name] != nil:
+		return settings.Query
+	case d.updates[name] != nil:
+		return settings.Update
 	}
-	return sorts
+	return ""
 }
 
 func (d *definition) checkExposure() error {
-	known := slices.Concat(builtInExposures, slices.Sorted(maps.Keys(d.sorts())))
+	known := slices.Concat(builtInExposures, slices.Sorted(maps.Keys(d.signals)), slices.Sorted(maps.Keys(d.queries)), slices.Sorted(maps.Keys(d.updates)))
 	for _, name := range d.exposed.names {
 		if !slices.Contains(known, name) {
 			return fmt.Errorf("ExposeOnly names %.100q, which is none of the workflow's messages: %s", name, strings.Join(known, ", "))

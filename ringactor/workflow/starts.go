@@ -147,6 +147,30 @@ func parsePart(name string, form plain.Form, text []byte) (_ []byte, err error) 
 	return text, nil
 }
 
+func (f startForm) CheckStored(text []byte) error {
+	if err := f.Form.CheckStored(text); err != nil {
+		return err
+	}
+	s, _ := plain.For[start]().Decode(text)
+	return cmp.Or(checkPart("Input", f.input, s.Input), checkPart("Value", f.value, s.Value))
+}
+
+func checkPart(name string, form plain.Form, text []byte) error {
+	if len(text) == 0 {
+		return nil
+	}
+	if err := form.CheckStored(text); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
+}
+
+func (f startForm) Schema(complete bool) plain.Schema {
+	schema := f.Form.Schema(complete)
+	schema["properties"] = plain.Schema{"Input": f.input.Schema(complete), "Value": f.value.Schema(complete), "Options": plain.For[terms]().Schema(complete)}
+	return schema
+}
+
 func (f startForm) Footprint(text []byte) int {
 	s, _ := plain.For[start]().Decode(text)
 	return len(text) + f.input.Footprint(s.Input) + f.value.Footprint(s.Value)

@@ -22,11 +22,11 @@ type runCommands struct{ program }
 
 func (a runCommands) command() *cobra.Command {
 	var o command.Connection
-	c := o.Group("runs", "Start, see and steer the runs of a workflow", a.list(&o), a.show(&o), a.start(&o), a.signal(&o),
+	c := o.Group("runs", "Start, see and steer the runs of a workflow", a.list(&o), a.show(&o), a.start(&o), a.signal(&o), a.query(&o), a.update(&o),
 		a.steer(&o, "Cancel", "Ask a run to end, after its compensations", effectOfCancel),
 		a.steer(&o, "Kill", "End a run and its children at once, and give up its compensations", effectOfKill),
 		a.steer(&o, "Retry", "Repeat a run's failed steps or compensations, or replay a parked run", effectOfRetry))
-	c.Long = c.Short + ".\nThe role admin can steer every workflow, and a caller those with workflow.Expose."
+	c.Long = c.Short + ".\nThe role admin can steer every workflow, and a caller what workflow.Expose or ExposeOnly offers."
 	return c
 }
 
@@ -228,24 +228,5 @@ func (a runCommands) start(o *command.Connection) *cobra.Command {
 		}),
 	}
 	c.Flags().DurationVar(&wait, "wait", 0, "wait so long for the result, and print it")
-	return c
-}
-
-func (a runCommands) signal(o *command.Connection) *cobra.Command {
-	var id string
-	c := &cobra.Command{
-		Use: "signal WORKFLOW ID SIGNAL [JSON]", Short: "Send a signal to a run", Args: cobra.RangeArgs(3, 4),
-		RunE: o.Asking(func(ctx context.Context, c *client.Client, args []string) error {
-			value, err := jsonArgument(args[3:])
-			if err != nil {
-				return err
-			}
-			if _, err := c.Call(ctx, client.Call{Kind: args[0], Key: args[1], Message: args[2], Body: value, RequestID: cmp.Or(id, rand.Text())}); err != nil {
-				return err
-			}
-			return a.PrintLine(struct{}{}, fmt.Sprintf("run %q has the signal", args[1]))
-		}),
-	}
-	c.Flags().StringVar(&id, "request-id", "", "makes it safe to repeat the command")
 	return c
 }
