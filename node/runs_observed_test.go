@@ -200,12 +200,12 @@ func TestRunsAreCountedOnce(t *testing.T) {
 			faults = append(faults, err)
 		}
 	}
-	for other, want := range map[string]bool{"missing": false, "completed": true} { // only one of them commits
+	for other, want := range map[string]int{"missing": http.StatusNotFound, "completed": http.StatusOK} { // only one of them commits
 		body := fmt.Sprintf(`{"steps":[{"kind":"job","key":"a-%[1]s","message":"Start","body":1},{"kind":"job","key":%[1]q,"message":"GoOn","body":{}}]}`, other)
-		answer := httptest.NewRecorder()
-		ringactor.HandlerWithTransactions(n, func(*http.Request, string, string, string) bool { return true }, flow.Kind).
-			ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/v1/transactions", strings.NewReader(body)))
-		if (answer.Code == http.StatusOK) != want {
+		answer, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/transactions", strings.NewReader(body))
+		request.Header.Set("Content-Type", "application/json")
+		ringactor.HandlerWithTransactions(n, func(*http.Request, string, string, string) bool { return true }, flow.Kind).ServeHTTP(answer, request)
+		if answer.Code != want {
 			t.Fatalf("the transaction with %s: %s", other, answer.Body)
 		}
 	}

@@ -118,7 +118,7 @@ func stackOfPanic() string {
 		switch {
 		case f.Function == "runtime.gopanic": // the calls so far were deferred
 			text.Reset()
-		case strings.HasSuffix(f.Function, "/workflow.(*Run).guard"):
+		case strings.HasSuffix(f.Function, "/workflow.(*Run).guard"), strings.Contains(f.Function, "/serving/coroutine."):
 			more = false
 		case strings.Contains(f.Function, "/ringactor/workflow."), strings.HasPrefix(f.Function, "runtime."), strings.HasPrefix(f.Function, "iter."):
 		default:

@@ -32,8 +32,9 @@ type logging struct {
 	bytes, dropped int
 }
 
+// emitLines holds back the lines of a replay that a limit has stopped, because a cut would change their positions.
 func (j *journal) emitLines(w *Run) {
-	if len(w.log.lines)+w.log.dropped == 0 {
+	if len(w.log.lines)+w.log.dropped == 0 || w.needsCut {
 		return
 	}
 	turn.Observe(inner(j.t), turn.Logged{Run: j.id, Lines: w.log.lines, Dropped: w.log.dropped})

@@ -153,3 +153,13 @@ func TestAStepKeepsItsFailedAttempts(t *testing.T) {
 		t.Errorf("the steps are %+v: %v", steps, err)
 	}
 }
+
+func TestALoggerRepeatsNothingWhenACancellationPassesALimit(t *testing.T) {
+	r, log := newLoggingRig(t, func(w *workflow.Run, _ int) (string, error) {
+		workflow.Do(w, work, "x")
+		w.Logger().Info("once")
+		return workflow.Do(w, work, strings.Repeat("x", 512<<10)).Get()
+	})
+	r.must(r.start("a", 0).Cancel(t.Context()))
+	log.expect("once")
+}

@@ -164,7 +164,8 @@ func (s scheduler) set(o scheduleOrder) error {
 		s.d.open(s.t, key).remember(inputSource, s.d.input)
 		return nil
 	}
-	_ = s.catchUp() // if this node can't read the old expression, for example its zone, replacing it is the way out
+	s.recallPurged() // an import brings a removed schedule back without its calls
+	_ = s.catchUp()  // if this node can't read the old expression, for example its zone, replacing it is the way out
 	if s.checkInput() != nil {
 		s.skipWaiting(skipUnreadable, slot.isRegular)
 	}

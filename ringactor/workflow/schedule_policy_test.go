@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -306,4 +307,13 @@ func TestAScheduleRefusesWhatItCannotDo(t *testing.T) {
 	turn.SetLevel(r.local, 5)
 	r.Advance(3 * time.Hour)
 	r.expectTimes("run=1, 01T02:00Z=7")
+}
+
+func TestAScheduleGoesOnWhenItsOpenRunIsDeleted(t *testing.T) {
+	r := newScheduleRig(t)
+	r.holdRunsFor(time.Hour)
+	r.setWith(everyFive, workflow.Policy{Overlap: workflow.OverlapQueue})
+	r.Advance(11 * time.Minute)
+	r.local.Request("flow", "", consensus.Pack(&protocol.DeleteKey{Key: "s/2000-01-01T00:05Z"}), nil)
+	r.expectTally("running:1")
 }

@@ -28,7 +28,7 @@ func TestSchedulesInBrowser(t *testing.T) {
 	u.shows(".list", "may not read")
 	u.become(shoptest.SupportToken)
 	u.click(".list th a", shownOddKey)
-	u.shows(".schedule", "0 0 29 2 *", "queues times", "starts at most 1")
+	u.shows(".schedule", "0 0 29 2 *", "queues times", "starts at most 60 min late")
 	u.lacks("button", "schedule")
 
 	u.become(shoptest.AdminToken)
