@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
-	"reflect"
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -55,7 +54,8 @@ func TestComposedRunsKeepTheirFormat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := plain.For[stored]().Decode(golden); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("it now reads as %+v: %v", got, err)
+	written, _ := plain.For[stored]().Encode(&want)
+	if read, err := plain.For[stored]().Parse(golden); err != nil || !bytes.Equal(read, written) {
+		t.Errorf("it now reads as %s, and is written as %s: %v", read, written, err)
 	}
 }
