@@ -142,7 +142,7 @@ func (s scheduler) onAnswer(message proto.Message) error {
 	var landed landing
 	switch failure := n.report.Error; {
 	case n.Message == nil, n.Late && failure != nil: // a call is still open, or has been replaced
-		return nil
+		return nil //nolint:nilerr // the failure is news about a call, and none of this turn
 	case failure == nil:
 		if landed, err = plain.For[landing]().Decode(n.report.Result); err != nil {
 			return err
@@ -191,7 +191,7 @@ func (j *journal) onLaunch(text []byte) (proto.Message, error) {
 		return nil, j.onCancelFrom()
 	case m.Start != nil:
 		if refusal := j.beginScheduled(m); refusal != nil {
-			return landing{Error: refusal}.message(), nil
+			return landing{Error: refusal}.message(), nil //nolint:nilerr // the schedule records the refusal
 		}
 	}
 	if m.Brief || !j.Phase.isOpen() {
