@@ -56,6 +56,7 @@ type shopLayout struct {
 	partitions                     uint32
 	voucherKind                    string // its name decides whether it is locked before or after the members
 	hasBaskets, hasGuests, hasRuns bool
+	side                           sideApp // or nil
 }
 
 type shopProgram struct {
@@ -94,6 +95,9 @@ func newShopProgram(l shopLayout, r shopRelease) *shopProgram {
 	add(l.hasGuests, p.guests.Kind)
 	add(l.hasBaskets, baskets)
 	add(l.hasRuns, purchases)
+	if l.side != nil {
+		p.kinds = append(p.kinds, l.side.kinds(r.has(withVouchers))...)
+	}
 	return p
 }
 

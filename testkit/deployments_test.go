@@ -29,10 +29,15 @@ const (
 // TestDeployments deploys and rolls back the releases of a shop, under the faults of TestSplits. Its
 // models know only what clients have sent and received.
 func TestDeployments(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{Vary: varyDeployments, Parallel: true})
+	testkit.Run(t, deploymentWorlds(0.5))
 }
 
-func varyDeployments(r *rand.Rand, s *testkit.Scenario) {
+// deploymentWorlds extends a share of its worlds, in which a sideApp takes the place of the purchases.
+func deploymentWorlds(extended float64) testkit.Scenario {
+	return testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) { varyDeployments(r, s, extended) }, Parallel: true}
+}
+
+func varyDeployments(r *rand.Rand, s *testkit.Scenario, extended float64) {
 	varySums(r, s)
 	varyTiming(r, &s.Chaos)
 	shorten(r, s)
@@ -47,6 +52,9 @@ func varyDeployments(r *rand.Rand, s *testkit.Scenario) {
 		programs: map[shopRelease]*shopProgram{},
 	}
 	shop.rollout = newShopRollout(shop, shopRelease(r.IntN(int(withCents))))
+	if r.Float64() < extended {
+		s.Extend(func() { shop.layout.side, shop.layout.hasRuns = drawSideApp(r, s), false })
+	}
 	s.KindsOf, s.Setup = shop.rollout.kindsOf, shop.start
 }
 
@@ -58,6 +66,7 @@ type shopWorld struct {
 	programs map[shopRelease]*shopProgram
 	rollout  *shopRollout
 	clients  []shopClient
+	sideEra  *sideEra
 }
 
 // shopNode is a node with the program that it runs.
@@ -102,6 +111,10 @@ func (s *shopWorld) start(w *testkit.World) {
 		s.expect(shopFields, baskets.audit)
 	}
 	s.expect(shopRuns, runs.audit)
+	if s.layout.side != nil {
+		s.sideEra = newSideEra(w, 8*time.Second, nil)
+		w.Eventually(flowsSettle, 5*time.Minute, s.sideEra.settled)
+	}
 	s.expect(shopUnlocked, members.audit)
 }
 
@@ -109,6 +122,9 @@ func (s *shopWorld) start(w *testkit.World) {
 func (s *shopWorld) open(signUp error) {
 	if signUp == nil {
 		s.traffic()
+		if s.layout.side != nil {
+			s.layout.side.play(s.sideEra)
+		}
 		s.After(s.upTo(2*time.Second), func() { s.rollout.deploy(2 + s.rand.IntN(3)) })
 	}
 }

@@ -13,6 +13,17 @@ import (
 // OnMetadata calls f for each command of the metadata when the first replica applies it.
 func (w *World) OnMetadata(f func(*consensus.Applied)) { w.observed.onMetadata = f }
 
+// OnWarning calls f for each warning with a message that a node logs. It replaces an earlier f.
+func (w *World) OnWarning(message string, f func(fields map[string]any)) { w.log.takers[message] = f }
+
+// Extend calls add, unless a plan is replayed that was saved without it. Vary calls it after all its other draws.
+func (s *Scenario) Extend(add func()) {
+	if !s.basic {
+		s.extended = true
+		add()
+	}
+}
+
 // AskKey sends a message to a key through a node that is up. end is called once, also if the node crashes.
 func (n *Node) AskKey(key *actor.PID, message *ringactor.Call, end func(answer any, err error)) {
 	process, _ := n.System().ProcessRegistry.Get(key)

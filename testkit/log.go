@@ -17,9 +17,13 @@ const logLines = 40
 type productLog struct {
 	world *World
 	lines []string
+	// takers get the fields of the lines with a message, which are then not kept.
+	takers map[string]func(fields map[string]any)
 }
 
-func newProductLog(w *World) *productLog { return &productLog{world: w} }
+func newProductLog(w *World) *productLog {
+	return &productLog{world: w, takers: map[string]func(map[string]any){}}
+}
 
 func (l *productLog) logger(n *Node) *zap.Logger { return zap.New(&logCore{log: l, node: n}) }
 
@@ -27,6 +31,10 @@ func (l *productLog) add(n *Node, e zapcore.Entry, fields []zapcore.Field) {
 	encoder := zapcore.NewMapObjectEncoder()
 	for _, f := range fields {
 		f.AddTo(encoder)
+	}
+	if take := l.takers[e.Message]; take != nil {
+		take(encoder.Fields)
+		return
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "t=%.6fs #%d n%d %s %s: %s", l.world.Now().Seconds(), l.world.Steps(), n.ID(), e.Level, e.LoggerName, e.Message)

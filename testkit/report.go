@@ -24,6 +24,7 @@ type savedPlan struct {
 	Seed      uint64  `json:"seed"`
 	Vary      uint64  `json:"vary,omitempty"`       // see -testkit.vary
 	LowLimits bool    `json:"low_limits,omitempty"` // the seed has drawn the limits that have no setting
+	Extended  bool    `json:"extended,omitempty"`   // the seed has drawn the optional part of one of the kit's own worlds
 	Invariant string  `json:"invariant"`
 	Message   string  `json:"message"`
 	Faults    []Fault `json:"faults"`
@@ -74,7 +75,7 @@ func explain(t *testing.T, s Scenario, r result) string {
 		shrunk, replays = shrink(t, s, r)
 	}
 	f := shrunk.failure
-	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Invariant: f.Invariant, Message: f.Message, Faults: shrunk.injected}, shrunk.log)
+	path := save(t, savedPlan{Test: t.Name(), Seed: r.seed, Vary: r.vary, LowLimits: r.lowLimits, Extended: r.extended, Invariant: f.Invariant, Message: f.Message, Faults: shrunk.injected}, shrunk.log)
 	flags := fmt.Sprintf("-testkit.seed=%d -testkit.seeds=1", r.seed)
 	if replays {
 		flags = "-testkit.plan=" + path
@@ -195,7 +196,7 @@ func replay(t *testing.T, s Scenario, files ...string) {
 	}
 	run := func(i int) result {
 		p := plans[i]
-		return runSeed(t, p.Seed, s, runOptions{faults: append([]Fault{}, p.Faults...), vary: p.Vary, usualLimits: !p.LowLimits})
+		return runSeed(t, p.Seed, s, runOptions{faults: append([]Fault{}, p.Faults...), vary: p.Vary, usualLimits: !p.LowLimits, basic: !p.Extended})
 	}
 	for r := range inOrder(t, s.workers(), len(plans), func() bool { return true }, run) {
 		if r.failure != nil {

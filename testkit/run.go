@@ -39,6 +39,7 @@ type result struct {
 	seed      uint64
 	vary      uint64
 	lowLimits bool
+	extended  bool
 	hash      uint64
 	again     uint64 // the hash of the second run, if there was one
 	steps     uint64
@@ -190,6 +191,7 @@ type runOptions struct {
 	vary        uint64  // from which the scenario is varied; 0: from the seed
 	marks       *[]world.Mark
 	usualLimits bool // see savedPlan.LowLimits
+	basic       bool // see savedPlan.Extended
 }
 
 // tuneGC makes collections rarer: a world allocates much and keeps little. A heap that is much larger than that doesn't fit the processor's caches.
@@ -201,6 +203,7 @@ var tuneGC = sync.OnceFunc(func() {
 
 // runSeed runs one seed from its beginning to its last check.
 func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
+	s.basic = o.basic
 	if s.Vary != nil {
 		s.Vary(world.SeededRand(cmp.Or(o.vary, seed), "vary"), &s)
 	}
@@ -231,7 +234,7 @@ func runSeed(t testing.TB, seed uint64, s Scenario, o runOptions) (r result) {
 			n.disk.Close()
 		}
 		r = w.result()
-		r.vary, r.lowLimits = o.vary, s.lowLimits
+		r.vary, r.lowLimits, r.extended = o.vary, s.lowLimits, s.extended
 	})
 	return r
 }

@@ -34,11 +34,13 @@ type flowRun struct {
 // runEra is the knowledge that a restore or a repair makes void.
 type runEra struct {
 	started   bool
-	startLost bool    // the backup lacks the run
-	awaited   bool    // a visit is waiting for the result
-	givenUp   bool    // an operator has given up its failed compensations
-	accepted  int     // signals
-	effects   []entry // in the order in which the services first saw them
+	startLost bool     // the backup lacks the run
+	awaited   bool     // a visit is waiting for the result
+	givenUp   bool     // an operator has given up its failed compensations
+	accepted  int      // signals
+	effects   []entry  // in the order in which the services first saw them
+	stopped   []entry  // charges for which AwaitStop has returned
+	logged    []string // the numbers of operations
 	retries   int
 	declined  map[int]int64 // by operation, the Lifetime in which the run failed because it was declined
 }
@@ -46,7 +48,7 @@ type runEra struct {
 func newRunEra() *runEra { return &runEra{declined: map[int]int64{}} }
 
 func (r *flowRun) String() string {
-	text, _ := json.Marshal(r.Operations)
+	text, _ := json.Marshal(r.program)
 	return fmt.Sprintf("run %s of %s, after %q", r.id, text, r.suffered)
 }
 
@@ -166,7 +168,7 @@ func (v *visit) start(ctx context.Context) error {
 			return err
 		}
 	}
-	_, err := v.f.app.main.Start(ctx, v.n, v.r.id, v.r.program)
+	_, err := v.f.app.main.Using(v.r.terms()...).Start(ctx, v.n, v.r.id, v.r.program)
 	v.require(flowsAsModel, !errors.Is(err, workflow.ErrConflict), "Start: %v", err)
 	v.era.started = v.era.started || err == nil
 	return err

@@ -11,11 +11,12 @@ import (
 type runPlan struct {
 	program
 	*family
-	parent  *runPlan
-	startAt int      // the number of the parent's operation
-	isPart  bool     // it runs in the second workflow
-	signals []string // their names, in the order in which they are sent; the value of each is its index
-	action  operatorAction
+	parent    *runPlan
+	startAt   int           // the number of the parent's operation
+	startedBy operationSort // opTell, opBound, opDetach, or empty
+	isPart    bool          // it runs in the second workflow
+	signals   []string      // their names, in the order in which they are sent; the value of each is its index
+	action    operatorAction
 }
 
 // family is what a run shares with its children.
@@ -67,11 +68,17 @@ func (f *flows) drawPlan(parent *runPlan, startAt int) *runPlan {
 	case (p.action == doCancel || p.action == doKill) && f.rand.IntN(2) == 0:
 		f.addOperation(p, opForever, false)
 	}
+	if f.extended {
+		f.drawTerms(p)
+	}
 	f.rand.Shuffle(len(p.signals), func(i, j int) { p.signals[i], p.signals[j] = p.signals[j], p.signals[i] })
 	return p
 }
 
 func (f *flows) drawSort(p *runPlan) operationSort {
+	if f.extended && f.rand.IntN(5) < 2 {
+		return f.drawComposedSort(p)
+	}
 	sorts := []operationSort{opCall, opCall, opCall, opCharge, opCharge, opCharge, opCharge, opStray, opRace, opAbandon, opPair, opOrder, opSleep, opContinue}
 	if !f.repairs || !f.splits { // TestLostDecisions covers the repair of one of a transaction's partitions
 		sorts = append(sorts, opTransact)
@@ -110,8 +117,14 @@ func (f *flows) addOperation(p *runPlan, sort operationSort, compensates bool) {
 	if op.is(opCall, opCharge, opReceive) && f.rand.IntN(5) < 2 {
 		op.Timeout = 300 * time.Millisecond
 	}
+	if f.extended {
+		f.composeOperation(p, &op)
+	}
 	if compensates && (op.is(opCall, opTransact) || op.Manner != "" || op.Child != nil) {
 		op.Undo, op.Refund = pick(f.rand, undoAlways, undoAlways, undoOnSuccess), pick(f.rand, "", "", "", "", prompt, prompt, prompt, decliningOnce)
+	}
+	if op.Undo != "" && op.is(opBound, opDetach) {
+		op.Undo = undoAlways
 	}
 	p.Operations = append(p.Operations, op)
 }

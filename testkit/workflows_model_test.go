@@ -42,6 +42,11 @@ func (v *visit) audit(ctx context.Context) (*audit, error) {
 		a.checkCompensations()
 	}
 	a.checkEnd()
+	if v.f.extended {
+		if err := a.checkComposed(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := v.confirmStatus(ctx); err != nil {
 		return nil, err
 	}
@@ -160,11 +165,11 @@ func (a *audit) mayFail(r *flowRun, op operation, reason string) bool {
 	case "declined":
 		return r.hasKey(effect, (*paymentKey).isDeclined)
 	case "attempts":
-		return r.hasKey(effect, func(k *paymentKey) bool { return k.attempts >= paymentAttempts })
+		return r.hasKey(effect, func(k *paymentKey) bool { return k.attempts >= cmp.Or(op.Attempts, paymentAttempts) })
 	case "timeout":
-		return op.Timeout > 0
+		return op.Timeout > 0 || op.Child != nil && op.Child.Timeout > 0
 	case "cancelled":
-		return op.is(opAbandon) || r.hasSuffered(doCancel)
+		return op.is(opAbandon, opWithdraw) || r.mayBeCancelled() || r.Timeout > 0
 	case "killed":
 		return r.hasSuffered(doKill)
 	case "dropped":
@@ -257,19 +262,26 @@ func (a *audit) fatal() (operation, string) {
 func (a *audit) checkEnd() {
 	status := a.status
 	a.expect(flowsAsModel, reflect.DeepEqual(a.failure, status.Error), "Result returns the error %v", a.failure)
-	a.expect(flowsAsModel, !status.Cancelled || a.r.hasSuffered(doCancel), "nobody has cancelled it")
+	unprovoked := flowsAsModel
+	if a.r.startedBy == opDetach {
+		unprovoked = flowsPolicy
+	}
+	a.expect(unprovoked, !status.Cancelled || a.r.mayBeCancelled() || a.r.Timeout > 0, "nobody has cancelled it")
 	if status.Phase == workflow.Killed {
-		a.expect(flowsAsModel, a.r.hasSuffered(doKill), "nobody has killed it")
+		a.expect(unprovoked, a.r.hasSuffered(doKill), "nobody has killed it")
 		return
 	}
 	for i, step := range a.steps {
 		awaited := step.Sort == workflow.Activity || step.Sort == workflow.Called || step.Sort == workflow.Child
-		a.expect(flowsLastStep, !awaited || !step.Ended.IsZero() || step.Error != nil, "step %d is open", i)
+		a.expect(flowsLastStep, !awaited || a.isDetached(step) || !step.Ended.IsZero() || step.Error != nil, "step %d is open", i)
 	}
 	op, reason := a.fatal()
 	if reason == "" {
 		a.expect(flowsAsModel, status.Phase == workflow.Completed && reflect.DeepEqual(a.result, runResult{a.r.id, a.r.Number, a.seen}), "its result is %+v", a.result)
 		return
+	}
+	if reason == "cancelled" && a.hasTimedOut() {
+		op, reason = operation{}, "timeout"
 	}
 	want := workflow.Failed
 	if reason == "cancelled" && status.Cancelled && status.CompensationError == nil {
@@ -297,5 +309,5 @@ func (a *audit) checkFailedCharge(op operation, reason string) {
 func (a *audit) isRetryable() bool {
 	op, _ := a.fatal()
 	mayCompensate := slices.ContainsFunc(a.r.Operations, func(op operation) bool { return op.Undo != "" })
-	return op.is(opCharge, opCall) && !mayCompensate && !a.status.Cancelled && !a.f.mayLoseCalls(a.r)
+	return op.is(opCharge, opCall, opFork) && !mayCompensate && !a.r.has(opBound) && !a.status.Cancelled && !a.f.mayLoseCalls(a.r)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -64,7 +65,7 @@ func (f *flows) interfere(r *flowRun) {
 		case r.action == doPurge:
 			return f.purge(ctx, n, r, kind)
 		}
-		return f.drop(ctx, n, kind, r.id)
+		return dropAnyWork(ctx, n, f.rand, kind, r.id)
 	}, func() { f.attend(r) })
 }
 
@@ -116,8 +117,8 @@ func (f *flows) purge(ctx context.Context, n *node.Node, r *flowRun, kind string
 	return nil
 }
 
-// drop drops any one piece of a key's pending work.
-func (f *flows) drop(ctx context.Context, n *node.Node, kind, key string) error {
+// dropAnyWork drops any one piece of a key's pending work.
+func dropAnyWork(ctx context.Context, n *node.Node, r *rand.Rand, kind, key string) error {
 	k, err := ringactor.Inspect(ctx, n, kind)
 	if err != nil {
 		return err
@@ -133,7 +134,7 @@ func (f *flows) drop(ctx context.Context, n *node.Node, kind, key string) error 
 		}
 	}
 	if len(ids) > 0 {
-		_, err = k.ResolveOne(ctx, true, pick(f.rand, ids...))
+		_, err = k.ResolveOne(ctx, true, pick(r, ids...))
 	}
 	return err
 }
@@ -141,6 +142,9 @@ func (f *flows) drop(ctx context.Context, n *node.Node, kind, key string) error 
 // helpOpenRun gives a parked run a way forward or out, and ends a run that is meant to end.
 func (v *visit) helpOpenRun(ctx context.Context) error {
 	f, r := v.f, v.r
+	if r.startedBy == opBound && f.mayLoseCalls(r) { // its parent may no longer know it
+		r.ending = cmp.Or(r.ending, doCancel)
+	}
 	if v.status.Phase != workflow.Parked {
 		return v.end(ctx)
 	}

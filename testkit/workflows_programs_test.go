@@ -15,8 +15,9 @@ import (
 
 // program is the input of a run.
 type program struct {
-	Number     int // 0 for a child that does nothing
-	Operations []operation
+	Number         int // 0 for a child that does nothing
+	Operations     []operation
+	Delay, Timeout time.Duration `json:",omitempty"`
 	// Continue passes these on.
 	Seen    []observation
 	BeganMs int64
@@ -31,6 +32,8 @@ type operation struct {
 	Optional bool          `json:",omitempty"` // the function ignores its error
 	Undo     undoRule      `json:",omitempty"`
 	Refund   manner        `json:",omitempty"` // without one, the compensation writes into the book
+	InBranch bool          `json:",omitempty"`
+	Attempts int           `json:",omitempty"` // of its own retry policy
 	Child    *program      `json:",omitempty"`
 }
 
@@ -104,20 +107,24 @@ const (
 // flowApp has two workflows with the same function, so that a child can be in another partition than its parent.
 type flowApp struct {
 	main, part *workflow.Workflow[program, runResult]
+	release    flowRelease
 }
 
 func (f *flows) define(release flowRelease) *flowApp {
-	app := &flowApp{}
+	app := &flowApp{release: release}
 	function := func(release flowRelease) func(*workflow.Run, program) (runResult, error) {
 		return func(w *workflow.Run, p program) (runResult, error) {
 			f.noticeReplay(p.Number, w.ID())
 			p.BeganMs = cmp.Or(p.BeganMs, w.Now().UnixMilli())
-			return (&interpreter{program: p, flowApp: app, w: w, write: f.write, release: release}).run()
+			return (&interpreter{program: p, flowApp: app, w: w, write: f.write, release: release, extended: f.extended}).run()
 		}
 	}
 	options := []workflow.Option{workflow.Signals(flowSignals["Red"], flowSignals["Blue"], flowSignals["Never"])}
 	if release == secondVersion {
 		options = append(options, workflow.Earlier(1, function(firstRelease)))
+	}
+	if f.extended {
+		options = append(options, workflow.Signals(parentsWord), workflow.Queries(seenSoFar))
 	}
 	if f.uniqueChildren {
 		options = append(options, workflow.UniqueChildren())
@@ -130,14 +137,18 @@ func (f *flows) define(release flowRelease) *flowApp {
 type interpreter struct {
 	program
 	*flowApp
-	w       *workflow.Run
-	write   *ringactor.Method[[]entry, entry, []entry]
-	release flowRelease
-	current observation
+	w        *workflow.Run
+	write    *ringactor.Method[[]entry, entry, []entry]
+	release  flowRelease
+	extended bool
+	current  observation
 }
 
 func (x *interpreter) run() (runResult, error) {
 	w := x.w
+	if x.extended {
+		seenSoFar.Answer(w, func(struct{}) ([]observation, error) { return x.Seen, nil })
+	}
 	x.publish()
 	for _, op := range x.Operations[len(x.Seen):] {
 		if w.Cancelled() { // an optional operation has ignored the error
@@ -148,6 +159,9 @@ func (x *interpreter) run() (runResult, error) {
 		}
 		if op.Undo == undoAlways {
 			w.Compensate(func() { x.undo(op) })
+		}
+		if x.extended {
+			w.Logger().Warn(operationBegins, "number", op.Number)
 		}
 		x.current = observation{}
 		value, err := x.perform(op)
@@ -171,6 +185,10 @@ func (x *interpreter) publish() {
 }
 
 func (x *interpreter) perform(op operation) (_ int, err error) {
+	if op.InBranch {
+		op.InBranch = false
+		return workflow.Go(x.w, func(*workflow.Run) (int, error) { return x.perform(op) }).Get()
+	}
 	w, line := x.w, entry{Run: x.w.ID(), Number: op.Number}
 	switch op.Sort {
 	case opCall:
@@ -190,9 +208,17 @@ func (x *interpreter) perform(op operation) (_ int, err error) {
 		return x.order(op)
 	case opSleep:
 		err = w.Sleep(time.Duration(1+w.Rand().IntN(500)) * time.Millisecond)
-	case opReceive, opSelect, opCollect:
+	case opFork:
+		return x.fork(op)
+	case opWithdraw:
+		return x.withdraw(op)
+	case opBound, opDetach:
+		x.leaveChild(op)
+	case opHear:
+		return parentsWord.Receive(w, op.Timeout)
+	case opReceive, opSelect, opCollect, opPoll, opDeadline:
 		x.current.Signals, err = x.readSignals(op)
-	case opChild, opNamed, opRecurse, opBill, opJoin:
+	case opChild, opNamed, opRecurse, opBill, opJoin, opTell:
 		return x.child(op)
 	case opFill:
 		for !w.ShouldContinue() {
@@ -206,11 +232,14 @@ func (x *interpreter) perform(op operation) (_ int, err error) {
 	return op.Number, err
 }
 
-func (op operation) options() []ringactor.WorkOption {
-	if op.Timeout == 0 {
-		return nil
+func (op operation) options() (all []ringactor.WorkOption) {
+	if op.Timeout > 0 {
+		all = append(all, ringactor.Timeout(op.Timeout))
 	}
-	return []ringactor.WorkOption{ringactor.Timeout(op.Timeout)}
+	if op.Attempts > 0 {
+		all = append(all, ringactor.Retry(ringactor.MaxAttempts(op.Attempts), ringactor.ProgressTimeout(paymentProgressTimeout)))
+	}
+	return all
 }
 
 // books returns the keys that an operation writes to. A call with a timeout goes to another key than its
@@ -242,11 +271,11 @@ func (x *interpreter) undo(op operation) {
 		workflow.Call(x.w, x.write, x.w.ID(), line)
 		return
 	}
-	workflow.Do(x.w, refundCard, payment{line, op.Refund, x.BeganMs})
+	workflow.Do(x.w, refundCard, payment{line, op.Refund, x.BeganMs, 0})
 }
 
 func (x *interpreter) charge(op operation) workflow.Future[int] {
-	p := payment{entry{Run: x.w.ID(), Number: op.Number}, op.Manner, x.BeganMs}
+	p := payment{entry{Run: x.w.ID(), Number: op.Number}, op.Manner, x.BeganMs, op.Attempts}
 	return undoable(x, op, workflow.Do(x.w, chargeCard, p, op.options()...))
 }
 
@@ -304,6 +333,10 @@ func (x *interpreter) readSignals(op operation) ([]int, error) {
 	switch op.Sort {
 	case opReceive:
 		return one(red.Receive(w, op.Timeout))
+	case opPoll:
+		return x.poll()
+	case opDeadline:
+		return one(red.ReceiveUntil(w, w.Now().Add(op.Timeout)))
 	case opCollect:
 		return workflow.All(w, red.Next(w), red.Next(w))
 	}
@@ -319,9 +352,9 @@ func (x *interpreter) readSignals(op operation) ([]int, error) {
 }
 
 func (x *interpreter) child(op operation) (int, error) {
-	flow, id, input := x.part, fmt.Sprint(x.w.ID(), "/", op.Number), *cmp.Or(op.Child, &program{})
+	flow, id, input := x.part, op.childOf(x.w.ID()), *cmp.Or(op.Child, &program{})
 	switch op.Sort {
-	case opChild, opBill:
+	case opChild, opBill, opTell:
 		id = ""
 	case opRecurse:
 		flow = x.main
@@ -330,7 +363,11 @@ func (x *interpreter) child(op operation) (int, error) {
 			return 0, err
 		}
 	}
-	result, err := undoable(x, op, workflow.Start(x.w, flow, id, input)).Get()
+	child := undoable(x, op, workflow.Start(x.w, flow.Using(input.terms()...), id, input))
+	if op.is(opTell) {
+		parentsWord.SendToChild(x.w, child, input.Operations[len(input.Operations)-1].Number)
+	}
+	result, err := child.Get()
 	x.current.Child = result.Run
 	if result.Number != input.Number || len(result.Seen) != len(input.Operations) {
 		return 0, err

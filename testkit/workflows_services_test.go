@@ -22,9 +22,10 @@ type entry struct {
 }
 
 type payment struct {
-	Entry   entry
-	Manner  manner
-	BeganMs int64 // tells apart two starts of a run, the first of which a backup lacks
+	Entry       entry
+	Manner      manner
+	BeganMs     int64 // tells apart two starts of a run, the first of which a backup lacks
+	MaxAttempts int   `json:",omitempty"` // of the step's own policy
 }
 
 // manner is how the service treats a payment.
@@ -34,6 +35,7 @@ const (
 	prompt        manner = "prompt"
 	deaf          manner = "deaf"     // it is slow, and the attempt ignores its context
 	garbling      manner = "garbling" // it takes effect, but returns errors until an operator retries the run
+	hanging       manner = "hanging"  // its first attempt stops making progress
 	declining     manner = "declining"
 	decliningOnce manner = "declining once" // only under its first idempotency key
 )
@@ -65,11 +67,15 @@ func (f *flows) activities() []ringactor.KindOption {
 	quote := func(ctx context.Context, _ string, n int) (int, error) {
 		return n, testkit.Sleep(ctx, f.upTo(200*time.Millisecond))
 	}
-	return []ringactor.KindOption{
+	all := []ringactor.KindOption{
 		chargeCard.Implement(f.pay, backoff, timeout, ringactor.MaxAttempts(paymentAttempts)),
 		refundCard.Implement(f.pay, backoff, timeout),
 		quotePrice.Implement(quote, backoff, timeout),
 	}
+	if f.extended {
+		all = append(all, announceStop.Implement(f.noticeStop, backoff, timeout))
+	}
+	return all
 }
 
 // pay is one attempt of a charge or a refund.
@@ -80,6 +86,9 @@ func (f *flows) pay(ctx context.Context, id string, p payment) (int, error) {
 		r.noticeEffect(p.Entry)
 	}
 	f.aimAt(r)
+	if p.Manner == hanging && key.attempts == 1 {
+		return 0, f.hang(ctx, r)
+	}
 	takes := f.upTo(200 * time.Millisecond)
 	if p.Manner == deaf && !key.paid {
 		ctx, takes = context.WithoutCancel(ctx), 500*time.Millisecond+f.upTo(1500*time.Millisecond)
@@ -122,6 +131,7 @@ func (f *flows) keyOf(r *flowRun, id string, p payment, attempt ringactor.Attemp
 		f.payments[id], r.keys[p.Entry] = key, append(r.keys[p.Entry], key)
 	}
 	f.Require(flowsNewWork, key.Entry == p.Entry, "%+v has the id of %+v: %v", p, *key, r)
+	f.Require(flowsOptions, p.MaxAttempts == 0 || attempt.Number <= p.MaxAttempts, "%+v has attempt %d: %v", p, attempt.Number, r)
 	f.Sometimes("workflows: a backup repeats a payment", key.paid && key.era < f.era)
 	key.era, key.attempts = f.era, max(key.attempts, attempt.Number)
 	return key
@@ -159,7 +169,8 @@ func (f *flows) checkNotOvertaken(r *flowRun, e entry) {
 		return
 	}
 	f.Require(flowsOvertake, !r.compensates(e.Number), "%+v takes effect after %+v: %v", e, r.effects, r)
-	if r.parent != nil && f.lost == nil {
+	f.Require(flowsStopped, !slices.Contains(r.stopped, e), "%+v takes effect after AwaitStop has returned: %v", e, r)
+	if r.followsParent() && f.lost == nil {
 		f.Require(flowsOvertake, !r.root.compensates(r.startAt), "%+v takes effect after its parent's %+v: %v", e, r.root.effects, r.root)
 	}
 }

@@ -34,16 +34,30 @@ const (
 	flowsRetry     = "workflows: a retry forgets no step"
 	flowsCommands  = "workflows: a command has its effect"
 	flowsListed    = "workflows: every run is listed"
+
+	flowsMessages = "workflows: a signal or an update takes effect once"
+	flowsNoEffect = "workflows: queries and refused updates have no effect"
+	flowsQueries  = "workflows: a query sees all that was acknowledged"
+	flowsStopped  = "workflows: stopped work takes no effect"
+	flowsPolicy   = "workflows: a child follows its policy"
+	flowsOptions  = "workflows: runs and steps follow their options"
+	flowsOverlap  = "workflows: the runs of a schedule don't overlap"
+	flowsLogged   = "workflows: no line is logged twice"
 )
 
 // TestWorkflows runs random programs as workflows, under the faults of TestSplits and through a deployment,
 // while operators interfere. It judges them by what callers are told, and by what a payment service and the
 // keys of a book see. After a restore or a repair, all runs must end again from wherever the backup has them.
 func TestWorkflows(t *testing.T) {
-	testkit.Run(t, testkit.Scenario{Vary: varyWorkflows, Parallel: true})
+	testkit.Run(t, workflowWorlds(0.75))
 }
 
-func varyWorkflows(r *rand.Rand, s *testkit.Scenario) {
+// workflowWorlds extends a share of its worlds. Those have fewer programs with more features, and a sideApp.
+func workflowWorlds(extended float64) testkit.Scenario {
+	return testkit.Scenario{Vary: func(r *rand.Rand, s *testkit.Scenario) { varyWorkflows(r, s, extended) }, Parallel: true}
+}
+
+func varyWorkflows(r *rand.Rand, s *testkit.Scenario, extended float64) {
 	varySums(r, s)
 	varyTiming(r, &s.Chaos)
 	shorten(r, s)
@@ -62,6 +76,14 @@ func varyWorkflows(r *rand.Rand, s *testkit.Scenario) {
 	case r.IntN(6) == 0:
 		f.awaitsReport = true
 	}
+	if r.Float64() < extended {
+		s.Extend(func() {
+			f.extended = true
+			if !f.schedules {
+				f.side = drawSideApp(r, s)
+			}
+		})
+	}
 	f.jumps = s.Chaos.Jump > 0
 	f.defineBooks()
 	f.app = f.define(firstRelease)
@@ -79,6 +101,10 @@ type flows struct {
 	repairs, splits, uniqueChildren bool
 	schedules, jumps                bool
 	awaitsReport                    bool // operators ignore failed compensations until the cluster's status shows one
+
+	extended bool
+	side     sideApp // or nil
+	sideEra  *sideEra
 
 	app      *flowApp // for the nodes that start from now on
 	books    *ringactor.Typed[[]entry]
@@ -101,16 +127,27 @@ func (f *flows) kinds(int) []ringactor.Kind {
 		placement = append(placement, ringactor.Replicas(1))
 	}
 	options := append(f.activities(), placement...)
-	return []ringactor.Kind{f.books.With(placement...), f.app.main.With(options...), f.app.part.With(options...)}
+	kinds := []ringactor.Kind{f.books.With(placement...), f.app.main.With(options...), f.app.part.With(options...)}
+	if f.side != nil {
+		kinds = append(kinds, f.side.kinds(f.app.release != firstRelease, placement...)...)
+	}
+	return kinds
 }
 
 func (f *flows) upTo(d time.Duration) time.Duration { return time.Duration(f.rand.Int64N(int64(d))) }
 
 func (f *flows) start(w *testkit.World) {
 	f.World, f.rand = w, w.Rand("flows")
-	for i := range 8 {
+	count := 8
+	if f.extended {
+		count = 5
+		w.Sometimes("workflows: a run logs", false)
+		w.OnWarning(operationBegins, f.noticeLine)
+	}
+	f.playSide(f.period)
+	for i := range count {
 		plan := f.drawPlan(nil, 0)
-		f.later(time.Second+f.period*time.Duration(i)/12, func() { f.launch(f.runOf(plan, fmt.Sprint("run-", i))) })
+		f.later(time.Second+f.period*time.Duration(2*i)/time.Duration(3*count), func() { f.launch(f.runOf(plan, fmt.Sprint("run-", i))) })
 	}
 	if f.upgrade != firstRelease {
 		w.After(f.period/2, f.deploy)
@@ -128,6 +165,16 @@ func (f *flows) start(w *testkit.World) {
 	}
 }
 
+func (f *flows) playSide(period time.Duration) {
+	if f.sideEra != nil {
+		f.sideEra.isOver = true
+	}
+	f.sideEra = newSideEra(f.World, period, f.lost)
+	if f.side != nil {
+		f.side.play(f.sideEra)
+	}
+}
+
 // expectEnd waits until all runs have ended and are checked, and then checks the lists of runs.
 func (f *flows) expectEnd(invariant string) {
 	listed := false
@@ -140,11 +187,11 @@ func (f *flows) expectEnd(invariant string) {
 	})
 }
 
-func (f *flows) settled(testkit.View) error {
+func (f *flows) settled(v testkit.View) error {
 	if f.open > 0 {
 		return openRunsError{f}
 	}
-	return nil
+	return f.sideEra.settled(v)
 }
 
 // openRunsError builds its text only when it is printed, because a condition is asked after every turn.
@@ -196,6 +243,7 @@ func (f *flows) deploy() {
 // runs and send their signals again.
 func (f *flows) rewind() {
 	f.era++
+	f.playSide(time.Second)
 	for _, r := range f.runs {
 		r.runEra = newRunEra()
 		f.attend(r)

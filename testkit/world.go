@@ -95,6 +95,8 @@ type Scenario struct {
 	newApp       func(*World) App // nil unless AppScenario has made it
 	deploysLast  bool             // the saved plan of an App lacks the rollout
 	notesCrashes bool             // the nodes have crash notes, and so set work aside
+	basic        bool             // a saved plan rules out an extended world
+	extended     bool             // see savedPlan.Extended
 	lowLimits    bool             // the seed may also lower limits that have no setting
 }
 
