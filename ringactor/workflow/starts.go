@@ -243,16 +243,19 @@ func (j *journal) vacate() error {
 	switch {
 	case j.Phase.isOpen() && (j.Stage != "" || j.Consumed == 0):
 		j.load()
-		if w := j.d.replay(j); w.stage != "" && !w.continues {
-			return busy("the run with this id is about to end")
+		if w := j.d.replay(j); w.stage == "" || w.continues {
+			return nil
 		}
-		return nil
+		if j.waitsForSender() {
+			return newError(ended, "the function of the run with this id has returned, and the run can't be replaced while it waits for the sender")
+		}
+		return busy(turn.AwaitsEnd)
 	case !j.Phase.hasEnded():
 		return nil
 	case j.needsUndoing():
 		return newError(ErrConflict.Reason, "a compensation of the run with this id has failed: retry or kill that run first")
 	case len(j.Waiters) > 0 || j.lingers():
-		return busy("the run with this id has ended, but some of its work has not")
+		return busy(turn.AwaitsEnd + " the last of its work")
 	}
 	j.answerSettlers()
 	j.forgetDeferred(true)
@@ -264,6 +267,15 @@ func (j *journal) vacate() error {
 		j.note(fmt.Sprint("the run has replaced one that ended with unread signals: ", unread))
 	}
 	return nil
+}
+
+// waitsForSender reports whether the turn's message is from the run itself, or from a child that it waits for.
+func (j *journal) waitsForSender() bool {
+	kind, key := j.t.Sender()
+	return kind == j.d.kind.Name && key == j.id || slices.ContainsFunc(j.openSteps(), func(number int) bool {
+		s := j.steps[number]
+		return s.Sort == Child && s.Name == kind && s.Key == key && s.Policy != detached
+	})
 }
 
 // StartFrom starts a run from the turn of a durable actor. Like any message, the start is committed with the turn

@@ -117,7 +117,11 @@ func (in inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 
 // enqueue adds a message to the inbox, after those between the same keys.
 func (in inbox) enqueue(it *messages.Pending) {
-	it.Waits = messages.FirstInInbox(in.tx, it) != nil
+	first := messages.FirstInInbox(in.tx, it)
+	it.Waits = first != nil
+	if it.IsAnswer() && in.awaitsEndOfRun(first) {
+		in.Change(entry.Put(first.Rescheduled(in.nowMs())))
+	}
 	if in.p.Settings.ExpireAfter > 0 { // a sender whose time is ahead must not make it look late
 		it.SinceMs = min(it.GetSinceMs(), in.Entry.Clock.GetWallMs())
 	}
@@ -256,6 +260,7 @@ func (in inbox) RetryInbox(r *Request, number uint64) {
 	for it != nil {
 		if again := in.attempt(r, it); again != nil {
 			in.Change(entry.Put(again))
+			in.letAnswerPass(r, again)
 			return
 		}
 		it = in.dequeue(it)
