@@ -33,8 +33,9 @@ type logging struct {
 }
 
 // emitLines holds back the lines of a replay that a limit has stopped, because a cut would change their positions.
+// It drops those of a function that does not match the journal, because the run has never taken that path.
 func (j *journal) emitLines(w *Run) {
-	if len(w.log.lines)+w.log.dropped == 0 || w.needsCut {
+	if len(w.log.lines)+w.log.dropped == 0 || w.needsCut || len(w.taken) < len(j.steps) {
 		return
 	}
 	turn.Observe(inner(j.t), turn.Logged{Run: j.id, Lines: w.log.lines, Dropped: w.log.dropped})

@@ -163,3 +163,20 @@ func TestALoggerRepeatsNothingWhenACancellationPassesALimit(t *testing.T) {
 	r.must(r.start("a", 0).Cancel(t.Context()))
 	log.expect("once")
 }
+
+func TestALoggerIsSilentWhileTheFunctionDoesNotMatchTheJournal(t *testing.T) {
+	isRolledBack := false
+	r, log := newLoggingRig(t, func(w *workflow.Run, _ int) (string, error) {
+		if !isRolledBack {
+			_ = w.Sleep(time.Minute)
+		}
+		w.Logger().Info("once")
+		return "", nil
+	})
+	run := r.start("a", 0)
+	isRolledBack = true
+	r.expect(run, "parked")
+	isRolledBack = false
+	r.Advance(time.Hour)
+	log.expect("once")
+}
