@@ -186,11 +186,10 @@ func (f *flows) hang(ctx context.Context, r *flowRun) error {
 
 const operationBegins = "an operation begins"
 
-// noticeLine can't demand a line, because a leader may crash between the commit and its log. A run that is
-// cancelled at an invalid step goes back to its last stored step, as a retried run does.
+// noticeLine can't demand a line, because a leader may crash between the commit and its log.
 func (f *flows) noticeLine(fields map[string]any) {
 	r, number := f.runNamed(fmt.Sprint(fields["run"])), fmt.Sprint(fields["number"])
-	f.Require(flowsLogged, !slices.Contains(r.logged, number) || r.hasSuffered(doRetry) || r.has(opInvalid), "operation %s is logged twice: %v", number, r)
+	f.Require(flowsLogged, !slices.Contains(r.logged, number) || r.hasSuffered(doRetry), "operation %s is logged twice: %v", number, r)
 	f.Sometimes("workflows: a run logs", true)
 	r.logged = append(r.logged, number)
 }

@@ -78,7 +78,8 @@ func (w *Workflow[In, Out]) Using(options ...StartOption) *Workflow[In, Out] {
 //
 // An open run gets the message, whatever its input was. Otherwise a run starts with this input, and replaces one that
 // has ended, as with [ReuseID]. If the message is refused, no run starts. While a run is about to end, the request
-// fails with ringactor.ErrBusy, and a message from a turn or a run waits.
+// fails with ringactor.ErrBusy, and a message from a turn or a run waits. One from the run itself, or from a child
+// that it waits for, fails with the reason "ended".
 func (w *Workflow[In, Out]) OrStart(in In) *Workflow[In, Out] {
 	starting := *w
 	starting.orStart = new(w.startOf(in))
