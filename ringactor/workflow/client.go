@@ -101,7 +101,7 @@ func (w *Workflow[In, Out]) Run(n ringactor.Node, id string) Handle[Out] {
 // only once: another Start with the same id and input does nothing, and one with another input fails with
 // [ErrConflict].
 func (w *Workflow[In, Out]) Start(ctx context.Context, n ringactor.Node, id string, in In) (Handle[Out], error) {
-	_, err := ringactor.Request[proto.Message](ctx, n, w.kind.Kind, id, w.startMessage(in))
+	_, err := ringactor.Request[proto.Message](ctx, n, w.kind.Kind, id, w.startMessage(in), ringactor.WithRequestID(w.options.requestID))
 	return w.Run(n, id), asError(err)
 }
 

@@ -22,7 +22,8 @@ type StartOption struct{ apply func(*startOptions) }
 
 type startOptions struct {
 	terms
-	policy childPolicy
+	policy    childPolicy
+	requestID string
 }
 
 // terms are the options that the new run itself needs. They are stored in messages.
@@ -52,9 +53,13 @@ func Timeout(d time.Duration) StartOption {
 	return StartOption{func(o *startOptions) { o.TimeoutMs = max(termMs(d), 1) }}
 }
 
-// ReuseID replaces a run with the same id if that has ended, whatever its input was. So a start that you repeat after
-// ringactor.ErrUnknownOutcome may run twice. A run whose compensation has failed is never replaced.
+// ReuseID replaces a run with the same id if that has ended, whatever its input was. So a start that you may repeat
+// needs a [RequestID], or it could run twice. A run whose compensation has failed is never replaced.
 func ReuseID() StartOption { return StartOption{func(o *startOptions) { o.ReuseID = true }} }
+
+// RequestID is ringactor.WithRequestID for [Workflow.Start] and [Workflow.Execute] with [ReuseID]. All other starts
+// take effect once without it, and signals and updates take their ids when they are sent.
+func RequestID(id string) StartOption { return StartOption{func(o *startOptions) { o.requestID = id }} }
 
 // Using returns the same workflow with options for the runs that are started through it: by [Workflow.Start],
 // [Workflow.Execute], [Workflow.StartFrom], [Workflow.OrStart], or as children. They don't change a run that exists.

@@ -95,6 +95,18 @@ func TestASignalStartsARunUnlessOneIsOpen(t *testing.T) {
 	d.expectNote(d.run("a"), "unread signals: map[Said:1]")
 }
 
+func TestARepeatedStartDoesNotReplaceItsOwnRun(t *testing.T) {
+	s := newShop(t, func(_ *shop, w *workflow.Run, _ int) (string, error) {
+		_, err := workflow.Do(w, charge, "charge").Get()
+		return "", err
+	})
+	for _, request := range []string{"first", "first", "second", "first"} {
+		_, err := s.flow.Using(workflow.ReuseID(), workflow.RequestID(request)).Execute(t.Context(), s.Harness, "a", 0)
+		s.must(err)
+	}
+	s.expectIDs(2)
+}
+
 func TestAnIDIsUsedAgainForNewWork(t *testing.T) {
 	s := newShop(t, func(s *shop, w *workflow.Run, in int) (string, error) {
 		if in == 1 {
