@@ -35,6 +35,7 @@ func (v *visit) audit(ctx context.Context) (*audit, error) {
 	if err := a.read(ctx); err != nil {
 		return nil, err
 	}
+	a.checkProvoked()
 	a.checkSignals()
 	a.checkOperations()
 	a.checkChildren()
@@ -89,6 +90,16 @@ func (a *audit) expect(invariant string, ok bool, format string, args ...any) {
 	if !ok && a.report == nil {
 		a.report = func() { a.require(invariant, false, format+"\nbooks %v\nsteps %+v", append(args, a.books, a.steps)...) }
 	}
+}
+
+// checkProvoked wants a cause for a cancellation or a kill.
+func (a *audit) checkProvoked() {
+	invariant := flowsAsModel
+	if a.r.startedBy == opDetach {
+		invariant = flowsPolicy
+	}
+	a.expect(invariant, !a.status.Cancelled || a.r.mayBeCancelled() || a.r.Timeout > 0, "nobody has cancelled it")
+	a.expect(invariant, a.status.Phase != workflow.Killed || a.r.hasSuffered(doKill), "nobody has killed it")
 }
 
 // checkSignals wants each wait to have taken the oldest signal that it could, and the others to be shown as unread.
@@ -262,13 +273,7 @@ func (a *audit) fatal() (operation, string) {
 func (a *audit) checkEnd() {
 	status := a.status
 	a.expect(flowsAsModel, reflect.DeepEqual(a.failure, status.Error), "Result returns the error %v", a.failure)
-	unprovoked := flowsAsModel
-	if a.r.startedBy == opDetach {
-		unprovoked = flowsPolicy
-	}
-	a.expect(unprovoked, !status.Cancelled || a.r.mayBeCancelled() || a.r.Timeout > 0, "nobody has cancelled it")
 	if status.Phase == workflow.Killed {
-		a.expect(unprovoked, a.r.hasSuffered(doKill), "nobody has killed it")
 		return
 	}
 	for i, step := range a.steps {

@@ -270,13 +270,15 @@ func (a *shiftAudit) checkRuns() {
 // checkSequence wants each run to start after the previous one has ended, and with the result of the latest due time.
 func (a *shiftAudit) checkSequence() {
 	var previous workflow.Status
-	var result int64
 	for _, run := range a.runs {
 		a.expect(flowsOverlap, !run.Started.Before(previous.Ended), "%s starts before %s has ended", run.ID, previous.ID)
+		previous = run
+	}
+	var result int64
+	for _, run := range a.runs {
 		a.expect(flowsAsModel, run.Text == fmt.Sprint(result), "%s has got the last result %s, want %d", run.ID, run.Text, result)
 		if due, _ := time.Parse(shiftSchedule+"/"+time.RFC3339, run.ID); run.Phase == workflow.Completed {
 			result = max(result, due.UnixMilli())
 		}
-		previous = run
 	}
 }

@@ -20,15 +20,14 @@ func (m *tabModel) play(e *sideEra) {
 	if m.lines == nil {
 		m.draw(e)
 	}
-	app, logged := newTabApp(false), map[string]bool{}
+	app, logged := newTabApp(false), map[string]int{}
 	e.OnWarning(lineAdded, func(fields map[string]any) {
 		line := fmt.Sprint(fields["run"], " ", fields["number"])
 		e.require(flowsNoEffect, fields["number"] != int64(scribble), "a query or a validator has logged %s", line)
-		e.require(flowsLogged, !logged[line] || e.lost != nil, "%s is logged twice", line)
-		logged[line] = true
+		logged[line]++
 	})
 	for _, id := range []string{standingTab, passingTab} {
-		c := &tabClient{sideEra: e, tabApp: app, id: id, isRepaired: slices.Contains(e.lost, app.tabs.Name) || slices.Contains(e.lost, app.clerks.Name)}
+		c := &tabClient{sideEra: e, tabApp: app, id: id, logged: logged, isRepaired: slices.Contains(e.lost, app.tabs.Name) || slices.Contains(e.lost, app.clerks.Name)}
 		for _, l := range m.lines {
 			if l.Tab == id {
 				c.sent = append(c.sent, &sentLine{tabLine: l, accepted: unanswered})
@@ -67,7 +66,8 @@ type tabClient struct {
 	id         string
 	isRepaired bool
 	sent       []*sentLine
-	longest    []int // of the answers so far
+	logged     map[string]int // by run and line
+	longest    []int          // of the answers so far
 }
 
 // isExact is false for a line that has passed between keys of which a repair may have taken only one back in time.
@@ -220,6 +220,7 @@ func (c *tabClient) audit(ctx context.Context, n *node.Node) error {
 	}
 	var missing []tabLine
 	for _, l := range c.sent {
+		c.require(flowsLogged, c.logged[fmt.Sprint(c.id, " ", l.Number)] <= 1 || c.lost != nil, "%+v is logged twice", *l)
 		if c.isExact(l) && l.accepted != unanswered && !slices.Contains(lines, l.Number) {
 			missing = append(missing, l.tabLine)
 		}
