@@ -51,5 +51,6 @@ func unknownInID(r *requestids.RequestID) bool { return unknown(r) || unknownInR
 
 func unknownInChange(c *Change) bool {
 	return unknown(c) || unknown(c.GetBegin()) || unknown(c.GetStream()) || unknown(c.GetInherit()) ||
-		unknown(c.GetPut()) || unknown(c.GetPut().GetMessage()) || unknown(c.GetPublish()) || unknown(c.GetPublish().GetMessage())
+		unknown(c.GetPut()) || unknown(c.GetPut().GetMessage()) || unknown(c.GetPut().GetPolicy()) ||
+		unknown(c.GetPublish()) || unknown(c.GetPublish().GetMessage())
 }
