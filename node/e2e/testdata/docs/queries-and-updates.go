@@ -11,6 +11,8 @@ type Line struct{ Sku string }
 
 var lookUpPrice = ringactor.DefineActivity[Line, int]("LookUpPrice")
 
+// insert: workflow.DefineQuery[
+
 // insert: func collect(
 
 func init() { validate(invoice.Kind) }
