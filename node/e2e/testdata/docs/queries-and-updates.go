@@ -11,7 +11,7 @@ type Line struct{ Sku string }
 
 var lookUpPrice = ringactor.DefineActivity[Line, int]("LookUpPrice")
 
-// insert: workflow.DefineQuery[
+// insert: var (
 
 // insert: func collect(
 
