@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -29,7 +30,9 @@ func write(t *testing.T, path, text string, mode os.FileMode) {
 	}
 }
 
-func TestTokensFollowTheirFile(t *testing.T) {
+func TestTokensFollowTheirFile(t *testing.T) { synctest.Test(t, tokensFollowTheirFile) }
+
+func tokensFollowTheirFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens")
 	write(t, file, "old-secret\n", 0o600)
 	core, logs := observer.New(zap.InfoLevel)

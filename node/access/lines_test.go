@@ -5,11 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"go.uber.org/zap"
 )
 
-func TestOnlyTokensBecomeTokens(t *testing.T) {
+func TestOnlyTokensBecomeTokens(t *testing.T) { synctest.Test(t, onlyTokensBecomeTokens) }
+
+func onlyTokensBecomeTokens(t *testing.T) {
 	token, line := NewToken(Principal{"a", ReadOnly})
 	file := filepath.Join(t.TempDir(), "tokens")
 	for _, c := range []struct{ text, valid, invalid string }{

@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 )
@@ -67,7 +68,8 @@ type Tokens struct {
 
 	mu      sync.Mutex
 	entries []entry
-	read    os.FileInfo // of the file when it was last read, nil if it did not exist
+	read    os.FileInfo // of the file when it was last read, nil if it did not exist or shrank meanwhile
+	removed removals
 }
 
 // OpenTokens reads a token file. The error contains the line of the first fault. Later changes of the file take effect with the next
@@ -88,22 +90,41 @@ func (t *Tokens) Reload() error {
 
 func (t *Tokens) load() error {
 	t.read, _ = os.Stat(t.path) // before reading, so that a change meanwhile is noticed
-	entries, err := readTokens(t.path)
-	if errors.Is(err, errNoTokens) {
-		t.entries = nil // the last one was revoked
-	}
+	text, mode, err := readFile(t.path)
 	if err != nil {
 		return err
 	}
-	t.entries = entries
-	return nil
+	if t.read != nil && int64(len(text)) < t.read.Size() {
+		t.read = nil // times are coarse, so the finished file may look like the previous one
+	}
+	entries, err := parseFile(t.path, text, mode)
+	switch {
+	case err == nil, errors.Is(err, errNoTokens):
+		t.removed.note(t.entries, entries)
+		t.entries = entries
+	case len(t.entries) == 0:
+		t.entries = t.removed.justEmptied()
+	}
+	return err
 }
 
-// Authenticate returns the principal who was given the token.
+// Authenticate returns the principal who was given the token. If the token has just gone from the file, the file may be
+// half written, so Authenticate waits up to 750 ms for the token to come back.
 func (t *Tokens) Authenticate(token string) (Principal, bool) {
 	hash := sha256.Sum256([]byte(token))
+	for {
+		entries, left := t.current(hash)
+		principal, ok := find(entries, hash)
+		if ok || left <= 0 {
+			return principal, ok
+		}
+		time.Sleep(min(left, rewritePoll))
+	}
+}
+
+func find(entries []entry, hash [sha256.Size]byte) (Principal, bool) {
 	var found *Principal
-	for _, e := range t.current() {
+	for _, e := range entries {
 		if subtle.ConstantTimeCompare(hash[:], e.hash[:]) == 1 {
 			found = &e.principal
 		}
@@ -114,26 +135,31 @@ func (t *Tokens) Authenticate(token string) (Principal, bool) {
 	return *found, true
 }
 
-// current reads the file again if it has changed.
-func (t *Tokens) current() []entry {
+// current returns the valid tokens, and for how long the token with this hash may still come back.
+func (t *Tokens) current(hash [sha256.Size]byte) ([]entry, time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.refresh()
+	return t.entries, t.removed.timeLeft(hash)
+}
+
+// refresh reads the file again if it has changed.
+func (t *Tokens) refresh() {
 	info, err := os.Stat(t.path)
 	if err != nil {
 		info = nil
 	}
 	if sameFile(info, t.read) {
-		return t.entries
+		return
 	}
 	switch err := t.load(); {
 	case errors.Is(err, errNoTokens):
-		t.log.Warn("all tokens are revoked, and the node needs one to start again", zap.Error(err))
+		t.log.Warn("all tokens are revoked unless their file is being rewritten, and the node needs one to start again", zap.Error(err))
 	case err != nil:
 		t.log.Error("new token file refused, the previous tokens remain valid", zap.Error(err))
 	default:
 		t.log.Info("token file read again", zap.String("file", t.path), zap.Int("tokens", len(t.entries)))
 	}
-	return t.entries
 }
 
 func sameFile(a, b os.FileInfo) bool {
@@ -143,28 +169,32 @@ func sameFile(a, b os.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
 }
 
-func readTokens(path string) ([]entry, error) {
+func readFile(path string) ([]byte, fs.FileMode, error) {
 	f, err := os.Open(path) //nolint:gosec // a path of the operator's own
 	if err != nil {
-		return nil, fmt.Errorf("read the tokens: %w", err)
+		return nil, 0, fmt.Errorf("read the tokens: %w", err)
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("read the tokens: %w", err)
+		return nil, 0, fmt.Errorf("read the tokens: %w", err)
 	}
 	b, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if err != nil {
-		return nil, fmt.Errorf("read the tokens: %w", err)
+		return nil, 0, fmt.Errorf("read the tokens: %w", err)
 	}
 	if len(b) > maxFileBytes {
-		return nil, fmt.Errorf("token file %s has more than %d bytes", path, maxFileBytes)
+		return nil, 0, fmt.Errorf("token file %s has more than %d bytes", path, maxFileBytes)
 	}
-	entries, plain, err := parseTokens(b)
+	return b, info.Mode(), nil
+}
+
+func parseFile(path string, text []byte, mode fs.FileMode) ([]entry, error) {
+	entries, plain, err := parseTokens(text)
 	if err != nil {
 		return nil, fmt.Errorf("token file %s: %w", path, err)
 	}
-	if plain && readableByAll(info.Mode()) {
+	if plain && readableByAll(mode) {
 		return nil, fmt.Errorf("token file %s has a token in plain text and is readable by all users of this machine: run \"chmod o= %s\", or store the hashes that \"rivven-node access create\" prints", path, path)
 	}
 	return entries, nil

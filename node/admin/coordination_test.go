@@ -323,6 +323,7 @@ func TestWaitersHaveTheirOwnLimitAndEndWithADrain(t *testing.T) {
 }
 
 func TestWaiterLearnsNothingAfterItsTokenChanged(t *testing.T) {
+	t.Parallel()
 	file := t.TempDir() + "/tokens"
 	must(0, os.WriteFile(file, []byte("keys:a/ ann one\nkeys:a/ bob two\n"), 0o600))(t)
 	tokens := must(access.OpenTokens(file, zap.NewNop()))(t)

@@ -102,14 +102,17 @@ func (s *Server) authorize(next http.Handler) http.Handler {
 	})
 }
 
-// untilRevoked serves a stream, and checks its token again every second.
+// tokenCheckInterval and the longest wait of [access.Tokens.Authenticate] add up to a second.
+const tokenCheckInterval = 250 * time.Millisecond
+
+// untilRevoked serves a stream, and ends it within a second if its token is revoked.
 func (s *Server) untilRevoked(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		checked := r.Clone(ctx)
 		go func() {
-			for live.Sleep(ctx, nil, time.Second) == nil {
+			for live.Sleep(ctx, nil, tokenCheckInterval) == nil {
 				if s.stillAllowed(checked) != nil {
 					cancel()
 				}

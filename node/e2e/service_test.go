@@ -121,9 +121,9 @@ func (s *tillService) connect(cfg client.Config, members ...*member) *client.Cli
 }
 
 func (s *tillService) start(version string, members ...*member) {
-	tokens := filepath.Join(s.dir, "tokens")
-	writeFile(s.t, tokens, []byte("admin operator operator-s3cret\ncaller+states:till,safe web web-s3cret\n"))
 	for _, m := range members {
+		tokens := filepath.Join(s.dir, fmt.Sprint("tokens", m.id))
+		writeFile(s.t, tokens, []byte("admin operator operator-s3cret\ncaller+states:till,safe web web-s3cret\n"))
 		writeFile(s.t, m.config, fmt.Appendf(nil, "%s    token_file: %q\n", m.yaml(), tokens))
 		m.runProgram(os.Args[0], []string{tillEnvironment + "=" + version}, "run", "--config", m.config)
 	}
