@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -29,22 +30,24 @@ type Source struct {
 }
 
 // FromFiles reads the CA, the certificate and the key from PEM files, and reads them again when a file has changed. If the new files can't be
-// read, are not valid now or name another node, the previous certificates stay in use.
+// read, are cut short, are not valid now or name another node, the previous certificates stay in use.
 func FromFiles(ca, certificate, key string) Source {
+	hasRoots := false
 	roots := &reloaded[*x509.CertPool]{files: []string{ca}, load: func() (*x509.CertPool, error) {
-		b, err := os.ReadFile(ca)
+		b, err := readCertificates(ca, hasRoots)
 		if err != nil {
 			return nil, err
 		}
 		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(keyfile.Clean(b)) {
+		if !pool.AppendCertsFromPEM(b) {
 			return nil, fmt.Errorf("%s has no certificate in PEM", ca)
 		}
+		hasRoots = true
 		return pool, nil
 	}}
 	var before *tls.Certificate
 	pair := &reloaded[*tls.Certificate]{files: []string{certificate, key}, load: func() (*tls.Certificate, error) {
-		pair, err := keyfile.LoadPair(certificate, key)
+		pair, err := readPair(certificate, key, before != nil)
 		if err == nil && before != nil {
 			err = checkReplacement(before, &pair, time.Now())
 		}
@@ -57,6 +60,32 @@ func FromFiles(ca, certificate, key string) Source {
 	return Source{Roots: roots.get, Certificate: pair.get, Fault: func() error {
 		return errors.Join(roots.currentFault(), pair.currentFault())
 	}}
+}
+
+// readCertificates reads a file of PEM. Parsers skip a block that has no end, so a half-written bundle or chain would
+// otherwise replace a whole one.
+func readCertificates(path string, isReplacement bool) ([]byte, error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	b = keyfile.Clean(b)
+	if isReplacement && bytes.LastIndex(b, []byte("\n-----BEGIN")) > bytes.LastIndex(b, []byte("\n-----END")) {
+		return nil, fmt.Errorf("%s ends in the middle of a certificate", path)
+	}
+	return b, nil
+}
+
+func readPair(certificateFile, keyFile string, isReplacement bool) (tls.Certificate, error) {
+	chain, err := readCertificates(certificateFile, isReplacement)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := os.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return keyfile.Pair(chain, key)
 }
 
 // checkReplacement returns an error if a new certificate must not replace the one in use, because peers would refuse it: this node would lose

@@ -117,6 +117,14 @@ func TestFilesReload(t *testing.T) {
 	serves(three, "")
 	write("ca.pem", []byte("nothing"), 0)
 	serves(three, "ca.pem")
+	half := testCA.CertificatePEM()[:100]
+	write("ca.pem", append(testCA.CertificatePEM(), half...), 0)
+	serves(three, "ca.pem ends in the middle")
+	put(four, 0)
+	leaf, _, _ := EncodeNode(four)
+	write("node.pem", append(leaf, half...), 0)
+	serves(three, "node.pem ends in the middle")
+	put(three, 0)
 	write("ca.pem", testCA.CertificatePEM(), time.Minute)
 	serves(three, "")
 
