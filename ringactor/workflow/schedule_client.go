@@ -27,7 +27,8 @@ type Policy struct {
 // Overlap says what happens when a time is due while a run of the schedule is open. The values are stored.
 type Overlap string
 
-// With all but the first of these, a schedule starts a run only when its previous one has ended.
+// With all but the first of these, a schedule starts a run only when its previous one has ended, and the work that
+// it gave up has stopped.
 const (
 	OverlapAllow  Overlap = ""       // the run starts anyway
 	OverlapSkip   Overlap = "skip"   // the time is skipped
@@ -71,8 +72,8 @@ type ScheduleStatus struct {
 	Note string
 	// Next is the next due time. Each earlier one waits, has got a run, or is among the Skips.
 	Next time.Time
-	// Waiting lists the ids of the runs that are still to start, and Open those that have not ended, the oldest
-	// first. A run that starts while 100 are open is listed only until it has confirmed its start.
+	// Waiting lists the ids of the runs that are still to start, and Open those that have not ended or whose work
+	// has yet to stop, the oldest first. A run that starts while 100 are open is listed only until it has confirmed its start.
 	Waiting, Open []string
 	// Recent lists the last ten runs that have ended, in that order.
 	Recent []ScheduledRun
@@ -103,6 +104,8 @@ type Skip struct {
 	//	removed    the schedule was removed while the time waited
 	//	conflict   the id was taken by a run with another input, or by a schedule
 	//	dropped    an operator dropped or purged the schedule's work
+	//	purged     an operator purged the run's key before the start had its turn
+	//	lost       a repair removed the start, or the run while it was open
 	//	unreadable the schedule was replaced while a field of its input had another name in the program
 	//	earlier    this entry sums up the oldest skips, whatever their reasons
 	Reason string

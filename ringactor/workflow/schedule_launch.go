@@ -46,17 +46,21 @@ type landing struct {
 	Phase  Phase
 	Error  *Error
 	Result passedResult
+	// Lingers says that the run has ended, but work that it has given up may still take effect.
+	Lingers bool
 }
 
 func (m launch) message() proto.Message  { return launchType.Of(plain.For[launch]().Encode(&m)) }
 func (m landing) message() proto.Message { return landingType.Of(plain.For[landing]().Encode(&m)) }
 
-// launched is a time whose run has not answered yet.
+// launched is a time whose run has not answered yet, or still has work.
 type launched struct {
 	At               dueLabel
 	Requested, Brief bool
 	// CutOff is the reason for which its first call has failed.
 	CutOff string
+	// Lingers says that the run has landed, and the schedule only waits for its work to stop.
+	Lingers bool
 }
 
 func (times *timetable) indexOfOpen(at dueLabel) int {
@@ -119,8 +123,18 @@ func (s scheduler) cancelOpen() {
 // recall asks whether a run exists. Messages between two keys keep their order, so no start can arrive after that.
 func (s scheduler) recall(l *launched, reason string) {
 	turn.Forget(inner(s.t), string(l.At))
+	if l.Lingers {
+		s.awaitStop(l)
+		return
+	}
 	l.CutOff = cmp.Or(l.CutOff, reason)
 	s.call(l.At, launch{Brief: l.Brief})
+}
+
+// awaitStop asks a run that has ended to answer when none of its work lingers, as a parent does.
+func (s scheduler) awaitStop(l *launched) {
+	l.Lingers = true
+	s.t.CallWith(s.d.kind.Name, l.At.runOf(s.t.Key()), join{Purpose: toSettle}.message(), ringactor.Named(string(l.At)))
 }
 
 func (s scheduler) recallPurged() {
@@ -156,6 +170,10 @@ func (s scheduler) onAnswer(message proto.Message) error {
 		landed.Error = failure
 	}
 	s.land(s.Open[i], landed)
+	if landed.Lingers && !s.Open[i].Brief {
+		s.awaitStop(&s.Open[i])
+		return nil
+	}
 	s.Open = slices.Delete(s.Open, i, i+1)
 	if s.key.Cron == "" {
 		s.remove()
@@ -167,6 +185,7 @@ func (s scheduler) onAnswer(message proto.Message) error {
 func (s scheduler) land(l launched, m landing) {
 	turn.Forget(inner(s.t), string(l.At))
 	switch {
+	case l.Lingers: // it has landed before
 	case m.Phase == "" && m.Error != nil:
 		s.skipOne(l.At, m.Error.Reason)
 	case m.Phase == "":
@@ -215,5 +234,5 @@ func (j *journal) beginScheduled(m launch) *Error {
 }
 
 func (j *journal) landing() proto.Message {
-	return landing{Phase: j.Phase, Error: j.Failure, Result: j.resultToPass()}.message()
+	return landing{Phase: j.Phase, Error: j.Failure, Result: j.resultToPass(), Lingers: j.Phase.hasEnded() && j.lingers()}.message()
 }

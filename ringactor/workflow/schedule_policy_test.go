@@ -317,3 +317,41 @@ func TestAScheduleGoesOnWhenItsOpenRunIsDeleted(t *testing.T) {
 	r.local.Request("flow", "", consensus.Pack(&protocol.DeleteKey{Key: "s/2000-01-01T00:05Z"}), nil)
 	r.expectTally("running:1")
 }
+
+func TestARunDoesNotOverlapWithAnAttemptThatWasGivenUp(t *testing.T) {
+	for _, overlap := range []workflow.Overlap{workflow.OverlapSkip, workflow.OverlapQueue, workflow.OverlapLatest, workflow.OverlapCancel} {
+		for _, how := range []string{"cancel", "kill", "timeout", "child", "purge"} {
+			t.Run(fmt.Sprint(overlap, " ", how), func(t *testing.T) {
+				var first string
+				d := newDesk(t, func(d *desk, w *workflow.Run, in int) (string, error) {
+					switch {
+					case w.ID() != first && in == 0:
+						return sequence("next")(w)
+					case how == "child" && in == 0:
+						return workflow.Start(w, d.flow, "", 1).Get()
+					case how == "timeout":
+						return workflow.Do(w, work, "slow", ringactor.Timeout(time.Second)).Get()
+					}
+					return sequence("slow")(w)
+				})
+				first = "s/" + d.Now().UTC().Add(4*time.Second).Format(time.RFC3339)
+				d.must(d.flow.ScheduleWith(t.Context(), d.Harness, "s", "@every 4s", 0, workflow.Policy{Overlap: overlap}))
+				d.Advance(6 * time.Second)
+				if how == "kill" {
+					d.must(d.run(first).Kill(t.Context()))
+				} else if overlap != workflow.OverlapCancel {
+					d.must(d.run(first).Cancel(t.Context()))
+				}
+				d.Advance(3 * time.Second)
+				if how == "purge" {
+					d.purgeRuns("s")
+				}
+				d.Advance(8 * time.Second)
+				if got := strings.Join(d.done, " "); !strings.HasPrefix(got, "slow next") {
+					t.Errorf("the activities have ended in the order %q", got)
+				}
+				d.expectStuck("")
+			})
+		}
+	}
+}
