@@ -112,7 +112,6 @@ func (s *shopWorld) start(w *testkit.World) {
 	}
 	s.expect(shopRuns, runs.audit)
 	if s.layout.side != nil {
-		w.RaiseInbox()
 		s.sideEra = newSideEra(w, 8*time.Second, nil)
 		w.Eventually(flowsSettle, 5*time.Minute, s.sideEra.settled)
 	}

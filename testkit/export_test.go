@@ -7,7 +7,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 )
 
@@ -16,9 +15,6 @@ func (w *World) OnMetadata(f func(*consensus.Applied)) { w.observed.onMetadata =
 
 // OnWarning calls f for each warning with a message that a node logs. It replaces an earlier f.
 func (w *World) OnWarning(message string, f func(fields map[string]any)) { w.log.takers[message] = f }
-
-// RaiseInbox gives the inbox its usual size in a world with low limits.
-func (w *World) RaiseInbox() { w.load.Limits[lowered.Inbox] = 0 }
 
 // Extend calls add, unless a plan is replayed that was saved without it. Vary calls it after all its other draws.
 func (s *Scenario) Extend(add func()) {

@@ -32,6 +32,9 @@ type join struct {
 	Options terms
 	// Signal is the name of the signal in Input, for toSignal.
 	Signal string
+	// Ancestors lists the seeds of the parent's ancestors, and then its own. None of them waits for a Detached child.
+	Ancestors []int64
+	Detached  bool
 }
 
 type purpose string
@@ -57,6 +60,18 @@ type report struct {
 func (m join) message() proto.Message   { return joinType.Of(plain.For[join]().Encode(&m)) }
 func (m report) message() proto.Message { return reportType.Of(plain.For[report]().Encode(&m)) }
 
+func (m join) intent() intent {
+	switch {
+	case m.Purpose == toSignal:
+		return signallingChild
+	case m.Purpose != toStart:
+		return askingChild
+	case m.Options.ReuseID:
+		return replacingAsChild
+	}
+	return startingChild
+}
+
 // settlePrefix begins the name of a call with toSettle.
 const settlePrefix = "settle/"
 
@@ -66,6 +81,8 @@ func (j *journal) startChild(s freshStep, isNewWork bool) {
 	name, token := j.workName(s.number), j.token(s.step)
 	input, _ := encodeInput(s.message) // the replay has checked it
 	m := join{Purpose: toStart, Input: input, Origin: seedFrom(binary.BigEndian.Uint64(token[:])), Unique: j.d.uniqueChildren, Options: s.terms}
+	m.Ancestors = slices.Concat(j.Ancestors[max(len(j.Ancestors)+1-maxAncestors, 0):], []int64{j.Seed})
+	m.Detached = s.Policy == detached
 	if !isNewWork {
 		turn.Forget(inner(j.t), name)
 		m.Purpose = toRetry
@@ -95,7 +112,10 @@ func askToSettle(t *ringactor.Turn) {
 // The child's side.
 
 func (j *journal) onJoin(m join) (proto.Message, error) {
-	switch {
+	isOwn := m.Origin != 0 && m.Origin == j.Origin
+	switch i := m.intent(); {
+	case !isOwn && j.mustWait(i):
+		return nil, j.postponeJoin(i, m)
 	case m.Purpose == toSignal:
 		return report{}.message(), j.signalFromParent(m)
 	case m.Purpose == toConfirm:
@@ -105,12 +125,15 @@ func (j *journal) onJoin(m join) (proto.Message, error) {
 			j.Settlers = append(j.Settlers, j.t.Defer())
 		}
 		return report{}.message(), nil
-	case m.Purpose == toStart && m.Options.ReuseID && j.Origin != m.Origin:
+	case !isOwn && i.replaces():
 		if err := j.vacate(); err != nil {
 			return nil, err
 		}
 	}
 	j.terms = m.Options
+	if !m.Detached {
+		j.ancestors = m.Ancestors
+	}
 	return j.adopt(m), nil
 }
 

@@ -160,7 +160,12 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 		}
 		return d.open(t, run).begin(turn.EncodedMessageOf(inner(t)), 0).orNil() // a newer program may have sent fields that a later leader will need
 	}
-	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) { return nothing{}, begin(t, run) })
+	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) {
+		if j := d.open(t, run); j.mustWait(following) {
+			return nothing{}, j.postpone(following)
+		}
+		return nothing{}, begin(t, run)
+	})
 	w.execute = ringactor.Handle(d.kind, executeName, func(t *ringactor.Turn, run *state, _ In) (out Out, _ error) {
 		if err := begin(t, run); err != nil {
 			return out, err

@@ -70,9 +70,14 @@ const (
 	tooLarge     = "too_large"
 )
 
-// busy refuses a request for now. The runtime tries a key's message again.
-func busy(why string) error {
-	return &ringactor.Error{Code: partition.CodeBusy, Message: why + ", so this had no effect: try again later"}
+// busy refuses a request for now. A key's message is refused for good, because in the inbox it could hold up the very
+// message that the run is waiting for.
+func (j *journal) busy(why string) error {
+	text := why + ", so this had no effect: try again later"
+	if senderOf(j.t) != "" {
+		return newError("busy", text)
+	}
+	return &ringactor.Error{Code: partition.CodeBusy, Message: text}
 }
 
 // isFailure reports whether the error of a step, which may be nil, means that it has not succeeded.

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
@@ -116,8 +118,10 @@ func (j *journal) activityID(s freshStep) string {
 }
 
 func (j *journal) setTimer(name string, d time.Duration) {
-	j.t.Remind(name, d, timerType.Of(strconv.AppendQuote(nil, name), nil))
+	j.t.Remind(name, d, timerNamed(name))
 }
+
+func timerNamed(name string) proto.Message { return timerType.Of(strconv.AppendQuote(nil, name), nil) }
 
 // revoke asks the work of a step to end early.
 func (j *journal) revoke(number int) {

@@ -62,8 +62,12 @@ type state struct {
 
 	// Seed makes the ids of its activities and children unique. Origin identifies the step of the parent that started it.
 	Seed, Origin int64
-	// Settlers has the tokens of the parents that wait until none of its work lingers.
+	// Settlers has the tokens of the parents and schedules that wait until none of its work lingers.
 	Settlers []string
+	// Ancestors lists the seeds of the runs that can't end before this one, with its parent last.
+	Ancestors []int64
+	// HasPostponed says that messages may be waiting for the next run. See starts_waiting.go.
+	HasPostponed bool
 
 	// Build has taken the steps from BuildSince on. InputBytes is the size of the inputs of all steps.
 	Build                  uint32
@@ -286,7 +290,13 @@ type journal struct {
 	// isUpgraded says that all nodes have feature level 5.
 	isUpgraded bool
 
-	terms  terms   // for the run that the turn starts
+	// isTakingUp says that the turn handles a postponed message.
+	isTakingUp bool
+
+	// These are for the run that the turn starts.
+	terms     terms
+	ancestors []int64
+
 	reader *reader // see inspect
 	// ownResult is that of the turn's own update, and answeredBytes the size of all such results in the turn.
 	ownResult     *updateResult

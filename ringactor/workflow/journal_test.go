@@ -50,12 +50,35 @@ func TestComposedRunsKeepTheirFormat(t *testing.T) {
 		Joins: []join{{Purpose: toConfirm}, {Purpose: toSignal, Signal: "Paid"}, {Options: terms{DelayMs: 1}}},
 		Start: start{Input: plain.Encoded("1"), Value: plain.Encoded("2"), Options: terms{1, 2, true}},
 	}
-	golden, err := os.ReadFile("testdata/composing.json")
+	expectStoredAs(t, "testdata/composing.json", want)
+}
+
+// testdata/waiting.json is golden data with the fields for starts that wait for an earlier run.
+func TestWaitingStartsKeepTheirFormat(t *testing.T) {
+	type stored struct {
+		Run      state
+		Join     join
+		Names    []intent
+		Landing  landing
+		Launched launched
+	}
+	expectStoredAs(t, "testdata/waiting.json", stored{
+		state{Ancestors: []int64{1, 3}, HasPostponed: true},
+		join{Ancestors: []int64{5}, Detached: true},
+		[]intent{replacing, replacingAsChild, startingChild, signallingChild, askingChild, cancelling, following, takeUpName},
+		landing{Lingers: true},
+		launched{Lingers: true},
+	})
+}
+
+func expectStoredAs[T any](t *testing.T, file string, want T) {
+	t.Helper()
+	golden, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	written, _ := plain.For[stored]().Encode(&want)
-	if read, err := plain.For[stored]().Parse(golden); err != nil || !bytes.Equal(read, written) {
+	written, _ := plain.For[T]().Encode(&want)
+	if read, err := plain.For[T]().Parse(golden); err != nil || !bytes.Equal(read, written) {
 		t.Errorf("it now reads as %s, and is written as %s: %v", read, written, err)
 	}
 }

@@ -30,6 +30,11 @@ const (
 	// maxBranches and maxUpdates bound those that are open. Each takes a coroutine in every replay.
 	maxBranches = 1000
 	maxUpdates  = 256
+	// These bound the messages that wait for the next run. Deleting the key makes dead letters of all in one turn.
+	maxPostponed      = 1000
+	maxPostponedBytes = 1 << 20
+	// maxAncestors is how many of its nearest ancestors a child knows.
+	maxAncestors = 16
 	// maxValue bounds the JSON of an input or a result.
 	maxValue = 512 << 10
 	// maxFreshBytes bounds the inputs of the steps that a run takes without waiting in between.

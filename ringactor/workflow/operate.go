@@ -25,6 +25,7 @@ func (j *journal) obeys() (bool, error) {
 }
 
 func (j *journal) onCancel() error {
+	j.withdrawChild(ErrCancelled)
 	if obeys, err := j.obeys(); !obeys {
 		return err
 	}
@@ -45,6 +46,7 @@ func (j *journal) cancel() {
 }
 
 func (j *journal) onKill() error {
+	j.withdrawChild(ErrKilled)
 	if j.needsUndoing() && senderOf(j.t) == "" {
 		turn.Urge(inner(j.t))
 		j.GivenUp = true

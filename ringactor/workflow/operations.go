@@ -27,7 +27,11 @@ type operation struct {
 
 func addOperation[In, Out any](d *definition, name string, take func(*journal, string, []byte) ([]byte, error)) *operation {
 	ringactor.Handle(d.kind, name, func(t *ringactor.Turn, run *state, _ In) (none Out, _ error) {
-		answer, err := take(d.open(t, run), name, turn.EncodedMessageOf(inner(t)))
+		j := d.open(t, run)
+		if d.signals[name] != nil && j.mustWait(following) {
+			return none, j.postpone(following)
+		}
+		answer, err := take(j, name, turn.EncodedMessageOf(inner(t)))
 		if err != nil {
 			return none, err
 		}

@@ -26,7 +26,11 @@ type news struct {
 
 // onOther gets the messages that are no methods: the outcomes of steps, the timers, and the runtime's own.
 func (d *definition) onOther(t *ringactor.Turn, run *state, message proto.Message) (proto.Message, error) {
-	j := d.open(t, run)
+	return d.open(t, run).onOther(message)
+}
+
+func (j *journal) onOther(message proto.Message) (proto.Message, error) {
+	d, t := j.d, j.t
 	if text, isJoin := joinType.TextOf(message); isJoin {
 		m, err := plain.For[join]().Decode(text)
 		if err != nil {
@@ -45,6 +49,9 @@ func (d *definition) onOther(t *ringactor.Turn, run *state, message proto.Messag
 	if err != nil || j.Phase == "" {
 		return nil, err
 	}
+	if n.name == takeUpName {
+		return nil, j.onTakeUp()
+	}
 	if n.name == deadlineName {
 		j.onDeadline()
 		return nil, nil
@@ -62,6 +69,7 @@ func (d *definition) onOther(t *ringactor.Turn, run *state, message proto.Messag
 		j.advance()
 	}
 	j.answerSettlers()
+	j.wakePostponed()
 	return nil, nil
 }
 

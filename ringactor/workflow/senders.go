@@ -34,6 +34,9 @@ func (j *journal) onCancelFrom() error {
 	if j.Phase == "" {
 		return j.notFound()
 	}
+	if j.mustWait(cancelling) {
+		return j.postponeCancel()
+	}
 	if j.Phase.isOpen() {
 		j.cancel()
 	}
@@ -99,13 +102,18 @@ func (j *journal) signalFromParent(m join) error {
 	if isChild, _ := j.obeys(); !isChild && j.Phase.isOpen() {
 		return newError("not_found", fmt.Sprintf("the run %.100q is not the sender's child", j.id))
 	}
-	op := j.d.signals[m.Signal]
+	return j.takeSignal(m.Signal, m.Input)
+}
+
+// takeSignal is the turn of a signal that no method has checked.
+func (j *journal) takeSignal(name string, value []byte) error {
+	op := j.d.signals[name]
 	if op == nil { // the call is tried again, because a deployment may be under way
-		return protocol.Invalid("workflow %q takes no signal %s", j.d.kind.Name, m.Signal)
+		return protocol.Invalid("workflow %q takes no signal %s", j.d.kind.Name, name)
 	}
-	if _, err := op.Request.Form.Complete(m.Input); err != nil {
-		return protocol.Invalid("the signal %s can't be read: %v", m.Signal, err)
+	if _, err := op.Request.Form.Complete(value); err != nil {
+		return protocol.Invalid("the signal %s can't be read: %v", name, err)
 	}
-	_, err := op.take(j, m.Signal, m.Input)
+	_, err := op.take(j, name, value)
 	return err
 }

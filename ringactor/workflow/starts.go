@@ -83,8 +83,7 @@ func (w *Workflow[In, Out]) Using(options ...StartOption) *Workflow[In, Out] {
 //
 // An open run gets the message, whatever its input was. Otherwise a run starts with this input, and replaces one that
 // has ended, as with [ReuseID]. If the message is refused, no run starts. While a run is about to end, the request
-// fails with ringactor.ErrBusy, and a message from a turn or a run waits. One from the run itself, or from a child
-// that it waits for, fails with the reason "ended".
+// fails with ringactor.ErrBusy, and a message from a turn or a run is kept for the next run.
 func (w *Workflow[In, Out]) OrStart(in In) *Workflow[In, Out] {
 	starting := *w
 	starting.orStart = new(w.startOf(in))
@@ -219,14 +218,23 @@ func (j *journal) readStart(op *operation) (start, error) {
 	return s, nil
 }
 
-// onStart is the turn of a start. If it returns an error, the runtime discards all that it has done.
+// onStart is the turn of a start.
 func (j *journal) onStart(op *operation) (proto.Message, error) {
 	s, err := j.readStart(op)
-	if err == nil && (s.Options.ReuseID || op.take != nil) {
-		err = j.vacate()
-	}
 	if err != nil {
 		return nil, err
+	}
+	i := following
+	if s.Options.ReuseID || op.take != nil {
+		i = replacing
+	}
+	if j.mustWait(i) {
+		return op.Answer.Of([]byte("{}"), nil), j.postponeStart(i, op, s)
+	}
+	if i.replaces() {
+		if err := j.vacate(); err != nil {
+			return nil, err
+		}
 	}
 	j.terms = s.Options
 	if op.take == nil {
@@ -247,41 +255,21 @@ func (j *journal) onStart(op *operation) (proto.Message, error) {
 // vacate removes a run that has ended, so that the turn can start another one under its id.
 func (j *journal) vacate() error {
 	switch {
-	case j.Phase.isOpen() && (j.Stage != "" || j.Consumed == 0):
-		j.load()
-		if w := j.d.replay(j); w.stage == "" || w.continues {
-			return nil
-		}
-		if j.waitsForSender() {
-			return newError(ended, "the function of the run with this id has returned, and the run can't be replaced while it waits for the sender")
-		}
-		return busy(turn.AwaitsEnd)
 	case !j.Phase.hasEnded():
 		return nil
 	case j.needsUndoing():
 		return newError(ErrConflict.Reason, "a compensation of the run with this id has failed: retry or kill that run first")
-	case len(j.Waiters) > 0 || j.lingers():
-		return busy(turn.AwaitsEnd + " the last of its work")
 	}
 	j.answerSettlers()
 	j.forgetDeferred(true)
 	j.clear()
 	unread := j.UnreadSignals
 	// The origin tells a parent of the old run that the new one is not its child.
-	*j.state = state{Generation: j.Generation, Lifetime: j.Lifetime, Origin: seedFrom(turn.RandomNumber(inner(j.t)))}
+	*j.state = state{Generation: j.Generation, Lifetime: j.Lifetime, HasPostponed: j.HasPostponed, Origin: seedFrom(turn.RandomNumber(inner(j.t)))}
 	if len(unread) > 0 {
 		j.note(fmt.Sprint("the run has replaced one that ended with unread signals: ", unread))
 	}
 	return nil
-}
-
-// waitsForSender reports whether the turn's message is from the run itself, or from a child that it waits for.
-func (j *journal) waitsForSender() bool {
-	kind, key := j.t.Sender()
-	return kind == j.d.kind.Name && key == j.id || slices.ContainsFunc(j.openSteps(), func(number int) bool {
-		s := j.steps[number]
-		return s.Sort == Child && s.Name == kind && s.Key == key && s.Policy != detached
-	})
 }
 
 // StartFrom starts a run from the turn of a durable actor. Like any message, the start is committed with the turn

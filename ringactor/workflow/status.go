@@ -30,7 +30,7 @@ func (s *state) status(id string) Status {
 	return Status{
 		ID: id, Phase: s.Phase, Text: s.Status, Problem: s.Problem, Error: s.Failure,
 		Version: s.Version, Steps: s.Steps, Started: s.Started, Ended: s.Ended, Lifetime: s.Lifetime, Attributes: s.Attributes,
-		Cancelled: s.wasCancelled(), Unread: s.UnreadSignals, CompensationError: s.NotUndone, Notes: slices.Concat(s.advice(), s.Notes),
+		Cancelled: s.wasCancelled(), Unread: s.UnreadSignals, CompensationError: s.NotUndone, Notes: slices.Concat(s.advice(), s.postponedNote(), s.Notes),
 	}
 }
 
@@ -52,6 +52,13 @@ func (s *state) advice() []string {
 		return []string{"the run was cancelled, but its function went on and completed"}
 	}
 	return nil
+}
+
+func (s *state) postponedNote() []string {
+	if !s.HasPostponed {
+		return nil
+	}
+	return []string{"messages wait for the next run with this id, and are listed as the key's deferred work"}
 }
 
 // A run keeps its first maxNotes notes.

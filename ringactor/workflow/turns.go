@@ -53,7 +53,7 @@ func (j *journal) create(input []byte, origin int64) *Error {
 	j.First, j.Started, j.Lifetime, j.Origin, j.Seed = xxhash.Sum64(input), now.UTC(), now.UnixMilli(), origin, origin
 	j.restart(now.UnixMilli(), input, nil)
 	j.observeStart()
-	j.DelayMs = j.terms.DelayMs
+	j.DelayMs, j.Ancestors = j.terms.DelayMs, j.ancestors
 	if timeout := cmp.Or(j.terms.TimeoutMs, j.d.timeoutMs); timeout > 0 {
 		j.Deadline = &deadline{TimeoutMs: timeout, AtMs: now.UnixMilli() + j.DelayMs + timeout}
 	}
@@ -67,7 +67,7 @@ func (j *journal) restart(generation int64, input []byte, leftOver []arrival) {
 		Generation: generation, Lifetime: j.Lifetime, Waiters: j.Waiters,
 		Origin: j.Origin, Seed: j.Seed, Settlers: j.Settlers, Notes: j.Notes, CancelledBefore: j.isUpgraded && j.wasCancelled(),
 		Layouts: j.layoutsOf(inputSource, signalSource), Deadline: j.Deadline,
-		Scheduled: j.Scheduled, Parent: j.Parent, Trace: j.Trace,
+		Scheduled: j.Scheduled, Parent: j.Parent, Trace: j.Trace, Ancestors: j.Ancestors, HasPostponed: j.HasPostponed,
 	}
 	if j.isUpgraded {
 		j.Rules = rules
@@ -127,6 +127,7 @@ func (j *journal) advance() {
 	case j.Arrivals > arrivals: // a wait, or a step that was taken again, has its outcome already
 		j.advance()
 	}
+	j.wakePostponed()
 }
 
 func (j *journal) park(problem string) {
@@ -215,6 +216,7 @@ func (j *journal) end(result []byte, failure, notUndone *Error) {
 	j.answerWaiters()
 	j.answerSettlers()
 	j.t.CancelReminders()
+	j.wakePostponed()
 	if notUndone != nil && j.isUpgraded {
 		j.NotUndone = notUndone
 		j.sendResume()
@@ -307,6 +309,7 @@ func (j *journal) hasRoomForSignal() bool {
 // onResume fails for as long as the run needs an operator. So it is tried again, and the cluster's status reports it.
 // The runtime sends it, too, when an operator has removed some of the key's work.
 func (j *journal) onResume() error {
+	j.wakePostponed()
 	switch {
 	case j.Phase == "":
 		return j.d.resumeSchedule(j.t, j.state)
@@ -332,7 +335,7 @@ func (j *journal) onResume() error {
 }
 
 func (j *journal) onExpire() error {
-	if j.lingers() && len(j.Settlers) > 0 { // a parent holds its compensations back for this run
+	if j.lingers() && len(j.Settlers) > 0 || len(j.postponed()) > 0 { // others still wait for this run
 		j.expireIn(time.Minute)
 		return nil
 	}

@@ -136,7 +136,7 @@ func (w *Run) admit(name string, input []byte) error {
 	r, isKnown := w.responders[name]
 	switch {
 	case w.continues || w.mustContinue() && w.handlersDelayContinue():
-		return busy("the run is about to continue")
+		return w.journal.busy("the run is about to continue")
 	case w.stage != "":
 		return ringactor.Refuse(ended, "the run's function has returned, and takes no further update")
 	case !isKnown:
@@ -144,7 +144,7 @@ func (w *Run) admit(name string, input []byte) error {
 	case len(w.taken)-w.revoked+w.handling >= maxSteps || w.journal.Bytes >= maxBytes:
 		return ringactor.Refuse(tooLarge, "the run has reached its limit of %d steps or %d MiB of journal: its function must use Continue when ShouldContinue says so", maxSteps, maxBytes>>20)
 	case w.handling >= maxUpdates:
-		return busy(fmt.Sprintf("the run is handling %d updates", maxUpdates))
+		return w.journal.busy(fmt.Sprintf("the run is handling %d updates", maxUpdates))
 	}
 	if _, err := r.read(input); err != nil {
 		return newError(cmp.Or(ringactor.RefusalReason(err), "invalid"), err.Error())

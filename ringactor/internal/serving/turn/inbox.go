@@ -117,11 +117,7 @@ func (in inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 
 // enqueue adds a message to the inbox, after those between the same keys.
 func (in inbox) enqueue(it *messages.Pending) {
-	first := messages.FirstInInbox(in.tx, it)
-	it.Waits = first != nil
-	if it.IsAnswer() && in.awaitsEndOfRun(first) {
-		in.Change(entry.Put(first.Rescheduled(in.nowMs())))
-	}
+	it.Waits = messages.FirstInInbox(in.tx, it) != nil
 	if in.p.Settings.ExpireAfter > 0 { // a sender whose time is ahead must not make it look late
 		it.SinceMs = min(it.GetSinceMs(), in.Entry.Clock.GetWallMs())
 	}
@@ -222,10 +218,14 @@ func (in inbox) refuse(it *messages.Pending, why *partition.Failed) bool {
 	if !messages.HasRoom(in.tx, messages.DeadLetters) {
 		return false
 	}
-	dead := in.move(it, messages.DeadLetters)
-	dead.Error = protocol.Encodable(why.GetReason()+": "+why.GetMessage(), maxErrorText)
-	in.add(dead)
+	in.add(in.deadLetterOf(it, why))
 	return true
+}
+
+func (b *Batch) deadLetterOf(it *messages.Pending, why *partition.Failed) *messages.Pending {
+	dead := b.move(it, messages.DeadLetters)
+	dead.Error = protocol.Encodable(why.GetReason()+": "+why.GetMessage(), maxErrorText)
+	return dead
 }
 
 // afterFailure returns a pending record with the time of its next attempt. A random number above 0 shortens
@@ -260,7 +260,6 @@ func (in inbox) RetryInbox(r *Request, number uint64) {
 	for it != nil {
 		if again := in.attempt(r, it); again != nil {
 			in.Change(entry.Put(again))
-			in.letAnswerPass(r, again)
 			return
 		}
 		it = in.dequeue(it)

@@ -79,7 +79,7 @@ func (ds deferrals) encodeReplies(turn *Turn, e *changes) error {
 		}
 		ds.rejectAll(e, turn.key, spared)
 	}
-	if turn.deferred != nil && replies.Count(e.tx, turn.key) > replies.MaxPerKey {
+	if turn.deferred != nil && replies.HasTooMany(e.tx, turn.key) {
 		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull,
 			Message: fmt.Sprintf("key %.100q has deferred %d requests, this one had no effect: try again later", turn.key, replies.MaxPerKey)}
 	}
@@ -100,7 +100,7 @@ func (ds deferrals) rejectAll(e *changes, key string, spared *replies.OpenReques
 		// A Failure repeats the message of its call, but large ones must not keep the key from being deleted.
 		message := open.GetRequest().GetMessage()
 		size += len(message.GetValue())
-		if size > protocol.MaxMessage {
+		if size > protocol.MaxMessage && open.GetRequest().GetCall() {
 			message.Value = nil
 		}
 		ds.closeRequest(e, open, nil, deleted)
@@ -112,6 +112,8 @@ func (ds deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer *
 	replies.Table.Delete(ds.fork(e), open.Position())
 	request := open.GetRequest()
 	switch {
+	case open.IsPostponed() && failed != nil:
+		ds.refusePostponed(e, request, failed)
 	case request.GetCall() && failed != nil:
 		e.answers = append(e.answers, ds.Outbox.answerTo(request, failureOf(request.GetMessage(), failed.GetReason(), failed.GetMessage())))
 	case request.GetCall():
@@ -145,6 +147,9 @@ func (ds deferrals) addReplies(e changes) {
 	}
 	for _, answer := range e.answers {
 		ds.Outbox.post(answer)
+	}
+	for _, letter := range e.dead {
+		ds.add(letter)
 	}
 	for i, token := range e.replied { // closeRequest has added an id for each
 		ds.Replied = append(ds.Replied, LateReply{token, e.ids[i].GetReply()})

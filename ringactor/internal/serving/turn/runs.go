@@ -129,6 +129,11 @@ func HasReminders(t *Turn) bool {
 	return false
 }
 
+// KeepsReminder is [HasReminder], unless the turn has cancelled or replaced that reminder.
+func KeepsReminder(t *Turn, name string) bool {
+	return !t.cancelled && !t.replaced[name] && HasReminder(t, name)
+}
+
 // Failing describes an activity that is being retried.
 type Failing struct {
 	Attempts int

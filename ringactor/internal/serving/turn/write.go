@@ -2,6 +2,7 @@ package turn
 
 import (
 	"bytes"
+	"slices"
 
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -56,6 +57,7 @@ type changes struct {
 	ids      []*requestids.RequestID // the same for requests from outside
 	replied  []string                // the tokens of those
 	open     *replies.OpenRequest    // the request that it defers
+	dead     []*messages.Pending     // the postponed messages that it refuses
 
 	claims     claims.Edit // the unique values that it claims and releases
 	ownRecords int         // how many changes of tx are not derived from the others
@@ -181,7 +183,7 @@ func (e *changes) effectBytes() (size int) {
 	for _, it := range e.pending {
 		size += it.SizeVT() + 2*entry.RecordBytes + it.awaited.SizeVT()
 	}
-	for _, it := range e.answers {
+	for _, it := range slices.Concat(e.answers, e.dead) {
 		size += it.SizeVT() + 2*entry.RecordBytes
 	}
 	for _, id := range e.ids {

@@ -66,7 +66,7 @@ func (v *Partition) describeDeferred(open *replies.OpenRequest) (*protocol.Pendi
 		Id: protocol.NewWorkID(protocol.SortDeferred, open.GetKey(), open.GetNonce()).String(), Key: open.GetKey(), Name: it.GetName(), SinceMs: it.GetSinceMs(),
 		OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey(), Call: it.GetCall(),
 	}
-	if !it.GetCall() {
+	if !it.GetCall() && !open.IsPostponed() {
 		view.Message = v.showType(it.GetMessage())
 	}
 	if !open.GetIdIsRandom() {

@@ -144,16 +144,6 @@ func keptWith(tx *store.Tx, prefix table.Key) iter.Seq[*Pending] {
 	}
 }
 
-// FirstAnswerInInbox is [FirstInInbox] for the answers to calls.
-func FirstAnswerInInbox(tx *store.Tx, it *Pending) *Pending {
-	for kept := range keptWith(tx, prefixOfPair(it, Inbox)) {
-		if kept.IsAnswer() {
-			return kept
-		}
-	}
-	return nil
-}
-
 // FirstInInbox returns the oldest message in the inbox between the same two keys as it, or nil.
 func FirstInInbox(tx *store.Tx, it *Pending) *Pending {
 	if UsageOf(tx, Inbox).Count > 0 {

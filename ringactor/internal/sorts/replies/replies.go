@@ -5,9 +5,11 @@
 package replies
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"iter"
+	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
@@ -74,4 +76,24 @@ func Count(tx *store.Tx, key string) (count int) {
 		}
 	}
 	return count
+}
+
+// IsPostponed reports whether the key has put off the whole message, and not only its answer.
+func (x *OpenRequest) IsPostponed() bool { return x.GetOrder() != 0 }
+
+// Postponed returns the postponed messages of a key, the oldest first. They don't count towards MaxPerKey.
+func Postponed(tx *store.Tx, key string) (all []*OpenRequest) {
+	for open := range Of(tx, key) {
+		if open.IsPostponed() {
+			all = append(all, open)
+		}
+	}
+	slices.SortFunc(all, func(a, b *OpenRequest) int { return cmp.Compare(a.GetOrder(), b.GetOrder()) })
+	return all
+}
+
+// HasTooMany reports whether a key is beyond MaxPerKey.
+func HasTooMany(tx *store.Tx, key string) bool {
+	excess := Count(tx, key) - MaxPerKey
+	return excess > 0 && excess > len(Postponed(tx, key))
 }

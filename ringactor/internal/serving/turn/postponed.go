@@ -1,0 +1,73 @@
+package turn
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// A message in the inbox holds up the later ones of its sender, and in a full inbox those of other senders too. So it
+// must not wait there for something that takes another message. Its key postpones it instead, which stores it among the
+// deferred requests, and takes it up in a later turn. The key has to bound these messages and keep their order.
+
+// CanPostpone reports whether a turn handles a message from a key.
+func CanPostpone(t *Turn) bool { return t.request.Pending.IsFromKey() && !t.request.IsStep }
+
+// Postpone stores the message of a turn. If it is a call, the caller gets the answer of this turn, and a
+// later refusal makes a dead letter.
+func Postpone(t *Turn, order uint64, label string) {
+	open := t.batch.deferrals.newOpenRequest(t.request)
+	open.Order, open.Label = order, label
+	it := open.GetRequest()
+	it.Call, it.CallNumber, it.Awaited, it.Name = false, 0, 0, ""
+	replies.Table.Put(TxOf(t), open)
+}
+
+// PostponeWithAnswer is [Postpone], but a caller waits for the turn that takes its call up.
+func PostponeWithAnswer(t *Turn, order uint64, label string) {
+	t.deferred = t.batch.deferrals.newOpenRequest(t.request)
+	t.deferred.Order, t.deferred.Label = order, label
+}
+
+// TakeUp calls handle as if the turn were that of a postponed message. A refusal goes to the sender and doesn't
+// fail the turn, so handle must refuse before it changes anything. TakeUp returns all other errors.
+func TakeUp(t *Turn, open *replies.OpenRequest, handle func(proto.Message) (proto.Message, error)) error {
+	it, own := open.GetRequest(), t.request
+	message, err := decode(t.batch.p.Settings.Renames, it.GetMessage())
+	if err != nil {
+		return fmt.Errorf("a postponed message can't be read: %w", err)
+	}
+	t.request, t.trace = turnFor(it, nil), actors.ParseTraceContext(it.GetTrace())
+	t.senderKind, t.senderKey = it.GetOtherKind(), it.GetOtherKey()
+	answer, err := handle(message)
+	t.request = own
+	switch {
+	case err == nil && it.GetCall() && t.deferred == nil:
+		t.Reply(open.Token(), answer)
+	case err == nil:
+		replies.Table.Delete(TxOf(t), open.Position())
+	case !isRefusal(err):
+		return err
+	case !it.GetCall() && !messages.HasRoom(TxOf(t), messages.DeadLetters):
+		return protocol.Failedf(partition.CodeBusy, "the dead letters have no room for a message that is refused: %v", err).AsError()
+	default:
+		t.Reject(open.Token(), err)
+	}
+	return nil
+}
+
+// refusePostponed ends a postponed message as it would have ended in the inbox.
+func (ds deferrals) refusePostponed(e *changes, it *messages.Pending, why *partition.Failed) {
+	switch reason := why.GetReason(); {
+	case it.GetCall():
+		e.answers = append(e.answers, ds.Outbox.answerTo(it, ds.refusalOf(it, reason, why.GetMessage())))
+	case reason != messages.ReasonDropped && reason != messages.ReasonPurged:
+		e.dead = append(e.dead, ds.deadLetterOf(it, why))
+	}
+}
