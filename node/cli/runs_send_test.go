@@ -64,6 +64,6 @@ func TestCommandsQueryAndUpdateRuns(t *testing.T) {
 
 	t.Setenv("RIVVEN_TOKEN", shoptest.CallerToken)
 	expect("runs update letter a Add 1", 0, "107")
-	expect("runs update letter d Add 1 --or-start 0", 3, "_Start_Add")
+	expect("runs update letter d Add 1 --or-start 0", 3, "_Start_Add", `ExposeOnly("_Start")`)
 	expect("runs signal letter a Pay", 3, `no signal "Pay"`)
 }

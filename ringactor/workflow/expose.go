@@ -20,10 +20,11 @@ func Expose() Option { return Option{func(d *definition) { d.exposed.all = true 
 //
 //	workflow.ExposeOnly("Start", "Result", "Approve")
 //
-// A name is one of those that Expose lists, or that of a signal, a query or an update. "Schedule" lets clients set and steer
-// schedules, which Expose doesn't. Several of these options add up. A node refuses to start if a name is unknown.
+// A name is one of those that Expose lists, or that of a signal, a query or an update. Several of these options add up,
+// also with Expose. A node refuses to start if a name is unknown.
 //
-// [Workflow.Using] and [Workflow.OrStart] can replace a run that has ended, so they need the name "_Start".
+// Two further names are not part of Expose. "Schedule" lets clients set and steer schedules. "_Start" lets them start
+// runs through [Workflow.Using] and [Workflow.OrStart], and so replace a run that has ended.
 func ExposeOnly(names ...string) Option {
 	return Option{func(d *definition) { d.exposed.names = append(d.exposed.names, names...) }}
 }
@@ -41,7 +42,7 @@ var builtInExposures = []string{startName, startPrefix, executeName, "Result", "
 func (e exposure) isPrivate() bool { return !e.all && len(e.names) == 0 }
 
 func (e exposure) has(name string) bool {
-	return e.all && name != scheduleExposure || slices.Contains(e.names, name)
+	return e.all && name != scheduleExposure && name != startPrefix || slices.Contains(e.names, name)
 }
 
 func (d *definition) offer(message protoreflect.FullName) settings.Offer {

@@ -31,7 +31,7 @@ func exposedTab(options ...workflow.Option) ringactor.Kind {
 }
 
 func TestQueriesAndUpdatesOverHTTP(t *testing.T) {
-	kind := exposedTab(workflow.Expose())
+	kind := exposedTab(workflow.Expose(), workflow.ExposeOnly("_Start"))
 	handler := ringactor.Handler(ringactor.NewHarness(t, kind), kind)
 	for _, c := range []struct {
 		path, body, id string
@@ -92,7 +92,7 @@ func TestTheDocumentHasWhatIsExposed(t *testing.T) {
 		"":                          workflow.ExposeOnly(),
 		"Order Result Start":        workflow.ExposeOnly("Start", "Result", "Order"),
 		"Order _Start _Start_Order": workflow.ExposeOnly("_Start", "Order"),
-		"Cancel Execute Kill Leave Order Result Retry Start Status Steps Sum _Start _Start_Leave _Start_Order": workflow.Expose(),
+		"Cancel Execute Kill Leave Order Result Retry Start Status Steps Sum": workflow.Expose(),
 	} {
 		var names []string
 		for _, route := range slices.Sorted(maps.Keys(documentOf(t, exposedTab(option)).Paths)) {
@@ -102,7 +102,7 @@ func TestTheDocumentHasWhatIsExposed(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	d := documentOf(t, exposedTab(workflow.Expose()))
+	d := documentOf(t, exposedTab(workflow.Expose(), workflow.ExposeOnly("_Start")))
 	start := d.Components.Schemas["go.tab._Start_Order"].Properties
 	got := fmt.Sprintln(d.Paths["/v1/kinds/tab/keys/{key}/Sum"].Post["x-rivven-sort"], d.Components.Schemas["go.tab.Order.Result"].Type, start["Input"].Type, start["Value"].Properties["Cents"].Type)
 	if got != "query integer string integer\n" {
@@ -116,4 +116,19 @@ func TestAnUnknownNameCannotBeExposed(t *testing.T) {
 	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), `"Outcome"`) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestCallersCannotPileUpRequestsForTheSharedResult(t *testing.T) {
+	d := newDesk(t, notebook)
+	d.start("a", 0)
+	shared := ringactor.Declare[struct{}, string](ringactor.Define[int]("flow"), "Await")
+	ask := func(id int, want string) {
+		result, err := shared.Request(t.Context(), d.Harness, "a", struct{}{}, ringactor.WithRequestID(fmt.Sprint(id)))
+		d.expectOutcome(result, err, want)
+	}
+	for id := range 257 {
+		ask(id, "open")
+	}
+	ask(0, "open")
+	ask(1, "rejected ask_again")
 }

@@ -3,6 +3,7 @@ package workflow
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -151,8 +152,17 @@ type waiter struct {
 	Reused bool   // see report
 }
 
-// isReplaceable reports whether the waiter's caller may have left long ago, and others may pile up behind it.
-func (w waiter) isReplaceable() bool { return w.Parent == "" && w.Method != awaitName }
+// oldestReplaceable returns the index of the first waiter whose caller may have left long ago, or -1. It spares one
+// request of Await, because all callers of [Handle.Result] share that.
+func (s *state) oldestReplaceable() int {
+	shared := slices.IndexFunc(s.Waiters, func(w waiter) bool { return w.Method == awaitName })
+	for i, w := range s.Waiters {
+		if w.Parent == "" && i != shared {
+			return i
+		}
+	}
+	return -1
+}
 
 // step is something that the function has asked for. Steps are numbered in the order in which it asks.
 type step struct {

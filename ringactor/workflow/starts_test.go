@@ -189,7 +189,7 @@ func TestATimeoutRestartsWithARetryAndOutlastsAPurge(t *testing.T) {
 }
 
 func TestAStartFromOutsideIsChecked(t *testing.T) {
-	d := newDesk(t, listener, workflow.Expose())
+	d := newDesk(t, listener, workflow.ExposeOnly("_Start", "Said"))
 	post := func(body string, want int) {
 		t.Helper()
 		answer, request := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/kinds/flow/keys/a/_Start_Said", strings.NewReader(body))

@@ -261,7 +261,7 @@ func (j *journal) await(method string) ([]byte, error) {
 	case j.Phase.hasEnded(): // an error would undo the turn, which may have started the run
 		j.answer(waiter{Token: t.Defer()})
 	default:
-		if oldest := slices.IndexFunc(j.Waiters, waiter.isReplaceable); oldest >= 0 && len(j.Waiters) >= maxCallers {
+		if oldest := j.oldestReplaceable(); oldest >= 0 && len(j.Waiters) >= maxCallers {
 			t.Reject(j.Waiters[oldest].Token, ringactor.Refuse(askAgain, "the run goes on, but %d later requests wait for its result", maxCallers))
 			j.Waiters = slices.Delete(j.Waiters, oldest, oldest+1)
 		}

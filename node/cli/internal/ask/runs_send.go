@@ -45,6 +45,8 @@ func (s *sending) explain(err error) error {
 	switch {
 	case errors.Is(err, client.CodeUnknownOutcome):
 		return fmt.Errorf("%w\nthe %s may take effect: repeat the command with --request-id %q, so that it does only once", err, s.sort, s.id)
+	case errors.Is(err, client.CodeNotFound) && s.input != "":
+		return fmt.Errorf("%w\nwithout an admin token, --or-start needs a workflow with ExposeOnly(\"_Start\")", err)
 	case errors.Is(err, client.CodeRejected):
 		return fmt.Errorf("the run accepted the %s, which then failed: %w", s.sort, err)
 	}
