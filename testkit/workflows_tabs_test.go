@@ -139,7 +139,7 @@ func (c *tabClient) send(ctx context.Context, n *node.Node, l *sentLine) error {
 		c.require(flowsMessages, !l.isUpdate() || len(answer) > 0 && answer[len(answer)-1] == l.Number, "%+v is answered with %v", *l, answer)
 		c.require(flowsMessages, l.answer == nil || slices.Equal(l.answer, answer), "%+v is answered again, with %v", *l, answer)
 		l.accepted, l.answer = min(l.accepted, c.Now()), answer
-	case reason == "" || reason == "parked":
+	case reason == "" || reason == "parked" || reason == "would_park":
 		return err
 	default:
 		isClosed := c.id == standingTab && (reason == "ended" || reason == "cancelled")

@@ -22,6 +22,8 @@ type branching struct {
 	branches []*branch // all of them, the oldest first
 	live     []*branch // those that have neither returned nor been dropped
 	running  *branch   // nil for the main function
+	// refusedBranches counts those beyond the limit, except where an earlier turn has been.
+	refusedBranches int
 }
 
 type branch struct {
@@ -62,6 +64,9 @@ func Go[T any](w *Run, f func(w *Run) (T, error)) Future[T] {
 	case w.compensating: // a later round must ask for its steps in the same order
 		body()
 	case len(w.live)-w.handling >= maxBranches:
+		if w.consumed > w.journal.Consumed {
+			w.refusedBranches++
+		}
 		b.end(nil, newError(tooLarge, fmt.Sprintf("the run has %d open branches: wait for some before you start more", maxBranches)))
 	default:
 		w.spawn(b, body)

@@ -82,7 +82,7 @@ func (d *desk) run(id string) workflow.Handle[string] { return d.flow.Run(d.Harn
 func outcomeOf(result string, err error) string {
 	for name, class := range map[string]error{
 		"refused": ringactor.ErrRefused, "rejected": ringactor.ErrRejected, "busy": ringactor.ErrBusy, "open": ringactor.ErrUnknownOutcome,
-		"missing": ringactor.ErrNotFound, "invalid": ringactor.ErrInvalid, "unavailable": ringactor.ErrUnavailable,
+		"missing": ringactor.ErrNotFound, "invalid": ringactor.ErrInvalid, "unavailable": ringactor.ErrUnavailable, "panicked": ringactor.ErrPanicked,
 	} {
 		if errors.Is(err, class) {
 			return fmt.Sprint(name, " ", ringactor.RefusalReason(err), ": ", err)

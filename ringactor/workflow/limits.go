@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
@@ -95,6 +96,11 @@ func (w *Run) checked(s freshStep) []byte {
 		w.park("%v", err)
 	}
 	return encoded
+}
+
+// refuseAsTooLarge is for a signal or an update that doesn't fit.
+func (j *journal) refuseAsTooLarge(format string, args ...any) error {
+	return j.refuse(turn.TooLarge, ringactor.Refuse(tooLarge, format, args...))
 }
 
 // parkUnlessCancelled is for a limit on something other than a step.

@@ -74,6 +74,12 @@ func (j *journal) observeReplay(w *Run) {
 	}
 }
 
+// refuse counts a message that the run can't take, and returns the error for its sender.
+func (j *journal) refuse(cause turn.RefusalCause, err error) error {
+	turn.ObserveRefusal(inner(j.t), cause)
+	return err
+}
+
 // showInputs gives new steps the beginning of their inputs, as far as the turn has room for that.
 func (w *Run) showInputs() {
 	room := (maxFreshBytes - w.freshBytes) / 2 // quoting may double a text

@@ -3,9 +3,10 @@ package workflow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 
-	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -56,10 +57,11 @@ func (q Query[In, Out]) Answer(w *Run, f func(In) (Out, error)) {
 //
 //	not_ready   the workflow's function hasn't called Answer yet
 //	parked      the run is parked
-//	no_replay   the run has ended, and the deployed function no longer matches its journal
+//	no_replay   the deployed function doesn't match the journal; a query doesn't park the run for that
 //	read_only   the answering function has tried to take a step, or to wait
-//	panicked    it has panicked
 //	bad_result  its answer can't be encoded, or has more than 512 KiB
+//
+// After a panic it fails with ringactor.ErrPanicked, and the stack is in the leader's log.
 func (q Query[In, Out]) Ask(ctx context.Context, run Target, in In) (none Out, _ error) {
 	to := run.target()
 	op, err := findOperation[In, Out](to.d, to.d.queries, "query", q.name)
@@ -78,8 +80,27 @@ func (j *journal) query(name string, input []byte) (answer []byte, err error) {
 		answer, err = r.read(input)
 		return errorOf(err).orNil()
 	})
+	if failed, ok := errors.AsType[replayError](err); ok {
+		return nil, j.refuseAfter(failed, turn.NoReplay, fmt.Sprintf("the run is %s, but the deployed function can't replay it", j.Phase))
+	}
 	return answer, err
 }
+
+// replayError is the problem of a replay, with its stack if that is a panic.
+type replayError struct{ problem, stack string }
+
+func (e replayError) Error() string { return e.problem }
+
+// refuseAfter returns what a caller is told of a failed replay. The runtime keeps the value of a panic from clients.
+func (j *journal) refuseAfter(failed replayError, cause turn.RefusalCause, text string) error {
+	if strings.HasPrefix(failed.problem, functionPanicked) {
+		return turn.Panicked(failed.problem, failed.stack)
+	}
+	return j.refuse(cause, ringactor.Refuse(string(cause), "%s: %s", text, failed.problem))
+}
+
+// errParked leaves out the problem, which may be the value of a panic.
+var errParked = ringactor.Refuse(string(Parked), "the run is parked: its status says why")
 
 // reader looks at the variables of a function, in a replay that is then thrown away.
 type reader struct {
@@ -89,26 +110,23 @@ type reader struct {
 	err       error
 }
 
-// inspect replays the function, and calls read at the point where the run now stands.
+// inspect replays the function, and calls read at the point where the run now stands. It returns a replayError if
+// the function doesn't get there.
 func (j *journal) inspect(what string, read func(*Run) error) error {
 	switch j.Phase {
 	case "":
 		return j.notFound()
 	case Parked:
-		return ringactor.Refuse(string(Parked), "the run is parked: %s", j.Problem)
+		return errParked
 	}
 	j.load()
 	view := *j
 	view.reader = &reader{what: what, read: read}
 	w := j.d.replay(&view)
-	switch problem := cmp.Or(w.problem, w.deviation()); {
-	case problem == "":
-		return view.reader.err
-	case j.Phase.isOpen():
-		return ringactor.Refuse(string(Parked), "the run can't be replayed: %s", problem)
-	default:
-		return ringactor.Refuse("no_replay", "the run has ended, and can't be replayed: %s", problem)
+	if problem := cmp.Or(w.problem, w.deviation()); problem != "" {
+		return replayError{problem, w.stack}
 	}
+	return view.reader.err
 }
 
 // deviation says why the variables of a replay can't be trusted, although it has no problem.
@@ -138,8 +156,7 @@ func (w *Run) showReader() {
 	defer func() {
 		r.isReading = false
 		if fault := recover(); fault != nil && r.err == nil {
-			r.err = ringactor.Refuse("panicked", "%s panicked: %v", r.what, fault)
-			turn.TestOf(inner(w.journal.t)).Recovered(boundary.Actor{Kind: w.journal.d.kind.Name, Key: w.journal.id}, r.err.Error())
+			r.err = turn.Panicked(fmt.Sprintf("%s panicked: %v", r.what, fault), stackOfPanic())
 		}
 	}()
 	r.isReading = true

@@ -23,12 +23,15 @@ func (w *Run) guard(call func()) {
 	call()
 }
 
+// functionPanicked begins the problem of a replay that has panicked.
+const functionPanicked = "the function panicked"
+
 // noteFault stops the replay. It gets what a deferred function has recovered from the function or a branch, or nil.
 func (w *Run) noteFault(fault any) {
 	w.taking.Lock()
 	defer w.taking.Unlock()
 	if fault != nil && !w.stopped.Load() {
-		w.problem = fmt.Sprintf("the function panicked before step %d: %v", len(w.taken), fault)
+		w.problem = fmt.Sprintf("%s before step %d: %v", functionPanicked, len(w.taken), fault)
 		w.stack = stackOfPanic()
 		w.journal.test().Recovered(boundary.Actor{Kind: w.journal.d.kind.Name, Key: w.journal.id}, w.problem)
 	}

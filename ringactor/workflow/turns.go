@@ -143,6 +143,9 @@ func (j *journal) sendResume() { j.d.resume.Send(j.t, j.id, nothing{}) }
 
 // takeStock stores what the limits, the status and later replays need to know of this one.
 func (j *journal) takeStock(w *Run) {
+	if w.refusedBranches > 0 {
+		turn.Observe(inner(j.t), turn.RunRefused{Count: w.refusedBranches, Cause: turn.OpenBranches})
+	}
 	j.Unread, j.UnreadSignals = 0, nil
 	for _, a := range w.leftOver() {
 		j.Unread += a.size()
@@ -285,10 +288,10 @@ func (j *journal) signal(name string, value []byte) error {
 	case j.Phase.hasEnded():
 		return ringactor.Refuse(ended, "the run is %s, and takes no further signal", j.Phase)
 	case len(value) > maxValue || !j.hasRoomForSignal():
-		return ringactor.Refuse(tooLarge, "a signal has at most %d bytes, and a run at most %d of them and %d MiB of journal: a function that needs more must use Continue when ShouldContinue says so",
+		return j.refuseAsTooLarge("a signal has at most %d bytes, and a run at most %d of them and %d MiB of journal: a function that needs more must use Continue when ShouldContinue says so",
 			maxValue, maxSignals, maxBytes>>20)
 	case j.Unread+len(value) > maxUnreadBytes:
-		return ringactor.Refuse(tooLarge, "the signals that the run hasn't read would have more than %d bytes: send this one later", maxUnreadBytes)
+		return j.refuseAsTooLarge("the signals that the run hasn't read would have more than %d bytes: send this one later", maxUnreadBytes)
 	}
 	j.add(arrival{Sort: signalled, Signal: name, Value: value})
 	j.advance()

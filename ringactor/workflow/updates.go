@@ -3,6 +3,7 @@ package workflow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -73,7 +74,9 @@ func (u Update[In, Out]) Handle(w *Run, validate func(In) error, handle func(w *
 // once, so repeat it with the same id after ringactor.ErrUnknownOutcome.
 //
 // After ringactor.ErrRefused nothing was stored. The reason is that of the validator, "invalid" if it gave none,
-// "ended", "too_large", or one of those of [Query.Ask]. ringactor.ErrBusy means that the run can take the update later.
+// "ended", "too_large", "would_park", or one of those of [Query.Ask]. ringactor.ErrBusy means that the run can take the
+// update later. After ringactor.ErrPanicked nothing was stored either. An update parks a run that the deployed function
+// no longer matches, and is then refused as "parked".
 //
 // After ringactor.ErrRejected the handler has run. The reason is that of its error, "bad_result", or "unfinished"
 // if the run has ended or continued before the handler returned.
@@ -136,15 +139,15 @@ func (w *Run) admit(name string, input []byte) error {
 	r, isKnown := w.responders[name]
 	switch {
 	case w.continues || w.mustContinue() && w.handlersDelayContinue():
-		return w.journal.busy("the run is about to continue")
+		return w.journal.refuse(turn.Continuing, w.journal.busy("the run is about to continue"))
 	case w.stage != "":
 		return ringactor.Refuse(ended, "the run's function has returned, and takes no further update")
 	case !isKnown:
 		return ringactor.Refuse(notReady, "the run's function has not called Handle for the update %s", name)
 	case len(w.taken)-w.revoked+w.handling >= maxSteps || w.journal.Bytes >= maxBytes:
-		return ringactor.Refuse(tooLarge, "the run has reached its limit of %d steps or %d MiB of journal: its function must use Continue when ShouldContinue says so", maxSteps, maxBytes>>20)
+		return w.journal.refuseAsTooLarge("the run has reached its limit of %d steps or %d MiB of journal: its function must use Continue when ShouldContinue says so", maxSteps, maxBytes>>20)
 	case w.handling >= maxUpdates:
-		return w.journal.busy(fmt.Sprintf("the run is handling %d updates", maxUpdates))
+		return w.journal.refuse(turn.OpenUpdates, w.journal.busy(fmt.Sprintf("the run is handling %d updates", maxUpdates)))
 	}
 	if _, err := r.read(input); err != nil {
 		return newError(cmp.Or(ringactor.RefusalReason(err), "invalid"), err.Error())
@@ -162,9 +165,13 @@ func (j *journal) update(name string, input []byte) ([]byte, error) {
 	case !j.isUpgraded:
 		return nil, turn.LacksLevelRuns("an update")
 	case len(input) > maxValue:
-		return nil, ringactor.Refuse(tooLarge, "the update has %d bytes, allowed are %d", len(input), maxValue)
+		return nil, j.refuseAsTooLarge("the update has %d bytes, allowed are %d", len(input), maxValue)
 	}
-	if err := j.inspect("the validator of "+name, func(w *Run) error { return w.admit(name, input) }); err != nil {
+	err := j.inspect("the validator of "+name, func(w *Run) error { return w.admit(name, input) })
+	if failed, ok := errors.AsType[replayError](err); ok {
+		return nil, j.parkBeforeUpdate(failed)
+	}
+	if err != nil {
 		return nil, err
 	}
 	j.Updates = append(j.Updates, openUpdate{Arrival: j.Arrivals, isOfTurn: true})
@@ -172,7 +179,7 @@ func (j *journal) update(name string, input []byte) ([]byte, error) {
 	j.advance()
 	switch r := j.ownResult; {
 	case j.Phase == Parked: // one caller's input must not stop the run for all others
-		return nil, ringactor.Refuse(string(Parked), "the update had no effect, because it would park the run: %s", j.Problem)
+		return nil, j.refuseAfter(replayError{j.Problem, j.Stack}, turn.WouldPark, wouldPark)
 	case r == nil:
 		j.Updates[len(j.Updates)-1].Token = j.t.Defer()
 	case r.err != nil:
@@ -181,6 +188,21 @@ func (j *journal) update(name string, input []byte) ([]byte, error) {
 		return r.value, nil
 	}
 	return nil, nil
+}
+
+const wouldPark = "the update had no effect, because it would park the run"
+
+// parkBeforeUpdate parks a run that can't be replayed even without the update, as any other arrival would. Otherwise a run
+// that only serves updates would refuse them all, and no operator would learn of it.
+func (j *journal) parkBeforeUpdate(failed replayError) error {
+	if j.Consumed > 0 && turn.IsRequest(inner(j.t)) { // a run that this turn has started must not stay
+		j.advance()
+	}
+	if j.Phase != Parked {
+		return j.refuseAfter(failed, turn.WouldPark, wouldPark)
+	}
+	turn.RefuseAndCommit(inner(j.t), errParked)
+	return nil
 }
 
 // answerUpdate answers the caller of the update with an arrival's number, unless the run has given that up before a retry.

@@ -40,6 +40,8 @@ func notebook(_ *desk, w *workflow.Run, _ int) (string, error) {
 		switch {
 		case in == "crash":
 			panic("boom")
+		case in == "mistake":
+			_, _ = workflow.First(w)
 		case in == "large":
 			return strings.Repeat("x", 512<<10), nil
 		case strings.HasPrefix(in, "forever"):
@@ -92,13 +94,16 @@ func TestQueriesAndRefusedUpdatesStoreNothing(t *testing.T) {
 	d.must(err)
 	before := d.stored()
 	d.Advance(time.Second)
-	for in, reason := range map[string]string{"step": "read_only", "wait": "read_only", "panic": "panicked", "refuse": "declined"} {
+	for in, reason := range map[string]string{"step": "read_only", "wait": "read_only", "refuse": "declined"} {
 		d.peek(run, in, "refused "+reason)
 		d.edit(run, in, "refused "+reason)
 	}
 	d.peek(run, "", "=")
 	d.edit(run, "error", "refused invalid")
-	d.edit(run, "crash", "refused parked")
+	d.peek(run, "panic", "panicked")
+	d.edit(run, "panic", "panicked")
+	d.edit(run, "crash", "panicked")
+	d.edit(run, "mistake", "refused would_park")
 	d.edit(run, strings.Repeat("x", 512<<10), "refused too_large")
 	d.peek(delayed, "", "refused not_ready")
 	d.edit(delayed, "x", "refused not_ready")
@@ -170,13 +175,53 @@ func TestAnUpdateOutlastsARollback(t *testing.T) {
 	run, newer := d.start("a", 0), d.body
 	d.edit(run, "1s a", "open")
 	d.body = func(w *workflow.Run, _ int) (string, error) { return said.Receive(w, 0) }
-	d.peek(run, "", "refused parked")
+	d.peek(run, "", "refused no_replay")
 	d.Advance(time.Second)
 	d.expect(run, "parked the journal has the update Edit")
 	d.edit(run, "b", "refused parked")
 	d.body = newer
 	d.Advance(time.Minute)
 	d.edit(run, "1s a", "=a")
+}
+
+func TestCallersAndListsAgreeAfterARollback(t *testing.T) {
+	d := newDesk(t, notebook)
+	run, newer := d.start("a", 0), d.body
+	expectListed := func(want workflow.Phase) {
+		t.Helper()
+		var got []workflow.Phase
+		for status, err := range d.flow.List(t.Context(), d.Harness, workflow.Filter{}) {
+			d.must(err)
+			got = append(got, status.Phase)
+		}
+		if len(got) != 1 || got[0] != want {
+			t.Errorf("the runs are listed as %v, want %s", got, want)
+		}
+	}
+	d.edit(run, "a", "=a")
+	text := "a"
+	for i, target := range []workflow.Target{run, d.flow.OrStart(0).Run(d.Harness, "a")} {
+		d.body = func(w *workflow.Run, _ int) (string, error) { return said.Receive(w, 0) }
+		before, in := d.stored(), fmt.Sprint("b", i)
+		d.peek(run, "", "refused no_replay: the run is running,")
+		if after := d.stored(); after != before {
+			t.Errorf("a query has changed the run to %s", after)
+		}
+		d.edit(target, in, "refused parked")
+		expectListed(workflow.Parked)
+		d.peek(run, "", "refused parked")
+		d.edit(run, "a", "=a")
+
+		d.body = newer
+		d.Advance(time.Minute)
+		expectListed(workflow.Running)
+		d.peek(run, "", "="+text)
+		text += in
+		d.edit(target, in, "="+text)
+	}
+	d.body = func(*workflow.Run, int) (string, error) { panic("boom") }
+	d.edit(d.flow.OrStart(0).Run(d.Harness, "new"), "a", "panicked")
+	expectListed(workflow.Running)
 }
 
 // tally counts its updates one at a time, and continues when it should. Its timers fill the journal.

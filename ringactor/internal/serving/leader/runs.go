@@ -24,6 +24,7 @@ type runReporter struct {
 
 	started, parked, dropped actors.Counter
 	ended, skipped           map[string]actors.Counter
+	refused                  map[turn.RefusalCause]actors.Counter
 	took                     map[string]actors.Histogram
 }
 
@@ -38,6 +39,10 @@ func newRunReporter(system *actors.System, kind string) *runReporter {
 		parked:  m.Counter("rivven_workflow_runs_parked_total", "Times that a run was parked.", "kind", kind),
 		dropped: m.Counter("rivven_workflow_log_lines_dropped_total", "Lines that runs logged beyond the limit of a turn.", "kind", kind),
 		ended:   map[string]actors.Counter{}, skipped: map[string]actors.Counter{}, took: map[string]actors.Histogram{},
+		refused: map[turn.RefusalCause]actors.Counter{},
+	}
+	for _, cause := range turn.RefusalCauses {
+		r.refused[cause] = m.Counter("rivven_workflow_refusals_total", "Branches and messages that runs refused because of a limit or a failed replay.", "kind", kind, "reason", string(cause))
 	}
 	for _, outcome := range []string{"completed", "failed", "cancelled", "killed"} {
 		r.ended[outcome] = m.Counter("rivven_workflow_runs_ended_total", "Runs that have ended. One that is retried ends again.", "kind", kind, "outcome", outcome)
@@ -55,6 +60,8 @@ func (r *runReporter) report(observed turn.Observation) {
 		r.started.Add(1)
 	case turn.RunParked:
 		r.parked.Add(1)
+	case turn.RunRefused:
+		r.refused[o.Cause].Add(uint64(max(o.Count, 0)))
 	case turn.RunEnded:
 		r.ended[o.Outcome].Add(1)
 		r.took[o.Outcome].Observe(o.Took.Seconds())

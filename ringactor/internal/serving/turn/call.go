@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// result is how a turn has ended. After a failure it has changed nothing.
+// result is how a turn has ended. After a failure it has changed nothing, except with RefuseAndCommit.
 type result struct {
 	answer    *anypb.Any
 	deferred  bool // it has taken effect, and a later turn answers
@@ -32,12 +32,17 @@ type result struct {
 
 // failure returns the result of a turn that the runtime has refused, or the function of an index.
 func failure(key string, err error) result {
-	res := result{failed: protocol.FailedFrom(key, err)}
+	res := result{failed: protocol.FailedFrom(key, err), stack: stackOf(err)}
 	_, res.needsRoom = errors.AsType[queuesFullError](err)
-	if panicked, ok := errors.AsType[*panicError](err); ok {
-		res.stack = panicked.stack
-	}
 	return res
+}
+
+// stackOf is empty unless an error stands for a panic of the app's code.
+func stackOf(err error) string {
+	if panicked, ok := errors.AsType[*panicError](err); ok {
+		return panicked.stack
+	}
+	return ""
 }
 
 // Handled is a turn that the leader reports once it is committed.
@@ -102,7 +107,7 @@ func (b *Batch) callHandler(r *Request) (e changes, res result) {
 		return e, result{failed: protocol.Failedf(partition.CodeInvalid, "the message is of type %q, which the leader's program does not know: %v", r.Message.GetTypeUrl(), err)}
 	}
 	if e, err = b.takeTurn(r, turn, message); err != nil {
-		return e, result{failed: protocol.FailedFrom(r.Key, err), final: isRefusal(err)}
+		return e, result{failed: protocol.FailedFrom(r.Key, err), final: isRefusal(err), stack: stackOf(err)}
 	}
 	return e, result{}
 }
@@ -135,7 +140,7 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	}
 	turn.settle()
 	e.cancelled, e.names = turn.cancelled, turn.names
-	e.observed = turn.observed
+	e.observed, e.refusal = turn.observed, turn.refusal
 	if err = b.checkTurn(turn); err != nil {
 		return e, err
 	}

@@ -39,6 +39,11 @@ type (
 		Count  int
 		Reason string
 	}
+	// RunRefused counts the branches and messages that a run could not take.
+	RunRefused struct {
+		Count int
+		Cause RefusalCause
+	}
 	// Logged contains the lines of a run, whose values run no code of the app. Dropped counts those beyond the limit.
 	Logged struct {
 		Run     string
@@ -50,12 +55,34 @@ type (
 func (RunStarted) observation()   {}
 func (RunParked) observation()    {}
 func (RunEnded) observation()     {}
+func (RunRefused) observation()   {}
 func (RunSpan) observation()      {}
 func (TimesSkipped) observation() {}
 func (Logged) observation()       {}
 
 // Observe adds an observation to a turn.
 func Observe(t *Turn, o Observation) { t.observed = append(t.observed, o) }
+
+// RefusalCause is the label of a metric.
+type RefusalCause string
+
+// The causes.
+const (
+	OpenBranches RefusalCause = "open_branches"
+	OpenUpdates  RefusalCause = "open_updates"
+	Continuing   RefusalCause = "continuing"
+	TooLarge     RefusalCause = "too_large"
+	NoReplay     RefusalCause = "no_replay"
+	WouldPark    RefusalCause = "would_park"
+)
+
+// RefusalCauses lists them all.
+var RefusalCauses = []RefusalCause{OpenBranches, OpenUpdates, Continuing, TooLarge, NoReplay, WouldPark}
+
+// ObserveRefusal counts a turn that is about to fail. It has no changes, so the count travels with its batch.
+func ObserveRefusal(t *Turn, cause RefusalCause) {
+	t.batch.Observed = append(t.batch.Observed, RunRefused{Count: 1, Cause: cause})
+}
 
 // TraceOf returns the trace and the baggage of a turn's input.
 func TraceOf(t *Turn) actors.TraceContext { return t.request.Trace }

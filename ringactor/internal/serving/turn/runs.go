@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -29,6 +30,18 @@ func LacksLevelRuns(what string) error {
 
 // Fail makes a turn fail when its handler returns.
 func Fail(t *Turn, why error) { t.fail("%v", why) }
+
+// Panicked returns the error for a panic that a handler has recovered. The runtime treats it as the handler's own.
+func Panicked(text, stack string) error {
+	return &panicError{protocol.Failedf(partition.CodePanicked, "%s", text).AsError(), cmp.Or(stack, "unknown")}
+}
+
+// IsRequest reports whether a turn's input comes from a caller, and is no part of a transaction.
+func IsRequest(t *Turn) bool { return t.request.Caller != nil && !t.request.IsStep }
+
+// RefuseAndCommit answers such a request with an error, and still keeps the turn's changes. The request's id is not
+// stored, so those changes must not be an effect of its message.
+func RefuseAndCommit(t *Turn, why error) { t.refusal = why }
 
 // RandomNumber returns one that is new in each evaluation of a turn.
 func RandomNumber(t *Turn) uint64 { return t.batch.p.Runner.RandomNumber() }

@@ -47,6 +47,7 @@ type Turn struct {
 	replied  []Answer
 	// orphaned says that the handler has deleted the key after deferring its answer.
 	orphaned bool
+	refusal  error // see RefuseAndCommit
 
 	trace    actors.TraceContext // of its messages and activities
 	observed []Observation

@@ -51,6 +51,7 @@ type changes struct {
 	events  []*events.Event
 
 	observed []Observation
+	refusal  error // takes the place of the answer: see RefuseAndCommit
 
 	deferred bool                    // answer is a protocol.Deferred
 	answers  []*messages.Pending     // to calls that earlier turns have deferred
@@ -76,6 +77,9 @@ func (b *Batch) write(r *Request, e *changes) result {
 		return b.chain.transactTurn(r, e)
 	}
 	b.apply(r.Key, e, func() *history.PastTurn { return b.describeTurn(r, e) })
+	if e.refusal != nil {
+		return failure(r.Key, e.refusal)
+	}
 	return result{answer: e.answer, deferred: e.deferred}
 }
 
