@@ -132,3 +132,19 @@ func asError(err error) error {
 	}
 	return err
 }
+
+// reasonedError is the error of a request, and also matches the *Error with its reason.
+type reasonedError struct {
+	error
+	reason *Error
+}
+
+func (e reasonedError) Unwrap() []error { return []error{e.error, e.reason} }
+
+// withReason is asError for a request whose caller must still tell ErrRefused from ErrRejected.
+func withReason(err error) error {
+	if reason := ringactor.RefusalReason(err); reason != "" {
+		return reasonedError{err, newError(reason, err.Error())}
+	}
+	return err
+}

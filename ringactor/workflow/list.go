@@ -27,9 +27,11 @@ const (
 // A run has up to 16 attributes, which stay through [Continue]. A name has 1 to 64 bytes of UTF-8 and no "=",
 // and a value up to 256. Beyond these limits the run is parked.
 func (w *Run) SetAttribute(name, value string) {
-	switch {
-	case w.stopped.Load():
+	if w.stopped.Load() {
 		return
+	}
+	w.enter()
+	switch {
 	case name == "" || len(name) > maxAttributeName || len(value) > maxAttributeValue || !utf8.ValidString(name) || !utf8.ValidString(value) || strings.Contains(name, "="):
 		_ = w.parkUnlessCancelled(`the attribute %.100q has a value of %d bytes: want UTF-8, a name of 1 to %d bytes without "=", and a value of up to %d`, name, len(value), maxAttributeName, maxAttributeValue)
 		return

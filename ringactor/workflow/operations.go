@@ -82,7 +82,7 @@ func messageFor[In any](to address, op *operation, in In) proto.Message {
 func request[Out any](ctx context.Context, to address, op *operation, message proto.Message, options ...ringactor.RequestOption) (none Out, _ error) {
 	answer, err := ringactor.Request[proto.Message](ctx, to.n, to.d.kind.Kind, to.id, message, options...)
 	if err != nil {
-		return none, err
+		return none, withReason(err)
 	}
 	text, isAnswer := op.Answer.TextOf(answer)
 	out, err := plain.For[Out]().Decode(text)

@@ -58,7 +58,7 @@ func (q Query[In, Out]) Answer(w *Run, f func(In) (Out, error)) {
 //	not_ready   the workflow's function hasn't called Answer yet
 //	parked      the run is parked
 //	no_replay   the deployed function doesn't match the journal; a query doesn't park the run for that
-//	read_only   the answering function has tried to take a step, or to wait
+//	read_only   the answering function has tried to take a step, to wait or to change the run
 //	bad_result  its answer can't be encoded, or has more than 512 KiB
 //
 // After a panic it fails with ringactor.ErrPanicked, and the stack is in the leader's log.
@@ -167,6 +167,6 @@ func (w *Run) showReader() {
 
 // refuseEffect unwinds a reader that has tried to have an effect.
 func (w *Run) refuseEffect() {
-	w.reader.err = ringactor.Refuse("read_only", "%s has tried to take a step or to wait, but may only read variables", w.reader.what)
+	w.reader.err = ringactor.Refuse("read_only", "%s has tried to take a step, to wait or to change the run, but may only read variables", w.reader.what)
 	w.suspend()
 }

@@ -255,6 +255,7 @@ func (w *Run) Cancelled() bool {
 // SetStatus sets the text that callers see in [Status], of up to 2 KiB.
 func (w *Run) SetStatus(text string) {
 	if !w.stopped.Load() {
+		w.enter()
 		w.status = shortened(text, maxErrorText)
 	}
 }

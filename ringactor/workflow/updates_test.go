@@ -119,6 +119,84 @@ func TestQueriesAndRefusedUpdatesStoreNothing(t *testing.T) {
 	d.expectDone("")
 }
 
+func TestAReaderCannotChangeItsRun(t *testing.T) {
+	var changes map[string]func()
+	d := newDesk(t, func(d *desk, w *workflow.Run, _ int) (string, error) {
+		timer := w.After(time.Hour)
+		changes = map[string]func(){
+			"SetStatus":         func() { w.SetStatus("x") },
+			"SetAttribute":      func() { w.SetAttribute("x", "y") },
+			"Patched":           func() { w.Patched("x") },
+			"ShouldContinue":    func() { w.ShouldContinue() },
+			"Continue":          func() { _ = workflow.Continue(w, 0) },
+			"Compensate":        func() { undoWith(w, "x") },
+			"Future.Compensate": func() { timer.Compensate(func(struct{}) {}) },
+			"Cancel":            timer.Cancel,
+			"AwaitStop":         func() { _ = timer.AwaitStop() },
+			"First":             func() { _, _ = workflow.First(w, timer) },
+			"All":               func() { _, _ = workflow.All(w, timer) },
+			"Sleep":             func() { _ = w.Sleep(0) },
+			"At":                func() { w.At(w.Now()) },
+			"Await":             func() { _ = w.Await(w.Updating) },
+			"Go":                func() { workflow.Go(w, sequence()) },
+			"Start":             func() { workflow.Start(w, d.flow, "", 0) },
+			"Transact":          func() { workflow.Transact(w) },
+			"Poll":              func() { said.Poll(w) },
+			"Next":              func() { said.Next(w) },
+			"ReceiveUntil":      func() { _, _ = said.ReceiveUntil(w, w.Now()) },
+			"SendTo":            func() { said.SendTo(w, d.flow, "b", "") },
+			"SendToChild":       func() { said.SendToChild(w, timer, "") },
+			"Answer":            func() { peek.Answer(w, nil) },
+			"Handle":            func() { edit.Handle(w, nil, nil) },
+		}
+		try := func(name string) error {
+			changes[name]()
+			return nil
+		}
+		peek.Answer(w, func(name string) (string, error) { return "", try(name) })
+		edit.Handle(w, try, func(*workflow.Run, string) (string, error) { return "", nil })
+		return said.Receive(w, 0)
+	})
+	open, ended := d.start("a", 0), d.start("b", 0)
+	d.say(ended, "end")
+	for name := range changes {
+		t.Run(name, func(t *testing.T) {
+			d.t = t
+			d.peek(open, name, "refused read_only")
+			d.peek(ended, name, "refused read_only")
+			d.edit(open, name, "refused read_only")
+		})
+	}
+}
+
+func TestTheErrorOfAnUpdateMatchesThatOfItsHandler(t *testing.T) {
+	d := newDesk(t, notebook)
+	run := d.start("a", 0)
+	d.edit(run, "forever", "open")
+	d.must(run.Cancel(t.Context()))
+	_, err := edit.Send(t.Context(), run, "forever", ringactor.WithRequestID("forever"))
+	if !errors.Is(err, workflow.ErrCancelled) || !errors.Is(err, ringactor.ErrRejected) || errors.Is(err, ringactor.ErrRefused) || errors.Is(err, workflow.ErrTimeout) {
+		t.Errorf("a cancelled update returns %#v", err)
+	}
+	_, err = peek.Ask(t.Context(), run, "refuse")
+	if _, ok := errors.AsType[*workflow.Error](err); !ok || !errors.Is(err, errDeclined) {
+		t.Errorf("a refused query returns %#v", err)
+	}
+}
+
+func TestARequestIDStandsForTheFirstUpdateThatWasAccepted(t *testing.T) {
+	d := newDesk(t, notebook)
+	run := d.start("a", 0)
+	for _, c := range []struct {
+		to       workflow.Target
+		in, want string
+	}{{run, "refuse", "refused declined"}, {run, "a", "=a"}, {run, "b", "=a"}, {d.flow.OrStart(0).Run(d.Harness, "a"), "a", "invalid"}} {
+		result, err := edit.Send(t.Context(), c.to, c.in, ringactor.WithRequestID("same"))
+		d.expectOutcome(result, err, c.want)
+	}
+	d.expectDone("a")
+}
+
 func TestAnUpdateTakesEffectOnceUnderItsID(t *testing.T) {
 	d := newDesk(t, notebook)
 	run := d.flow.OrStart(0).Run(d.Harness, "a")
