@@ -88,11 +88,19 @@ func TestThePanicOfARunReachesTheLogAndNoService(t *testing.T) {
 }
 
 func TestTheLimitsOfARunAreCounted(t *testing.T) {
-	await.Medium(t)
+	await.Long(t)
 	t.Parallel()
+	var latest atomic.Int64
+	accepted := make(chan error, 2*256)
 	idle := func(w *workflow.Run) (int, error) { return 0, w.Await(func() bool { return false }) }
 	flow := workflow.Define("crowd", func(w *workflow.Run, branches int) (int, error) {
-		changeRun.Handle(w, nil, func(w *workflow.Run, _ int) (int, error) { return idle(w) })
+		changeRun.Handle(w, nil, func(w *workflow.Run, number int) (int, error) {
+			isNew := latest.CompareAndSwap(int64(number), int64(number+1))
+			if isNew {
+				accepted <- nil
+			}
+			return idle(w)
+		})
 		for range branches {
 			workflow.Go(w, idle)
 		}
@@ -111,14 +119,17 @@ func TestTheLimitsOfARunAreCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	answers := make(chan error, 257)
-	for range cap(answers) {
+	run := flow.OrStart(0).Run(f.nodes[0], "updates")
+	for number := range 256 {
 		callers.Go(func() {
-			_, err := changeRun.Send(ctx, flow.OrStart(0).Run(f.nodes[0], "updates"), 0)
-			answers <- err
+			_, err := changeRun.Send(ctx, run, number)
+			accepted <- err
 		})
+		if err := <-accepted; err != nil {
+			t.Fatal(err)
+		}
 	}
-	if err := <-answers; !errors.Is(err, ringactor.ErrBusy) {
+	if _, err := changeRun.Send(ctx, run, 256); !errors.Is(err, ringactor.ErrBusy) {
 		t.Fatalf("one update too many gets %v", err)
 	}
 	want := map[string]float64{"runs_started_total crowd": 2, "refusals_total open_branches": 3, "refusals_total open_updates": 1}

@@ -155,7 +155,7 @@ func (k Kind) exposedTo(a audience) (exposed gateway.Exposed) {
 
 func (k Kind) forServices(n Node) *gateway.Relayed {
 	return &gateway.Relayed{
-		Reader: backendOf(n).reader(), Renames: k.settings.Renames, IDRetention: cmp.Or(k.idRetention, requestids.Retention),
+		Reader: backendOf(n).reader(), Renames: k.settings.Renames, Workflow: k.settings.Workflow, IDRetention: cmp.Or(k.idRetention, requestids.Retention),
 		Request: func(ctx context.Context, key string, message proto.Message, of *relay.Call) (proto.Message, error) {
 			withID := WithRequestID
 			if of.IsOnlyAttempt {

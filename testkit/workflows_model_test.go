@@ -277,7 +277,7 @@ func (a *audit) checkEnd() {
 		return
 	}
 	for i, step := range a.steps {
-		awaited := step.Sort == workflow.Activity || step.Sort == workflow.Called || step.Sort == workflow.Child
+		awaited := slices.Contains([]workflow.StepSort{workflow.Activity, workflow.Called, workflow.Child, workflow.Signalled, workflow.Confirmation}, step.Sort)
 		a.expect(flowsLastStep, !awaited || a.isDetached(step) || !step.Ended.IsZero() || step.Error != nil, "step %d is open", i)
 	}
 	op, reason := a.fatal()

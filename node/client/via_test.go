@@ -268,15 +268,15 @@ func (s service) hidden(t *testing.T) {
 	must(t, err)
 	kill := ringactor.Declare[struct{}, struct{}](ringactor.Define[int]("letter"), "Kill")
 	for name, err := range map[string]error{
-		"Kill":             run.Kill(ctx),
-		"letter.Kill":      ringactor.Transact(ctx, s.cluster, add.On("hal", 1), kill.On("safe", struct{}{})),
-		"Status":           errorOf(run.Status(ctx)),
-		"Shred":            shred.Send(ctx, run, ""),
-		"Schedule":         letters.Schedule(ctx, s.cluster, "daily", "0 0 * * *", "x"),
-		"runtime.Schedule": letters.Scheduled(s.cluster, "daily").Pause(ctx, ""),
-		"Seize":            errorOf(seize.Request(ctx, s.cluster, "zed", 0)),
-		"Checked":          errorOf(firstOf(checked.Watch(ctx, s.cluster, ""))),
-		"tally":            errorOf(ringactor.Apply[*emptypb.Empty](ctx, s.cluster, ringactor.Machine("tally", nil), "", &emptypb.Empty{})),
+		"Kill":       run.Kill(ctx),
+		`"Kill"`:     ringactor.Transact(ctx, s.cluster, add.On("hal", 1), kill.On("safe", struct{}{})),
+		"Status":     errorOf(run.Status(ctx)),
+		"Shred":      shred.Send(ctx, run, ""),
+		"Schedule":   letters.Schedule(ctx, s.cluster, "daily", "0 0 * * *", "x"),
+		`"Schedule"`: letters.Scheduled(s.cluster, "daily").Pause(ctx, ""),
+		`"Seize"`:    errorOf(seize.Request(ctx, s.cluster, "zed", 0)),
+		`"Checked"`:  errorOf(firstOf(checked.Watch(ctx, s.cluster, ""))),
+		"tally":      errorOf(ringactor.Apply[*emptypb.Empty](ctx, s.cluster, ringactor.Machine("tally", nil), "", &emptypb.Empty{})),
 	} {
 		failsByName(t, err, ringactor.ErrNotExposed, name)
 		is(t, err, ringactor.ErrInvalid)

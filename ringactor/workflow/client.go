@@ -74,6 +74,8 @@ type Step struct {
 	LastError string
 	// Reused says that a child's run existed before this step, which therefore did no new work.
 	Reused bool
+	// Detached says that the run can end without this child. The step then never gets an outcome.
+	Detached bool
 	// Retries is how often [Handle.Retry] has taken the step again after a failure.
 	Retries int
 }

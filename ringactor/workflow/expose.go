@@ -46,16 +46,20 @@ func (e exposure) has(name string) bool {
 }
 
 func (d *definition) offer(message protoreflect.FullName) settings.Offer {
-	switch name, start := string(message.Name()), d.starts[message]; {
+	name := string(message.Name())
+	o := settings.Offer{Name: name, Sort: d.sortOf(name), IsRead: name == "Status" || name == "Steps" || d.queries[name] != nil}
+	switch carried, isStart := strings.CutPrefix(name, startPrefix+"_"); {
 	case message == plain.Name(d.kind.Name, awaitName):
-		return settings.Offer{ForCallers: d.exposed.has("Result"), OnlyFromGo: true}
+		o.Name, o.OnlyFromGo = "Result", true
 	case message == plain.Name(d.kind.Name, scheduleExposure):
-		return settings.Offer{ForCallers: d.exposed.has(name), OnlyFromGo: true}
-	case start != nil:
-		return settings.Offer{ForCallers: d.exposed.has(startPrefix) && (start.name == "" || d.exposed.has(start.name)), Sort: d.sortOf(start.name)}
-	default:
-		return settings.Offer{ForCallers: d.exposed.has(name), Sort: d.sortOf(name), IsRead: name == "Status" || name == "Steps" || d.queries[name] != nil}
+		o.OnlyFromGo = true
+	case isStart && d.exposed.has(startPrefix):
+		o.Name, o.Sort = carried, d.sortOf(carried)
+	case isStart:
+		o.Name, o.Sort = startPrefix, d.sortOf(carried)
 	}
+	o.ForCallers = d.exposed.has(o.Name)
+	return o
 }
 
 func (d *definition) sortOf(name string) settings.MessageSort {

@@ -191,6 +191,8 @@ type step struct {
 	Policy childPolicy
 	// Child is set in a call that goes to a child, whatever its id. It is the number of the child's step, plus 1.
 	Child int
+	// IsSignal marks a call that gives another run a signal.
+	IsSignal bool
 	// Error is that of an update's handler, whose caller may have left.
 	Error *Error
 }

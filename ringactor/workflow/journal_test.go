@@ -82,3 +82,10 @@ func expectStoredAs[T any](t *testing.T, file string, want T) {
 		t.Errorf("it now reads as %s, and is written as %s: %v", read, written, err)
 	}
 }
+
+func TestASentSignalKeepsItsFormat(t *testing.T) {
+	const golden = `{"IsSignal":true,"Sort":"call"}`
+	if written, err := plain.For[step]().Encode(&step{Sort: Called, IsSignal: true}); string(written) != golden {
+		t.Errorf("it is now stored as %s: %v", written, err)
+	}
+}

@@ -95,7 +95,7 @@ func (s Signal[T]) send(w *Run, to address, child int, value T) Future[struct{}]
 			return join{Purpose: toSignal, Signal: s.name, Input: encoded}.message()
 		}
 	}
-	return Future[struct{}]{w.take(step{Sort: Called, Name: string(op.Request.FullName()), Key: to.id, Child: child}, what)}
+	return Future[struct{}]{w.take(step{Sort: Called, Name: string(op.Request.FullName()), Key: to.id, Child: child, IsSignal: true}, what)}
 }
 
 func (j *journal) signalFromParent(m join) error {

@@ -106,7 +106,8 @@ func (d *definition) onSteps(t *ringactor.Turn, run *state, _ nothing) (all []St
 	textBytes := min(shownBytes, errorBytes)
 	for number, a := range j.outcomes() {
 		s, attempts := j.steps[number], failing[j.workName(number)]
-		shown := Step{Sort: s.Sort, Name: s.Name, Key: shortened(s.Key, textBytes), Reused: s.Reused, Attempts: attempts.Attempts, LastError: shortened(attempts.Error, errorBytes)}
+		shown := Step{Detached: s.Policy == detached, Key: shortened(s.Key, textBytes), Reused: s.Reused, Attempts: attempts.Attempts, LastError: shortened(attempts.Error, errorBytes)}
+		shown.Sort, shown.Name = s.described()
 		if s.Sort == Updated {
 			shown.Key, shown.Error = "", s.Error.shortened(errorBytes)
 		}

@@ -26,11 +26,29 @@ const (
 	Updated      StepSort = "update"       // the end of an update's handler
 )
 
-func (s step) String() string {
-	if s.Key != "" && s.Sort != Updated {
-		return fmt.Sprintf("the %s %s for %.100q", s.Sort, s.Name, s.Key)
+// Further sorts of a [Step]. The journal stores them as calls.
+const (
+	Signalled    StepSort = "signal"       // to another run
+	Confirmation StepSort = "confirmation" // that a detached child has started
+)
+
+// described returns the sort and the name under which people see a step.
+func (s step) described() (StepSort, string) {
+	switch {
+	case s.IsSignal:
+		return Signalled, strings.TrimPrefix(s.Name, "go.")
+	case s.Sort == Called && s.Name == startedName:
+		return Confirmation, fmt.Sprint("of step ", s.Child-1)
 	}
-	return strings.TrimSpace(fmt.Sprintf("the %s %s", s.Sort, s.Name))
+	return s.Sort, s.Name
+}
+
+func (s step) String() string {
+	sort, name := s.described()
+	if s.Key != "" && s.Sort != Updated {
+		return fmt.Sprintf("the %s %s for %.100q", sort, name, s.Key)
+	}
+	return strings.TrimSpace(fmt.Sprintf("the %s %s", sort, name))
 }
 
 // Do starts an activity. The workflow's kind needs its function: see ringactor.TypedActivity.Implement. It

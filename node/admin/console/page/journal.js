@@ -96,7 +96,7 @@ export function entriesOf({ run, steps, arrivals }, work) {
     entries.push(arrive(run, taken, i, arrival));
     const until = i + 1 < arrivals.length ? (arrivals[i + 1].Steps ?? 0) : steps.length;
     for (let number = arrival.Steps ?? 0; number < Math.min(until, steps.length); number++) {
-      const { Sort: sort, Name: name, Key: key, Since: since = 0, Reused: reused, Shown: input, Error: error, Policy: policy } = steps[number];
+      const { Sort: sort, Name: name, Key: key, Since: since = 0, Reused: reused, Shown: input, Error: error, Policy: policy, IsSignal: isSignal } = steps[number];
       const at = arrival.AtMs;
       if (sort === "cancellation") {
         const target = taken.get(Number(name));
@@ -108,7 +108,7 @@ export function entriesOf({ run, steps, arrivals }, work) {
         entries.push({ number, sort, name, error, from: arrivals[Number(key)]?.AtMs ?? at, to: at, outcome: error ? "failed" : "done" });
         continue;
       }
-      const step = { number, sort, name, key, since, reused, input, policy, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
+      const step = { number, sort, name, key, since, reused, input, policy, isSignal, from: at, to: null, outcome: "open", earlier: [], work: workByName.get(`${run.Generation}/${number}`) ?? [] };
       entries.push(sort === "patch" ? { ...step, to: at, outcome: "done" } : step);
       taken.set(number, step);
     }

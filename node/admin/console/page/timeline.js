@@ -72,7 +72,7 @@ function details(kind, id, entry) {
 function row(kind, id, entry, position, scale) {
   const { number, sort, outcome, from, to } = entry;
   const isStep = number !== undefined;
-  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && !markers.has(entry.name) && sort, sort === "wait" && `until step ${entry.name} has stopped`, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
+  const about = dotted([isStep ? `step ${number}` : time(from), !labels[sort] && !markers.has(entry.name) && (entry.isSignal ? "signal" : sort), sort === "wait" && `until step ${entry.name} has stopped`, entry.key && receiverOf(entry), entry.cancelledBy && `cancelled by step ${entry.cancelledBy}`]);
   const label = `${isStep ? `Step ${number}, ` : ""}${nameOf(entry)}, ${outcome}`;
   return h(
     "li",

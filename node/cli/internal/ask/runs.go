@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -94,6 +95,8 @@ func (r runStatus) troubles(workflow string) (all rows) {
 type shownRun struct {
 	runStatus
 	Journal []runStep `json:"journal"`
+	// JournalError says why the steps are missing.
+	JournalError string `json:"journal_error,omitempty"`
 }
 
 type runStep struct {
@@ -108,6 +111,7 @@ type runStep struct {
 	Attempts   int    `json:"attempts,omitempty"`
 	LastError  string `json:"last_error,omitempty"`
 	Reused     bool   `json:"reused,omitempty"`
+	Detached   bool   `json:"detached,omitempty"`
 	Retries    int    `json:"retries,omitempty"`
 }
 
@@ -133,6 +137,8 @@ func (s runStep) outcome() string {
 	switch {
 	case s.Error != nil:
 		return s.Error.String()
+	case s.Ended.IsZero() && s.Detached:
+		return "detached"
 	case s.Ended.IsZero() && s.Sort != "patch" && s.Sort != "cancellation" && s.Sort != "update":
 		return "open"
 	}
@@ -184,18 +190,24 @@ func (a runCommands) show(o *command.Connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			steps, err := askSteps(ctx, c, args)
-			if err != nil {
+			r := shownRun{runStatus: status}
+			r.Journal, err = askSteps(ctx, c, args)
+			if errors.Is(err, client.CodeNotFound) { // an app may expose only the status
+				r.JournalError = err.Error()
+			} else if err != nil {
 				return err
 			}
-			r := shownRun{status, steps}
 			return a.Print(r, func(b *bytes.Buffer) {
 				var about rows
 				about.add(true, "started", "%s, with version %d", r.Started.Format(time.RFC3339), r.Version)
 				about.add(r.Text != "", "status", "%s", r.Text)
 				about.add(len(r.Attributes) > 0, "attributes", "%s", r.attributes())
 				about = append(about, r.troubles(args[0])...)
+				about.add(r.JournalError != "", "steps", "not shown: %s", r.JournalError)
 				kindCommands(a).writeBlock(b, command.Cell{Text: fmt.Sprintf("run %q is %s", r.ID, command.Escape(r.Phase)), Color: command.Bold}, about)
+				if r.JournalError != "" {
+					return
+				}
 				t := command.Table{Header: []string{"STEP", "SORT", "NAME", "KEY", "OUTCOME"}}
 				for number, s := range r.Journal {
 					t.Row(number, s.Sort, cmp.Or(s.Name, "-"), cmp.Or(s.Key, "-"), s.summary())

@@ -21,6 +21,7 @@ type Relayed struct {
 	Reader      reach.Reader
 	Renames     settings.Renames
 	IDRetention time.Duration
+	Workflow    settings.Workflow
 	// Request sends a message under the id of a call.
 	Request func(ctx context.Context, key string, message proto.Message, of *relay.Call) (proto.Message, error)
 }

@@ -74,9 +74,19 @@ func (h *handler) admitRelayed(r *http.Request, sent relay.Step) (s relayedStep,
 		return s, f
 	}
 	if s.exposed, f = s.kind.message(string(s.kind.Relayed.Renames.CurrentName(s.Type))); f != nil {
-		return s, f.because(relay.ReasonNotExposed)
+		return s, s.kind.notExposed("message", s.Type)
 	}
 	return s, checkKey(s.Key)
+}
+
+// notExposed names a message or an event as the app's code does.
+func (k Kind) notExposed(what, name string) *failure {
+	if w := k.Relayed.Workflow; w.Is() {
+		name = w.Offer(protoreflect.FullName(name)).Name
+	} else if strings.HasPrefix(name, "go.") { // a plain Go value
+		name = string(protoreflect.FullName(name).Name())
+	}
+	return failf(codeNotFound, "kind %s exposes no %s %.100q", k.Name, what, name).because(relay.ReasonNotExposed)
 }
 
 func (s relayedStep) footprint() int {

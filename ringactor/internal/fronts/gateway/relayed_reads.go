@@ -52,7 +52,7 @@ func (k Kind) relayQuery(ctx context.Context, sent *relay.Query) (none relay.Ans
 func (k Kind) relayEvents(ctx context.Context, w *relay.Watch) (none relay.Answer, _ *failure) {
 	switch {
 	case w.Type != "" && !slices.ContainsFunc(k.Exposed.events, func(t protoreflect.MessageType) bool { return fullName(t) == w.Type }):
-		return none, failf(codeNotFound, "kind %s exposes no event %.100q", k.Name, w.Type).because(relay.ReasonNotExposed)
+		return none, k.notExposed("event", w.Type)
 	case len(k.Exposed.events) == 0:
 		return none, failf(codeNotFound, "kind %s exposes no events", k.Name).because(relay.ReasonNotExposed)
 	case w.OnlyCursor:

@@ -92,6 +92,8 @@ type Exchange struct{ Request, Answer *plain.Type }
 type Offer struct {
 	// ForCallers lets others than operators send it, and OnlyFromGo leaves it out of the routes for JSON.
 	ForCallers, OnlyFromGo bool
+	// Name is the one that the app has to expose, unless it is ForCallers already.
+	Name string
 	// IsRead says that it can be repeated without a request id.
 	IsRead bool
 	// Sort is empty for the built-in messages.
