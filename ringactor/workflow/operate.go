@@ -125,7 +125,11 @@ func (j *journal) retrySteps() error {
 	open := turn.WorkOf(inner(j.t))
 	from := j.sinceLastUpdate()
 	ofBranches := j.failuresOfBranches(from)
+	unheeded := j.unheededDetached()
 	for i, a := range j.arrivals {
+		if slices.Contains(unheeded, a.Step) {
+			continue
+		}
 		if j.Phase == Failed && i >= from && a.isRetryable() && (a.Steps == j.Steps || slices.Contains(ofBranches, i)) {
 			if !j.canRepeat(a.Step, open) {
 				return j.cannotRepeat(a.Step)

@@ -84,3 +84,18 @@ func (j *journal) rejoinDetached() {
 		}
 	}
 }
+
+// unheededDetached returns the steps of the detached children whose outcomes the function never asked for. A retry
+// leaves them alone: they haven't failed the run, and it may have compensated before they ended.
+func (j *journal) unheededDetached() (numbers []int) {
+	if j.Phase != Failed || !slices.ContainsFunc(j.steps, func(s step) bool { return s.Policy == detached }) {
+		return nil
+	}
+	taken := j.d.replay(j).taken
+	for number, s := range j.steps {
+		if s.Policy == detached && (number >= len(taken) || !taken[number].seen) {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}

@@ -109,3 +109,28 @@ func TestAStepSaysThatItsDetachedChildExistedAlready(t *testing.T) {
 	}
 	d.expectStuck(`the child flow for "child" did no new work`)
 }
+
+func TestARetryRepeatsADetachedChildOnlyIfTheFunctionSawItFail(t *testing.T) {
+	for _, waits := range []bool{false, true} {
+		d := newDesk(t, func(d *desk, w *workflow.Run, in int) (string, error) {
+			if in == 1 {
+				return sequence("1s", "no")(w)
+			}
+			child := workflow.Start(w, d.flow.Using(workflow.Detached()), "child", 1)
+			if waits {
+				return child.Get()
+			}
+			undoWith(w, "slow")
+			return "", errDeclined
+		})
+		run := d.start("a", 0)
+		d.Advance(time.Minute)
+		d.down = false
+		if err := run.Retry(t.Context()); waits {
+			d.expect(run, "completed no")
+		} else {
+			d.expectOutcome("", err, "refused not_retryable")
+			d.expectDone("slow")
+		}
+	}
+}
