@@ -93,6 +93,7 @@ func TestTheLimitsOfARunAreCounted(t *testing.T) {
 	var latest atomic.Int64
 	accepted := make(chan error, 2*256)
 	idle := func(w *workflow.Run) (int, error) { return 0, w.Await(func() bool { return false }) }
+	note := workflow.DefineSignal[string]("Note")
 	flow := workflow.Define("crowd", func(w *workflow.Run, branches int) (int, error) {
 		changeRun.Handle(w, nil, func(w *workflow.Run, number int) (int, error) {
 			isNew := latest.CompareAndSwap(int64(number), int64(number+1))
@@ -105,7 +106,7 @@ func TestTheLimitsOfARunAreCounted(t *testing.T) {
 			workflow.Go(w, idle)
 		}
 		return idle(w)
-	}, workflow.Updates(changeRun), workflow.Signals(goOn))
+	}, workflow.Updates(changeRun), workflow.Signals(goOn, note))
 	f, registry := newFleet(t, 1), prometheus.NewRegistry()
 	f.start(0, node.WithKinds(flow.With(ringactor.Replicas(1))), node.WithMetrics(registry, registry))
 	f.ready(f.nodes...)
@@ -132,7 +133,10 @@ func TestTheLimitsOfARunAreCounted(t *testing.T) {
 	if _, err := changeRun.Send(ctx, run, 256); !errors.Is(err, ringactor.ErrBusy) {
 		t.Fatalf("one update too many gets %v", err)
 	}
-	want := map[string]float64{"runs_started_total crowd": 2, "refusals_total open_branches": 3, "refusals_total open_updates": 1}
+	if err := note.Send(ctx, run, strings.Repeat("x", 512<<10)); ringactor.RefusalReason(err) != "too_large" {
+		t.Fatalf("a large signal gets %v", err)
+	}
+	want := map[string]float64{"runs_started_total crowd": 2, "refusals_total open_branches": 3, "refusals_total open_updates": 1, "refusals_total too_large": 1}
 	if got, _ := countsOfRuns(t, []*prometheus.Registry{registry}); !maps.Equal(got, want) {
 		t.Errorf("counted %v, want %v", got, want)
 	}

@@ -98,7 +98,7 @@ func (w *Run) checked(s freshStep) []byte {
 	return encoded
 }
 
-// refuseAsTooLarge is for a signal or an update that doesn't fit.
+// refuseAsTooLarge is for a message that doesn't fit.
 func (j *journal) refuseAsTooLarge(format string, args ...any) error {
 	return j.refuse(turn.TooLarge, ringactor.Refuse(tooLarge, format, args...))
 }

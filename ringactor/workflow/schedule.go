@@ -248,6 +248,7 @@ func (s scheduler) request(all []dueLabel) error {
 		}
 	}
 	if len(all) > maxWaiting || s.count(slot.isRequested) > maxWaiting {
+		turn.ObserveRefusal(inner(s.t), turn.TooLarge)
 		return ringactor.Refuse(tooLarge, "more than %d triggered and backfilled times would wait: ask for fewer, or try again when some have started", maxWaiting)
 	}
 	return s.checkInput()

@@ -1,7 +1,6 @@
 package workflow
 
 import (
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -88,7 +87,7 @@ func (j *journal) postpone(i intent) error {
 	}
 	// A parent would mistake the refusal of a question for the end of its child.
 	if i != cancelling && i != askingChild && (len(all) >= maxPostponed || size >= maxPostponedBytes) {
-		return newError(tooLarge, fmt.Sprintf("%d messages with %d bytes wait for the next run with this id, which is the limit: send this one later", len(all), size))
+		return j.refuseAsTooLarge("%d messages with %d bytes wait for the next run with this id, which is the limit: send this one later", len(all), size)
 	}
 	if i.isJoin() {
 		turn.PostponeWithAnswer(inner(j.t), order, string(i))
@@ -118,7 +117,7 @@ func (j *journal) postponeCancel() error {
 func (j *journal) postponeStart(i intent, op *operation, s start) error {
 	switch size := max(len(s.Input), len(s.Value)); {
 	case size > maxValue:
-		return newError(tooLarge, fmt.Sprintf("the start has a value of %d bytes, allowed are %d", size, maxValue))
+		return j.refuseAsTooLarge("the start has a value of %d bytes, allowed are %d", size, maxValue)
 	case j.d.updates[op.name] != nil:
 		return j.busy(aboutToEnd)
 	}

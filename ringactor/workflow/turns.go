@@ -43,6 +43,7 @@ func (j *journal) create(input []byte, origin int64) *Error {
 	case j.Cron != "" || j.Phase != "":
 		return ErrConflict
 	case len(input) > maxValue:
+		turn.ObserveRefusal(inner(j.t), turn.TooLarge)
 		return newError(tooLarge, fmt.Sprintf("the input has %d bytes, allowed are %d", len(input), maxValue))
 	}
 	now := j.t.Time()
