@@ -25,9 +25,10 @@ func (s Suite) withBefore(program string) Suite {
 		c.Measure = maps.Clone(c.Measure)
 		c.Measure[before] = func(ctx context.Context, r Round) (Sample, error) {
 			r.System, r.Program = own, program
+			heard := otherBuildLines.Load()
 			sample, err := measure(ctx, r)
-			if err == nil && !startedOther.Load() {
-				err = errors.New("the case starts no process, so it can't measure another build")
+			if err == nil && otherBuildLines.Load() == heard {
+				err = errors.New("the case uses no process, so it can't measure another build")
 			}
 			return sample, err
 		}

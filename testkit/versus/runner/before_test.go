@@ -36,4 +36,11 @@ func TestAnotherBuildTakesTurns(t *testing.T) {
 	if got, want := strings.Join(heard, ",")+",", strings.Repeat("started with ours,other ours,", roundsMin); got != want {
 		t.Errorf("heard %s, want %s", got, want)
 	}
+
+	inPlace := func(context.Context, Round) (Sample, error) { return Sample{Value: 1}, nil }
+	suite.Cases = append(suite.Cases, Case{Name: "y", Measure: Each(inPlace, "ours")})
+	var said strings.Builder
+	if code := Main(t.Context(), []Suite{suite}, []string{"echo", "--before", other}, &said, &said); code == 0 || !strings.Contains(said.String(), "uses no process") {
+		t.Errorf("a later case without processes ends with the code %d and says %s", code, &said)
+	}
 }

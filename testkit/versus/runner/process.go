@@ -30,11 +30,13 @@ type Process struct {
 	cmd   *exec.Cmd
 	in    io.WriteCloser
 	lines chan string
+
+	isOfOtherBuild bool
 }
 
 var (
-	started      atomic.Int64
-	startedOther atomic.Bool // a process of another build
+	started         atomic.Int64
+	otherBuildLines atomic.Int64 // that were read from its processes
 )
 
 // Start runs the program again as a process of the round's suite, with these arguments.
@@ -55,9 +57,9 @@ func start(ctx context.Context, r Round, isolated bool, args []string) (*Process
 	}
 	if r.Program != "" {
 		program, r.System = r.Program, before
-		startedOther.Store(true)
 	}
 	p := &Process{cmd: exec.CommandContext(ctx, program, append([]string{processCommand, r.Suite}, args...)...), lines: make(chan string, 16)}
+	p.isOfOtherBuild = r.Program != ""
 	if isolated {
 		if err := isolate(p.cmd); err != nil {
 			return nil, err
@@ -97,6 +99,9 @@ func (p *Process) Line() (string, error) {
 	case line, ok := <-p.lines:
 		if !ok {
 			return "", errors.New("the process ended early; its reason is on standard error")
+		}
+		if p.isOfOtherBuild {
+			otherBuildLines.Add(1)
 		}
 		return line, nil
 	case <-time.After(lineDeadline):
