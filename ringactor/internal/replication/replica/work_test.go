@@ -101,3 +101,13 @@ func TestThePolicyOfAnActivityKeepsItsFormat(t *testing.T) {
 		t.Errorf("the record reads as %v, and is written as %q", it, again)
 	}
 }
+
+func TestAPostponedMessageKeepsItsFormat(t *testing.T) {
+	const golden = "\x0a\x01a\x12\x02id\x30\x03\x3a\x06follow"
+	open := &replies.OpenRequest{}
+	fixture.Must(t, open.UnmarshalVT([]byte(golden)))
+	want := &replies.OpenRequest{Key: "a", Id: []byte("id"), Order: 3, Label: "follow"}
+	if written, _ := want.MarshalVT(); !proto.Equal(open, want) || !open.IsPostponed() || string(written) != golden {
+		t.Errorf("the record reads as %v, and is written as %q", open, written)
+	}
+}
