@@ -1,7 +1,6 @@
 package workflow
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +24,7 @@ var (
 type join struct {
 	Purpose purpose
 	Input   plain.Encoded
-	// Origin identifies the parent's step.
+	// Origin identifies the parent's step that has started or joined the child.
 	Origin int64
 	// Unique refuses a run that another step has started.
 	Unique  bool
@@ -46,6 +45,8 @@ const (
 	toSignal  purpose = "signal"
 	toConfirm purpose = "confirm" // asks only for Reused, and at once
 	toSettle  purpose = "settle"  // asks for an empty report once the run has ended, and its work no longer lingers
+	toCancel  purpose = "cancel"  // this and toKill are no calls
+	toKill    purpose = "kill"
 )
 
 type report struct {
@@ -78,9 +79,9 @@ const settlePrefix = "settle/"
 // The parent's side.
 
 func (j *journal) startChild(s freshStep, isNewWork bool) {
-	name, token := j.workName(s.number), j.token(s.step)
+	name := j.workName(s.number)
 	input, _ := encodeInput(s.message) // the replay has checked it
-	m := join{Purpose: toStart, Input: input, Origin: seedFrom(binary.BigEndian.Uint64(token[:])), Unique: j.d.uniqueChildren, Options: s.terms}
+	m := join{Purpose: toStart, Input: input, Origin: j.originOf(s.step), Unique: j.d.uniqueChildren, Options: s.terms}
 	m.Ancestors = slices.Concat(j.Ancestors[max(len(j.Ancestors)+1-maxAncestors, 0):], []int64{j.Seed})
 	m.Detached = s.Policy == detached
 	if !isNewWork {
@@ -99,33 +100,25 @@ func (j *journal) startChild(s freshStep, isNewWork bool) {
 	j.t.CallWith(s.Name, s.Key, message, ringactor.Named(name))
 }
 
-func (j *journal) commandChild(s step, command string) {
-	j.t.Send(s.Name, s.Key, plain.NewType(plain.Name(s.Name, command), nil).Of([]byte("{}"), nil))
-}
-
-// askToSettle calls the child that has sent the turn's message.
-func askToSettle(t *ringactor.Turn) {
-	kind, key := t.Sender()
-	t.CallWith(kind, key, join{Purpose: toSettle}.message(), ringactor.Named(settlePrefix+strings.TrimPrefix(t.Cause(), settlePrefix)))
-}
-
 // The child's side.
 
 func (j *journal) onJoin(m join) (proto.Message, error) {
 	isOwn := m.Origin != 0 && m.Origin == j.Origin
-	switch i := m.intent(); {
-	case !isOwn && j.mustWait(i):
-		return nil, j.postponeJoin(i, m)
+	switch {
+	case m.Purpose == toCancel || m.Purpose == toKill:
+		return nil, j.onCommand(m)
+	case j.joinMustWait(m):
+		return nil, j.postponeJoin(m)
 	case m.Purpose == toSignal:
 		return report{}.message(), j.signalFromParent(m)
 	case m.Purpose == toConfirm:
-		return report{Reused: j.isReusedBySender()}.message(), nil
+		return report{Reused: j.isReusedBy(m.Origin)}.message(), nil
 	case m.Purpose == toSettle:
-		if !j.isSettled() {
+		if j.lingers() || j.Phase.isOpen() && !j.isStrangerTo(m.Origin) {
 			j.Settlers = append(j.Settlers, j.t.Defer())
 		}
 		return report{}.message(), nil
-	case !isOwn && i.replaces():
+	case !isOwn && m.intent().replaces():
 		if err := j.vacate(); err != nil {
 			return nil, err
 		}
@@ -144,7 +137,7 @@ func (j *journal) adopt(m join) proto.Message {
 	reused := exists && !isOwn && (m.Purpose == toStart || j.Origin != 0)
 	var err *Error
 	switch {
-	case !exists && m.Purpose != toStart:
+	case !exists && m.Purpose != toStart, m.Purpose == toRejoin && j.isStrangerTo(m.Origin):
 		err = j.gone()
 	case !exists:
 		err = j.begin(m.Input, m.Origin)
@@ -161,7 +154,7 @@ func (j *journal) adopt(m join) proto.Message {
 	case j.Phase.hasEnded():
 		return j.report(reused)
 	}
-	j.Waiters = append(j.Waiters, waiter{Token: j.t.Defer(), Method: joinName, Parent: senderOf(j.t), Reused: reused})
+	j.Waiters = append(j.Waiters, waiter{Token: j.t.Defer(), Method: joinName, Parent: senderOf(j.t), Origin: m.Origin, Reused: reused})
 	return nil
 }
 

@@ -162,7 +162,7 @@ func Define[In, Out any](name string, f func(w *Run, in In) (Out, error), option
 	}
 	w.begin = ringactor.Handle(d.kind, startName, func(t *ringactor.Turn, run *state, _ In) (nothing, error) {
 		if j := d.open(t, run); j.mustWait(following) {
-			return nothing{}, j.postpone(following)
+			return nothing{}, j.postpone(following, anyStep)
 		}
 		return nothing{}, begin(t, run)
 	})

@@ -42,7 +42,7 @@ func (j *journal) issue(s freshStep) {
 		s.Joins = !isNewWork && j.isUpgraded
 		j.startChild(s, isNewWork)
 	case s.Sort == Called && isNewWork:
-		j.t.CallWith(s.kind, s.Key, s.message, append(slices.Clip(s.options), ringactor.Named(name))...)
+		j.t.CallWith(s.kind, s.Key, j.addressed(s), append(slices.Clip(s.options), ringactor.Named(name))...)
 	case s.Sort == Called:
 		j.awaitAgain(s)
 	case s.Sort == Activity && (isNewWork || s.hasID()):
@@ -131,7 +131,7 @@ func (j *journal) revoke(number int) {
 	case Activity:
 		j.t.CancelRun(j.workName(number))
 	case Child:
-		j.commandChild(s, cancelName)
+		j.commandChild(s, toCancel)
 	}
 }
 

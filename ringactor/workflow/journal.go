@@ -149,6 +149,7 @@ type waiter struct {
 	Token  string
 	Method string
 	Parent string // the kind and the key that have asked, if any
+	Origin int64  // of the parent's step, from feature level 5
 	Reused bool   // see report
 }
 

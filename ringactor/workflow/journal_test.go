@@ -71,6 +71,20 @@ func TestWaitingStartsKeepTheirFormat(t *testing.T) {
 	})
 }
 
+// testdata/commands.json is golden data with what ties a command to a step.
+func TestCommandsToChildrenKeepTheirFormat(t *testing.T) {
+	type stored struct {
+		Waiter waiter
+		Joins  []join
+		Labels []string
+	}
+	expectStoredAs(t, "testdata/commands.json", stored{
+		waiter{Origin: 7},
+		[]join{{Purpose: toCancel, Origin: 7}, {Purpose: toKill, Origin: 7}},
+		[]string{startingChild.label(7), following.label(anyStep)},
+	})
+}
+
 func expectStoredAs[T any](t *testing.T, file string, want T) {
 	t.Helper()
 	golden, err := os.ReadFile(file)

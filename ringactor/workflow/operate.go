@@ -12,11 +12,11 @@ import (
 
 // These are the turns for the commands of callers and operators.
 
-// obeys reports whether a run is open to a command. A workflow can command only a run that it waits for,
+// obeys reports whether a run is open to a command. A step can command only a run that it waits for,
 // because the id of its child may have expired, or belong to a run with another input.
-func (j *journal) obeys() (bool, error) {
-	if sender := senderOf(j.t); sender != "" {
-		return j.Phase.isOpen() && slices.ContainsFunc(j.Waiters, func(w waiter) bool { return w.Parent == sender }), nil
+func (j *journal) obeys(origin int64) (bool, error) {
+	if senderOf(j.t) != "" {
+		return j.Phase.isOpen() && j.isAwaitedBy(origin), nil
 	}
 	if j.Phase == "" {
 		return false, j.notFound()
@@ -24,9 +24,10 @@ func (j *journal) obeys() (bool, error) {
 	return j.Phase.isOpen(), nil
 }
 
-func (j *journal) onCancel() error {
-	j.withdrawChild(ErrCancelled)
-	if obeys, err := j.obeys(); !obeys {
+func (j *journal) onCancel() error { return j.cancelFor(anyStep) }
+
+func (j *journal) cancelFor(origin int64) error {
+	if obeys, err := j.obeys(origin); !obeys {
 		return err
 	}
 	j.cancel()
@@ -45,14 +46,16 @@ func (j *journal) cancel() {
 	j.advance()
 }
 
-func (j *journal) onKill() error {
-	j.withdrawChild(ErrKilled)
+func (j *journal) onKill() error { return j.killFor(anyStep) }
+
+func (j *journal) killFor(origin int64) error {
 	if j.needsUndoing() && senderOf(j.t) == "" {
 		turn.Urge(inner(j.t))
 		j.GivenUp = true
 		j.expireIn(j.d.retention)
+		j.wakePostponed()
 	}
-	if obeys, err := j.obeys(); !obeys {
+	if obeys, err := j.obeys(origin); !obeys {
 		return err
 	}
 	j.load()
@@ -62,7 +65,7 @@ func (j *journal) onKill() error {
 		case s.Sort == Activity:
 			j.revoke(number)
 		case s.Sort == Child:
-			j.commandChild(s, killName)
+			j.commandChild(s, toKill)
 		case s.Sort == Called && j.isUpgraded: // a parent then waits for the call's turn, and not for its answer
 			turn.AwaitAgain(inner(j.t), j.workName(number), ringactor.Timeout(0))
 		}

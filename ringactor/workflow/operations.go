@@ -29,7 +29,7 @@ func addOperation[In, Out any](d *definition, name string, take func(*journal, s
 	ringactor.Handle(d.kind, name, func(t *ringactor.Turn, run *state, _ In) (none Out, _ error) {
 		j := d.open(t, run)
 		if d.signals[name] != nil && j.mustWait(following) {
-			return none, j.postpone(following)
+			return none, j.postpone(following, anyStep)
 		}
 		answer, err := take(j, name, turn.EncodedMessageOf(inner(t)))
 		if err != nil {

@@ -57,7 +57,7 @@ func (j *journal) onOther(message proto.Message) (proto.Message, error) {
 		return nil, nil
 	}
 	if n.report.Lingers || n.cutOff && strings.HasPrefix(n.name, settlePrefix) {
-		askToSettle(t)
+		j.askToSettle()
 	}
 	advances := j.Stage == holding || len(j.Waits) > 0
 	if number, isCurrent := j.stepOf(n.name); isCurrent && number < j.Steps {
@@ -129,7 +129,7 @@ func (j *journal) takeNews(number int, n news) bool {
 		j.putStep(number, s)
 		return true
 	case s.Sort == Child && n.isDropped && j.isUpgraded && s.Policy != detached: // the child goes on
-		askToSettle(j.t)
+		j.askToSettle()
 	case s.Joins && n.report.Refused && a.Error.Reason == lost:
 		a.Error = j.withEarlierCause(number, a.Error)
 	case n.report.Reused:
@@ -174,9 +174,9 @@ func (j *journal) remindChild(number int) {
 	switch s := j.steps[number]; {
 	case s.Sort != Child:
 	case j.Phase == Killed && s.Policy != detached:
-		j.commandChild(s, killName)
+		j.commandChild(s, toKill)
 	case j.hasCancelled(number):
-		j.commandChild(s, cancelName)
+		j.commandChild(s, toCancel)
 	}
 }
 

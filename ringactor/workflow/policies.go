@@ -39,10 +39,10 @@ func (w *Run) confirmStart(child *future) {
 	w.take(step{Sort: Called, Name: startedName, Child: child.step + 1}, what)
 }
 
-// isReusedBySender reports whether the last start by the turn's sender has found the run open already.
-func (j *journal) isReusedBySender() bool {
+// isReusedBy reports whether a step of the turn's sender has found the run open already.
+func (j *journal) isReusedBy(origin int64) bool {
 	for _, w := range slices.Backward(j.Waiters) {
-		if w.Parent == senderOf(j.t) {
+		if w.isStep(senderOf(j.t), origin) {
 			return w.Reused
 		}
 	}

@@ -67,7 +67,7 @@ func (s Signal[T]) SendTo(w *Run, workflow AnyWorkflow, id string, value T) Futu
 }
 
 // SendToChild is [Signal.SendTo] for the future that [Start] has returned, so the child needs no id. If the start
-// was refused because another run has that id, the signal fails too.
+// was refused, or another run has replaced the child, the signal fails.
 func (s Signal[T]) SendToChild(w *Run, child Awaitable, value T) Future[struct{}] {
 	w.act()
 	f := child.future()
@@ -99,7 +99,7 @@ func (s Signal[T]) send(w *Run, to address, child int, value T) Future[struct{}]
 }
 
 func (j *journal) signalFromParent(m join) error {
-	if isChild, _ := j.obeys(); !isChild && j.Phase.isOpen() {
+	if j.Phase.isOpen() && !j.isAwaitedBy(m.Origin) {
 		return newError("not_found", fmt.Sprintf("the run %.100q is not the sender's child", j.id))
 	}
 	return j.takeSignal(m.Signal, m.Input)

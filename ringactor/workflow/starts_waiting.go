@@ -2,6 +2,8 @@ package workflow
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -34,7 +36,26 @@ func (i intent) replaces() bool    { return i == replacing || i == replacingAsCh
 func (i intent) startsChild() bool { return i == startingChild || i == replacingAsChild }
 func (i intent) isJoin() bool      { return i.startsChild() || i == signallingChild || i == askingChild }
 
-func intentOf(m *replies.OpenRequest) intent { return intent(m.GetLabel()) }
+// label is stored with a postponed message. That of a join ends with its origin.
+func (i intent) label(origin int64) string {
+	if origin == anyStep {
+		return string(i)
+	}
+	return string(i) + "@" + strconv.FormatInt(origin, 10)
+}
+
+func intentOf(m *replies.OpenRequest) intent {
+	name, _, _ := strings.Cut(m.GetLabel(), "@")
+	return intent(name)
+}
+
+func originIn(m *replies.OpenRequest) int64 {
+	_, digits, _ := strings.Cut(m.GetLabel(), "@")
+	origin, _ := strconv.ParseInt(digits, 10, 64) // anyStep if there are none
+	return origin
+}
+
+func isStartOfChild(m *replies.OpenRequest) bool { return intentOf(m).startsChild() }
 
 func senderIn(m *replies.OpenRequest) string {
 	return m.GetRequest().GetOtherKind() + "/" + m.GetRequest().GetOtherKey()
@@ -50,6 +71,10 @@ func (j *journal) postponed() []*replies.OpenRequest {
 
 func (j *journal) postponedOfSender() []*replies.OpenRequest {
 	return slices.DeleteFunc(j.postponed(), func(m *replies.OpenRequest) bool { return senderIn(m) != senderOf(j.t) })
+}
+
+func (j *journal) postponedOfStep(origin int64) []*replies.OpenRequest {
+	return slices.DeleteFunc(j.postponedOfSender(), func(m *replies.OpenRequest) bool { return originIn(m) != origin })
 }
 
 // isEnding reports whether the run will read no further message, but can't be replaced yet.
@@ -69,15 +94,28 @@ func (j *journal) mustWait(i intent) bool {
 		return false
 	case i.replaces():
 		return !j.needsUndoing() && (j.isEnding() || len(j.postponed()) > 0)
-	case i.isJoin() && !i.startsChild(): // otherwise it is meant for the present run, which may need it in order to end
-		return slices.ContainsFunc(j.postponedOfSender(), func(m *replies.OpenRequest) bool { return intentOf(m).isJoin() })
 	}
 	return len(j.postponedOfSender()) > 0
 }
 
+// joinMustWait is mustWait for a join. One that starts nothing follows the joins of its step, and the messages of its
+// sender that are about to be taken up.
+func (j *journal) joinMustWait(m join) bool {
+	if m.Purpose == toStart {
+		return m.Origin != j.Origin && j.mustWait(m.intent())
+	}
+	if m.Origin == anyStep || !j.mustWait(m.intent()) {
+		return false
+	}
+	if m.Purpose == toKill { // it must not depend on a replay, so it waits only for its step to join the run again
+		return !j.isAwaitedBy(m.Origin) && len(j.postponedOfStep(m.Origin)) > 0
+	}
+	return len(j.postponedOfStep(m.Origin)) > 0 || j.nextPostponed(j.postponedOfSender()) != nil
+}
+
 // postpone keeps the turn's message for later. The sender of a signal gets its answer now, because the old run may be
 // waiting for that sender.
-func (j *journal) postpone(i intent) error {
+func (j *journal) postpone(i intent, origin int64) error {
 	if !turn.CanPostpone(inner(j.t)) {
 		return j.busy(aboutToEnd)
 	}
@@ -90,9 +128,9 @@ func (j *journal) postpone(i intent) error {
 		return j.refuseAsTooLarge("%d messages with %d bytes wait for the next run with this id, which is the limit: send this one later", len(all), size)
 	}
 	if i.isJoin() {
-		turn.PostponeWithAnswer(inner(j.t), order, string(i))
+		turn.PostponeWithAnswer(inner(j.t), order, i.label(origin))
 	} else {
-		turn.Postpone(inner(j.t), order, string(i))
+		turn.Postpone(inner(j.t), order, i.label(origin))
 	}
 	j.HasPostponed = true
 	if len(all) > 0 && j.Stage == "" { // a turn for each new message, or steady senders would outpace the named reminder
@@ -110,7 +148,7 @@ func (j *journal) postponeCancel() error {
 		return nil
 	}
 	turn.Urge(inner(j.t))
-	return j.postpone(cancelling)
+	return j.postpone(cancelling, anyStep)
 }
 
 // postponeStart makes the checks that would otherwise refuse the start after it has removed the old run.
@@ -121,15 +159,15 @@ func (j *journal) postponeStart(i intent, op *operation, s start) error {
 	case j.d.updates[op.name] != nil:
 		return j.busy(aboutToEnd)
 	}
-	return j.postpone(i)
+	return j.postpone(i, anyStep)
 }
 
 // postponeJoin refuses a parent that would wait for itself.
-func (j *journal) postponeJoin(i intent, m join) error {
-	if i.startsChild() && j.Phase.isOpen() && (slices.Contains(m.Ancestors, j.Seed) || j.isParentOfSender()) {
+func (j *journal) postponeJoin(m join) error {
+	if m.Purpose == toStart && j.Phase.isOpen() && (slices.Contains(m.Ancestors, j.Seed) || j.isParentOfSender()) {
 		return newError(ended, "the function of the run with this id has returned, and the run can't be replaced while it waits for the sender")
 	}
-	return j.postpone(i)
+	return j.postpone(m.intent(), m.Origin)
 }
 
 // isParentOfSender is also true for a child that something else has started, and that therefore has other ancestors.
@@ -142,15 +180,11 @@ func (j *journal) isParentOfSender() bool {
 	})
 }
 
-// withdrawChild refuses the sender's waiting start of a child, and the joins after it. So a parent that is cancelled
+// withdrawChild refuses a step's waiting start of a child, and its other joins. So a parent that is cancelled
 // or killed doesn't depend on the old run.
-func (j *journal) withdrawChild(why *Error) {
-	isWithdrawn := false
-	for _, m := range j.postponedOfSender() {
-		isWithdrawn = isWithdrawn || intentOf(m).startsChild()
-		if isWithdrawn && intentOf(m).isJoin() {
-			j.t.Reject(m.Token(), why)
-		}
+func (j *journal) withdrawChild(origin int64, why *Error) {
+	for _, m := range j.postponedOfStep(origin) {
+		j.t.Reject(m.Token(), why)
 	}
 	j.wakePostponed()
 }
@@ -162,14 +196,20 @@ func (j *journal) wakePostponed() {
 	}
 }
 
-// nextPostponed returns the oldest message that needn't wait any longer, or nil.
+// nextPostponed returns the oldest message that needn't wait any longer, or nil. A join for the present run passes
+// the messages for the next one, because that run may need it in order to end.
 func (j *journal) nextPostponed(all []*replies.OpenRequest) *replies.OpenRequest {
-	isOccupied, waits := j.needsUndoing() || j.isEnding(), map[string]bool{}
+	isOccupied, senderWaits, stepWaits := j.needsUndoing() || j.isEnding(), map[string]bool{}, map[int64]bool{}
 	for _, m := range all {
-		if !waits[senderIn(m)] && (!isOccupied || !intentOf(m).replaces()) {
+		i := intentOf(m)
+		waits := senderWaits[senderIn(m)] || isOccupied && i.replaces()
+		if i.isJoin() && !i.startsChild() {
+			waits = stepWaits[originIn(m)]
+		}
+		if !waits {
 			return m
 		}
-		waits[senderIn(m)] = true
+		senderWaits[senderIn(m)], stepWaits[originIn(m)] = true, true
 	}
 	return nil
 }
