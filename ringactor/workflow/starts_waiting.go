@@ -79,7 +79,7 @@ func (j *journal) postponedOfStep(origin int64) []*replies.OpenRequest {
 
 // isEnding reports whether the run will read no further message, but can't be replaced yet.
 func (j *journal) isEnding() bool {
-	if j.Phase.isOpen() && (j.Stage != "" || j.Consumed == 0) {
+	if j.Phase.isOpen() && (j.Stage != "" || j.Consumed == 0 || j.Seed == 0) { // below feature level 5, neither Stage nor Seed is stored
 		j.load()
 		w := j.d.replay(j)
 		return w.stage != "" && !w.continues
