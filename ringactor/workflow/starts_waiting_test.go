@@ -2,9 +2,12 @@ package workflow_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
@@ -262,4 +265,28 @@ func TestAStartIsPostponedOnlyOnceTheClusterIsUpgraded(t *testing.T) {
 	d.Advance(5 * time.Second)
 	d.expectNote(run, "wait for the next run")
 	d.expectStuck("")
+}
+
+func TestWaitingMessagesBecomeDeadLettersInTheirOrder(t *testing.T) {
+	completed := &protocol.KeyRecord{Key: "a", State: &protocol.Payload{Json: []byte(`{"Phase":"completed"}`)}}
+	for name, removal := range map[string]proto.Message{
+		"delete":    &protocol.DeleteKey{Key: "a"},
+		"at once":   &protocol.ImportKeys{Existing: protocol.ImportKeys_EXISTING_OVERWRITE, Records: []*protocol.KeyRecord{completed}, Check: true, ThenStore: true},
+		"overwrite": &protocol.ImportKeys{Existing: protocol.ImportKeys_EXISTING_OVERWRITE, Records: []*protocol.KeyRecord{completed}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newEndingDesk(t, listener)
+			d.must(d.inTurn(func(t *ringactor.Turn) {
+				d.flow.Using(workflow.ReuseID()).StartFrom(t, "a", 1)
+				d.flow.StartFrom(t, "a", 1)
+				said.SendFrom(t, d.flow, "a", "x")
+				d.flow.CancelFrom(t, "a")
+			}))
+			d.operate("flow", removal)
+			d.Advance(time.Minute)
+			if got := strings.Join(d.Stuck(), ", "); !regexp.MustCompile(`\._Start:.*\.Start:.*\.Said:.*\.Cancel:`).MatchString(got) {
+				t.Errorf("the dead letters are %q", got)
+			}
+		})
+	}
 }

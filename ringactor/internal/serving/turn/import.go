@@ -69,6 +69,9 @@ func (im importer) writeImported(r *Request, e *changes) result {
 		return failure(r.Key, err)
 	}
 	e.byRuntime = true
+	if e.cancelled && im.hasRuns() { // the imported run knows nothing of what waited for the one that it replaces
+		im.deferrals.rejectAll(e, r.Key, nil)
+	}
 	return im.write(r, e)
 }
 

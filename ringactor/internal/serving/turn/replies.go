@@ -86,14 +86,16 @@ func (ds deferrals) encodeReplies(turn *Turn, e *changes) error {
 	return nil
 }
 
-// rejectAll rejects the open requests of a key that is deleted. spared may be nil.
+// rejectAll rejects the open requests of a key that is deleted, the postponed ones in their order. spared may be nil.
 func (ds deferrals) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
 	if spared == nil && replies.Table.Len(cmp.Or(e.tx, ds.tx)) == 0 {
 		return
 	}
 	deleted, size := protocol.NewFailed(partition.CodeRejected, replies.ReasonDeleted, "the key was deleted before it answered"), 0
 	// The body of a loop over an iterator is a closure, which would move the changes of every turn to the heap.
-	for _, open := range slices.Collect(replies.Of(ds.fork(e), key)) {
+	all := slices.Collect(replies.Of(ds.fork(e), key))
+	slices.SortStableFunc(all, func(a, b *replies.OpenRequest) int { return cmp.Compare(a.GetOrder(), b.GetOrder()) })
+	for _, open := range all {
 		if spared != nil && open.GetNonce() == spared.GetNonce() {
 			continue
 		}
