@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
@@ -174,7 +175,17 @@ func (r *relaying) ask(ctx context.Context, node int) (*relay.Answer, *Error) {
 	if failure != nil && failure.Code == CodeUnknownOutcome && !sent.write {
 		failure.Code, failure.Reason, failure.Message = CodeUnavailable, "", "a partition of kind "+r.request.Kind+" has not answered"
 	}
+	if failure != nil && lacksRelay(failure) { // "not found" would say that a run doesn't exist
+		failure.Code, failure.Cause = CodeUnavailable, errUnknownRoute
+		failure.Message = fmt.Sprintf("the node at %s takes no calls from ringactor.Via, so it probably runs an older version: upgrade it", r.bases[node].Host)
+	}
 	return answer, failure
+}
+
+// lacksRelay reports whether the node doesn't know the route. It tells only admins so, and asks others for that role,
+// which these routes never need.
+func lacksRelay(e *Error) bool {
+	return errors.Is(e, errUnknownRoute) || e.Code == CodeForbidden && strings.Contains(e.Message, " needs the role admin")
 }
 
 // note records a failed attempt.
@@ -185,6 +196,8 @@ func (r *relaying) note(failure *Error, began time.Time) {
 		r.unknown, r.since, r.wait = failure, began, waitAtOneNode
 	case r.request.MayChange() && (failure.Code == CodeUnknownOutcome || failure.Code == CodeInternal):
 		r.unknown, r.since = failure, cmp.Or(r.since, began)
+	case r.clearest != nil && r.setbackOf(r.clearest) == silent && (errors.Is(failure, context.Canceled) || errors.Is(failure, context.DeadlineExceeded)):
+		// An attempt that was cut short must not hide a cause such as a wrong certificate.
 	case r.clearest == nil || r.setbackOf(failure) >= r.setbackOf(r.clearest):
 		r.clearest = failure
 	}

@@ -25,7 +25,7 @@ func (u *upgradedRuns) advanceOn(m *member, level uint64) {
 	u.c.t.Helper()
 	const attempts = 5 // the balancer may take the leadership away at any time
 	for range attempts {
-		u.c.until("the node leads the workflow", patience, func(ctx context.Context) error { return u.lead(ctx, m) })
+		u.c.until("the node leads the workflow", patience, func(ctx context.Context) error { return u.c.lead(ctx, m, "saga") })
 		if u.round() == fmt.Sprint("level ", level) {
 			return
 		}
@@ -33,16 +33,16 @@ func (u *upgradedRuns) advanceOn(m *member, level uint64) {
 	u.c.t.Fatalf("no program of level %d has advanced the runs in %d rounds", level, attempts)
 }
 
-func (u *upgradedRuns) lead(ctx context.Context, m *member) error {
-	raft, err := u.c.api.Raft(ctx)
+func (c *appCluster) lead(ctx context.Context, m *member, kind string) error {
+	raft, err := c.api.Raft(ctx)
 	if err != nil {
 		return err
 	}
 	for _, group := range raft.Groups {
-		if !strings.HasPrefix(group, "saga.") {
+		if !strings.HasPrefix(group, kind+".") {
 			continue
 		}
-		if out, err := u.c.try(m, "raft", "transfer", group, "--to", strconv.Itoa(m.id)); err != nil {
+		if out, err := c.try(m, "raft", "transfer", group, "--to", strconv.Itoa(m.id)); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 	}

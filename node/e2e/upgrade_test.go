@@ -55,6 +55,9 @@ func upgradeFrom(t *testing.T, last release) {
 	if last.hasSagas() {
 		runs.advanceOn(c.members[0], last.level)
 	}
+	if last.level < 5 {
+		c.refusesServices()
+	}
 
 	restart := func(m *member, with programs, level uint64) {
 		t.Helper()
@@ -74,8 +77,11 @@ func upgradeFrom(t *testing.T, last release) {
 		c.store(b)
 		batches = append(batches, b)
 		c.has(batches...)
+		if !last.hasSagas() {
+			return
+		}
+		c.servesOnce(m)
 		switch {
-		case !last.hasSagas():
 		case level > last.level:
 			runs.finish()
 		case with == previous:
