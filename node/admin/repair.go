@@ -115,7 +115,8 @@ func (s repairHandlers) newRun(ctx context.Context, w http.ResponseWriter, r *ht
 	case errors.Is(err, repair.ErrRefused):
 		return nil, nil, repairError(err)
 	case err != nil:
-		return nil, nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf("a repair needs the metadata, nothing has changed: %v", err)}
+		return nil, nil, &client.Error{Code: client.CodeUnavailable, Message: fmt.Sprintf(
+			`a repair needs the metadata, nothing has changed: %v; if the majority of its voters is lost for good, see "recover --help"`, err)}
 	}
 	run, err := repair.NewRun(plan, repair.Options{OtherCluster: options.OtherCluster, Empty: options.Empty, Group: options.Group, Node: options.Node})
 	return plan, run, repairError(err)

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -14,10 +16,14 @@ func TestRecoveryFollowsItsHelp(t *testing.T) {
 	c.startAll()
 	c.write(c.members[0], "before")
 	c.reads(c.members[0], "before") // it has the write, which two others may have acknowledged
-	for _, m := range c.members {
-		m.kill()
-	}
 	first, second := c.members[0], c.members[1]
+	second.kill()
+	c.members[2].kill()
+	_, err := stdoutOf(mustProgram(t), "repair", "plan", "--lost", "2,3", "--server", fmt.Sprint("127.0.0.1:", first.admin))
+	if err == nil || !strings.Contains(err.Error(), "recover --help") {
+		t.Errorf("a repair without the metadata's majority: %v", err)
+	}
+	first.kill()
 	must := func(m *member, args ...string) {
 		t.Helper()
 		m.run(append(args, "--config", m.config)...)
