@@ -61,6 +61,10 @@ var stateSorts = []stateSort{
 	{name: "expiry", level: 4, items: 2, write: writeExpiring, check: checkExpiring},
 	{name: "transaction", level: 4, items: 2, write: writeTransaction, check: checkTransaction},
 	{name: "unique", level: 4, items: 2, write: writeUnique, check: checkUnique},
+	{name: "update", level: 5, items: 2, write: openUpdate.write, check: openUpdate.check},
+	{name: "detached", level: 5, items: 2, write: detachedChild.write, check: detachedChild.check},
+	{name: "delayed", level: 5, items: 2, write: delayedRun.write, check: delayedRun.check},
+	{name: "paused-schedule", level: 5, items: 2, write: pausedSchedule.write, check: pausedSchedule.check},
 }
 
 // batch is a set of items of all sorts that a feature level has.

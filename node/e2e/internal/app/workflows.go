@@ -1,6 +1,8 @@
 package main
 
 import (
+	"strings"
+
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
@@ -14,6 +16,10 @@ var (
 	})
 	approval = workflow.DefineSignal[struct{}]("Approve")
 	errand   = workflow.Define("errand", func(w *workflow.Run, _ struct{}) (int64, error) {
+		sort, _, _ := strings.Cut(w.ID(), ".")
+		if run := composed[sort]; run != nil {
+			return run(w)
+		}
 		if _, err := workflow.Call(w, mark, w.ID(), 1).Get(); err != nil {
 			return 0, err
 		}
@@ -21,7 +27,7 @@ var (
 			return 0, err
 		}
 		return workflow.Call(w, mark, w.ID(), 0).Get()
-	}, workflow.Signals(approval), workflow.Retention(never))
+	}, workflow.Signals(approval), workflow.Updates(review), workflow.Queries(reviewing), workflow.Retention(never))
 )
 
 func init() { kinds = append(kinds, sheets.Kind, errand.Kind) }
