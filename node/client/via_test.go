@@ -360,13 +360,13 @@ func (s service) otherVersion(t *testing.T) {
 
 func TestAServiceWaitsForLongerThanTheKindKeepsIDs(t *testing.T) {
 	await.Long(t)
-	s := newService(t, ringactor.RequestIDRetention(9*time.Second))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	s := newService(t, ringactor.RequestIDRetention(24*time.Second)) // a stall of a sixth of it ends the wait
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	run, err := letters.Start(ctx, s.shop, "slow", "at ")
 	must(t, err)
 	pass := s.proxy().ServeHTTP
-	front := serve(t, inTurn(pass, pass, pass, pass, pass, func(w http.ResponseWriter, r *http.Request) { // each wait takes a third of the retention
+	front := serve(t, inTurn(pass, pass, pass, pass, func(w http.ResponseWriter, r *http.Request) { // the waits take 3, 8, 8 and 8 seconds
 		is(t, sign.Send(ctx, run, "last"), nil)
 		pass(w, r)
 	}))
