@@ -200,3 +200,18 @@ func TestScenarioSweepEndsWithoutRequests(t *testing.T) {
 		w.Require("each key is stored once", keys > 100 && left == keys, "there are %d records of %d keys", left, keys)
 	})
 }
+
+// A small partition is ready for its next switch just after it has reported the last one.
+func TestScenarioSplitsInARowPauseBriefly(t *testing.T) {
+	playWorkers(t, []ringactor.KindOption{ringactor.Partitions(1)}, func(ws *workers) {
+		w, kind := ws.w, ws.w.View().Table().Kind(ws.kind.Name)
+		proposeThrough(w, w.Node(1), &metadata.SetKindSplits{Name: kind.Name, Id: kind.Id, MinPartitions: new(uint32(8))})
+		for key := range 200 {
+			began := w.Now()
+			addTo(w, w.Node(1), ws.kind, ws.name(key), 1, 1)
+			w.Require("requests wait briefly", w.Now()-began < 500*time.Millisecond, "one took %v", w.Now()-began)
+		}
+		all := ws.partitions()
+		w.Require("the splits end", len(all) == 8 && !slices.ContainsFunc(all, (*metadata.KindPartition).GetFilling), "the kind has %v", all)
+	})
+}

@@ -58,6 +58,7 @@ type splitTerm struct {
 
 	pausedAt time.Duration // 0 unless requests wait for the end of a split
 	reportAt time.Duration // the earliest time at which the manager is asked again
+	reported uint64        // the group id of the child to which reportAt applies
 
 	restsUntil time.Duration // see servingFor
 }
@@ -169,7 +170,7 @@ func (s *splits) tend(ctx actor.Context) {
 		return
 	}
 	switch now := s.env.Boot; {
-	case c.Phase.Ends() && !s.reporting && now() < s.reportAt:
+	case c.Phase.Ends() && !s.reporting && c.Child == s.reported && now() < s.reportAt:
 		s.wakeIn(ctx, s.reportAt-now())
 	case c.Phase.Ends():
 		if !s.reporting && (c.Phase == split.Cancelling || len(s.inFlight) == 0) { // a seal must be committed
@@ -199,7 +200,7 @@ func (s *splits) reportEnding(ctx actor.Context, c split.Course) {
 		if finished, ok := res.(*split.Finished); ok && finished.Err == nil {
 			pause = finishTimeout
 		}
-		s.reporting, s.reportAt = false, s.env.Boot()+pause
+		s.reporting, s.reported, s.reportAt = false, c.Child, s.env.Boot()+pause
 		s.advance(ctx)
 	})
 }
