@@ -48,7 +48,7 @@ func TestARequestWhileTheFileIsRewritten(t *testing.T) {
 				p, _ := tokens.Authenticate("b-secret")
 				during <- p
 			}()
-			time.Sleep(c.after)
+			<-time.After(c.after) // in virtual time
 			synctest.Wait()
 			rewrite(c.whole)
 			first := <-during
