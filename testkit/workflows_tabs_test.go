@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/node"
@@ -205,7 +206,7 @@ func (c *tabClient) withArchive(ctx context.Context, n *node.Node, lines []int) 
 }
 
 // audit wants each accepted line on the tab, or shown as unread. Those of the clerk precede its cancellation, but
-// may still be on their way to the passing tab.
+// may still be on their way to the passing tab. Others may wait there for its next run, but only while the status says so.
 func (c *tabClient) audit(ctx context.Context, n *node.Node) error {
 	status, err := c.tabs.Run(n, c.id).Status(ctx)
 	if err != nil {
@@ -228,7 +229,7 @@ func (c *tabClient) audit(ctx context.Context, n *node.Node) error {
 	lack := fmt.Sprintf("%v lacks %v, with the status %+v", lines, missing, status)
 	ofClerk, unread := slices.ContainsFunc(missing, func(l tabLine) bool { return l.Route == byClerk }), status.Unread["Add"]
 	if c.id == passingTab {
-		if ofClerk {
+		if ofClerk || slices.ContainsFunc(status.Notes, func(note string) bool { return strings.Contains(note, "wait for the next run") }) {
 			return errors.New(lack)
 		}
 		unread = 0
