@@ -43,8 +43,8 @@ var rules = []rule{
 
 	// The layers of a durable partition.
 	{"~storage/... ~wire/... ~values/...", "ringactor/... !~storage/... !~wire/... !~values/...", "tables, messages and codecs know no sort of record"},
-	{"~sorts/...", "ringactor/... !~storage/... !~wire/... !~sorts/...", "a sort has its records and their rules, and knows no entry and no leader"},
-	{"~replication/...", "ringactor/... !~storage/... !~wire/... !~sorts/... !~replication/...", "a replica applies results, and knows neither turns nor an app's types"},
+	{"~state/...", "ringactor/... !~storage/... !~wire/... !~state/...", "a sort has its records and their rules, and knows no entry and no leader"},
+	{"~replication/...", "ringactor/... !~storage/... !~wire/... !~state/... !~replication/...", "a replica applies results, and knows neither turns nor an app's types"},
 	{"~serving/...", "~placement/... ~fronts/...", "a server knows neither who has placed it nor how callers reach it"},
 
 	// The parts of a workflow.
@@ -53,7 +53,7 @@ var rules = []rule{
 
 	// Pure cores, and seams.
 	{
-		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ~placement/balance ~placement/tracking ~runs/... ~storage/... ~sorts/... ~serving/gate ~serving/views ~serving/limits " +
+		"swimactor/swim ringactor/ring ringactor/placement ringactor/metadata ~placement/balance ~placement/tracking ~runs/... ~storage/... ~state/... ~serving/gate ~serving/views ~serving/limits " +
 			"~replication/entry ~replication/split raftactor/members raftactor/guard raftactor/elections raftactor/readindex",
 		"actors github.com/asynkron/protoactor-go/... go.uber.org/zap/...", "a pure core has no actor, no clock and no log",
 	},
@@ -275,7 +275,7 @@ func TestImportLawCatchesWhatBreaksIt(t *testing.T) {
 			{ImportPath: m + "swimactor/swim", Imports: []string{"fmt"}},
 			{ImportPath: m + "remote", Imports: []string{m + "actors/live"}},
 			{ImportPath: m + "remote/internal/quictransport", Imports: []string{"github.com/quic-go/quic-go"}},
-			{ImportPath: m + "ringactor/internal/sorts/new", Imports: []string{m + "ringactor/internal/storage/store", m + "internal/text/new"}},
+			{ImportPath: m + "ringactor/internal/state/new", Imports: []string{m + "ringactor/internal/storage/store", m + "internal/text/new"}},
 			{ImportPath: m + "internal/text/new", Imports: []string{"strings"}},
 			{ImportPath: m + "node/rivven-node", Imports: []string{m + "node/cli", "github.com/spf13/cobra"}},
 		}, nil},
@@ -294,7 +294,7 @@ func TestImportLawCatchesWhatBreaksIt(t *testing.T) {
 		"kit in product": {[]goPackage{{ImportPath: m + "node", Imports: []string{m + "testkit"}}}, []string{"node imports testkit: the product never carries its test kit"}},
 		"kit and cli":    {[]goPackage{{ImportPath: m + "testkit", Imports: []string{m + "node/cli"}}}, []string{"testkit imports node/cli: "}},
 		"upwards":        {[]goPackage{{ImportPath: m + "internal/text/new", Imports: []string{m + "raftactor/wire"}}}, []string{"internal/text/new imports raftactor/wire: "}},
-		"sort and turn":  {[]goPackage{{ImportPath: m + "ringactor/internal/sorts/new", Imports: []string{m + "ringactor/internal/serving/turn"}}}, []string{"ringactor/internal/sorts/new imports "}},
+		"sort and turn":  {[]goPackage{{ImportPath: m + "ringactor/internal/state/new", Imports: []string{m + "ringactor/internal/serving/turn"}}}, []string{"ringactor/internal/state/new imports "}},
 		"new folder":     {[]goPackage{{ImportPath: m + "common"}}, []string{"common imports anything: the root has no such folder"}},
 		"root":           {[]goPackage{{ImportPath: modulePath, XTestImports: []string{m + "node"}}}, []string{". imports in its tests node: "}},
 	} {

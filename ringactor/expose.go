@@ -18,7 +18,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )

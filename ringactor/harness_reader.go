@@ -10,8 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -42,9 +42,9 @@ func (r harnessReader) Querier(ctx context.Context, q reach.Query) (reach.Querie
 	}), nil
 }
 
-func (r harnessReader) Owner(ctx context.Context, kind, index, value string, _ claims.Edition) (string, error) {
-	address := claims.Address{Kind: kind, KindID: turn.LocalKindID, Index: index, Value: value}
-	owner, err := Request[*claims.Owner](ctx, r.h, Kind{Name: claims.Kind}, address.String(), &claims.Lookup{})
+func (r harnessReader) Owner(ctx context.Context, kind, index, value string, _ unique.Edition) (string, error) {
+	address := unique.Address{Kind: kind, KindID: turn.LocalKindID, Index: index, Value: value}
+	owner, err := Request[*unique.Owner](ctx, r.h, Kind{Name: unique.Kind}, address.String(), &unique.Lookup{})
 	return owner.GetKey(), err
 }
 

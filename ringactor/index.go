@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 )
 
 // Tuple is the values of one entry of an index. Entries are in the order of their first values, then of
@@ -100,7 +100,7 @@ func declareIndex[S any](k Kind, name string, hasFunction bool, options []IndexO
 
 // decodeWith lets a durable kind have indexes. P is a pointer to its state.
 func decodeWith[P any](k *Kind, decode func(state []byte) (P, error)) {
-	k.decoder, k.settings.Uniques = decode, &claims.Uniques{}
+	k.decoder, k.settings.Uniques = decode, &unique.Uniques{}
 	k.settings.Indexes = &indexes.Declared{Decode: func(state []byte) (any, error) { return decode(state) }}
 }
 

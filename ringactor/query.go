@@ -8,7 +8,7 @@ import (
 	"iter"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/manager"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 )
 
 // standInRetention is for how long the request id of a transaction is kept if a stand-in has ended it.
@@ -18,7 +18,7 @@ const standInRetention = 365 * 24 * time.Hour
 // kind's options, and so discards nothing. Unique values need no code of the app, and are served as usual.
 func openStandIn(g partition.Group) manager.Replica {
 	k := valuesKind()
-	if g.Kind != claims.Kind {
+	if g.Kind != unique.Kind {
 		k = Kind{idRetention: standInRetention, settings: settings.Settings{
 			StandIn: true, OutboxLimit: settings.MaxOutboxLimit, EventTime: math.MaxInt64, EventBytes: math.MaxInt,
 		}}

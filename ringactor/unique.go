@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -20,7 +20,7 @@ import (
 type UniqueIndex struct {
 	kind, name string
 	program    *settings.Settings
-	declared   *claims.Unique
+	declared   *unique.Unique
 }
 
 // Unique lets no two keys of a kind of [Define] or [Durable] have the same value, whichever partitions they are in.
@@ -47,7 +47,7 @@ func Unique[S any](k AnyKind, name string, value func(state *S) string, options 
 		}
 	}
 	decode, fits := kind.decoder.(func([]byte) (*S, error))
-	u := &claims.Unique{Name: name, Version: def.Version, Value: func(stored []byte) (string, error) {
+	u := &unique.Unique{Name: name, Version: def.Version, Value: func(stored []byte) (string, error) {
 		state, err := decode(stored)
 		if err != nil {
 			return "", err
@@ -70,18 +70,18 @@ func Unique[S any](k AnyKind, name string, value func(state *S) string, options 
 // in the background. You can delete the option once operators no longer see the index.
 func RemovedUnique(name string) KindOption {
 	return func(k *Kind) {
-		k.settings.Uniques = &claims.Uniques{All: append(slices.Clip(k.settings.Uniques.List()), &claims.Unique{Name: name})}
+		k.settings.Uniques = &unique.Uniques{All: append(slices.Clip(k.settings.Uniques.List()), &unique.Unique{Name: name})}
 	}
 }
 
 // Violated reports whether an error says that a value of the index is taken.
-func (u *UniqueIndex) Violated(err error) bool { return RefusalReason(err) == claims.Reason(u.name) }
+func (u *UniqueIndex) Violated(err error) bool { return RefusalReason(err) == unique.Reason(u.name) }
 
 // Lookup returns the key that has a value, or "" if none has. It sees every change that was answered before it began.
 // While the index is being filled, has duplicates or has another version than this program, it fails with
 // [ErrIndexNotReady] instead of finding none.
 func (u *UniqueIndex) Lookup(ctx context.Context, n Node, value string) (key string, _ error) {
-	if value == "" || len(value) > claims.MaxValue || !utf8.ValidString(value) { // no key can have it
+	if value == "" || len(value) > unique.MaxValue || !utf8.ValidString(value) { // no key can have it
 		return "", nil
 	}
 	key, err := backendOf(n).reader().Owner(ctx, u.kind, u.name, value, u.program.EditionOf(u.declared, 0))
@@ -90,11 +90,11 @@ func (u *UniqueIndex) Lookup(ctx context.Context, n Node, value string) (key str
 
 // valuesKind returns the hidden kind whose keys are unique values.
 func valuesKind() Kind {
-	values := Kind{Name: claims.Kind, Type: metadata.KindDurable, Partitions: 1, autoSplit: true}
+	values := Kind{Name: unique.Kind, Type: metadata.KindDurable, Partitions: 1, autoSplit: true}
 	values.handler = func(_ *Turn, state []byte, message proto.Message) ([]byte, proto.Message, error) {
-		return claims.Handle(state, message)
+		return unique.Handle(state, message)
 	}
-	values.settings.State = typeOf[*claims.Owner]{}
+	values.settings.State = typeOf[*unique.Owner]{}
 	return values
 }
 

@@ -9,11 +9,11 @@ package durable
 import (
 	entry "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	replica "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	holds "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
-	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
-	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	holds "github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
+	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 	protocol "github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -33,7 +33,7 @@ const (
 type Entry = entry.Entry
 type Clock = entry.Clock
 
-// Symbols defined in public import of ringactor/internal/sorts/holds/command.proto.
+// Symbols defined in public import of ringactor/internal/state/holds/command.proto.
 
 type Hold_Step = holds.Hold_Step
 
@@ -47,7 +47,7 @@ var Hold_Step_value = holds.Hold_Step_value
 type Hold = holds.Hold
 type Held = holds.Held
 
-// Symbols defined in public import of ringactor/internal/sorts/keystates/keystates.proto.
+// Symbols defined in public import of ringactor/internal/state/keystates/keystates.proto.
 
 type Key = keystates.Key
 
@@ -59,7 +59,7 @@ type Replies = protocol.Replies
 type Reply = protocol.Reply
 type Redirect = protocol.Redirect
 
-// Symbols defined in public import of ringactor/internal/sorts/reminders/reminders.proto.
+// Symbols defined in public import of ringactor/internal/state/reminders/reminders.proto.
 
 type Reminder = reminders.Reminder
 type ReminderID = reminders.ReminderID
@@ -70,11 +70,11 @@ type SnapshotEnd = replica.SnapshotEnd
 type GetInfo = replica.GetInfo
 type Info = replica.Info
 
-// Symbols defined in public import of ringactor/internal/sorts/requestids/requestids.proto.
+// Symbols defined in public import of ringactor/internal/state/requestids/requestids.proto.
 
 type RequestID = requestids.RequestID
 
-// Symbols defined in public import of ringactor/internal/sorts/sessions/sessions.proto.
+// Symbols defined in public import of ringactor/internal/state/sessions/sessions.proto.
 
 type Answered = sessions.Answered
 type Session = sessions.Session
@@ -84,7 +84,7 @@ var File_ringactor_durable_durable_proto protoreflect.FileDescriptor
 
 const file_ringactor_durable_durable_proto_rawDesc = "" +
 	"\n" +
-	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a0ringactor/internal/replication/entry/entry.proto\x1a,ringactor/internal/sorts/holds/command.proto\x1a2ringactor/internal/sorts/keystates/keystates.proto\x1a/ringactor/internal/wire/protocol/requests.proto\x1a2ringactor/internal/sorts/reminders/reminders.proto\x1a4ringactor/internal/replication/replica/replica.proto\x1a4ringactor/internal/sorts/requestids/requestids.proto\x1a0ringactor/internal/sorts/sessions/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
+	"\x1fringactor/durable/durable.proto\x12\x11rivven.durable.v1\x1a0ringactor/internal/replication/entry/entry.proto\x1a,ringactor/internal/state/holds/command.proto\x1a2ringactor/internal/state/keystates/keystates.proto\x1a/ringactor/internal/wire/protocol/requests.proto\x1a2ringactor/internal/state/reminders/reminders.proto\x1a4ringactor/internal/replication/replica/replica.proto\x1a4ringactor/internal/state/requestids/requestids.proto\x1a0ringactor/internal/state/sessions/sessions.protoB6Z4github.com/hupe1980/rivven-cluster/ringactor/durableP\x00P\x01P\x02P\x03P\x04P\x05P\x06P\ab\x06proto3"
 
 var file_ringactor_durable_durable_proto_goTypes = []any{}
 var file_ringactor_durable_durable_proto_depIdxs = []int32{

@@ -15,8 +15,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -88,7 +88,7 @@ func (c Client) Querier(ctx context.Context, q reach.Query) (reach.Querier, erro
 }
 
 // Owner implements [reach.Reader].
-func (c Client) Owner(ctx context.Context, kind, index, value string, caller claims.Edition) (string, error) {
+func (c Client) Owner(ctx context.Context, kind, index, value string, caller unique.Edition) (string, error) {
 	lookup := &relay.Lookup{Index: index, Value: value, Version: caller.Version, StateVersion: caller.StateVersion}
 	answer, err := c.ask(ctx, "the index "+index, relay.Request{Kind: kind, Lookup: lookup})
 	return answer.Owner, err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/footprint"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"

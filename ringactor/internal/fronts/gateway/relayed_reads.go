@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/web/relay"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -27,7 +27,7 @@ func (k Kind) relayStates(ctx context.Context, r relay.Request) (none relay.Answ
 		}
 		return relay.Answer{Message: relayed(consensus.Pack(page))}, nil
 	case r.Lookup != nil:
-		owner, err := reader.Owner(ctx, k.Name, r.Lookup.Index, r.Lookup.Value, claims.Edition{Version: r.Lookup.Version, StateVersion: r.Lookup.StateVersion})
+		owner, err := reader.Owner(ctx, k.Name, r.Lookup.Index, r.Lookup.Value, unique.Edition{Version: r.Lookup.Version, StateVersion: r.Lookup.StateVersion})
 		return relay.Answer{Owner: owner}, err
 	case r.Query != nil:
 		return k.relayQuery(ctx, r.Query)

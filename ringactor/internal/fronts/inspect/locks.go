@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -89,7 +89,7 @@ func (k Kind) importByKey(ctx context.Context, s *share, rule protocol.ImportKey
 			if faults[i] != nil {
 				failure = errorOf(faults[i])
 			}
-			if strings.HasPrefix(failure.Reason, claims.Reason("")) {
+			if strings.HasPrefix(failure.Reason, unique.Reason("")) {
 				failure.Message = fmt.Sprintf("key %.100q: %s: change or delete that other key first, even if the file replaces it too", rest[i].GetKey(), failure.Message)
 			}
 			if s.failure = cmp.Or(s.failure, failure); failure.Code == partition.CodeUnknownOutcome {

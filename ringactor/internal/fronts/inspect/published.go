@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/inspection"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 )
 
 // Published is a page of the stored events of a key, the newest first.

@@ -9,9 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -54,7 +54,7 @@ func (s *Saved) Deciders(prefix string) (map[string]bool, error) {
 	kinds := map[string]bool{}
 	return kinds, stored.Catch(func() {
 		for lock := range transactions.Locks.Range(s.replica.State().Tx(), prefix, "") {
-			kinds[claims.Kind] = true // a lock doesn't know the unique values of later steps
+			kinds[unique.Kind] = true // a lock doesn't know the unique values of later steps
 			for _, step := range lock.GetHop().GetSteps()[lock.GetHop().GetAt()+1:] {
 				kinds[step.GetKind()] = true
 			}

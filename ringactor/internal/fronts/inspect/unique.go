@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -75,13 +75,13 @@ type Owner struct {
 
 // Owner looks a value up.
 func (k Kind) Owner(ctx context.Context, index, value string) (*Owner, error) {
-	if value == "" || len(value) > claims.MaxValue || !utf8.ValidString(value) {
-		return nil, invalid("the value has %d bytes or is not UTF-8: want 1 to %d bytes of UTF-8", len(value), claims.MaxValue)
+	if value == "" || len(value) > unique.MaxValue || !utf8.ValidString(value) {
+		return nil, invalid("the value has %d bytes or is not UTF-8: want 1 to %d bytes of UTF-8", len(value), unique.MaxValue)
 	}
 	if err := k.checkUnique(ctx, index); err != nil {
 		return nil, err
 	}
-	key, err := k.reach.Owner(ctx, index, value, claims.Edition{})
+	key, err := k.reach.Owner(ctx, index, value, unique.Edition{})
 	return &Owner{key}, err
 }
 
@@ -101,7 +101,7 @@ func (k Kind) Duplicates(ctx context.Context, index, after string, limit uint32)
 		d := &out.Duplicates[i]
 		*d = inspection.UniqueFault{Key: views[i].GetKey(), Value: views[i].GetValue(), Problem: views[i].GetText()}
 		if d.Value != "" {
-			d.Owner, _ = k.reach.Owner(ctx, index, d.Value, claims.Edition{}) // the list is of use without it
+			d.Owner, _ = k.reach.Owner(ctx, index, d.Value, unique.Edition{}) // the list is of use without it
 		}
 		return nil
 	})
@@ -138,7 +138,7 @@ const releasePatience = 3 * time.Second
 
 // checkReleases fails if the hidden kind exists but doesn't answer. Each key that released its value would stay locked.
 func (k Kind) checkReleases(ctx context.Context) error {
-	values, err := k.reach.Other(ctx, claims.Kind)
+	values, err := k.reach.Other(ctx, unique.Kind)
 	if err == nil {
 		values.Patience = releasePatience
 		_, err = values.Uniques(ctx)
@@ -147,7 +147,7 @@ func (k Kind) checkReleases(ctx context.Context) error {
 	}
 	if err != nil {
 		return failf(partition.CodeUnavailable, "the values can't be released, because kind %s doesn't answer. See why with "+
-			`"rivven-node kinds describe %[1]s", and upgrade its nodes if they are older`, claims.Kind)
+			`"rivven-node kinds describe %[1]s", and upgrade its nodes if they are older`, unique.Kind)
 	}
 	return nil
 }
@@ -175,8 +175,8 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 	}
 	scanned, prefix := k.reach, ""
 	if stage == checksValues {
-		prefix = claims.Address{Kind: k.reach.Name, KindID: k.reach.ID, Index: index}.String()
-		if scanned, err = k.reach.Other(ctx, claims.Kind); err != nil {
+		prefix = unique.Address{Kind: k.reach.Name, KindID: k.reach.ID, Index: index}.String()
+		if scanned, err = k.reach.Other(ctx, unique.Kind); err != nil {
 			return nil, err
 		}
 	}
@@ -198,7 +198,7 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 	err = cmp.Or(fanout.Wait(len(page), atOnce, func(i int) (err error) {
 		found[i].Key = page[i].GetKey()
 		if stage == checksValues {
-			found[i] = inspection.UniqueFault{Key: claims.OwnerIn(page[i].GetState()), Value: strings.TrimPrefix(page[i].GetKey(), prefix)}
+			found[i] = inspection.UniqueFault{Key: unique.OwnerIn(page[i].GetState()), Value: strings.TrimPrefix(page[i].GetKey(), prefix)}
 		}
 		return k.checkClaim(ctx, &protocol.CheckClaim{Index: index, Value: found[i].Value, Repair: repair}, &found[i])
 	})...)
@@ -210,8 +210,8 @@ func (k Kind) CheckUnique(ctx context.Context, index string, repair bool, cursor
 // checkClaim gives d a problem if its key has one.
 func (k Kind) checkClaim(ctx context.Context, m *protocol.CheckClaim, d *inspection.UniqueFault) error {
 	answer, err := reach.AskKey[proto.Message](ctx, k.reach, d.Key, &protocol.ForKey{Change: &protocol.ForKey_Check{Check: m}})
-	switch owner, differs := answer.(*claims.Owner); {
-	case protocol.RefusalReason(err) == claims.Reason(m.GetIndex()):
+	switch owner, differs := answer.(*unique.Owner); {
+	case protocol.RefusalReason(err) == unique.Reason(m.GetIndex()):
 		d.Problem = "another key has the same value"
 	case errors.Is(err, partition.ErrInvalid) || errors.Is(err, partition.ErrPanicked):
 		d.Problem = err.Error()

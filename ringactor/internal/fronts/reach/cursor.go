@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"

@@ -17,7 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )

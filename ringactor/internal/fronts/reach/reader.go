@@ -7,7 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -18,7 +18,7 @@ type Reader interface {
 	// Querier returns the way to the partitions of a query.
 	Querier(ctx context.Context, q Query) (Querier, error)
 	// Owner returns the key that has a value in a unique index, as [Kind.Owner] does.
-	Owner(ctx context.Context, kind, index, value string, caller claims.Edition) (string, error)
+	Owner(ctx context.Context, kind, index, value string, caller unique.Edition) (string, error)
 	// NextEvents waits for a page of events. The page is nil if no more can come.
 	NextEvents(ctx context.Context, w Watch) (*watch.Page, error)
 	// CurrentCursor returns the position after all events of a kind.
@@ -55,7 +55,7 @@ func (n nodeReader) Querier(ctx context.Context, q Query) (Querier, error) {
 	return func(read func(Source) error) error { return k.WithProgress(ctx, q, querier(read)) }, err
 }
 
-func (n nodeReader) Owner(ctx context.Context, kind, index, value string, caller claims.Edition) (string, error) {
+func (n nodeReader) Owner(ctx context.Context, kind, index, value string, caller unique.Edition) (string, error) {
 	k, err := Open(ctx, n.system, kind)
 	if err != nil {
 		return "", err

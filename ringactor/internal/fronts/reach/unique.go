@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/live"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -42,8 +42,8 @@ func (k Kind) Uniques(ctx context.Context) ([]*protocol.UniqueList, error) {
 
 // Owner returns the key that has a value in a unique index, or "" if there is none and the index is complete.
 // caller is the edition in the caller's program, or zero if the value is meant as it is stored.
-func (k Kind) Owner(ctx context.Context, index, value string, caller claims.Edition) (string, error) {
-	address := claims.Address{Kind: k.Name, KindID: k.ID, Index: index, Value: value}
+func (k Kind) Owner(ctx context.Context, index, value string, caller unique.Edition) (string, error) {
+	address := unique.Address{Kind: k.Name, KindID: k.ID, Index: index, Value: value}
 	if owner, err := k.ownerAt(ctx, address); owner != "" || err != nil {
 		return owner, err
 	}
@@ -57,8 +57,8 @@ func (k Kind) Owner(ctx context.Context, index, value string, caller claims.Edit
 	return k.ownerAt(ctx, address) // a fill may have ended in between
 }
 
-func (k Kind) ownerAt(ctx context.Context, address claims.Address) (string, error) {
-	owner, err := AskKey[*claims.Owner](ctx, Kind{Name: claims.Kind, system: k.system}, address.String(), &claims.Lookup{})
+func (k Kind) ownerAt(ctx context.Context, address unique.Address) (string, error) {
+	owner, err := AskKey[*unique.Owner](ctx, Kind{Name: unique.Kind, system: k.system}, address.String(), &unique.Lookup{})
 	if errors.Is(err, partition.ErrNotFound) {
 		return "", nil
 	}
@@ -93,7 +93,7 @@ func StateOf(index string, lists []*protocol.UniqueList) UniqueState {
 		count(&s.Retired, u.GetRetired())
 		s.Version, s.Keys, s.Conflicts = max(s.Version, u.GetVersion()), s.Keys+list.GetKeys(), s.Conflicts+uint64(u.GetConflicts())
 		s.StateVersion = max(s.StateVersion, u.GetStateVersion())
-		if u.GetFilled() || claims.Stage(u.GetStage()) == claims.Claimed {
+		if u.GetFilled() || unique.Stage(u.GetStage()) == unique.Claimed {
 			s.Examined += list.GetKeys()
 		} else {
 			s.Examined += min(u.GetExamined(), list.GetKeys())
@@ -103,7 +103,7 @@ func StateOf(index string, lists []*protocol.UniqueList) UniqueState {
 }
 
 // notReady returns why a value that has no owner may still be in use, or nil.
-func (s UniqueState) notReady(caller claims.Edition) error {
+func (s UniqueState) notReady(caller unique.Edition) error {
 	notReady := func(reason, format string, args ...any) error {
 		return &partition.Error{Code: partition.CodeUnavailable, Reason: reason, Message: fmt.Sprintf("the unique index %q ", s.Index) + fmt.Sprintf(format, args...)}
 	}
@@ -112,7 +112,7 @@ func (s UniqueState) notReady(caller claims.Edition) error {
 		return notReady(protocol.ReasonIndexUnknown, "is missing in %d of %d partitions, because their leaders' programs don't have it", s.Partitions-s.Declared+s.Retired, s.Partitions)
 	case s.Filled < s.Partitions:
 		return notReady(protocol.ReasonIndexFilling, "is being filled, and has been through %d of %d keys", s.Examined, s.Keys)
-	case caller.Version != 0 && !(&claims.Declaration{Version: s.Version, StateVersion: s.StateVersion}).Fits(caller):
+	case caller.Version != 0 && !(&unique.Declaration{Version: s.Version, StateVersion: s.StateVersion}).Fits(caller):
 		return notReady(protocol.ReasonIndexUnknown, "has version %d over states of version %d, but this program has %d and %d", s.Version, max(s.StateVersion, 1), caller.Version, caller.StateVersion)
 	case s.Conflicts > 0:
 		return notReady(protocol.ReasonIndexFailing, "has failed, because %d keys that are older than it have the value of another key, or none that it can take", s.Conflicts)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 )
 
 // Apps store cursors, so this one is never changed.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 )
 
 const (

@@ -7,9 +7,9 @@
 package entry
 
 import (
-	epochs "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	events "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
-	messages "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	epochs "github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	events "github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	messages "github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -316,7 +316,7 @@ var File_ringactor_internal_replication_entry_change_proto protoreflect.FileDesc
 
 const file_ringactor_internal_replication_entry_change_proto_rawDesc = "" +
 	"\n" +
-	"1ringactor/internal/replication/entry/change.proto\x12\x11rivven.effects.v1\x1a,ringactor/internal/sorts/epochs/epochs.proto\x1a,ringactor/internal/sorts/events/events.proto\x1a0ringactor/internal/sorts/messages/messages.proto\"\xb1\x03\n" +
+	"1ringactor/internal/replication/entry/change.proto\x12\x11rivven.effects.v1\x1a,ringactor/internal/state/epochs/epochs.proto\x1a,ringactor/internal/state/events/events.proto\x1a0ringactor/internal/state/messages/messages.proto\"\xb1\x03\n" +
 	"\x06Change\x120\n" +
 	"\x05begin\x18\x01 \x01(\v2\x18.rivven.effects.v1.EpochH\x00R\x05begin\x12.\n" +
 	"\x03put\x18\x02 \x01(\v2\x1a.rivven.effects.v1.PendingH\x00R\x03put\x12\x18\n" +

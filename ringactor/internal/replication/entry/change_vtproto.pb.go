@@ -7,9 +7,9 @@ package entry
 import (
 	binary "encoding/binary"
 	fmt "fmt"
-	epochs "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	events "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
-	messages "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	epochs "github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	events "github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	messages "github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	io "io"

@@ -1,10 +1,10 @@
 package entry
 
 import (
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 

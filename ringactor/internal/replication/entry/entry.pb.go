@@ -7,11 +7,11 @@
 package entry
 
 import (
-	items "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
-	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
-	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
-	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	items "github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	keystates "github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	reminders "github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	requestids "github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
+	sessions "github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 	store "github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	keymap "github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -294,7 +294,7 @@ var File_ringactor_internal_replication_entry_entry_proto protoreflect.FileDescr
 
 const file_ringactor_internal_replication_entry_entry_proto_rawDesc = "" +
 	"\n" +
-	"0ringactor/internal/replication/entry/entry.proto\x12\x11rivven.durable.v1\x1a1ringactor/internal/replication/entry/change.proto\x1a*ringactor/internal/sorts/items/items.proto\x1a*ringactor/internal/wire/keymap/share.proto\x1a2ringactor/internal/sorts/keystates/keystates.proto\x1a2ringactor/internal/sorts/reminders/reminders.proto\x1a4ringactor/internal/sorts/requestids/requestids.proto\x1a0ringactor/internal/sorts/sessions/sessions.proto\x1a,ringactor/internal/storage/store/store.proto\"\xfe\x05\n" +
+	"0ringactor/internal/replication/entry/entry.proto\x12\x11rivven.durable.v1\x1a1ringactor/internal/replication/entry/change.proto\x1a*ringactor/internal/state/items/items.proto\x1a*ringactor/internal/wire/keymap/share.proto\x1a2ringactor/internal/state/keystates/keystates.proto\x1a2ringactor/internal/state/reminders/reminders.proto\x1a4ringactor/internal/state/requestids/requestids.proto\x1a0ringactor/internal/state/sessions/sessions.proto\x1a,ringactor/internal/storage/store/store.proto\"\xfe\x05\n" +
 	"\x05Entry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +

@@ -10,12 +10,12 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 )
 
 // ReasonStale is the reason of a refusal: the entry was evaluated on another state, or in another term.

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 )
 
 // StateBytes counts the records of all tables.

@@ -9,8 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
 func TestEffectsShowTheHistoryOfAState(t *testing.T) {

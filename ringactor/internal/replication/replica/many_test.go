@@ -10,7 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
 

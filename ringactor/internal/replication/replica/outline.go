@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )

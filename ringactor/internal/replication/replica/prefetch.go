@@ -5,10 +5,10 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/disk/fetch"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 

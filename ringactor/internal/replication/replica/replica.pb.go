@@ -8,7 +8,7 @@ package replica
 
 import (
 	entry "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	items "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	items "github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	store "github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	keymap "github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -297,7 +297,7 @@ var File_ringactor_internal_replication_replica_replica_proto protoreflect.FileD
 
 const file_ringactor_internal_replication_replica_replica_proto_rawDesc = "" +
 	"\n" +
-	"4ringactor/internal/replication/replica/replica.proto\x12\x11rivven.durable.v1\x1a1ringactor/internal/replication/entry/change.proto\x1a0ringactor/internal/replication/entry/entry.proto\x1a*ringactor/internal/sorts/items/items.proto\x1a*ringactor/internal/wire/keymap/share.proto\x1a,ringactor/internal/storage/store/store.proto\"\xf0\x03\n" +
+	"4ringactor/internal/replication/replica/replica.proto\x12\x11rivven.durable.v1\x1a1ringactor/internal/replication/entry/change.proto\x1a0ringactor/internal/replication/entry/entry.proto\x1a*ringactor/internal/state/items/items.proto\x1a*ringactor/internal/wire/keymap/share.proto\x1a,ringactor/internal/storage/store/store.proto\"\xf0\x03\n" +
 	"\vSnapshotEnd\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x06R\x04last\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12#\n" +

@@ -8,7 +8,7 @@ import (
 	binary "encoding/binary"
 	fmt "fmt"
 	entry "github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	items "github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	items "github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	store "github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	keymap "github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"

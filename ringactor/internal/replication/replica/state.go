@@ -2,7 +2,7 @@ package replica
 
 import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"

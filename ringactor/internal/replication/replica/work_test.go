@@ -13,9 +13,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 

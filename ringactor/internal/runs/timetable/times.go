@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 )
 
 // Times are the times of a cron expression, or the multiples of an interval since the Unix epoch. So they

@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
 // maxHeld bounds the activities that a server takes out of their lanes while it looks for suspects.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 )
 
 // A step of the search for orphans looks at so many records, and is followed by a pause.

@@ -6,7 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 )
 
 // expiredAtOnce is how many calls and activities may wait for their Failure at the same time.

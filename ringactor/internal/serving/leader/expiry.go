@@ -6,10 +6,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 )
 
 // sessionsClosed is how many sessions one entry closes.

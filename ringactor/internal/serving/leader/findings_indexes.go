@@ -5,7 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
@@ -68,8 +68,8 @@ func (f *findings) lockProblem(l lockedKeys) actors.Problem {
 
 func (f *findings) duplicateProblem(tx *store.Tx) actors.Problem {
 	p := actors.Problem{Cause: finding.UniqueDuplicates.Cause}
-	for d := range claims.Declared(tx) {
-		for key := range claims.Conflicts(tx, d.GetIndex(), "") {
+	for d := range unique.Declared(tx) {
+		for key := range unique.Conflicts(tx, d.GetIndex(), "") {
 			if !d.GetRetired() && f.head.Share.Owns(key) {
 				p.Message = fmt.Sprintf("the unique index %q has failed, because keys have the value of another key, or none that it can take", d.GetIndex())
 				p.NextStep = fmt.Sprintf(`see them with "rivven-node indexes duplicates %s %s", and change or delete them`, f.p.Group.Kind, d.GetIndex())
@@ -85,13 +85,13 @@ func (f *findings) missingUniqueProblem(tx *store.Tx) actors.Problem {
 	if f.p.Settings.StandIn {
 		return p
 	}
-	for d := range claims.Declared(tx) {
+	for d := range unique.Declared(tx) {
 		if !d.GetRetired() && f.p.Settings.Uniques.Named(d.GetIndex()) == nil {
 			p.Message = fmt.Sprintf("the leader's program lacks the unique index %q, so it refuses all changes of states", d.GetIndex())
 			p.NextStep = fmt.Sprintf(`deploy a program that has the index, or remove it with "rivven-node indexes drop %s %s"`, f.p.Group.Kind, d.GetIndex())
 			break
 		}
-		if (d.GetStage() == claims.Closed || d.IsClosed() && turn.ProgressOf[turn.FillClaims](&f.p.Jobs).Blocked) && f.env.Now().UnixMilli()-d.GetSinceMs() > longClosed.Milliseconds() {
+		if (d.GetStage() == unique.Closed || d.IsClosed() && turn.ProgressOf[turn.FillClaims](&f.p.Jobs).Blocked) && f.env.Now().UnixMilli()-d.GetSinceMs() > longClosed.Milliseconds() {
 			p.Message = fmt.Sprintf("the unique index %q refuses new values, because other partitions or stored states have another version than the leader's program", d.GetIndex())
 			p.NextStep = `give all nodes the same program, which must be able to read all states; after rolling back a Migrate, ` +
 				`import or delete the keys that "kinds export" shows with the newer "$version"`

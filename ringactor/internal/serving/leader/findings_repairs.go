@@ -7,9 +7,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/internal/status/repairnotes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
@@ -21,11 +21,11 @@ const repairMargin = 24 * time.Hour
 // partition can't tell which ones are torn, because the other one has forgotten them.
 func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
 	p, directory := actors.Problem{Cause: finding.TransactionsTorn.Cause}, f.p.Directory()
-	if f.p.Group.Kind == claims.Kind || transactions.Outcomes.Len(tx) == 0 {
+	if f.p.Group.Kind == unique.Kind || transactions.Outcomes.Len(tx) == 0 {
 		return p
 	}
 	notes := repairnotes.Notes(directory.Config)
-	seen := map[string]bool{claims.Kind: true} // a rebuild mends what that kind has lost
+	seen := map[string]bool{unique.Kind: true} // a rebuild mends what that kind has lost
 	for stream := range messages.Streams.From(tx, "") {
 		other := stream.GetKind()
 		if seen[other] {
@@ -46,8 +46,8 @@ func (f *findings) tornProblem(tx *store.Tx) actors.Problem {
 func (f *findings) staleUniqueProblem(tx *store.Tx) actors.Problem {
 	p, directory, kind := actors.Problem{Cause: finding.UniqueStale.Cause}, f.p.Directory(), f.p.Group.Kind
 	notes := repairnotes.Notes(directory.Config)
-	for d := range claims.Declared(tx) {
-		for _, repaired := range []string{kind, claims.Kind} {
+	for d := range unique.Declared(tx) {
+		for _, repaired := range []string{kind, unique.Kind} {
 			repair := notes.Last(repaired, directory.Kind(repaired).ID)
 			if !d.GetRetired() && notes.NeedsRebuild(repair, kind, d.GetIndex()) && d.GetSinceMs() < repair.At.Add(repairMargin).UnixMilli() {
 				p.Message = fmt.Sprintf("kind %s was repaired or recovered at %s, so the unique index %q may allow duplicates and refuse values that are free",

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
 var (

@@ -3,7 +3,7 @@ package leader
 import (
 	"errors"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 )
 
 var errHoldsChanged = errors.New("a hold has begun or ended")

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 )
 
 // The replica takes the server's state, also if a checkpoint has begun since the entry was proposed.

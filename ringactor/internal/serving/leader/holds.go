@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 )
 
 // proposeHold proposes the hold of a backup between two entries, and passes the group's answer on.

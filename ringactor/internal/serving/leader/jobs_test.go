@@ -11,7 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 

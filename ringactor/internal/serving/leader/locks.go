@@ -8,7 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
 // lockPatience is for how long a request waits here for a locked key. Then it is refused, and waits in its router,

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -34,7 +34,7 @@ func (p *pipeline) ClaimsExamined() uint64 {
 }
 
 // AllHaveReached implements turn.Runner.
-func (p *pipeline) AllHaveReached(d *claims.Declaration) bool { return p.stages.allHaveReached(d) }
+func (p *pipeline) AllHaveReached(d *unique.Declaration) bool { return p.stages.allHaveReached(d) }
 
 // RunsOn implements views.Leader.
 func (p *pipeline) RunsOn(activity uint64) (node uint64, running bool) {

@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/crashes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

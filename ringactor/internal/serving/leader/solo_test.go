@@ -19,7 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	sim "github.com/hupe1980/rivven-cluster/testkit/world"
 )

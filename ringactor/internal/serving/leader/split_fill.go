@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

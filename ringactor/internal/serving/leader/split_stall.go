@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/status/finding"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 )
 
 // A split is stuck if it has no room, has made no progress for splitPatience, or has begun its copy

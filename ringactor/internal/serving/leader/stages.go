@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -22,7 +22,7 @@ type stages struct {
 	*shared
 
 	poll    *stagePoll            // nil unless the partitions are being asked
-	reached []*claims.Declaration // the result of the last poll
+	reached []*unique.Declaration // the result of the last poll
 	pause   time.Duration
 	pollAt  time.Duration // the earliest time of the next one
 }
@@ -31,11 +31,11 @@ type stages struct {
 type stagePoll struct {
 	kind    keymap.Kind
 	left    []uint32              // the partitions that have not answered
-	reached []*claims.Declaration // those whose stage all others have reached
+	reached []*unique.Declaration // those whose stage all others have reached
 }
 
-func (s *stages) allHaveReached(d *claims.Declaration) bool {
-	return slices.ContainsFunc(s.reached, func(other *claims.Declaration) bool { return proto.Equal(d, other) })
+func (s *stages) allHaveReached(d *unique.Declaration) bool {
+	return slices.ContainsFunc(s.reached, func(other *unique.Declaration) bool { return proto.Equal(d, other) })
 }
 
 // tend begins a poll if one is needed. Only a committed stage counts.
@@ -43,7 +43,7 @@ func (s *stages) tend(ctx actor.Context) {
 	if s.poll != nil || s.p.Settings.StandIn || !s.isOpen() {
 		return
 	}
-	waiting := claims.Waiting(s.replica.State().Tx())
+	waiting := unique.Waiting(s.replica.State().Tx())
 	if slices.ContainsFunc(waiting, s.allHaveReached) {
 		return // the job has yet to advance it
 	}
@@ -76,7 +76,7 @@ func (s *stages) continuePoll(ctx actor.Context, p *stagePoll) {
 		s.ask(ctx, actor.NewPID(actors.KindAddressPrefix+s.p.Group.Kind, ""), request, 2*deliveryTimeout, func(res any, _ error) {
 			list, _ := res.(*protocol.UniqueList)
 			p.left = p.left[1:]
-			p.reached = slices.DeleteFunc(p.reached, func(d *claims.Declaration) bool { return !d.IsReachedBy(list) })
+			p.reached = slices.DeleteFunc(p.reached, func(d *unique.Declaration) bool { return !d.IsReachedBy(list) })
 			s.continuePoll(ctx, p)
 		})
 	}

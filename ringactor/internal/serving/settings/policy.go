@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
 // NewPolicy returns what options set for one start of an activity.

@@ -19,9 +19,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/status/schema"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -54,7 +54,7 @@ type Settings struct {
 	EventTime   time.Duration
 	EventBytes  int
 	History     History
-	Uniques     *claims.Uniques
+	Uniques     *unique.Uniques
 	// Indexes is nil unless the kind is durable.
 	Indexes *indexes.Declared
 	// ExpireAfter is how long after its last change a key is deleted, 0 for never.
@@ -282,6 +282,6 @@ func (s *Settings) Retention() events.Retention {
 }
 
 // EditionOf returns the edition of an index in this program. valuesID is the id of the hidden kind.
-func (s *Settings) EditionOf(u *claims.Unique, valuesID uint64) claims.Edition {
-	return claims.Edition{Version: u.Version, StateVersion: s.Indexes.StateVersion(), ValuesID: valuesID}
+func (s *Settings) EditionOf(u *unique.Unique, valuesID uint64) unique.Edition {
+	return unique.Edition{Version: u.Version, StateVersion: s.Indexes.StateVersion(), ValuesID: valuesID}
 }

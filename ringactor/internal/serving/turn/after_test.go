@@ -14,7 +14,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 )
 
 // sameAfter checks that a leader's head is the state that its replicas will have.

@@ -10,10 +10,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -183,8 +183,8 @@ func (ch chain) conclude(key string, origin *transactions.Origin, h *transaction
 		ch.timers.remindAgain(due, failed)
 		ch.Handled = append(ch.Handled, Handled{Request: &Request{Key: key, Message: due.GetMessage(), Delivered: due}, Failed: failed})
 	}
-	if claim := origin.GetClaim(); claim != nil && failed.GetReason() == claims.Reason(claim.GetIndex()) {
-		claims.NoteConflict(ch.tx, claim, "another key has the same value")
+	if claim := origin.GetClaim(); claim != nil && failed.GetReason() == unique.Reason(claim.GetIndex()) {
+		unique.NoteConflict(ch.tx, claim, "another key has the same value")
 	}
 }
 

@@ -3,7 +3,7 @@ package turn
 import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
@@ -25,7 +25,7 @@ func (p *Partition) Gate(tx *store.Tx, share *keymap.Share) gate.Gate {
 
 // hasAppCode is false for the hidden kind of unique values, whose handler is the runtime's own. Operators need
 // it to delete keys while the app is paused.
-func (p *Partition) hasAppCode() bool { return p.Group.Kind != claims.Kind }
+func (p *Partition) hasAppCode() bool { return p.Group.Kind != unique.Kind }
 
 // Gate returns the gate after the changes so far.
 func (b *Batch) Gate() gate.Gate { return b.p.Gate(b.tx, b.base.Share) }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

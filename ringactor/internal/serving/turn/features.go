@@ -9,9 +9,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -39,19 +39,19 @@ func (s *Survey) indexes() indexes.Keeper {
 	}
 }
 
-func (s *Survey) uniques() *claims.Keeper {
+func (s *Survey) uniques() *unique.Keeper {
 	p := s.Partition
-	return &claims.Keeper{
+	return &unique.Keeper{
 		Kind: p.Group.Kind, Uniques: p.Settings.Uniques, StateVersion: p.Settings.Indexes.StateVersion(), Directory: p.Directory(), Tx: s.Tx, Share: s.Share, Level: s.Level,
 	}
 }
 
 // hasUniques reports whether the program or a state has a unique index.
 func (p *Partition) hasUniques(tx *store.Tx) bool {
-	return len(p.Settings.Uniques.List())+claims.Declarations.Len(tx) > 0
+	return len(p.Settings.Uniques.List())+unique.Declarations.Len(tx) > 0
 }
 
-func (b *Batch) uniques() *claims.Keeper {
+func (b *Batch) uniques() *unique.Keeper {
 	k := b.survey().uniques()
 	k.Host, k.TimeMs = host{b}, b.Entry.TimeMs
 	if b.Entry.Clock == nil {
@@ -86,7 +86,7 @@ func (h host) HasLockFrom(timeMs int64) bool {
 	return false
 }
 
-func (h host) Reclaim(key string, edit claims.Edit) {
+func (h host) Reclaim(key string, edit unique.Edit) {
 	if h.Gate().Admits(key, gate.Edit) {
 		h.write(&Request{Key: key}, h.reclaiming(key, edit)) // after a failure, a later pass tries again
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -204,8 +204,8 @@ func (c *carts) enter(b *Batch, entrance string) string {
 		report.Content = &protocol.Report_Progress{Progress: consensus.Pack(one)}
 		return requestIn(b, "k", report, "saved")
 	case "claim":
-		host{b}.Reclaim("k", claims.Edit{Claims: []*claims.Claim{{Key: "k", Index: "text", Conflict: "none"}}})
-		return outcomeIf(claims.Table.Len(b.tx) > 0, "claimed")
+		host{b}.Reclaim("k", unique.Edit{Claims: []*unique.Claim{{Key: "k", Index: "text", Conflict: "none"}}})
+		return outcomeIf(unique.Table.Len(b.tx) > 0, "claimed")
 	case "attempt":
 		return outcomeIf(b.Gate().Admits("k", gate.Attempt), "starts")
 	case "expiry":

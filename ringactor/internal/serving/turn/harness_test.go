@@ -16,9 +16,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )

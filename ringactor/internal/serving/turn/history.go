@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

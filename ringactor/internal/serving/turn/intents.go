@@ -3,9 +3,9 @@ package turn
 import (
 	"bytes"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 )
 
 // intentOf returns what a turn changes, in a form that can be stored and applied later. That stays right while

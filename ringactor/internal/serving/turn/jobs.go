@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
@@ -135,7 +135,7 @@ func (at expireKeys) Step(b *Batch, r *Request) (Progress, Rest) {
 }
 
 // FillClaims gives the keys that are older than a unique index their claims.
-type FillClaims struct{ claims.Fill }
+type FillClaims struct{ unique.Fill }
 
 // Due implements [Progress].
 func (FillClaims) Due(s *Survey) time.Duration {
@@ -148,7 +148,7 @@ func (at FillClaims) Step(b *Batch, r *Request) (Progress, Rest) {
 	step.runsApp = true
 	at.Fill = b.uniques().Fill(at.Fill, step.goesOn)
 	switch {
-	case at.Blocked || b.p.Directory().Kind(claims.Kind).ID == 0:
+	case at.Blocked || b.p.Directory().Kind(unique.Kind).ID == 0:
 		return at, Rest{Pause: blockedPause}
 	case at.Waits:
 		return at, Rest{Pause: claimPause}
@@ -166,14 +166,14 @@ func (at advanceUniques) Step(b *Batch, _ *Request) (Progress, Rest) {
 	return at, Rest{}
 }
 
-func (s *Survey) reached() []*claims.Declaration {
-	return slices.DeleteFunc(claims.Waiting(s.Tx), func(d *claims.Declaration) bool { return !s.Partition.Runner.AllHaveReached(d) })
+func (s *Survey) reached() []*unique.Declaration {
+	return slices.DeleteFunc(unique.Waiting(s.Tx), func(d *unique.Declaration) bool { return !s.Partition.Runner.AllHaveReached(d) })
 }
 
 // retryConflicts lets duplicates claim their values again.
-type retryConflicts struct{ last *claims.Claim }
+type retryConflicts struct{ last *unique.Claim }
 
-func (retryConflicts) Due(s *Survey) time.Duration { return dueIf(claims.HasConflicts(s.Tx)) }
+func (retryConflicts) Due(s *Survey) time.Duration { return dueIf(unique.HasConflicts(s.Tx)) }
 
 func (at retryConflicts) Step(b *Batch, r *Request) (Progress, Rest) {
 	return retryConflicts{b.uniques().RetryConflicts(at.last, b.newStep(r).goesOn)}, Rest{Pause: roundPause}
@@ -183,7 +183,7 @@ func (at retryConflicts) Step(b *Batch, r *Request) (Progress, Rest) {
 type dropOrphans struct{}
 
 func (dropOrphans) Due(s *Survey) time.Duration {
-	return dueIf(s.Partition.Group.Kind == claims.Kind && claims.FirstOrphanedValues(s.Tx, s.Partition.Directory()) != "")
+	return dueIf(s.Partition.Group.Kind == unique.Kind && unique.FirstOrphanedValues(s.Tx, s.Partition.Directory()) != "")
 }
 
 func (at dropOrphans) Step(b *Batch, r *Request) (Progress, Rest) {

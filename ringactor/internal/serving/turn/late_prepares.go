@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 )
 
 // A prepare carries the time that its caller has left. Each wait is measured on the clock of one partition and

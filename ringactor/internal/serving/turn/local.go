@@ -21,11 +21,11 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -169,7 +169,7 @@ func (localRunner) SendsRemoved() bool           { return false }
 func (localRunner) ClaimsExamined() uint64       { return 0 }
 
 // AllHaveReached is true because there is no other partition.
-func (localRunner) AllHaveReached(*claims.Declaration) bool { return true }
+func (localRunner) AllHaveReached(*unique.Declaration) bool { return true }
 
 // BacklogOf leaves out the inbox, because a Local doesn't tell senders of it.
 func (localRunner) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlog {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/limits"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
 // nextToStart returns the first activity of a lane that the sleeping attempts don't hold back, or nil.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
 // An attempt that takes virtual time is a coroutine. While it sleeps the Local goes on with other work, and resumes

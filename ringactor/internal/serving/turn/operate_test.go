@@ -15,9 +15,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )

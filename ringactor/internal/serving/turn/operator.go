@@ -9,12 +9,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/pauses"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -95,7 +95,7 @@ func (op operator) checkClaim(r *Request, m *protocol.CheckClaim) result {
 	if err := op.screenEdit(r.Key, keystates.Get(op.tx, r.Key)); err != nil {
 		return failure(r.Key, err)
 	}
-	var edit claims.Edit
+	var edit unique.Edit
 	if err := op.uniques().Check(&edit, r.Key, m); err != nil {
 		return failure(r.Key, err)
 	}

@@ -3,7 +3,7 @@ package turn
 import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )

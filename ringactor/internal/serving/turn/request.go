@@ -10,9 +10,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/overload"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 )
 
 // CommitSaved returns a state from a backup in which the key of a lock has committed. It is only good for an

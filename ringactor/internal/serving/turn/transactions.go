@@ -7,10 +7,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -207,7 +207,7 @@ func (ch chain) extend(l *leg, turn *Request, e *changes) (err error) {
 		return protocol.TooLarge("the turn changes %d bytes, but one that is part of a transaction or changes a unique value may change %d, and all its keys together %d",
 			size, transactions.MaxIntent, transactions.MaxIntents)
 	}
-	if h.Claims, err = claims.Merge(h.GetClaims(), e.claims.Steps); err != nil {
+	if h.Claims, err = unique.Merge(h.GetClaims(), e.claims.Steps); err != nil {
 		return err
 	}
 	ch.p.prepared.put(turn.Key, e)

@@ -3,8 +3,8 @@ package turn
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 )
 
 // Answer is documented as durable.TurnReply.

@@ -8,16 +8,16 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/events"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/replies"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -60,7 +60,7 @@ type changes struct {
 	open     *replies.OpenRequest    // the request that it defers
 	dead     []*messages.Pending     // the postponed messages that it refuses
 
-	claims     claims.Edit // the unique values that it claims and releases
+	claims     unique.Edit // the unique values that it claims and releases
 	ownRecords int         // how many changes of tx are not derived from the others
 	byRuntime  bool        // no handler has run
 	onlyClaims bool        // the key itself stays as it is
@@ -112,7 +112,7 @@ func (b *Batch) claimValues(r *Request, e *changes) error {
 		return errClaims
 	}
 	for _, claim := range e.claims.Claims {
-		claims.Set(b.fork(e), claim)
+		unique.Set(b.fork(e), claim)
 	}
 	return nil
 }
@@ -222,7 +222,7 @@ func (b *Batch) deleteKey(r *Request) result {
 }
 
 // reclaiming returns the changes of a key that keeps its state, and only claims or releases unique values.
-func (b *Batch) reclaiming(key string, edit claims.Edit) *changes {
+func (b *Batch) reclaiming(key string, edit unique.Edit) *changes {
 	state := keystates.Get(b.tx, key)
 	return &changes{before: state, after: state, claims: edit, byRuntime: true, onlyClaims: true}
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

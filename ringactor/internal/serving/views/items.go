@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

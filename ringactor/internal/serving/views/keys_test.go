@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

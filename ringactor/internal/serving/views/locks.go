@@ -1,9 +1,9 @@
 package views
 
 import (
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/claims"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -47,19 +47,19 @@ func (v *Partition) showLock(lock *transactions.Lock) *protocol.LockView {
 // listUniques also has the indexes of the program that the partition has yet to declare.
 func (v *Partition) listUniques() *protocol.UniqueList {
 	list := &protocol.UniqueList{Keys: uint64(keystates.Table.Len(v.tx()))}
-	for d := range claims.Declared(v.tx()) {
-		u, valuesID := v.Settings.Uniques.Named(d.GetIndex()), v.Directory.Kind(claims.Kind).ID
+	for d := range unique.Declared(v.tx()) {
+		u, valuesID := v.Settings.Uniques.Named(d.GetIndex()), v.Directory.Kind(unique.Kind).ID
 		outdated := d.IsClosed() || u.IsActive() && !d.Fits(v.Settings.EditionOf(u, valuesID)) || valuesID == 0 && d.GetValuesId() != 0
 		view := &protocol.UniqueView{
 			Index: d.GetIndex(), Version: d.GetVersion(), Known: u.IsActive(),
 			StateVersion: d.GetStateVersion(), ValuesId: d.GetValuesId(), Stage: int32(d.GetStage()),
 			Retired: d.GetRetired(), Filled: !outdated && (d.GetFilled() || list.GetKeys() == 0 && !d.GetRetired()), Examined: v.Leader.ClaimsExamined(),
-			Conflicts: uint32(v.countOwned(claims.Conflicts(v.tx(), d.GetIndex(), ""))), //nolint:gosec // bounded
+			Conflicts: uint32(v.countOwned(unique.Conflicts(v.tx(), d.GetIndex(), ""))), //nolint:gosec // bounded
 		}
 		list.Uniques = append(list.Uniques, view)
 	}
 	for _, u := range v.Settings.Uniques.List() {
-		if u.IsActive() && claims.Declarations.Get(v.tx(), u.Name) == nil {
+		if u.IsActive() && unique.Declarations.Get(v.tx(), u.Name) == nil {
 			list.Uniques = append(list.Uniques, &protocol.UniqueView{Index: u.Name, Version: u.Version, Known: true, Filled: list.GetKeys() == 0})
 		}
 	}
@@ -68,12 +68,12 @@ func (v *Partition) listUniques() *protocol.UniqueList {
 
 func (v *Partition) listConflicts(m *protocol.ListConflicts) *protocol.ConflictList {
 	list, size := &protocol.ConflictList{}, 0
-	for key := range claims.Conflicts(v.tx(), m.GetIndex(), m.GetAfter()) {
+	for key := range unique.Conflicts(v.tx(), m.GetIndex(), m.GetAfter()) {
 		if len(list.Conflicts) == pageLimit(m.GetLimit()) || size > shownPageBytes {
 			list.More = true
 			break
 		}
-		if x := claims.Get(v.tx(), key, m.GetIndex()); v.State.Share.Owns(key) {
+		if x := unique.Get(v.tx(), key, m.GetIndex()); v.State.Share.Owns(key) {
 			list.Conflicts = append(list.Conflicts, &protocol.ConflictView{Key: key, Value: x.GetValue(), Text: x.GetConflict()})
 			size += x.SizeVT()
 		}

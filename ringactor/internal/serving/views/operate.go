@@ -6,10 +6,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/epochs"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/history"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )

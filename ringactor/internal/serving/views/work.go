@@ -1,9 +1,9 @@
 package views
 
 import (
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/pauses"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 

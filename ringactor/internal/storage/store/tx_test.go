@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )

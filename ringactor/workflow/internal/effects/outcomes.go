@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/sorts/transactions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow/internal/stored"

@@ -1,0 +1,103 @@
+package turn
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
+)
+
+// newUniqueShelf returns a shelf at entry.LevelWork whose texts are unique. Key a has "Ann".
+func newUniqueShelf(t *testing.T) shelf {
+	values := Partition{Group: partition.Group{Kind: unique.Kind}, Settings: settings.Settings{}.WithDefaults()}
+	values.Handler = func(_ *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+		return unique.Handle(state, m)
+	}
+	l := NewLocal(time.UnixMilli(1000), []Partition{newShelf(t).Partition, values})
+	s := shelf{l, l.kinds[testGroup.Kind], t}
+	s.deployUnique(entry.LevelWork, 1, 1, strings.Clone)
+	s.advance(0)
+	s.offer("a", "Ann")
+	return s
+}
+
+func (s shelf) deployUnique(level, version, stateVersion uint32, value func(string) string) {
+	u := &unique.Unique{Name: "text", Version: version, Value: func(state []byte) (string, error) { return value(textOf(state)), nil }}
+	s.level, s.Settings.Indexes, s.Settings.Uniques = level, &indexes.Declared{Migrated: stateVersion - 1}, &unique.Uniques{All: []*unique.Unique{u}}
+}
+
+// offer returns the text of the failure, if the turn fails before its transaction begins.
+func (s shelf) offer(key, text string) string {
+	defer s.advance(time.Millisecond)
+	return s.Request(testGroup.Kind, key, consensus.Pack(wrapperspb.String(text)), nil).GetFailed().GetMessage()
+}
+
+// refill ends all stages, and compares the values that have an owner then.
+func (s shelf) refill(want ...string) {
+	s.advance(time.Second)
+	var got []string
+	for key := range keystates.From(s.kinds[unique.Kind].state.Tx(), "") {
+		a, _ := unique.ParseAddress(key)
+		got = append(got, a.Value)
+	}
+	if !slices.Equal(got, want) {
+		s.t.Errorf("the values are %q, want %q", got, want)
+	}
+}
+
+func TestAnotherVersionOfAUniqueIndexWaitsForTheUpgrade(t *testing.T) {
+	s := newUniqueShelf(t)
+	before := unique.Declarations.Get(s.state.Tx(), "text")
+	s.deployUnique(entry.LevelWork, 2, 1, strings.ToLower)
+	if got := s.offer("b", "Ann"); !strings.Contains(got, "needs feature level 5") {
+		t.Errorf("a duplicate gets %q", got)
+	}
+	s.refill("Ann")
+	if d := unique.Declarations.Get(s.state.Tx(), "text"); !proto.Equal(d, before) || d.GetStateVersion() != 0 || d.GetValuesId() != 0 {
+		t.Errorf("older nodes get the declaration %v", d)
+	}
+	s.level = entry.LevelPrograms
+	s.refill("ann")
+}
+
+func TestAnOlderUniqueIndexIsCheckedWhileItIsEnforced(t *testing.T) {
+	s := newUniqueShelf(t)
+	s.deployUnique(entry.LevelPrograms, 1, 2, strings.Clone)
+	s.offer("b", "Bob")
+	s.refill("Ann", "Bob")
+
+	s = newUniqueShelf(t)
+	s.deployUnique(entry.LevelPrograms, 1, 2, strings.ToLower)
+	s.refill("ann")
+}
+
+func TestAKeyExpiresWhileItsUniqueIndexIsClosed(t *testing.T) {
+	s := newUniqueShelf(t)
+	s.deployUnique(entry.LevelPrograms, 2, 1, strings.ToLower)
+	s.deploy(time.Minute)
+	alone := s.Runner
+	s.Runner = waitsForOthers{alone}
+	s.tendIndexes()
+	s.advance(time.Hour)
+	if d := unique.Declarations.Get(s.state.Tx(), "text"); !d.IsClosed() || s.keys() != "" {
+		t.Errorf("the keys %q are left under %v", s.keys(), d)
+	}
+	s.Runner = alone
+	s.refill()
+}
+
+// waitsForOthers leads a partition whose siblings never reach its stage.
+type waitsForOthers struct{ Runner }
+
+func (waitsForOthers) AllHaveReached(*unique.Declaration) bool { return false }

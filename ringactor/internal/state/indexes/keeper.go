@@ -1,0 +1,212 @@
+package indexes
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// maxErrorText bounds the text of a function's failure in a record, in bytes.
+const maxErrorText = 512
+
+// App runs the functions of indexes, which are the app's code.
+type App interface {
+	// CallApp runs one, and turns a panic into an error.
+	CallApp(f func() error) error
+	// Screen comes before they run outside of a turn. It returns why they may not run on a key's state, and
+	// whether that is for good because they keep crashing or blocking on it.
+	Screen(key string, state []byte) (forGood bool, why error)
+}
+
+// Host is what a [Keeper] needs of the batch in which it works.
+type Host interface {
+	App
+	// Grow calls write if the node's budget has room, and counts what that adds.
+	Grow(write func())
+}
+
+// Keeper keeps the entries and stamps of one state in line with its keys, and with the leader's program.
+type Keeper struct {
+	// Host may be nil for the methods that only say when work is due.
+	Host Host
+
+	Kind        string
+	Declared    *Declared
+	ExpireAfter time.Duration
+
+	Tx    *store.Tx
+	Share *keymap.Share
+	Level uint32
+	// ClockMs is the time on the clock of relative reminders, which goes on while the cluster is down.
+	ClockMs int64
+
+	// Refreshed counts the keys that were indexed in the background.
+	Refreshed uint64
+
+	decoded *Catalog
+}
+
+// catalog returns the catalog after the changes so far. Whoever changes it stores it in Tx.
+func (k *Keeper) catalog() *Catalog {
+	if k.decoded == nil {
+		k.decoded = CatalogOf(k.Tx)
+	}
+	return k.decoded
+}
+
+// Change is what a turn does to a key, as far as indexes and stamps follow from that.
+type Change struct {
+	Key          string
+	State        []byte // the new one
+	StateChanged bool   // otherwise only its items have changed
+	// Decided says that the change can no longer be refused. If a function fails on it, the key gets a mark.
+	Decided bool
+	// MarksOnly leaves the entries to the background. Unless the change is decided, the functions still check it.
+	MarksOnly bool
+}
+
+// Follow writes the entries and the stamp of a changed key to the fork that has the change.
+func (k *Keeper) Follow(fork *store.Tx, c Change) error {
+	catalog := k.catalog()
+	if c.StateChanged && len(catalog.GetIndexes()) > 0 {
+		var entries []*Entries
+		var err error
+		if !c.Decided || !c.MarksOnly {
+			entries, err = k.entriesOf(c.State)
+		}
+		if err != nil && !c.Decided {
+			return err
+		}
+		if c.MarksOnly {
+			entries = k.marksFor(c.State, nil)
+		}
+		Set(fork, c.Key, entries)
+	}
+	switch stamps := catalog.GetStamps(); {
+	case stamps == nil:
+	case stamps.GetRemoving() || len(c.State) == 0 && len(items.Of(fork, c.Key)) == 0:
+		Stamps.Delete(fork, c.Key)
+	default:
+		Stamps.Put(fork, &Stamp{Key: c.Key, TimeMs: k.ClockMs})
+	}
+	return nil
+}
+
+// Check returns the error with which [Keeper.Follow] would refuse a state.
+func (k *Keeper) Check(state []byte) error {
+	_, err := k.entriesOf(state)
+	return err
+}
+
+// marksFor returns what the indexes have of a state that no function has seen: a mark in each. If why isn't
+// nil, the functions that this program has count as failed.
+func (k *Keeper) marksFor(state []byte, why error) (all []*Entries) {
+	for _, index := range k.catalog().GetIndexes() {
+		if len(state) == 0 || index.GetRemoving() {
+			continue
+		}
+		in := &Entries{Index: index.GetId(), Mark: Stale}
+		if why != nil && k.Declared.Of(index) != nil {
+			markFailed(in, why)
+		}
+		all = append(all, in)
+	}
+	return all
+}
+
+func markFailed(in *Entries, why error) {
+	in.Mark, in.Tuples, in.Error = Failed, nil, protocol.Encodable(protocol.FailedFrom("", why).GetMessage(), maxErrorText)
+}
+
+// entriesOf returns what the indexes have of a state. Those that the program lacks have a mark, and so
+// have those whose function fails. The error is the first of these failures.
+func (k *Keeper) entriesOf(state []byte) (all []*Entries, first error) {
+	declared := k.Declared
+	if len(state) == 0 || len(declared.List()) == 0 {
+		return k.marksFor(state, nil), nil
+	}
+	var value any
+	if err := k.Host.CallApp(func() (err error) { value, err = declared.Decode(state); return err }); err != nil {
+		return k.marksFor(state, err), err
+	}
+	for _, index := range k.catalog().GetIndexes() {
+		if index.GetRemoving() {
+			continue
+		}
+		in := &Entries{Index: index.GetId()}
+		all = append(all, in)
+		def := declared.Of(index)
+		if def == nil {
+			in.Mark = Stale
+			continue
+		}
+		if err := k.Host.CallApp(func() (err error) { in.Tuples, err = tuplesOf(def, value); return err }); err != nil {
+			markFailed(in, err)
+			first = cmp.Or(first, error(&FunctionError{def.Name, err}))
+		}
+	}
+	return all, first
+}
+
+// screenedEntriesOf is entriesOf outside of a turn. A state on which the app's code keeps crashing or
+// blocking counts as failed. It returns marks and false if that code must not run at the moment.
+func (k *Keeper) screenedEntriesOf(key string, state []byte) (_ []*Entries, ran bool) {
+	if len(state) > 0 {
+		forGood, why := k.Host.Screen(key, state)
+		if forGood {
+			return k.marksFor(state, why), true
+		}
+		if why != nil {
+			return k.marksFor(state, nil), false
+		}
+	}
+	entries, _ := k.entriesOf(state)
+	return entries, true
+}
+
+// tuplesOf calls the function of an index, and returns its tuples in their order, each once.
+func tuplesOf(def *Definition, value any) (tuples [][]byte, err error) {
+	def.Tuples(value, func(tuple []any) {
+		encoded, bad := Encode(tuple)
+		switch {
+		case bad != nil:
+			err = protocol.Invalid("%v", bad)
+		case len(encoded) > MaxTuple:
+			err = protocol.TooLarge("the values of an entry have %d bytes, allowed are %d", len(encoded), MaxTuple)
+		case len(encoded) > 0:
+			tuples = append(tuples, encoded)
+		}
+	})
+	slices.SortFunc(tuples, bytes.Compare)
+	tuples = slices.CompactFunc(tuples, bytes.Equal)
+	size := 0
+	for _, tuple := range tuples {
+		size += len(tuple)
+	}
+	if len(tuples) > MaxEntries || size > MaxBytes {
+		err = protocol.TooLarge("the key has %d entries with %d bytes, allowed are %d and %d", len(tuples), size, MaxEntries, MaxBytes)
+	}
+	return tuples, err
+}
+
+// FunctionError is the failure of the function of an index.
+type FunctionError struct {
+	Index string
+	Cause error
+}
+
+func (e *FunctionError) Error() string { return e.named().Error() }
+
+// Unwrap returns the error with the name of the index first, so that it is the one that callers get.
+func (e *FunctionError) Unwrap() []error { return []error{e.named(), e.Cause} }
+
+func (e *FunctionError) named() error {
+	return protocol.Prefixed(fmt.Sprintf("index %q", e.Index), e.Cause)
+}

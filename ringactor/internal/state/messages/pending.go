@@ -1,0 +1,212 @@
+// Package messages has the work that turns of a durable partition leave for after their commit:
+// messages between keys, and activities. Each is a [Pending] record in one of four places.
+//
+// The functions here do what an entry says and decide nothing. The leader decides, so its rules can
+// change without a feature level.
+package messages
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+// The places of pending records.
+const (
+	Outbox      = Place_PLACE_OUTBOX
+	Inbox       = Place_PLACE_INBOX
+	Activities  = Place_PLACE_ACTIVITIES
+	DeadLetters = Place_PLACE_DEAD_LETTERS
+)
+
+// Places has all of them, in their order.
+var Places = [...]Place{Outbox, Inbox, Activities, DeadLetters}
+
+// PlaceReminders is the place of reminders for operators, who see them among the pending records.
+const PlaceReminders = "reminders"
+
+// PlaceNames has what operators call the places, in their order, and then PlaceReminders.
+var PlaceNames = [...]string{"outbox", "inbox", "activities", "dead_letters", PlaceReminders}
+
+// The places of a key's unanswered calls and of the requests that it has deferred.
+const (
+	PlaceCalls    = "calls"
+	PlaceDeferred = "deferred"
+)
+
+// AllPlaceNames has PlaceNames, and then those two.
+var AllPlaceNames = slices.Concat(PlaceNames[:], []string{PlaceCalls, PlaceDeferred})
+
+// IndexOfPlace returns where a name is in AllPlaceNames, or -1.
+func IndexOfPlace(name string) int { return slices.Index(AllPlaceNames, name) }
+
+// Name returns what operators call a valid place.
+func (x Place) Name() string { return PlaceNames[x-Outbox] }
+
+func (x Place) valid() bool { return x >= Outbox && x <= DeadLetters }
+
+const (
+	kind     = 17
+	overhead = 320
+)
+
+// Both tables are ordered by number.
+var (
+	// OutboxTable goes whole to both halves of a split, because a receiver takes the messages of an
+	// epoch only in the order of their numbers. It drops those that it gets twice.
+	OutboxTable = store.Declare(store.Spec[*Pending]{
+		ID:    32,
+		Key:   keyOf,
+		Split: store.Both,
+		Format: &store.Format[*Pending]{
+			Kind: kind, Rank: 7, Family: store.Effects, Overhead: overhead, Tally: tally,
+			Takes: func(it *Pending) bool { return it.GetPlace() == Outbox },
+		},
+	})
+	// KeptTable has the records of the other places.
+	KeptTable = store.Declare(store.Spec[*Pending]{
+		ID:      33,
+		Key:     keyOf,
+		Indexes: []*store.Index[*Pending]{byKey, schedule},
+		Owner:   (*Pending).GetKey,
+		Format:  &store.Format[*Pending]{Kind: kind, Rank: 8, Family: store.Effects, Overhead: overhead, Tally: tally},
+	})
+	byKey = &store.Index[*Pending]{ID: 34, Key: func(it *Pending) (string, bool) {
+		return prefixOfPair(it, it.GetPlace()).Uint(it.GetNumber()).String(), true
+	}}
+)
+
+func keyOf(it *Pending) string { return epochs.KeyOfNumber(it.GetNumber()) }
+
+// prefixOfPair keeps the messages between two keys together.
+func prefixOfPair(it *Pending, place Place) table.Key {
+	return table.Prefix(it.GetKey()).Byte(byte(place)).Text(it.GetOtherKind()).Text(it.GetOtherKey())
+}
+
+// TableOf returns the table that has a record.
+func TableOf(it *Pending) *store.Table[*Pending] {
+	if it.GetPlace() == Outbox {
+		return OutboxTable
+	}
+	return KeptTable
+}
+
+// Put adds a record, or replaces the one with its number.
+func Put(tx *store.Tx, it *Pending) {
+	if it.GetNumber() <= epochs.Last.Get(tx) {
+		Remove(tx, it.GetNumber())
+	}
+	TableOf(it).Put(tx, it)
+}
+
+// Remove removes the record with a number, if there is one.
+func Remove(tx *store.Tx, number uint64) {
+	at := epochs.KeyOfNumber(number)
+	if _, had := OutboxTable.Delete(tx, at); !had {
+		KeptTable.Delete(tx, at)
+	}
+}
+
+// Get returns the record with a number, nil if there is none.
+func Get(tx *store.Tx, number uint64) *Pending {
+	at := epochs.KeyOfNumber(number)
+	if it := OutboxTable.Get(tx, at); it != nil {
+		return it
+	}
+	return KeptTable.Get(tx, at)
+}
+
+// Outgoing iterates over the messages in the outbox with numbers above after.
+func Outgoing(tx *store.Tx, after uint64) iter.Seq[*Pending] {
+	return OutboxTable.Range(tx, "", epochs.KeyOfNumber(after+1))
+}
+
+// Kept iterates over the records outside of the outbox with numbers above after.
+func Kept(tx *store.Tx, after uint64) iter.Seq[*Pending] {
+	return KeptTable.Range(tx, "", epochs.KeyOfNumber(after+1))
+}
+
+// KeptFor iterates over the records of a key outside of the outbox.
+func KeptFor(tx *store.Tx, key string) iter.Seq[*Pending] { return keptWith(tx, table.Prefix(key)) }
+
+func keptWith(tx *store.Tx, prefix table.Key) iter.Seq[*Pending] {
+	rows, index := KeptTable.Rows(tx), byKey.Rows(tx).Range(prefix.String(), "")
+	return func(yield func(*Pending) bool) {
+		index(func(at string, _ []byte) bool {
+			encoded, _ := rows.Get(epochs.KeyOfNumber(epochs.NumberAtEnd(at)))
+			return yield(KeptTable.Decode(encoded))
+		})
+	}
+}
+
+// InInbox iterates over the messages in the inbox between the same two keys as it, the oldest first.
+func InInbox(tx *store.Tx, it *Pending) iter.Seq[*Pending] {
+	return keptWith(tx, prefixOfPair(it, Inbox))
+}
+
+// FirstInInbox returns the oldest message in the inbox between the same two keys as it, or nil.
+func FirstInInbox(tx *store.Tx, it *Pending) *Pending {
+	if UsageOf(tx, Inbox).Count > 0 {
+		for first := range keptWith(tx, prefixOfPair(it, Inbox)) {
+			return first
+		}
+	}
+	return nil
+}
+
+// Valid reports whether a leader could have made the record.
+func (x *Pending) Valid() bool {
+	return x.GetNumber() != 0 && x.GetPlace().valid() && x.GetMessage().GetTypeUrl() != ""
+}
+
+// IsFromKey reports whether a key has sent the message. The result of an activity has no sender.
+func (x *Pending) IsFromKey() bool { return x.GetOtherKind() != "" }
+
+// IsAnswer reports whether a message is known to be the answer to a call.
+func (x *Pending) IsAnswer() bool { return !x.GetCall() && x.GetAwaited()|x.GetCallNumber() != 0 }
+
+// Origin returns the number that the record had first.
+func (x *Pending) Origin() uint64 { return cmp.Or(x.GetFirstNumber(), x.GetNumber()) }
+
+// IsForDeleted reports whether an outgoing message is bound to a kind that had the name before the
+// one with this id.
+func (x *Pending) IsForDeleted(kindID uint64) bool {
+	return x.GetKindId() != 0 && x.GetKindId() < kindID
+}
+
+// Memory estimates the bytes that the record takes in a state.
+func (x *Pending) Memory() int64 { return overhead + records.HeapBytes(x.SizeVT()) }
+
+// Moved returns a copy of a record for another place, without a number and what belongs to the old
+// place.
+func (x *Pending) Moved(to Place) *Pending {
+	return &Pending{
+		Place: to, Key: x.GetKey(), OtherKind: x.GetOtherKind(), OtherKey: x.GetOtherKey(), Message: x.GetMessage(),
+		Call: x.GetCall(), CallNumber: x.GetCallNumber(), SinceMs: x.GetSinceMs(), Trace: x.GetTrace(), Name: x.GetName(), Awaited: x.GetAwaited(),
+		IsHop: x.GetIsHop(), EarlierAttempts: x.GetEarlierAttempts(), EarlierError: x.GetEarlierError(),
+	}
+}
+
+// FailedAttempts returns the number of failures that count towards the limit of an activity.
+func (x *Pending) FailedAttempts() int { return max(int(x.GetFailures())-int(x.GetMisfits()), 0) }
+
+// SetAsideMs is the due time of work that waits for an operator. It is stored. No clock reaches it, so every release
+// leaves such work alone, and it fits a time.Duration.
+const SetAsideMs = 150 * 365 * 24 * 3_600_000
+
+// IsSetAside reports whether a message or an activity waits for an operator to retry or drop it.
+func (x *Pending) IsSetAside() bool { return x.GetDueMs() == SetAsideMs }
+
+// Rescheduled returns a copy of a record that is due at another time.
+func (x *Pending) Rescheduled(dueMs int64) *Pending {
+	it := x.Moved(x.GetPlace())
+	it.Number, it.Id, it.DueMs = x.GetNumber(), x.GetId(), dueMs
+	it.FirstNumber, it.Misfits, it.Layout = x.GetFirstNumber(), x.GetMisfits(), x.GetLayout()
+	it.Failures, it.Error, it.Tenant, it.Policy = x.GetFailures(), x.GetError(), x.GetTenant(), x.GetPolicy()
+	return it
+}

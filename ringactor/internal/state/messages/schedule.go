@@ -1,0 +1,108 @@
+package messages
+
+import (
+	"iter"
+	"strings"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+// InboxLane is the lane of the messages in the inbox that wait for no other. The lane of an activity is
+// the URL of its message's type, so that a type at its limit holds up no other.
+const InboxLane = ""
+
+// RoomLane is the lane of those messages in the inbox that wait for room instead of a time. It sorts
+// before every URL.
+const RoomLane = " "
+
+// heldLane is the lane of those that wait until their key is resumed. It sorts before RoomLane, and they
+// all have the time 0.
+const heldLane = "\x01"
+
+// lockLanes begins the lanes of those that wait for a locked key, which have the time 0. The key follows.
+const lockLanes = "\x02"
+
+// schedule has the records that are to get an attempt, by lane and time.
+var schedule = &store.Index[*Pending]{ID: 35, Key: func(it *Pending) (string, bool) {
+	lane := InboxLane
+	if it.GetPlace() == Activities {
+		lane = it.GetMessage().GetTypeUrl()
+	} else if it.GetPlace() != Inbox || it.GetWaits() {
+		return "", false
+	} else if it.GetNeedsRoom() {
+		lane = RoomLane
+	} else if it.GetHeld() {
+		lane = heldLane
+	} else if it.GetLockedOut() {
+		lane = lockLanes + it.GetKey()
+	}
+	return table.Prefix(lane).Int(it.GetDueMs()).Uint(it.GetNumber()).String(), true
+}}
+
+// Scheduled iterates over the numbers of a lane's records and the times at which they are due, the
+// earliest first.
+func Scheduled(tx *store.Tx, lane string) iter.Seq2[uint64, int64] {
+	return func(yield func(number uint64, dueMs int64) bool) {
+		if schedule.Rows(tx).Len() == 0 {
+			return
+		}
+		prefix := table.Prefix(lane).String()
+		for at := range schedule.Rows(tx).Range(prefix, "") {
+			if !yield(epochs.NumberAtEnd(at), table.Int(at[len(prefix):])) {
+				return
+			}
+		}
+	}
+}
+
+// FirstScheduled returns the record of a lane that is due first, or nil.
+func FirstScheduled(tx *store.Tx, lane string) *Pending {
+	for number := range Scheduled(tx, lane) {
+		return Get(tx, number)
+	}
+	return nil
+}
+
+// Held iterates in order over the numbers above after of the messages that wait until their key is resumed.
+func Held(tx *store.Tx, after uint64) iter.Seq[uint64] {
+	all := schedule.Rows(tx).Range(table.Prefix(heldLane).String(), table.Prefix(heldLane).Int(0).Uint(after+1).String())
+	return func(yield func(uint64) bool) {
+		all(func(at string, _ []byte) bool { return yield(epochs.NumberAtEnd(at)) })
+	}
+}
+
+// FirstLockedOut returns the oldest message that waits until a key is no longer locked, or nil.
+func FirstLockedOut(tx *store.Tx, key string) *Pending {
+	if UsageOf(tx, Inbox).Count > 0 {
+		return FirstScheduled(tx, lockLanes+key)
+	}
+	return nil
+}
+
+// LockedOutKeys iterates over the keys that have such messages.
+func LockedOutKeys(tx *store.Tx) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for lane := range lanesAfter(tx, Inbox, lockLanes) {
+			if key, ok := strings.CutPrefix(lane, lockLanes); !ok || !yield(key) {
+				return
+			}
+		}
+	}
+}
+
+// ActivityLanes iterates over the lanes that have activities.
+func ActivityLanes(tx *store.Tx) iter.Seq[string] { return lanesAfter(tx, Activities, RoomLane) }
+
+// lanesAfter iterates over the lanes after one, unless a place is empty.
+func lanesAfter(tx *store.Tx, place Place, after string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for lane := after; UsageOf(tx, place).Count > 0; {
+			lane = schedule.Rows(tx).NextText(lane + "\x00")
+			if lane == "" || !yield(lane) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package messages
+
+import (
+	"slices"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+)
+
+// Streams has how far the messages between this partition and each other one have got.
+//
+// A receiver keeps only the highest number that it has taken of each epoch. That is enough, because
+// every delivery begins with the oldest message that is not confirmed. A sender keeps what each
+// receiver has confirmed, so that it can tell the receiver if a repair has undone that.
+var Streams = store.DeclareResident(keyOfStream, store.Format[*Stream]{Kind: 18, Rank: 9, Family: store.Effects, Overhead: 192})
+
+func keyOfStream(x *Stream) string {
+	if x.GetKindId() == 0 {
+		return make(table.Key, 0, 32).Uint(x.GetEpoch()).Text("").Uint(0).Uint(0).String()
+	}
+	return keyOfReceiver(x.GetKind(), x.GetPartition(), x.GetModulus())
+}
+
+// keyOfReceiver has the modulus, so the position of a receiver from before its split stays. It still
+// holds for the other half.
+func keyOfReceiver(kind string, partition, modulus uint32) string {
+	return make(table.Key, 0, 64).Uint(0).Text(kind).Uint(uint64(partition)).Uint(uint64(modulus)).String()
+}
+
+// HaveFlowed reports whether the partition has ever sent or received a message that could have taken
+// effect. It never becomes false again, unless all those in the outbox are given up.
+func HaveFlowed(tx *store.Tx) bool { return Streams.Len(tx)+OutboxTable.Len(tx) > 0 }
+
+// Received returns the position of the messages from an epoch of another partition, or nil.
+func Received(tx *store.Tx, epoch uint64) *Stream {
+	return Streams.Get(tx, keyOfStream(&Stream{Epoch: epoch}))
+}
+
+// Confirmed returns the last position that a partition of a kind has confirmed, or nil. A partition
+// inherits the positions of its parent, so what that confirmed before their split counts, too.
+func Confirmed(tx *store.Tx, name string, kind keymap.Kind, partition uint32) (last *Stream) {
+	consider := func(partition, modulus uint32) {
+		x := Streams.Get(tx, keyOfReceiver(name, partition, modulus))
+		if x.GetKindId() == kind.ID && x.GetNumber() > last.GetNumber() {
+			last = x
+		}
+	}
+	consider(partition, 0)
+	for modulus := kind.Divisor(partition); modulus >= max(kind.Partitions, 1); modulus /= 2 {
+		consider(partition%modulus, modulus)
+	}
+	return last
+}
+
+// HasUndone reports whether this partition has taken messages that the sender of a delivery no longer
+// knows of, because it has gone back in time. It only looks at the first delivery of an epoch, and
+// back to the last epoch that it has had from this sender, so it finds each loss once.
+func HasUndone(tx *store.Tx, m *Deliver) bool {
+	if Received(tx, m.GetEpoch().GetId()) != nil {
+		return false
+	}
+	// Splits begin epochs, too, so there may be some that have never sent a message here.
+	e := m.GetEpoch()
+	for _, earlier := range slices.Backward(m.GetHistory()) {
+		if earlier.GetId() == e.GetPrevious() && Received(tx, earlier.GetId()) == nil {
+			e = earlier
+		}
+	}
+	common := Received(tx, e.GetPrevious())
+	if common.GetNumber() > e.GetPreviousLast() {
+		return true
+	}
+	if len(m.GetHistory()) == 0 {
+		return false
+	}
+	// The sender may have lost whole epochs. Their numbers are above those of the common past.
+	floor := common.GetNumber()
+	if common == nil && e.GetPrevious() != 0 {
+		floor = e.GetFloor() // it has so many epochs that it has forgotten the older ones
+	}
+	for x := range Streams.From(tx, "") {
+		known := func(e *epochs.Epoch) bool { return e.GetId() == x.GetEpoch() }
+		if x.GetNumber() > floor && x.hadKeysOf(m) && !slices.ContainsFunc(m.GetHistory(), known) {
+			return true
+		}
+	}
+	return false
+}
+
+// hadKeysOf reports whether a stream was received from the sender of a delivery, or from a partition
+// that the sender was split off later.
+func (x *Stream) hadKeysOf(m *Deliver) bool {
+	return x.GetSenderId() == m.GetKindId() && x.GetKind() == m.GetKind() && x.GetKindId() == 0 &&
+		x.GetModulus() != 0 && x.GetModulus() <= m.GetModulus() && m.GetPartition()%x.GetModulus() == x.GetPartition()
+}
+
+// Taken returns the position after the messages of an epoch up to a number. The stream keeps the
+// sender that it had first, because both halves of a split send the rest of their common epoch.
+func Taken(tx *store.Tx, m *Deliver, epoch, number uint64) *Stream {
+	x := &Stream{Kind: m.GetKind(), Partition: m.GetPartition(), Epoch: epoch, Number: number, Modulus: m.GetModulus(), SenderId: m.GetKindId()}
+	if before := Received(tx, epoch); before.GetModulus() != 0 {
+		x.Partition, x.Modulus, x.SenderId = before.GetPartition(), before.GetModulus(), before.GetSenderId()
+	}
+	return x
+}
+
+// HasModuli reports whether a stream has a modulus, which needs feature level 4.
+func HasModuli(tx *store.Tx) bool {
+	for x := range Streams.From(tx, "") {
+		if x.GetModulus() != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// IgnoreDeadLetterLogging keeps the application's data out of protoactor's log.
+func (*Deliver) IgnoreDeadLetterLogging() {}
+
+// IgnoreDeadLetterLogging keeps a late answer out of protoactor's log.
+func (*Delivered) IgnoreDeadLetterLogging() {}

@@ -1,0 +1,90 @@
+// Package requestids remembers the answers to requests that their callers have given an id. Unlike a
+// session, an id outlives the caller's process, and is forgotten after a time.
+package requestids
+
+import (
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+// These are rules of applying an entry, so all replicas must have the same.
+const (
+	// Retention is for how long after RequestID.TimeMs an id is remembered.
+	Retention = 10 * time.Minute
+	// MaxWithoutClock is the number of ids of a partition below feature level 3. Entries forget the
+	// oldest ones above it, so a leader refuses further ids.
+	MaxWithoutClock = 100_000
+	// ForgottenPerEntry bounds the work of one entry. It is more than an entry adds on average, so the
+	// ids that are too old become fewer.
+	ForgottenPerEntry = 1024
+)
+
+var (
+	// Table has the ids by key.
+	Table = store.Declare(store.Spec[*RequestID]{
+		ID:      5,
+		Key:     func(r *RequestID) string { return keyOf(r.GetKey(), r.GetId()) },
+		Indexes: []*store.Index[*RequestID]{byTime},
+		OwnerAt: table.Text,
+		Reads: func(key string, id []byte) (string, bool) {
+			if len(id) == 0 {
+				return "", false
+			}
+			return keyOf(key, id), true
+		},
+		Format: &store.Format[*RequestID]{Kind: 4, Rank: 5, Family: store.Keys, Overhead: 224},
+	})
+	byTime = &store.Index[*RequestID]{ID: 6, Key: func(r *RequestID) (string, bool) {
+		return table.AtTime(r.GetTimeMs(), keyOf(r.GetKey(), r.GetId())), true
+	}}
+)
+
+func keyOf(key string, id []byte) string { return table.Prefix(key).With(string(id)) }
+
+// Get returns what is remembered of a request with an id, nil if nothing is.
+func Get(tx *store.Tx, key string, id []byte) *RequestID { return Table.Get(tx, keyOf(key, id)) }
+
+// Forget removes an id, whatever its age.
+func Forget(tx *store.Tx, key string, id []byte) { Table.Delete(tx, keyOf(key, id)) }
+
+// ByTime iterates over the times of the ids and their positions in Table, the oldest first.
+func ByTime(tx *store.Tx) iter.Seq2[int64, string] { return byTime.Rows(tx).Times("") }
+
+// Expire forgets a bounded number of the ids that are too old, or too many for a partition without a
+// clock. Every entry ends with it.
+func Expire(tx *store.Tx, nowMs int64, hasClock bool) {
+	var expired []string
+	for timeMs, at := range ByTime(tx) {
+		tooMany := !hasClock && Table.Len(tx)-len(expired) > MaxWithoutClock
+		if timeMs >= nowMs-Retention.Milliseconds() && !tooMany || len(expired) == ForgottenPerEntry {
+			break
+		}
+		expired = append(expired, at)
+	}
+	for _, at := range expired {
+		Table.Delete(tx, at)
+	}
+}
+
+// WithAnswer completes an id of an entry that only refers to the answer in a session.
+func WithAnswer(tx *store.Tx, r *RequestID) *RequestID {
+	if r.GetAnsweredTo() == 0 {
+		return r
+	}
+	reply := sessions.AnswerTo(tx, r.GetAnsweredTo(), r.GetReply().GetNumber())
+	return &RequestID{Key: r.Key, Id: r.Id, TimeMs: r.TimeMs, MessageType: r.MessageType, Input: r.Input, Reply: reply}
+}
+
+// TypeOf returns RequestID.MessageType for a request's message.
+func TypeOf(message *anypb.Any) uint64 {
+	url := message.GetTypeUrl()
+	return xxhash.Sum64String(url[strings.LastIndexByte(url, '/')+1:])
+}

@@ -1,0 +1,74 @@
+package transactions
+
+import (
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+const (
+	// MaxLocks is the number of keys that may be locked in one partition.
+	MaxLocks = 10_000
+	// MaxOutcomes is the number of decisions that a partition remembers.
+	MaxOutcomes = 50_000
+)
+
+var (
+	// Locks has the locks by key.
+	Locks = store.Declare(store.Spec[*Lock]{ID: 150, Key: (*Lock).GetKey, OwnerAt: func(key string) string { return key }})
+
+	// Outcomes has the last decisions that the partition has sent to others, the oldest first. They only matter after
+	// a repair, when a key has lost one.
+	Outcomes = store.Declare(store.Spec[*Outcome]{ID: 151, Key: func(x *Outcome) string { return string(x.GetId()) }, Split: store.Both})
+)
+
+// IsLocked reports whether a key has a lock.
+func IsLocked(tx *store.Tx, key string) bool {
+	if Locks.Len(tx) == 0 {
+		return false
+	}
+	_, locked := Locks.Rows(tx).Get(key)
+	return locked
+}
+
+// LockOf returns the lock of a key, or nil.
+func LockOf(tx *store.Tx, key string) *Lock {
+	if Locks.Len(tx) == 0 {
+		return nil
+	}
+	return Locks.Get(tx, key)
+}
+
+// LocksAfter iterates over the locks of the keys after a key.
+func LocksAfter(tx *store.Tx, key string) iter.Seq[*Lock] { return Locks.Range(tx, "", key+"\x00") }
+
+// DecodeIntent returns what the key's turn changes if the transaction commits.
+func (x *Lock) DecodeIntent() *Intent { return records.Decode(x.GetIntent(), &Intent{}) }
+
+// OutcomeOf returns the decision of a transaction, nil if the partition doesn't remember one.
+func OutcomeOf(tx *store.Tx, id []byte) *Outcome { return Outcomes.Get(tx, string(id)) }
+
+// Remember stores a decision, and forgets the oldest one if there are more than limit.
+func Remember(tx *store.Tx, x *Outcome, limit int) {
+	Outcomes.Put(tx, x)
+	if Outcomes.Len(tx) > limit {
+		oldest, _, _ := Outcomes.Rows(tx).From("")
+		Outcomes.Delete(tx, oldest)
+	}
+}
+
+// RememberFirst is for a decision that has reached the first key. Nobody asks that key for it, so the partition
+// only stores it if it has no other, for [MayPredate]. A turn that merely changes unique values doesn't count.
+func RememberFirst(tx *store.Tx, h *Hop) {
+	if Outcomes.Len(tx) == 0 && h.GetPhase() == Commit && len(h.GetSteps()) > 1 && h.Steps[1].GetKind() != unique.Kind {
+		Outcomes.Put(tx, &Outcome{Id: h.GetId(), Committed: true})
+	}
+}
+
+// MayPredate reports whether the partition may have taken part in a transaction that began before a Unix time.
+func MayPredate(tx *store.Tx, timeMs int64) bool {
+	oldest, _, found := Outcomes.Rows(tx).From("")
+	return found && (oldest < string(NewID(timeMs, 0)) || Outcomes.Len(tx) >= MaxOutcomes)
+}

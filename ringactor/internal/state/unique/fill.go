@@ -1,0 +1,243 @@
+package unique
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// atOnce is the number of locked keys at which a partition begins no further transaction of its own.
+const atOnce = 256
+
+// Fill is how far a leader has got in giving the keys that are older than a unique index their claims.
+//
+// Each claim is a transaction, which may fail. So a pass over the keys is followed by another one, from the first key
+// that was not in order, until one finds nothing to do. Turns keep the keys before that in order. Nothing of this is
+// stored: a new leader begins again, and quickly gets past the keys that are done.
+type Fill struct {
+	of    []*Declaration // those that are being filled
+	after string         // the last key of this pass
+	// again says that another pass is needed, after the key inOrder.
+	again   bool
+	inOrder string
+
+	// Examined counts the keys of the first pass.
+	Examined uint64
+	repeats  bool
+	// Waits says that the next step should follow after a pause.
+	Waits bool
+	// Blocked says that the next key has a state that only another program can read.
+	Blocked bool
+}
+
+// NeedsFill reports whether [Keeper.Fill] has anything to do.
+func (k *Keeper) NeedsFill() bool {
+	for _, u := range k.Uniques.List() {
+		if k.nextDeclaration(u) != nil {
+			return true
+		}
+	}
+	return len(k.unfilled()) > 0
+}
+
+// unfilled returns the indexes that need a pass over the keys, without those whose values the program can't compute.
+func (k *Keeper) unfilled() (all []*Declaration) {
+	if Declarations.Len(k.Tx) == 0 {
+		return nil
+	}
+	for d := range Declared(k.Tx) {
+		u, needsPass := k.Uniques.Named(d.GetIndex()), !d.GetFilled() && !d.Waits() || d.GetStage() == Checking
+		if needsPass && (d.GetRetired() || u.IsActive() && d.Fits(k.editionOf(u))) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// Advance ends the present stage of those declarations that have not changed since.
+func (k *Keeper) Advance(all []*Declaration) {
+	for _, d := range all {
+		switch {
+		case !proto.Equal(d, Declarations.Get(k.Tx, d.GetIndex())):
+		case d.GetRetired():
+			Declarations.Delete(k.Tx, d.GetIndex())
+		default:
+			Declarations.Put(k.Tx, d.Advanced())
+		}
+	}
+}
+
+// Fill does the next step of a fill, and returns where to go on. It asks goesOn before each key.
+func (k *Keeper) Fill(at Fill, goesOn func() bool) Fill {
+	of := k.unfilled()
+	if !slices.EqualFunc(of, at.of, func(x, y *Declaration) bool { return proto.Equal(x, y) }) {
+		at = Fill{of: of}
+	}
+	at.Waits, at.Blocked = true, false
+	if len(of) == 0 || at.after == "" && k.hasLockBefore(of) {
+		return at
+	}
+	if i := slices.IndexFunc(of, func(d *Declaration) bool { return d.GetStage() == Closing }); i >= 0 {
+		k.Advance(of[i : i+1])
+		return Fill{}
+	}
+	for key := range keystates.Table.Rows(k.Tx).Range("", at.after+"\x00") {
+		if crowded := k.Host.LockedKeys() >= atOnce; crowded || !goesOn() {
+			at.Waits = crowded
+			return at
+		}
+		inOrder, blocked := k.fillKey(key, of)
+		if blocked {
+			at.Blocked = true
+			return at
+		}
+		if !inOrder && !at.again {
+			at.again, at.inOrder = true, at.after
+		}
+		at.after = key
+		if !at.repeats {
+			at.Examined++
+		}
+	}
+	if at.again {
+		return Fill{of: of, after: at.inOrder, Examined: at.Examined, repeats: true, Waits: true}
+	}
+	k.Advance(of)
+	return Fill{}
+}
+
+// hasLockBefore reports whether a key has an intent that may not know of the declarations yet.
+func (k *Keeper) hasLockBefore(all []*Declaration) bool {
+	newest := slices.MaxFunc(all, func(x, y *Declaration) int { return cmp.Compare(x.GetSinceMs(), y.GetSinceMs()) })
+	return k.Host.HasLockFrom(newest.GetSinceMs())
+}
+
+// fillKey reports whether a key has its claims. Otherwise it begins a transaction for the first that is wrong.
+// A key whose state has another program's version blocks the fill, because any value could be the one that it has.
+func (k *Keeper) fillKey(key string, all []*Declaration) (inOrder, blocked bool) {
+	if !k.Share.Owns(key) {
+		return true, false
+	}
+	state := keystates.Get(k.Tx, key)
+	forGood, setAside := k.Host.Screen(key, state)
+	if setAside != nil && !forGood {
+		return false, false
+	}
+	for _, d := range all {
+		have := Get(k.Tx, key, d.GetIndex())
+		var value string
+		var err error
+		if setAside == nil || d.GetRetired() {
+			value, err = k.valueIn(d, state)
+		} else {
+			err = setAside
+		}
+		if errors.Is(err, partition.ErrUnavailable) {
+			return false, true
+		}
+		want := &Claim{Key: key, Index: d.GetIndex(), Value: value}
+		if err != nil {
+			want.Conflict = protocol.Encodable(protocol.FailedFrom(key, err).GetMessage(), maxErrorText)
+		}
+		if !k.fillClaim(d, have, want) {
+			return false, false
+		}
+	}
+	return true, false
+}
+
+// fillClaim reports whether a key's claim is as the stage of its index needs it. Otherwise it begins to correct it.
+func (k *Keeper) fillClaim(d *Declaration, have, want *Claim) (inOrder bool) {
+	none := &Claim{Key: want.GetKey(), Index: want.GetIndex()}
+	switch {
+	case d.GetLost() && have.Owned() != "":
+		k.reclaim(nil, none) // there is nothing to release
+	case want.GetValue() == have.GetValue() && (want.GetValue() != "" || want.GetConflict() == have.GetConflict()):
+		return true
+	case d.GetStage() == Checking:
+		closing := proto.CloneOf(d)
+		closing.Stage, closing.Filled, closing.SinceMs = Closing, false, k.TimeMs
+		Declarations.Put(k.Tx, closing)
+	case have.Owned() != "": // the old value goes first and alone, because a violation would undo its release
+		k.reclaim(have, none)
+	case d.GetStage() == Releasing:
+		return true
+	default:
+		k.reclaim(have, want)
+	}
+	return false
+}
+
+// reclaim changes the claim of a key whose state stays as it is. If that can't be done now, a later pass does it.
+func (k *Keeper) reclaim(have, want *Claim) {
+	var e Edit
+	if want.Owned() != "" {
+		e.Filled = want
+	}
+	if err := k.change(&e, have, want); err == nil {
+		k.Host.Reclaim(want.GetKey(), e)
+	}
+}
+
+// RetryConflicts lets the next keys with a conflict claim their values again, because the owners may have given them up.
+// It goes on after the claim that it has returned last time, which is nil at the end.
+func (k *Keeper) RetryConflicts(last *Claim, goesOn func() bool) *Claim {
+	for d := range Declarations.Range(k.Tx, "", last.GetIndex()) {
+		after := ""
+		if d.GetIndex() == last.GetIndex() {
+			after = last.GetKey()
+		}
+		for key := range Conflicts(k.Tx, d.GetIndex(), after) {
+			if k.Host.LockedKeys() >= atOnce || !goesOn() {
+				return last
+			}
+			last = Get(k.Tx, key, d.GetIndex())
+			if d.GetFilled() && !k.isClosed(d) && last.GetValue() != "" && k.Share.Owns(key) {
+				k.reclaim(last, &Claim{Key: key, Index: d.GetIndex(), Value: last.GetValue()})
+			}
+		}
+	}
+	return nil
+}
+
+// FirstOrphanedValues returns the prefix of the first values in a partition of the hidden kind whose owners' kind is
+// deleted, or "". It looks at one key for each kind.
+func FirstOrphanedValues(tx *store.Tx, directory keymap.Directory) string {
+	for from := ""; ; {
+		key, _, ok := keystates.Table.Rows(tx).From(from)
+		if !ok {
+			return ""
+		}
+		a, valid := ParseAddress(key)
+		if !valid {
+			from = key + "\x00"
+			continue
+		}
+		if current := directory.Kind(a.Kind).ID; current > a.KindID || current == 0 && directory.Absent(a.Kind, a.KindID) {
+			return a.OfKind()
+		}
+		from = a.OfKind() + "\xff"
+	}
+}
+
+// DropOrphans removes the next values that [FirstOrphanedValues] finds. It asks goesOn before each of them.
+func (k *Keeper) DropOrphans(goesOn func() bool) {
+	prefix := FirstOrphanedValues(k.Tx, k.Directory)
+	if prefix == "" {
+		return
+	}
+	for key := range keystates.Table.Rows(k.Tx).Range(prefix, "") {
+		if !goesOn() {
+			return
+		}
+		k.Host.DropValue(key)
+	}
+}

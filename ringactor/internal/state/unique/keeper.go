@@ -1,0 +1,261 @@
+package unique
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// The feature levels from which there are unique values, and from which an index can change its edition.
+const (
+	levelValues   = 4
+	levelEditions = 5
+)
+
+// maxErrorText bounds the text of a conflict, in bytes.
+const maxErrorText = 2 << 10
+
+// Host is what a [Keeper] needs of the batch in which it works.
+type Host interface {
+	indexes.App
+	// LockedKeys returns how many keys of the partition are locked.
+	LockedKeys() int
+	// HasLockFrom reports whether a key has been locked since a Unix time, or for longer.
+	HasLockFrom(timeMs int64) bool
+	// Reclaim changes the claims of a key whose state stays as it is, unless that can't be done now.
+	Reclaim(key string, e Edit)
+	// DropValue deletes a key of the hidden kind, unless that can't be done now.
+	DropValue(key string)
+}
+
+// Keeper keeps the claims of one state in line with its keys, and with the leader's program.
+type Keeper struct {
+	// Host may be nil for [Keeper.NeedsFill].
+	Host Host
+
+	Kind         string
+	Uniques      *Uniques
+	StateVersion uint32
+	Directory    keymap.Directory
+
+	Tx     *store.Tx
+	Share  *keymap.Share
+	Level  uint32
+	TimeMs int64 // Unix time
+}
+
+// Edit is what a turn has to add to its changes for the sake of unique values.
+type Edit struct {
+	// Claims are to be given to [Set].
+	Claims []*Claim
+	// Steps are the changes of the values, which make the turn a transaction.
+	Steps []*Change
+	// Filled is set if the key claims a value that its state already has. A violation then becomes a conflict.
+	Filled *Claim
+}
+
+// Declare brings the partition's declarations in line with the program, before the first turn of a batch.
+// A declaration that the program doesn't mention stays, so that nobody changes its values unnoticed.
+func (k *Keeper) Declare() {
+	for _, u := range k.Uniques.List() {
+		if next := k.nextDeclaration(u); next != nil {
+			next.SinceMs = k.TimeMs
+			Declarations.Put(k.Tx, next)
+		}
+	}
+}
+
+// nextDeclaration returns nil if the partition's declaration is to stay. Below levelEditions it stays although
+// the program has another edition, which keeps the index closed.
+func (k *Keeper) nextDeclaration(u *Unique) *Declaration {
+	switch d := Declarations.Get(k.Tx, u.Name); {
+	case u.IsActive() && k.Level >= levelEditions:
+		return d.For(u.Name, k.editionOf(u))
+	case u.IsActive() && (d == nil || d.GetRetired()):
+		return &Declaration{Index: u.Name, Version: u.Version}
+	case !u.IsActive() && d != nil && !d.GetRetired():
+		return &Declaration{Index: u.Name, Retired: true, ValuesId: d.GetValuesId(), Lost: d.GetLost()}
+	}
+	return nil
+}
+
+func (k *Keeper) editionOf(u *Unique) Edition {
+	return Edition{Version: u.Version, StateVersion: k.StateVersion, ValuesID: k.Directory.Kind(Kind).ID}
+}
+
+// isClosed reports whether no key may get another value in an index, because that could not be checked.
+func (k *Keeper) isClosed(d *Declaration) bool {
+	u := k.Uniques.Named(d.GetIndex())
+	return d.IsClosed() || u.IsActive() && !d.Fits(k.editionOf(u))
+}
+
+// refuseClosed returns the error for what has to wait until an index is open again.
+func (k *Keeper) refuseClosed(d *Declaration) error {
+	if k.Level < levelEditions {
+		return protocol.Failedf(partition.CodeUnavailable, "another version of the unique index %q needs feature level %d: upgrade or remove all older nodes",
+			d.GetIndex(), levelEditions).AsError()
+	}
+	return &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonIndexFilling, Message: fmt.Sprintf(
+		"the unique index %q of kind %q is being filled again and can't check values yet, the request had no effect: "+
+			"try again once all nodes have the same program, and it can read all states",
+		d.GetIndex(), k.Kind)}
+}
+
+// Follow adds to an edit the values that a key claims and releases when its state changes.
+func (k *Keeper) Follow(e *Edit, key string, before, after []byte) error {
+	if k.Level < levelValues {
+		return k.keepsUniques(before, after)
+	}
+	for d := range Declared(k.Tx) {
+		want, err := k.valueIn(d, after)
+		if err != nil {
+			return err
+		}
+		have := Get(k.Tx, key, d.GetIndex())
+		if len(after) > 0 && k.isClosed(d) { // a deleted key has no value in any edition
+			old, err := k.valueIn(d, before)
+			if err != nil {
+				old = have.GetValue()
+			}
+			// A state of another program blocks the fill, so an import must be able to replace it. The key claims
+			// its new value when the fill gets to it.
+			unblocksFill := errors.Is(err, partition.ErrUnavailable) && d.isRefilling()
+			if want != old && !unblocksFill {
+				return k.refuseClosed(d)
+			}
+			continue
+		}
+		if want == have.GetValue() && (want != "" || have == nil) {
+			continue
+		}
+		// A key that is older than the index may be a duplicate. That is for the fill to report, and keeps no turn from taking effect.
+		if old, err := k.valueIn(d, before); (!d.GetFilled() || d.GetStage() == Checking) && want != "" && err == nil && old == want {
+			continue
+		}
+		if err := k.change(e, have, &Claim{Key: key, Index: d.GetIndex(), Value: want}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepsUniques refuses a turn that changes a unique value while older nodes are in the cluster.
+func (k *Keeper) keepsUniques(before, after []byte) error {
+	for _, u := range k.Uniques.List() {
+		if u.IsActive() {
+			old, _ := k.valueOf(u, before) // an error counts as no value
+			if value, err := k.valueOf(u, after); err != nil || value != old {
+				return protocol.Failedf(partition.CodeUnavailable, "unique values need feature level %d: upgrade or remove all older nodes", levelValues).AsError()
+			}
+		}
+	}
+	return nil
+}
+
+// valueIn returns the value that a state has in an index.
+func (k *Keeper) valueIn(d *Declaration, state []byte) (string, error) {
+	u := k.Uniques.Named(d.GetIndex())
+	switch {
+	case d.GetRetired() || len(state) == 0:
+		return "", nil
+	case !u.IsActive():
+		return "", protocol.Failedf(partition.CodeUnavailable, "kind %q has the unique index %q, but the leader's program doesn't, so the change had no effect: "+
+			"deploy a program that has the index, or remove it with RemovedUnique", k.Kind, d.GetIndex()).AsError()
+	}
+	return k.valueOf(u, state)
+}
+
+func (k *Keeper) valueOf(u *Unique, state []byte) (value string, _ error) {
+	if len(state) == 0 {
+		return "", nil
+	}
+	if err := k.Host.CallApp(func() (err error) { value, err = u.Of(state); return err }); err != nil {
+		return "", &indexes.FunctionError{Index: u.Name, Cause: err}
+	}
+	return value, nil
+}
+
+// change lets a turn replace a key's claim. have may be nil.
+func (k *Keeper) change(e *Edit, have, want *Claim) error {
+	e.Claims = append(e.Claims, want)
+	if old := have.Owned(); old != "" && old != want.GetValue() && !k.valuesAreGone(want.GetIndex()) {
+		if err := k.addStep(e, want.GetIndex(), old, &Change{From: []string{want.GetKey()}}); err != nil {
+			return err
+		}
+	}
+	if want.Owned() == "" {
+		return nil
+	}
+	return k.addStep(e, want.GetIndex(), want.GetValue(), &Change{To: want.GetKey()})
+}
+
+// valuesAreGone reports whether an index is being removed and has nothing to release, because an operator has deleted the
+// hidden kind.
+func (k *Keeper) valuesAreGone(index string) bool {
+	return Declarations.Get(k.Tx, index).GetRetired() && k.Directory.Absent(Kind, 0)
+}
+
+func (k *Keeper) addStep(e *Edit, index, value string, c *Change) error {
+	kind := k.Kind
+	id := k.Directory.Kind(kind).ID
+	if id == 0 {
+		return protocol.Failedf(partition.CodeUnavailable, "the leader's node doesn't know kind %q yet, the change had no effect: try again", kind).AsError()
+	}
+	c.Address = Address{Kind: kind, KindID: id, Index: index, Value: value}.String()
+	e.Steps = append(e.Steps, c)
+	return nil
+}
+
+// NoteConflict stores why a key doesn't own the value that it has.
+func NoteConflict(tx *store.Tx, x *Claim, why string) {
+	if old := Get(tx, x.GetKey(), x.GetIndex()); old.GetValue() != x.GetValue() || old.GetConflict() != why {
+		Set(tx, &Claim{Key: x.GetKey(), Index: x.GetIndex(), Value: x.GetValue(), Conflict: why})
+	}
+}
+
+// Check adds the step for a protocol.CheckClaim to an edit. That is a transaction even if it only looks, so it
+// reports no difference that another transaction is about to remove.
+func (k *Keeper) Check(e *Edit, key string, m *protocol.CheckClaim) error {
+	index := m.GetIndex()
+	d := Declarations.Get(k.Tx, index)
+	if d == nil {
+		return &partition.Error{Code: partition.CodeNotFound, Message: fmt.Sprintf("kind %q has no unique index %.100q", k.Kind, index)}
+	}
+	if k.isClosed(d) {
+		return k.refuseClosed(d)
+	}
+	value, err := k.valueIn(d, keystates.Get(k.Tx, key))
+	have := Get(k.Tx, key, index)
+	switch {
+	case err != nil || value == m.GetValue():
+		return err
+	case m.GetValue() != "":
+		if m.GetRepair() && have.Owned() == m.GetValue() {
+			e.Claims = append(e.Claims, &Claim{Key: key, Index: index})
+		}
+		return k.addStep(e, index, m.GetValue(), &Change{From: []string{key}, DryRun: !m.GetRepair()})
+	case !m.GetRepair():
+		return k.addStep(e, index, value, &Change{To: key, DryRun: true})
+	}
+	e.Filled = &Claim{Key: key, Index: index, Value: value}
+	e.Claims = append(e.Claims, e.Filled) // a value that it had before is released by the check of that value
+	return k.addStep(e, index, value, &Change{To: key})
+}
+
+// Retire removes an index that no program has any longer.
+func (k *Keeper) Retire(index string) error {
+	if k.Uniques.Named(index).IsActive() {
+		return protocol.Invalid("the leader's program has the unique index %q, and would add it again: replace it with RemovedUnique", index)
+	}
+	if next := k.nextDeclaration(&Unique{Name: index}); next != nil {
+		next.SinceMs = k.TimeMs
+		Declarations.Put(k.Tx, next)
+	}
+	return nil
+}

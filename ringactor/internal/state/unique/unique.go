@@ -1,0 +1,79 @@
+// Package unique keeps the values of unique indexes unique across all partitions.
+//
+// Each value is a key of a hidden kind, whose state names its owner. A turn that changes a value becomes a
+// transaction with those keys. The owner's partition stores a [Claim] in the same transaction, so it can
+// release the value later without the code that has computed it.
+package unique
+
+import (
+	"iter"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/table"
+)
+
+// Limits.
+const (
+	// MaxIndexes is the number of unique indexes of a kind.
+	MaxIndexes = 4
+	// MaxValue is the length of a value, in bytes.
+	MaxValue = 256
+	// MaxChanges is how many values one transaction may claim or release.
+	MaxChanges = 32
+)
+
+var (
+	// Declarations has the unique indexes of a partition by name. Only a leader that has them all may change states.
+	Declarations = store.Declare(store.Spec[*Declaration]{ID: 152, Key: (*Declaration).GetIndex, Split: store.Both})
+
+	// Table has the claims by key and index.
+	Table = store.Declare(store.Spec[*Claim]{
+		ID: 153, Key: (*Claim).Position, OwnerAt: table.Text, Indexes: []*store.Index[*Claim]{conflicts},
+		Reads: func(key string, _ []byte) (string, bool) { return positionOf(key, ""), true },
+		Fetch: store.FetchEnds,
+	})
+
+	conflicts = &store.Index[*Claim]{ID: 154, Key: func(x *Claim) (string, bool) {
+		return table.Prefix(x.GetIndex()).With(x.GetKey()), x.GetConflict() != ""
+	}}
+)
+
+// Position returns where the record is in Table.
+func (x *Claim) Position() string { return positionOf(x.GetKey(), x.GetIndex()) }
+
+func positionOf(key, index string) string { return table.Prefix(key).With(index) }
+
+// Get returns the claim of a key in an index, nil if it has none.
+func Get(tx *store.Tx, key, index string) *Claim { return Table.Get(tx, positionOf(key, index)) }
+
+// Set stores a claim, or removes it if it has neither a value nor a conflict.
+func Set(tx *store.Tx, x *Claim) {
+	if x.GetValue() == "" && x.GetConflict() == "" {
+		Table.Delete(tx, x.Position())
+		return
+	}
+	Table.Put(tx, x)
+}
+
+// Owned returns the value that the key owns, or "". x may be nil.
+func (x *Claim) Owned() string {
+	if x.GetConflict() != "" {
+		return ""
+	}
+	return x.GetValue()
+}
+
+// Declared iterates over the declarations.
+func Declared(tx *store.Tx) iter.Seq[*Declaration] { return Declarations.Range(tx, "", "") }
+
+// Conflicts iterates over the keys after a key that have a conflict in an index.
+func Conflicts(tx *store.Tx, index, after string) iter.Seq[string] {
+	prefix := table.Prefix(index).String()
+	all := conflicts.Rows(tx).Range(prefix, prefix+after+"\x00")
+	return func(yield func(string) bool) {
+		all(func(at string, _ []byte) bool { return yield(at[len(prefix):]) })
+	}
+}
+
+// HasConflicts reports whether any key has a conflict.
+func HasConflicts(tx *store.Tx) bool { return conflicts.Rows(tx).Len() > 0 }
