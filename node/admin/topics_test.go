@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/topicapi"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/internal/shoptest"
@@ -72,7 +73,7 @@ func exchangeWithTopics(t *testing.T, judge func(operation, base string, r reque
 	w := newWorld(t)
 	for id := uint64(1); id <= 4; id++ {
 		w.setUp(t, &metadata.RegisterNode{Node: &metadata.Node{
-			NodeId: id, Replica: id * 10, Address: fmt.Sprintf("node%d:9093", id), Weight: 1, Generation: 2, FeatureLevel: metadata.LevelTracking, TopicPatterns: []string{"*"},
+			NodeId: id, Replica: id * 10, Address: fmt.Sprintf("node%d:9093", id), Weight: 1, Generation: 2, FeatureLevel: featurelevel.Tracking, TopicPatterns: []string{"*"},
 		}})
 	}
 	requestTo := func(operation, name, body string) request {

@@ -4,50 +4,47 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 // FeatureLevel is the highest level of the commands that this version can apply. A command may be proposed only if State.MinFeatureLevel is at least its level, because a
 // replica stops at a command that it doesn't know.
-const FeatureLevel = 6
+const FeatureLevel = featurelevel.Latest
 
 // LevelKinds is the feature level of kinds.
-const LevelKinds = 2
+const LevelKinds = featurelevel.Kinds
 
 // LevelRepair is the feature level at which a partition can be repaired and the replication
 // factor of a kind can be changed.
-const LevelRepair = 3
+const LevelRepair = featurelevel.Repair
 
 // LevelCoordination is the feature level of transactions, leases, locks and tokens.
-const LevelCoordination = 3
+const LevelCoordination = featurelevel.Coordination
 
 // LevelSplits is the feature level at which partitions split, and are placed by their load.
-const LevelSplits = 3
+const LevelSplits = featurelevel.Splits
 
 // LevelUsage is the feature level at which nodes report their processor time and their disk space.
-const LevelUsage = 4
+const LevelUsage = featurelevel.Usage
 
 // LevelRelay is the feature level at which nodes pass messages on to the leader of the metadata.
-const LevelRelay = 4
+const LevelRelay = featurelevel.RelayedMetadata
 
 // LevelWatchPositions is the feature level at which the positions of a watch name their cluster.
-const LevelWatchPositions = 4
+const LevelWatchPositions = featurelevel.WatchPositions
 
 // LevelPrivateProblems is the feature level from which a node keeps users' data out of the messages of its problems.
-const LevelPrivateProblems = 4
+const LevelPrivateProblems = featurelevel.PrivateProblems
 
 // LevelCancelSplits is the feature level at which a split that has begun can be cancelled.
-const LevelCancelSplits = 4
+const LevelCancelSplits = featurelevel.CancelSplits
 
 // LevelManyKinds is the feature level at which a node can run more than MaxNodeKinds kinds, and those of the
 // runtime don't count towards MaxKinds.
-const LevelManyKinds = 4
+const LevelManyKinds = featurelevel.ManyKinds
 
 // LevelHomes is the feature level at which a kind can have a home.
-const LevelHomes = 5
-
-// LevelTracking is the feature level at which nodes declare topics, topics can be tracked, and operators can
-// change their partitions.
-const LevelTracking = 6
+const LevelHomes = featurelevel.Homes
 
 // validator is a command with rules that don't depend on the state.
 type validator interface{ validate() error }
@@ -55,7 +52,7 @@ type validator interface{ validate() error }
 // CommandLevel returns the feature level of a command, and false for any other message. A batch also needs the levels of its commands.
 func CommandLevel(command proto.Message) (uint32, bool) {
 	if needsTracking(command) {
-		return LevelTracking, true
+		return featurelevel.Tracking, true
 	}
 	switch c := command.(type) {
 	case *UpdateKind, *RepairKindPartition:

@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 // maxDeclared bounds a node's patterns, and the topics of its partition actors.
@@ -39,7 +41,7 @@ func (x *Node) Declares(topic string) bool {
 
 // RunsActorsOf reports whether the node runs the partition actors of a topic. A node that can't say counts as running them.
 func (x *Node) RunsActorsOf(topic string) bool {
-	return x.GetFeatureLevel() < LevelTracking || slices.Contains(x.GetActorTopics(), topic) || slices.Contains(x.GetActorTopics(), "*")
+	return x.GetFeatureLevel() < featurelevel.Tracking || slices.Contains(x.GetActorTopics(), topic) || slices.Contains(x.GetActorTopics(), "*")
 }
 
 // HasActors reports whether any node declares partition actors for a topic.

@@ -13,7 +13,7 @@ import (
 // maxCopies bounds the replicas of a tracked partition. Moves and recoveries take it above its replication factor.
 const maxCopies = 4 * MaxReplicationFactor
 
-// needsTracking reports whether a command needs LevelTracking.
+// needsTracking reports whether a command needs featurelevel.Tracking.
 func needsTracking(command proto.Message) bool {
 	switch c := command.(type) {
 	case *ReportReplicas, *SteerPartitions, *RecoverTopics, *MovePartition, *CancelMove, *ElectLeader, *TrackTopic:

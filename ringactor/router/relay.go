@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
@@ -17,8 +18,6 @@ import (
 // the same session and numbers on every path, so requests take effect once and in order.
 
 const (
-	// relayLevel is the feature level from which nodes accept relayed messages.
-	relayLevel = 3
 	// returnPathsMax bounds the pairs of router and relay that a node answers at a time. A further
 	// one replaces the oldest, whose router then sends its requests again.
 	returnPathsMax = 1024
@@ -108,7 +107,7 @@ func (r *router) hasReplica(node uint64, group string) bool {
 
 // knowsRelays reports whether a node is another one, and accepts relayed messages.
 func (r *router) knowsRelays(node uint64) bool {
-	return node != r.cfg.NodeID && r.table.Node(node).GetFeatureLevel() >= relayLevel
+	return node != r.cfg.NodeID && r.table.Node(node).GetFeatureLevel() >= featurelevel.RelayedRequests
 }
 
 func (r *router) sendToRouter(ctx actor.Context, node uint64, message *actor.MessageEnvelope) {

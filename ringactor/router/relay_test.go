@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 	"github.com/hupe1980/rivven-cluster/ringactor/router/internal/relaypb"
 )
@@ -49,7 +50,7 @@ func TestOlderNodesGetNoRelayedMessages(t *testing.T) {
 	}{{[]uint64{2}, "did x"}, {[]uint64{2, 3}, "did not answer"}, {[]uint64{1}, "did not answer"}} {
 		w, c := cutWorld(t)
 		for _, id := range tc.older {
-			w.table.nodes[id].FeatureLevel = relayLevel - 1
+			w.table.nodes[id].FeatureLevel = featurelevel.RelayedRequests - 1
 		}
 		c.request("cart", "a", wrapperspb.String("x"))
 		w.run(DefaultTimeout + time.Second)

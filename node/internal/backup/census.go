@@ -11,13 +11,12 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backups/policy"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
 const (
-	// policyLevel is the feature level from which on nodes tell their settings, and follow the policy.
-	policyLevel = 5
 	// censusInterval is how often a voter asks all nodes for their settings, unless points are due more often.
 	censusInterval = 10 * time.Second
 )
@@ -53,7 +52,7 @@ func (s *scheduler) takeCensus(ctx actor.Context, query *consensus.Query, done f
 		nodes := map[uint64]policy.Node{}
 		fanout.Each(list.GetNodes(), surveysMax, func(n *metadata.Node, done func()) {
 			id := n.GetNodeId()
-			if n.GetFeatureLevel() < policyLevel {
+			if n.GetFeatureLevel() < featurelevel.BackupPolicy {
 				nodes[id] = policy.Node{Silent: true, Outdated: true}
 				done()
 				return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
 )
@@ -67,7 +68,7 @@ func (c *collector) durableGroups() []*group {
 // the other groups.
 func (c *collector) makeCut(ctx actor.Context) {
 	groups := c.durableGroups()
-	if c.metadata.MinFeatureLevel() < servingLevel || !slices.ContainsFunc(groups, func(g *group) bool { return g.pinned == nil }) {
+	if c.metadata.MinFeatureLevel() < featurelevel.Backups || !slices.ContainsFunc(groups, func(g *group) bool { return g.pinned == nil }) {
 		c.prepareGroups(ctx, nil)
 		return
 	}
@@ -79,7 +80,7 @@ func (c *collector) makeCut(ctx actor.Context) {
 			c.prepareGroups(ctx, silent) // messages don't wait for a partition that is down
 			return
 		}
-		if c.beginCut(ctx, groups); c.metadata.MinFeatureLevel() >= shortHoldLevel {
+		if c.beginCut(ctx, groups); c.metadata.MinFeatureLevel() >= featurelevel.ShortHolds {
 			c.cutShortly(ctx)
 			return
 		}

@@ -14,13 +14,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
-// From shortHoldLevel on, nothing is copied under a hold. The holds end as soon as all have begun, and
+// From featurelevel.ShortHolds on, nothing is copied under a hold. The holds end as soon as all have begun, and
 // the copy of a partition is its state at the last log index under its hold. A backup rebuilds that
 // state on a replica (rebuild.go), and a restore point has the log up to it (attempt.go).
-
-// shortHoldLevel is the feature level from which on nodes pass holds to the servers of partitions,
-// rebuild states and send logs.
-const shortHoldLevel = 4
 
 var errKindsChanged = errors.New("the kinds changed while messages were held")
 

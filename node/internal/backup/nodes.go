@@ -14,6 +14,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/raftactor/wire"
 )
@@ -23,8 +24,6 @@ const (
 	answerTimeout = 3 * time.Second
 	surveysMax    = 64 // nodes that are asked at the same time
 	nodeGroupsMax = 1 << 20
-	// servingLevel is the feature level from which on a node runs the actor of this package.
-	servingLevel = 3
 )
 
 // node is what the collector knows of one node.
@@ -70,7 +69,7 @@ func (c *collector) list(ctx actor.Context, n *node, groups []string, done func(
 		groups = append(groups, list.GetGroups()...)
 		registered := c.metadata.Node(n.id)
 		switch {
-		case err != nil && registered != nil && registered.GetFeatureLevel() < servingLevel:
+		case err != nil && registered != nil && registered.GetFeatureLevel() < featurelevel.Backups:
 			n.err = errors.New("it runs a version that can't send its groups to another node: upgrade it")
 		case err != nil:
 			n.err = err

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/backups/points"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -56,7 +57,7 @@ func (c *collector) findNodes(ctx actor.Context, done func(error)) {
 			return
 		}
 		for _, n := range list.GetNodes() {
-			if n.GetFeatureLevel() < shortHoldLevel {
+			if n.GetFeatureLevel() < featurelevel.ShortHolds {
 				done(fmt.Errorf("node %d runs a version without backups on a schedule: upgrade it", n.GetNodeId()))
 				return
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/fanout"
 	"github.com/hupe1980/rivven-cluster/node/bootstrap"
 	"github.com/hupe1980/rivven-cluster/node/client"
@@ -267,7 +268,7 @@ func (c *collection) askForReport(n *node, after string, done func()) {
 		done()
 	}
 	request := &GetReport{After: after}
-	if n.program == nil && n.featureLevel() >= levelPrograms {
+	if n.program == nil && n.featureLevel() >= featurelevel.Programs {
 		request.Program = c.reporter.program().hash
 	}
 	switch {

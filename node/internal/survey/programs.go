@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	// levelPrograms is the feature level from which nodes describe their programs.
-	levelPrograms = 5
 	// maxPrograms bounds the different programs in a view. The nodes with further ones count as unknown.
 	maxPrograms = 8
 )

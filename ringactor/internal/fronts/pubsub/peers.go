@@ -12,12 +12,12 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 )
 
 const (
-	// featureLevel is the level from which routers accept these messages, and levelTag announces it.
-	featureLevel = 3
-	levelTag     = "feature-level"
+	// levelTag is the tag with which a member announces its feature level.
+	levelTag = "feature-level"
 
 	// maxChanges is how many changes of the interest are kept. A node that lacks more gets all of it.
 	maxChanges = 16_384
@@ -143,7 +143,7 @@ func (b *broker) onMember(ctx actor.Context, m *membership.Member) {
 	if p == nil {
 		return
 	}
-	if level, _ := strconv.Atoi(m.GetTags()[levelTag]); !m.Up() || level < featureLevel {
+	if level, _ := strconv.Atoi(m.GetTags()[levelTag]); !m.Up() || level < featurelevel.PubSub {
 		b.setUnreachable(p)
 		return
 	}

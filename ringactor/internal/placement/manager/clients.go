@@ -11,6 +11,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
 	"github.com/hupe1980/rivven-cluster/internal/topicapi"
@@ -134,9 +135,9 @@ func (c *topicClients) checkLevels(nodes []*metadata.Node) error {
 		return c.refuse(partition.CodeUnavailable, "no node has registered yet, nothing was changed: try again")
 	}
 	for _, n := range nodes {
-		if n.FeatureLevel < metadata.LevelTracking {
+		if n.FeatureLevel < featurelevel.Tracking {
 			return c.refuse(partition.CodeInvalid, "this change of a topic needs feature level %d, but node %d has level %d: upgrade or remove that node first",
-				metadata.LevelTracking, n.NodeId, n.FeatureLevel)
+				featurelevel.Tracking, n.NodeId, n.FeatureLevel)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -51,9 +52,6 @@ type server struct {
 	stopping bool
 }
 
-// levelSortedFiles is the first feature level whose nodes read sorted state files.
-const levelSortedFiles = 5
-
 // reportDue is sent to the manager itself. It arrives behind the GroupSettled events that are already in the mailbox, so that they go into one report.
 type reportDue struct{}
 
@@ -61,7 +59,7 @@ type reportDue struct{}
 func (g *kindGroups) update(ctx actor.Context, again bool) {
 	cache := &g.m.cache
 	level := cache.state.MinFeatureLevel()
-	onDisk, sorted := level >= metadata.LevelRepair, level >= levelSortedFiles
+	onDisk, sorted := level >= metadata.LevelRepair, level >= featurelevel.SortedFiles
 	changed := g.sentState == nil || !cache.state.SameKinds(*g.sentState) || onDisk != g.sentGroups.OnDisk || sorted != g.sentGroups.SortedFiles
 	if !g.m.freshness.confirmed {
 		return

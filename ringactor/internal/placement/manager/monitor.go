@@ -9,6 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/membership"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -129,7 +130,7 @@ func (n *nodeMonitor) nodeOf(member *membership.Member) *metadata.Node {
 		Weight: numberTag(member, TagWeight), FeatureLevel: numberTag(member, TagFeatureLevel),
 	}
 	state := n.m.cache.state
-	if registered.FeatureLevel >= metadata.LevelTracking && state.MinFeatureLevel() >= metadata.LevelTracking {
+	if registered.FeatureLevel >= featurelevel.Tracking && state.MinFeatureLevel() >= featurelevel.Tracking {
 		registered.TopicPatterns, registered.ActorTopics = declaredIn(member, TagTopics), declaredIn(member, TagPartitionActors)
 	}
 	kinds, known := n.kindsOf(member)

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/placement/tracking"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
@@ -46,7 +47,7 @@ func favourites(c *tracking.Cluster) func(topic string, index uint32) []uint64 {
 // still be running. It asks the leader to resign if no plan has done so yet.
 func (c *controller) awaitResignation(t *commandBatch, cluster *tracking.Cluster, p *metadata.Partition) bool {
 	s := t.state
-	if !cluster.LeaderRuns(p) || !slices.Contains(s.Node(p.Leader).ActorTopics, p.Topic) || s.MinFeatureLevel() < metadata.LevelTracking {
+	if !cluster.LeaderRuns(p) || !slices.Contains(s.Node(p.Leader).ActorTopics, p.Topic) || s.MinFeatureLevel() < featurelevel.Tracking {
 		return false
 	}
 	if p.Handover == nil {

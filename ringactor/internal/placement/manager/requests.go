@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 )
 
@@ -90,7 +91,7 @@ func (r *topicRequests) accept(ctx actor.Context, change topicChange, done respo
 // checkLevel refuses a request that needs the feature level of tracking while some node lacks it.
 func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
 	level, what := r.m.cache.state.MinFeatureLevel(), ""
-	if level >= metadata.LevelTracking {
+	if level >= featurelevel.Tracking {
 		return nil
 	}
 	switch c := change.(type) {
@@ -109,7 +110,7 @@ func (r *topicRequests) checkLevel(change topicChange) *partition.Failed {
 	case level == 0:
 		return r.m.notLoaded()
 	}
-	return failed(partition.CodeInvalid, "topic %q: %s needs feature level %d, but the cluster has %d: upgrade all nodes first", change.GetName(), what, metadata.LevelTracking, level)
+	return failed(partition.CodeInvalid, "topic %q: %s needs feature level %d, but the cluster has %d: upgrade all nodes first", change.GetName(), what, featurelevel.Tracking, level)
 }
 
 // makeCreationRepeatable prepares the request's second attempt. It carries the id of the new topic and the epoch floor, which rises with each deletion. So the

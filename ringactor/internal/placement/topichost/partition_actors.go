@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/metadata"
 	"github.com/hupe1980/rivven-cluster/ringactor/topic"
 )
@@ -55,7 +56,7 @@ func newPartitionActors(cfg *Config, sys *actors.System) *partitionActors {
 // tend starts and stops actors until they are those that the metadata names.
 func (a *partitionActors) tend(ctx actor.Context, s *pass) {
 	left := maps.Clone(a.byID)
-	reports := s.State.MinFeatureLevel() >= metadata.LevelTracking
+	reports := s.State.MinFeatureLevel() >= featurelevel.Tracking
 	for _, k := range a.cfg.ActorKinds {
 		t := s.State.Topic(k.Name)
 		if t.GetTracked() { // its leader may only be a replica actor, also after a rollback of the app

@@ -13,7 +13,7 @@ import (
 type State struct {
 	Last   uint64        // id of the last entry
 	TimeMs int64         // of the last entry
-	Clock  *entry.Clock  // of the last entry; nil below entry.LevelClock
+	Clock  *entry.Clock  // of the last entry; nil below featurelevel.Clock
 	Share  *keymap.Share // nil until the partition takes part in a split
 
 	tables store.Tx

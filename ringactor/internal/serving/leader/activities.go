@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
@@ -154,7 +154,7 @@ func (x *activities) forget() {
 // startAttempt calls the function, unless the activity is about to end for its deadline. waited may be nil.
 func (x *activities) startAttempt(ctx actor.Context, l *lane, it *messages.Pending, waited *awaited.Awaited, nowMs int64) {
 	// An entry in flight that ends the activity has counted on there being no further attempt.
-	lingers := x.p.Settings.Workflow.Is() && x.replica.Level.Load() >= entry.LevelRuns
+	lingers := x.p.Settings.Workflow.Is() && x.replica.Level.Load() >= featurelevel.Runs
 	if waited.IsOverdue(nowMs) || lingers && len(x.inFlight) > 0 && messages.Get(x.head.Tx(), it.GetNumber()) == nil {
 		return
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/attempts"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -26,7 +26,7 @@ type takeover struct {
 }
 
 func (x *activities) canMove() bool {
-	return x.replica.Level.Load() >= entry.LevelWork && x.cluster.Attempts.Keeper() != nil
+	return x.replica.Level.Load() >= featurelevel.Work && x.cluster.Attempts.Keeper() != nil
 }
 
 // expectHandover is called when a server gets keys as planned.

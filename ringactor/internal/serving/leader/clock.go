@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
@@ -102,7 +103,7 @@ func (c *clock) endTerm() { *c = clock{shared: c.shared, latest: c.latest} }
 
 // settle reports whether the time is known. If not, it finds out, and the server goes on once it is.
 func (c *clock) settle(ctx actor.Context) bool {
-	if !c.started && (c.head.Clock == nil && c.replica.Level.Load() < entry.LevelClock || c.course().Phase == split.Filling) {
+	if !c.started && (c.head.Clock == nil && c.replica.Level.Load() < featurelevel.Clock || c.course().Phase == split.Filling) {
 		return true
 	}
 	own := c.ownOffset()

@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
@@ -58,7 +59,7 @@ type routing struct {
 	// deleted has the kinds that exist again while messages to their predecessor are in the outbox,
 	// with the earliest time at which those are given up.
 	deleted map[string]time.Duration
-	// strict is set from entry.LevelStreams on.
+	// strict is set from featurelevel.Streams on.
 	strict  bool
 	orphans orphanSearch
 
@@ -135,7 +136,7 @@ func (c *courier) tidy(b *turn.Batch) {
 
 // send begins to send the messages that were committed since its last call.
 func (c *courier) send(ctx actor.Context, applied *store.Tx) {
-	directory, strict := c.p.Directory(), c.replica.Level.Load() >= entry.LevelStreams
+	directory, strict := c.p.Directory(), c.replica.Level.Load() >= featurelevel.Streams
 	if c.routing == nil || c.strict != strict || c.isOutdated(directory) {
 		c.routing = newRouting(strict)
 		c.checked = directory
@@ -235,7 +236,7 @@ func (c *courier) newDelivery(r *route, epoch uint64, applied *store.Tx) *messag
 	g := c.p.Group
 	if r.partition >= hopRoutes { // the receiver keeps their position under another id, and keys ask for what is lost
 		hops := &messages.Deliver{Kind: g.Kind, Partition: g.Partition, Epoch: &epochs.Epoch{Id: ^epoch}}
-		if c.replica.Level.Load() >= entry.LevelLatePrepares {
+		if c.replica.Level.Load() >= featurelevel.LatePrepares {
 			hops.TimeMs = c.head.TimeMs
 		}
 		return hops

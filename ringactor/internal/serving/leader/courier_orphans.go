@@ -5,7 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 )
@@ -38,7 +38,7 @@ type orphanSearch struct {
 // findOrphans does the next step of the search, if one is due.
 func (c *courier) findOrphans(ctx actor.Context) {
 	o, directory, now := &c.orphans, c.checked, c.env.Boot()
-	inquires := c.replica.Level.Load() >= entry.LevelRuns
+	inquires := c.replica.Level.Load() >= featurelevel.Runs
 	if directory.Deletions() != o.deletions || directory.Regrouped() != o.regrouped || inquires != o.inquires {
 		*o = orphanSearch{deletions: directory.Deletions(), regrouped: directory.Regrouped(), inquires: inquires}
 	}

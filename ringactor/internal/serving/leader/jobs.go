@@ -3,7 +3,7 @@ package leader
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
@@ -24,7 +24,7 @@ func (j *jobs) tend(ctx actor.Context) {
 		return
 	}
 	level, tx := j.replica.Level.Load(), j.head.Tx()
-	if level >= entry.LevelWork && j.isOpen() && j.p.Derives(tx) && !j.clock.settle(ctx) {
+	if level >= featurelevel.Work && j.isOpen() && j.p.Derives(tx) && !j.clock.settle(ctx) {
 		return
 	}
 	now := j.clock.now()

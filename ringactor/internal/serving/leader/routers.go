@@ -9,8 +9,8 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -121,7 +121,7 @@ func (rs *routers) accept(r *router, q *protocol.Request, now time.Duration) *pa
 		},
 		router: r, class: class, size: size + len(key), arrived: now, timeout: time.Duration(min(q.GetTimeoutMs(), math.MaxInt32)) * time.Millisecond,
 	}
-	if q.GetBaggage() != "" && rs.replica.Level.Load() >= entry.LevelRuns {
+	if q.GetBaggage() != "" && rs.replica.Level.Load() >= featurelevel.Runs {
 		accepted.Trace = accepted.Trace.WithBaggage(q.GetBaggage())
 		accepted.size += len(accepted.Trace)
 	}

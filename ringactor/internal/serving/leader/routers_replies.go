@@ -6,8 +6,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/hupe1980/rivven-cluster/actors"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -72,7 +72,7 @@ func (rs *routers) noticeOf(replied []turn.LateReply) *protocol.Replies {
 	for i, late := range replied {
 		notice.Replied = append(notice.Replied, late.Token)
 		size := late.Reply.SizeVT()
-		if late.Reply == nil || size > min(lateReplyBytes, room) || rs.replica.Level.Load() < entry.LevelLateReplies {
+		if late.Reply == nil || size > min(lateReplyBytes, room) || rs.replica.Level.Load() < featurelevel.LateReplies {
 			continue
 		}
 		room -= size

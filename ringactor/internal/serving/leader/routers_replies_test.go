@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -18,9 +18,9 @@ func TestANoticeBringsSmallAnswersOnceTheyAreCommitted(t *testing.T) {
 		bytes  int
 		brings bool
 	}{
-		"small":              {entry.LevelLateReplies, 10, true},
-		"large":              {entry.LevelLateReplies, lateReplyBytes, false},
-		"beside an old node": {entry.LevelWork, 10, false},
+		"small":              {featurelevel.LateReplies, 10, true},
+		"large":              {featurelevel.LateReplies, lateReplyBytes, false},
+		"beside an old node": {featurelevel.Work, 10, false},
 	} {
 		token, answer := "", wrapperspb.Bytes(make([]byte, c.bytes))
 		s := newSolo(t, with(func(t *turn.Turn) (proto.Message, error) {

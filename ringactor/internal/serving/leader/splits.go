@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/split"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
@@ -116,7 +116,7 @@ func (s *splits) nextShare() *keymap.Share {
 // splits costs much less than one after each. The price is room on the disk.
 func (s *splits) mayCopyFirst() bool {
 	bytes, swept := s.head.Bytes(), turn.ProgressOf[sweep](&s.p.Jobs).at
-	return s.replica.Level.Load() >= entry.LevelCopyFirst && swept.CanWait(s.head.Share) && s.replica.HasRoomToSpare() &&
+	return s.replica.Level.Load() >= featurelevel.CopyFirst && swept.CanWait(s.head.Share) && s.replica.HasRoomToSpare() &&
 		bytes <= maxUnswept*(bytes-s.replica.GivenAway())
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/web/callctx"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
@@ -140,7 +141,7 @@ func (ow openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) 
 func (ow openWork) afterMisfit(it *messages.Pending, why string) *messages.Pending {
 	next := it.Rescheduled(ow.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
 	next.Error = protocol.Encodable(why, maxErrorText)
-	if ow.level < entry.LevelPrograms { // nothing can be counted, so the pause can't grow
+	if ow.level < featurelevel.Programs { // nothing can be counted, so the pause can't grow
 		next.DueMs = ow.nowMs() + misfitPause.Milliseconds()
 		return next
 	}

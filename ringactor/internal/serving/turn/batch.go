@@ -7,6 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
@@ -85,7 +86,7 @@ type Start struct {
 	State replica.State
 	// TimeMs is the Unix time of the turns, unless the state is ahead of it.
 	TimeMs int64
-	// Clock is nil below entry.LevelClock.
+	// Clock is nil below featurelevel.Clock.
 	Clock *entry.Clock
 	// Level is the feature level that all nodes have.
 	Level uint32
@@ -297,16 +298,16 @@ func (b *Batch) move(it *messages.Pending, to messages.Place) *messages.Pending 
 	return moved
 }
 
-func (b *Batch) hasLevelRuns() bool { return b.level >= entry.LevelRuns }
+func (b *Batch) hasLevelRuns() bool { return b.level >= featurelevel.Runs }
 
-func (b *Batch) hasLevelLifecycle() bool { return b.level >= entry.LevelLifecycle }
+func (b *Batch) hasLevelLifecycle() bool { return b.level >= featurelevel.Lifecycle }
 
 // hasRuns reports whether the keys are the runs of a workflow, and all nodes know the rules for those.
 func (b *Batch) hasRuns() bool { return b.hasLevelRuns() && b.p.Settings.Workflow.Is() }
 
-// hasWork reports whether the entry may have what entry.LevelWork adds.
-func (b *Batch) hasWork() bool { return b.level >= entry.LevelWork && b.Entry.Clock != nil }
+// hasWork reports whether the entry may have what featurelevel.Work adds.
+func (b *Batch) hasWork() bool { return b.level >= featurelevel.Work && b.Entry.Clock != nil }
 
 func needsLevelWork(what string) *partition.Failed {
-	return protocol.Failedf(partition.CodeUnavailable, "%s need feature level %d: upgrade or remove all older nodes", what, entry.LevelWork)
+	return protocol.Failedf(partition.CodeUnavailable, "%s need feature level %d: upgrade or remove all older nodes", what, featurelevel.Work)
 }

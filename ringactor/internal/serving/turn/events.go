@@ -2,6 +2,7 @@ package turn
 
 import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
@@ -35,7 +36,7 @@ func (b *Batch) publish(all []*events.Event) {
 func (b *Batch) DropOldEvents() {
 	if keep := b.p.Settings.Retention(); !b.filling && keep.Exceeded(b.tx, b.nowMs()) {
 		upTo := keep.LastToDrop(b.tx, b.nowMs(), b.p.Low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry))
-		if b.level >= entry.LevelWork {
+		if b.level >= featurelevel.Work {
 			events.NoteDrop(b.tx, upTo)
 		}
 		b.Change(entry.DropEvents(upTo))

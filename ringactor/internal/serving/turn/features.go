@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
@@ -55,7 +55,7 @@ func (b *Batch) uniques() *unique.Keeper {
 	k := b.survey().uniques()
 	k.Host, k.TimeMs = host{b}, b.Entry.TimeMs
 	if b.Entry.Clock == nil {
-		k.Level = min(k.Level, entry.LevelClock)
+		k.Level = min(k.Level, featurelevel.Clock)
 	}
 	return k
 }

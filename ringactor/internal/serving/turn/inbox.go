@@ -52,7 +52,7 @@ func (in inbox) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 		}
 		it := sent.Moved(messages.Inbox)
 		it.Key, it.OtherKind, it.OtherKey, it.CallNumber = sent.GetOtherKey(), m.GetKind(), sent.GetKey(), 0
-		if sent.GetCall() && m.GetKindId() != 0 { // the sender has seen entry.LevelStreams
+		if sent.GetCall() && m.GetKindId() != 0 { // the sender has seen featurelevel.Streams
 			it.CallNumber = sent.GetNumber()
 		}
 		if !in.receiveAwaited(r, it) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
@@ -46,7 +47,7 @@ func TestPausedKeysAreLimitedAndListed(t *testing.T) {
 
 func TestOlderNodesGetNoPauseAndNoHistory(t *testing.T) {
 	s := newSums(t, Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
-	b := NewBatch(&s.Partition, Start{Clock: &entry.Clock{}, Level: entry.LevelClock})
+	b := NewBatch(&s.Partition, Start{Clock: &entry.Clock{}, Level: featurelevel.Clock})
 	if _, err := b.operator.setPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
 		t.Errorf("a pause: %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -42,7 +43,7 @@ func (out outbox) encodePending(turn *Turn) (all []newWork, _ error) {
 		}
 		it.Message = protocol.Bare(it.GetMessage()) // its type URL names its queue
 		it.Id, it.DueMs = out.p.Runner.NewActivityID(), out.nowMs()
-		if out.level >= entry.LevelPrograms {
+		if out.level >= featurelevel.Programs {
 			it.Layout = string(plain.LayoutOf(plain.FormOf(m)))
 		}
 		all = append(all, out.Work.withOptions(it, turn.startedWith[i]))

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/internal/text/jsonsplit"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
@@ -70,7 +70,7 @@ func (b *Batch) compareInputs(r *Request, first uint64) *partition.Failed {
 // inputHash returns RequestID.Input, and so is a format. It leaves out all that may differ between two attempts of one
 // request: the writers of plain values, and the run that a workflow's handle names.
 func (b *Batch) inputHash(r *Request) uint64 {
-	if len(r.ID) == 0 || b.level < entry.LevelSenders {
+	if len(r.ID) == 0 || b.level < featurelevel.Senders {
 		return 0
 	}
 	value := r.Message.GetValue()

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -17,23 +17,23 @@ import (
 
 // This is what package workflow needs of a turn beyond its public methods.
 
-// HasLevelRuns reports whether a turn may store what entry.LevelRuns adds.
+// HasLevelRuns reports whether a turn may store what featurelevel.Runs adds.
 func HasLevelRuns(t *Turn) bool { return t.batch.hasLevelRuns() }
 
-// RequireLevelRuns makes a turn fail below entry.LevelRuns. what names the feature that it has used.
+// RequireLevelRuns makes a turn fail below featurelevel.Runs. what names the feature that it has used.
 func RequireLevelRuns(t *Turn, what string) { t.needsLevelRuns = what }
 
-// LacksLevelRuns returns the error for a feature that is used below entry.LevelRuns.
+// LacksLevelRuns returns the error for a feature that is used below featurelevel.Runs.
 func LacksLevelRuns(what string) error {
-	return protocol.Failedf(partition.CodeUnavailable, "%s needs feature level %d: upgrade or remove all older nodes", what, entry.LevelRuns).AsError()
+	return protocol.Failedf(partition.CodeUnavailable, "%s needs feature level %d: upgrade or remove all older nodes", what, featurelevel.Runs).AsError()
 }
 
-// HasLevelLifecycle reports whether a turn may store what entry.LevelLifecycle adds.
+// HasLevelLifecycle reports whether a turn may store what featurelevel.Lifecycle adds.
 func HasLevelLifecycle(t *Turn) bool { return t.batch.hasLevelLifecycle() }
 
-// LacksLevelLifecycle returns the error for a feature that is used below entry.LevelLifecycle.
+// LacksLevelLifecycle returns the error for a feature that is used below featurelevel.Lifecycle.
 func LacksLevelLifecycle(what string) error {
-	return protocol.Failedf(partition.CodeUnavailable, "%s needs feature level %d: upgrade or remove all older nodes", what, entry.LevelLifecycle).AsError()
+	return protocol.Failedf(partition.CodeUnavailable, "%s needs feature level %d: upgrade or remove all older nodes", what, featurelevel.Lifecycle).AsError()
 }
 
 // Fail makes a turn fail when its handler returns.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
@@ -38,7 +38,7 @@ type Needs uint8
 const (
 	NeedsLeader Needs = iota
 	NeedsKeys         // the partition isn't being filled or sealed by a split
-	NeedsKind         // the program has the kind, and all nodes have entry.LevelWork
+	NeedsKind         // the program has the kind, and all nodes have featurelevel.Work
 	NeedsApp          // the app's code isn't paused
 )
 
@@ -77,7 +77,7 @@ func (s *Survey) provides() Needs {
 	switch g := s.gate(); {
 	case s.Splitting:
 		return NeedsLeader
-	case g.StandIn || s.Level < entry.LevelWork:
+	case g.StandIn || s.Level < featurelevel.Work:
 		return NeedsKeys
 	case g.AppPaused:
 		return NeedsKind

@@ -2,7 +2,7 @@ package turn
 
 import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
@@ -20,7 +20,7 @@ func leftToOperator(it *messages.Pending, why *partition.Failed, level uint32) *
 	next := it.Rescheduled(messages.SetAsideMs)
 	next.Error = protocol.Encodable(why.GetMessage(), maxErrorText)
 	next.Failures++
-	if it.GetPlace() == messages.Activities && level >= entry.LevelPrograms {
+	if it.GetPlace() == messages.Activities && level >= featurelevel.Programs {
 		next.Misfits++ // it keeps its attempts
 	}
 	return next

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
@@ -39,7 +40,7 @@ func (b *itemBatch) applied(t *testing.T) *replica.State {
 }
 
 func TestTurnsOfABatchSeeThePlainRecordsOfEachOther(t *testing.T) {
-	b, seen := newPlainBatch(replica.State{}, store.LevelPlain), ""
+	b, seen := newPlainBatch(replica.State{}, featurelevel.PlainTables), ""
 	b.turn("a", noting(fixture.Notes, "x"))
 	b.turn("b", noting(fixture.Notes, "y"))
 	b.turn("a", func(t *Turn) {
@@ -64,7 +65,7 @@ func TestAFailedTurnLeavesNoPlainRecord(t *testing.T) {
 		"a large state":      {then: func(*Turn) {}, state: make([]byte, protocol.MaxState+1), want: partition.CodeTooLarge},
 		"an invalid message": {then: func(t *Turn) { t.Send("", "", one) }, want: partition.CodeInvalid},
 	} {
-		b := newPlainBatch(replica.State{}, store.LevelPlain)
+		b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
 		b.turn("a", noting(fixture.Notes, "x"))
 		b.p.Handler = func(t *Turn, _ []byte, _ proto.Message) ([]byte, proto.Message, error) {
 			fixture.Notes.Delete(TxOf(t), "a")
@@ -83,9 +84,9 @@ func TestAFailedTurnLeavesNoPlainRecord(t *testing.T) {
 
 func TestAPlainTableNeedsItsFeatureLevel(t *testing.T) {
 	for level, want := range map[uint32][2]partition.Code{
-		store.LevelPlain - 1: {partition.CodeUnavailable, partition.CodeUnavailable},
-		store.LevelPlain:     {0, partition.CodeUnavailable},
-		store.LevelPlain + 1: {0, 0},
+		featurelevel.PlainTables - 1: {partition.CodeUnavailable, partition.CodeUnavailable},
+		featurelevel.PlainTables:     {0, partition.CodeUnavailable},
+		featurelevel.PlainTables + 1: {0, 0},
 	} {
 		b := newPlainBatch(replica.State{}, level)
 		for i, in := range []*store.Table[*fixture.Note]{fixture.Notes, fixture.Staying} {
@@ -117,7 +118,7 @@ func TestAPlainRecordThatIsTooLargeRefusesOnlyItsTurn(t *testing.T) {
 			}
 		},
 	} {
-		b := newPlainBatch(replica.State{}, store.LevelPlain)
+		b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
 		before, failed, after := b.turn("a", noting(fixture.Notes, "x")), b.turn("b", do), b.turn("c", noting(fixture.Notes, "z"))
 		if tx := b.applied(t).Tx(); before != nil || failed.GetCode() != partition.CodeTooLarge || after != nil || fixture.Indexed(tx) != "x:a z:c" || fixture.Copied.Len(tx) > 0 {
 			t.Errorf("%s: the turns get %v, %v and %v, and leave %.100q", name, before, failed, after, fixture.Indexed(tx))
@@ -141,7 +142,7 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 		"the same size, and no room": {fullDisk{}, noting(fixture.Notes, "y"), true},
 		"a deletion, and no room":    {fullDisk{}, deleting, false},
 	} {
-		b := newPlainBatch(s, store.LevelPlain)
+		b := newPlainBatch(s, featurelevel.PlainTables)
 		b.allowance.budget, b.do = c.budget, c.do
 		failed := b.call(&Request{Key: "a", Message: consensus.Pack(one)}, Verdict{}).failed
 		if overBudget(&protocol.Reply{Failed: failed}) != c.refused || b.Changes() == c.refused {
@@ -152,13 +153,13 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 
 // A turn that changes only plain records has an effect, so its session has to keep the answer.
 func TestRepeatedRequestChangesPlainRecordsOnce(t *testing.T) {
-	b := newPlainBatch(replica.State{}, store.LevelPlain)
+	b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
 	b.do = noting(fixture.Notes, "first")
 	request := func() *Request {
 		return &Request{Caller: &Caller{Node: 1, Incarnation: 1}, Number: 1, Key: "a", Message: consensus.Pack(one)}
 	}
 	fixture.WantCode(t, b.Run(request()), 0)
-	b = newPlainBatch(*b.applied(t), store.LevelPlain) // of another leader
+	b = newPlainBatch(*b.applied(t), featurelevel.PlainTables) // of another leader
 	b.do = noting(fixture.Notes, "again")
 	if fixture.WantCode(t, b.Run(request()), 0); b.Changes() {
 		t.Errorf("the request runs again: %v", b.Entry)

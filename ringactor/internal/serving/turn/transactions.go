@@ -5,7 +5,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
@@ -81,10 +81,10 @@ func (ch chain) begin(l *leg, open *replies.OpenRequest) result {
 	if it := r.Pending; it != nil {
 		l.origin.Sender = &messages.Pending{Key: r.Key, OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey()}
 	}
-	if ch.level >= entry.LevelLatePrepares {
+	if ch.level >= featurelevel.LatePrepares {
 		h.TimeoutMs = timeLeftMs(r.Timeout, r.Waited)
 	}
-	if ch.level < entry.LevelSenders {
+	if ch.level < featurelevel.Senders {
 		h.Principal, h.FromKey = "", false
 	}
 	res := result{undecided: true}

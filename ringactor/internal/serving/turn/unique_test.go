@@ -11,14 +11,14 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 )
 
-// newUniqueShelf returns a shelf at entry.LevelWork whose texts are unique. Key a has "Ann".
+// newUniqueShelf returns a shelf at featurelevel.Work whose texts are unique. Key a has "Ann".
 func newUniqueShelf(t *testing.T) shelf {
 	values := Partition{Group: partition.Group{Kind: unique.Kind}, Settings: settings.Settings{}.WithDefaults()}
 	values.Handler = func(_ *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
@@ -26,7 +26,7 @@ func newUniqueShelf(t *testing.T) shelf {
 	}
 	l := NewLocal(time.UnixMilli(1000), []Partition{newShelf(t).Partition, values})
 	s := shelf{l, l.kinds[testGroup.Kind], t}
-	s.deployUnique(entry.LevelWork, 1, 1, strings.Clone)
+	s.deployUnique(featurelevel.Work, 1, 1, strings.Clone)
 	s.advance(0)
 	s.offer("a", "Ann")
 	return s
@@ -59,7 +59,7 @@ func (s shelf) refill(want ...string) {
 func TestAnotherVersionOfAUniqueIndexWaitsForTheUpgrade(t *testing.T) {
 	s := newUniqueShelf(t)
 	before := unique.Declarations.Get(s.state.Tx(), "text")
-	s.deployUnique(entry.LevelWork, 2, 1, strings.ToLower)
+	s.deployUnique(featurelevel.Work, 2, 1, strings.ToLower)
 	if got := s.offer("b", "Ann"); !strings.Contains(got, "needs feature level 5") {
 		t.Errorf("a duplicate gets %q", got)
 	}
@@ -67,24 +67,24 @@ func TestAnotherVersionOfAUniqueIndexWaitsForTheUpgrade(t *testing.T) {
 	if d := unique.Declarations.Get(s.state.Tx(), "text"); !proto.Equal(d, before) || d.GetStateVersion() != 0 || d.GetValuesId() != 0 {
 		t.Errorf("older nodes get the declaration %v", d)
 	}
-	s.level = entry.LevelPrograms
+	s.level = featurelevel.UniqueEditions
 	s.refill("ann")
 }
 
 func TestAnOlderUniqueIndexIsCheckedWhileItIsEnforced(t *testing.T) {
 	s := newUniqueShelf(t)
-	s.deployUnique(entry.LevelPrograms, 1, 2, strings.Clone)
+	s.deployUnique(featurelevel.UniqueEditions, 1, 2, strings.Clone)
 	s.offer("b", "Bob")
 	s.refill("Ann", "Bob")
 
 	s = newUniqueShelf(t)
-	s.deployUnique(entry.LevelPrograms, 1, 2, strings.ToLower)
+	s.deployUnique(featurelevel.UniqueEditions, 1, 2, strings.ToLower)
 	s.refill("ann")
 }
 
 func TestAKeyExpiresWhileItsUniqueIndexIsClosed(t *testing.T) {
 	s := newUniqueShelf(t)
-	s.deployUnique(entry.LevelPrograms, 2, 1, strings.ToLower)
+	s.deployUnique(featurelevel.UniqueEditions, 2, 1, strings.ToLower)
 	s.deploy(time.Minute)
 	alone := s.Runner
 	s.Runner = waitsForOthers{alone}

@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
@@ -25,7 +25,7 @@ func (b *Batch) checkWriter(message proto.Message) error {
 
 // storable returns a message, which may be nil, as the feature level allows it to be stored.
 func (b *Batch) storable(message *anypb.Any) *anypb.Any {
-	if b.level < entry.LevelSenders {
+	if b.level < featurelevel.Senders {
 		return protocol.Bare(message)
 	}
 	return message
@@ -43,7 +43,7 @@ func (b *Batch) inputOf(activity *messages.Pending) *anypb.Any {
 // fitWriters removes the writers from the messages of a turn if the feature level has none, or if they might make a
 // turn fail that would otherwise fit.
 func (b *Batch) fitWriters(r *Request, e *changes) {
-	if b.level >= entry.LevelSenders && !b.isNearlyTooLarge(r, e) {
+	if b.level >= featurelevel.Senders && !b.isNearlyTooLarge(r, e) {
 		return
 	}
 	e.answer = b.storable(e.answer)

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/replies"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
@@ -21,7 +21,7 @@ func TestWritersInputsAndPrincipalsKeepTheirFormats(t *testing.T) {
 	if _, err := consensus.Unpack(pay); err != nil || pay.GetTypeUrl() != "~1F6HjoG6/go.till.Pay" {
 		t.Errorf("a program that knows no writers gets %s: %v", pay.GetTypeUrl(), err)
 	}
-	b := &Batch{p: &Partition{}, level: entry.LevelSenders}
+	b := &Batch{p: &Partition{}, level: featurelevel.Senders}
 	both := consensus.Pack(&transactions.Transaction{Steps: []*transactions.Step{{Kind: "till", Key: "a", Message: pay}}})
 	for golden, record := range map[string]proto.Message{
 		"39e47a0fffff6f7005": &requestids.RequestID{Input: b.inputHash(&Request{ID: []byte("1"), Message: pay})},

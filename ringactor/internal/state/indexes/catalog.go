@@ -56,9 +56,6 @@ func (x *Index) isFor(stateVersion uint32) bool {
 	return x.GetStateVersion() == 0 || x.GetStateVersion() == stateVersion
 }
 
-// LevelSources is the feature level from which an index knows the version of its states.
-const LevelSources = 5
-
 // NameSources gives the indexes of a program its version of the state, and reports whether that has changed
 // any. A migration may have come after the entries of such an index, so a walk checks them.
 func (x *Catalog) NameSources(declared *Declared) (changed bool) {

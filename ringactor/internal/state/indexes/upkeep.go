@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
@@ -44,7 +45,7 @@ func (k *Keeper) UpkeepMs(at Upkeep) int64 {
 
 func (k *Keeper) adopt(catalog *Catalog) (changed bool) {
 	changed = catalog.Adopt(k.Declared, k.ExpireAfter > 0, k.ClockMs)
-	return k.Level >= LevelSources && catalog.NameSources(k.Declared) || changed
+	return k.Level >= featurelevel.IndexSources && catalog.NameSources(k.Declared) || changed
 }
 
 // nextMarked returns a key that is to be brought up to date in an index, "" if there is none.

@@ -5,17 +5,12 @@ import (
 	"fmt"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
-)
-
-// The feature levels from which there are unique values, and from which an index can change its edition.
-const (
-	levelValues   = 4
-	levelEditions = 5
 )
 
 // maxErrorText bounds the text of a conflict, in bytes.
@@ -71,11 +66,11 @@ func (k *Keeper) Declare() {
 	}
 }
 
-// nextDeclaration returns nil if the partition's declaration is to stay. Below levelEditions it stays although
+// nextDeclaration returns nil if the partition's declaration is to stay. Below featurelevel.UniqueEditions it stays although
 // the program has another edition, which keeps the index closed.
 func (k *Keeper) nextDeclaration(u *Unique) *Declaration {
 	switch d := Declarations.Get(k.Tx, u.Name); {
-	case u.IsActive() && k.Level >= levelEditions:
+	case u.IsActive() && k.Level >= featurelevel.UniqueEditions:
 		return d.For(u.Name, k.editionOf(u))
 	case u.IsActive() && (d == nil || d.GetRetired()):
 		return &Declaration{Index: u.Name, Version: u.Version}
@@ -97,9 +92,9 @@ func (k *Keeper) isClosed(d *Declaration) bool {
 
 // refuseClosed returns the error for what has to wait until an index is open again.
 func (k *Keeper) refuseClosed(d *Declaration) error {
-	if k.Level < levelEditions {
+	if k.Level < featurelevel.UniqueEditions {
 		return protocol.Failedf(partition.CodeUnavailable, "another version of the unique index %q needs feature level %d: upgrade or remove all older nodes",
-			d.GetIndex(), levelEditions).AsError()
+			d.GetIndex(), featurelevel.UniqueEditions).AsError()
 	}
 	return &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonIndexFilling, Message: fmt.Sprintf(
 		"the unique index %q of kind %q is being filled again and can't check values yet, the request had no effect: "+
@@ -109,7 +104,7 @@ func (k *Keeper) refuseClosed(d *Declaration) error {
 
 // Follow adds to an edit the values that a key claims and releases when its state changes.
 func (k *Keeper) Follow(e *Edit, key string, before, after []byte) error {
-	if k.Level < levelValues {
+	if k.Level < featurelevel.UniqueValues {
 		return k.keepsUniques(before, after)
 	}
 	for d := range Declared(k.Tx) {
@@ -151,7 +146,7 @@ func (k *Keeper) keepsUniques(before, after []byte) error {
 		if u.IsActive() {
 			old, _ := k.valueOf(u, before) // an error counts as no value
 			if value, err := k.valueOf(u, after); err != nil || value != old {
-				return protocol.Failedf(partition.CodeUnavailable, "unique values need feature level %d: upgrade or remove all older nodes", levelValues).AsError()
+				return protocol.Failedf(partition.CodeUnavailable, "unique values need feature level %d: upgrade or remove all older nodes", featurelevel.UniqueValues).AsError()
 			}
 		}
 	}

@@ -13,9 +13,6 @@ import (
 // FirstPlainID is the lowest id of a plain table and of its indexes. The highest is 254.
 const FirstPlainID = 128
 
-// LevelPlain is the feature level at which entries may change plain tables.
-const LevelPlain = 4
-
 // Spec declares one sort of record. The ids and all that the functions return are a stored format.
 type Spec[R Record] struct {
 	// ID names the table in checkpoints, and a plain one also in entries and snapshots.
@@ -44,7 +41,7 @@ type Spec[R Record] struct {
 	Fetch func(tx *Tx, rows *table.Table, position string)
 
 	// Level is the feature level that all nodes need before a plain table may change. It is at least
-	// LevelPlain.
+	// featurelevel.PlainTables.
 	Level uint32
 	// Format is nil for a plain table.
 	Format *Format[R]

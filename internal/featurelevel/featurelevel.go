@@ -1,0 +1,108 @@
+// Package featurelevel lists the feature levels, and what each of them has added.
+//
+// Nodes of two versions work together during a rolling upgrade, and a replica stops at a command that it doesn't know.
+// So every node announces the highest level that it understands. A message is sent only to a node that has the level
+// of the message. A replicated command, field or rule is used only when every node that holds a replica has its level,
+// including the nodes that are stopped. Old entries apply as they always did, because it is an entry that switches a
+// new rule on.
+//
+// Level 1 is the first release. A released level never changes: a new feature gets a constant in the block of the next
+// level. docs/upgrades.md says which release has which level.
+package featurelevel
+
+// Latest is the level that this version announces.
+const Latest = 6
+
+// Level 2.
+const (
+	// Kinds adds kinds, whose partitions are Raft groups, to the metadata.
+	Kinds = 2
+)
+
+// Level 3.
+const (
+	// Repair lets operators repair a partition and change the replication factor of a kind. Nodes also report
+	// their health, and can keep states on disk.
+	Repair = 3
+	// Coordination adds transactions, leases, locks and tokens to the metadata.
+	Coordination = 3
+	// Splits lets partitions split, and places them by their load.
+	Splits = 3
+	// Clock adds a clock to the entries of a durable partition. From the first such entry on, request ids and client
+	// sessions age by elapsed time, and the number of ids has no limit. Named and relative reminders, messages,
+	// activities, events, items and splits all need the clock.
+	Clock = 3
+	// RelayedRequests lets a router reach a partition through another node.
+	RelayedRequests = 3
+	// PubSub lets routers exchange subscriptions and published messages.
+	PubSub = 3
+	// Backups makes every node run the actor that serves its replicas to a backup.
+	Backups = 3
+)
+
+// Level 4.
+const (
+	// Usage lets nodes report their processor time and their disk space.
+	Usage = 4
+	// RelayedMetadata lets nodes pass messages on to the leader of the metadata.
+	RelayedMetadata = 4
+	// WatchPositions makes the positions of a watch name their cluster.
+	WatchPositions = 4
+	// PrivateProblems makes a node keep users' data out of the messages of its problems.
+	PrivateProblems = 4
+	// CancelSplits lets a split be cancelled after it has begun.
+	CancelSplits = 4
+	// ManyKinds lets a node run more than metadata.MaxNodeKinds kinds. The runtime's own kinds no longer count
+	// towards metadata.MaxKinds.
+	ManyKinds = 4
+	// PlainTables lets an entry carry the puts and deletes of any declared table. Indexes and expiry need this.
+	PlainTables = 4
+	// Streams makes a stream of messages name the keys of the other partition, and an answer name its call. A message
+	// then goes only to the kind with the id that it is bound to.
+	Streams = 4
+	// CopyFirst lets a partition count a new attempt to split while it still sweeps. The budget of an older node would
+	// count the records of all children but the last.
+	CopyFirst = 4
+	// Work adds deferred replies, the names and deadlines of calls and activities, the reports of attempts, messages
+	// that wait for room, the keys of dropped events, pauses, histories and transactions.
+	Work = 4
+	// UniqueValues adds unique indexes.
+	UniqueValues = 4
+	// ShortHolds lets a backup release the partitions before it copies anything. For that, nodes pass holds to the
+	// servers of partitions, rebuild states and send logs.
+	ShortHolds = 4
+)
+
+// Level 5.
+const (
+	// Homes lets a kind have a home.
+	Homes = 5
+	// SortedFiles lets nodes keep states in sorted files, which older nodes can't read.
+	SortedFiles = 5
+	// Runs adds inquiries after calls, work that lingers after its failure, and the fields that workflows have added
+	// to their states since their first release.
+	Runs = 5
+	// Programs lets nodes describe their programs, and adds the misfits and layouts of activities.
+	Programs = 5
+	// UniqueEditions adds the editions and stages with which a unique index can change.
+	UniqueEditions = 5
+	// IndexSources makes an index record the version of the states that it was built from.
+	IndexSources = 5
+	// LateReplies sends the answer to a deferred request together with the notice that the answer exists.
+	LateReplies = 5
+	// BackupPolicy makes nodes report their backup settings, and follow the cluster's policy.
+	BackupPolicy = 5
+)
+
+// Level 6.
+const (
+	// Tracking lets nodes declare topics, the cluster track their replicas, and operators change their partitions.
+	Tracking = 6
+	// Lifecycle adds the identities of runs, the third version of their rules, the records of what they drop, the last
+	// error of a call, and further spellings of cron expressions and intervals.
+	Lifecycle = 6
+	// LatePrepares makes the prepare of a transaction say how long its caller waits.
+	LatePrepares = 6
+	// Senders adds the writers of plain values, the inputs of request ids, and the principals of transactions.
+	Senders = 6
+)
