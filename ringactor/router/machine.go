@@ -40,14 +40,18 @@ type machineRoute struct {
 	lastErr  error
 
 	sessions clientsession.Sessions
-	line     admission.Line // of the proposals that wait for room in the session
+	// gate keeps proposals here while the group is slow, where they can still be refused without an effect.
+	gate admission.Gate
 }
 
 // retry is the timer after which a request is sent again.
 type retry struct{ again func() }
 
 func newMachineRoute(k *kindRoute, index uint32) *machineRoute {
-	return &machineRoute{r: k.r, kind: k, index: index, group: k.groupName(index), sessions: clientsession.Sessions{Single: true}}
+	return &machineRoute{
+		r: k.r, kind: k, index: index, group: k.groupName(index),
+		sessions: clientsession.Sessions{Single: true}, gate: admission.Gate{MinWindow: admission.ProposalWindow},
+	}
 }
 
 func (m *machineRoute) String() string  { return m.kind.partitionName(m.index) }
@@ -68,10 +72,10 @@ func (m *machineRoute) add(ctx actor.Context, q *request) {
 		c.Command, c.Message = nil, &consensus.Query{Request: q.content}
 	}
 	choice, timeouts := m.failures, 0
-	c.Admit = func() bool { return m.admit(ctx, q) }
 	c.Ask = func(message proto.Message, then func(any, error)) {
 		choice, q.ambiguous = m.failures, q.operation == propose && !c.LacksSession()
-		actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, message), attemptTimeouts.At(timeouts), func(res any, err error) {
+		timeout := max(attemptTimeouts.At(timeouts), min(2*m.gate.Usual(), attemptTimeouts.Max)) // a repetition adds to the group's load
+		actors.Ask(ctx, m.replica(ctx), actors.WithTrace(q.trace, message), timeout, func(res any, err error) {
 			if err != nil { // also callers with short deadlines get to another replica
 				m.giveUp(choice)
 			}
@@ -101,29 +105,35 @@ func (m *machineRoute) add(ctx actor.Context, q *request) {
 		m.r.finish(ctx, q, answer)
 	}
 	q.call = c
-	m.sessions.Send(c)
+	if q.operation == query {
+		m.sessions.Send(c)
+	} else {
+		m.admit(ctx, q)
+	}
 }
 
-// admit refuses a proposal that has waited for too long. It answers in a later turn, because that uses the sessions.
-func (m *machineRoute) admit(ctx actor.Context, q *request) bool {
-	now := m.r.env.Boot()
-	if m.line.Admit(now, now-q.arrived, q.deadline-q.arrived) {
-		q.sentAt = now
-		return true
-	}
-	ctx.Send(ctx.Self(), &retry{func() {
-		if !q.call.Abandoned() {
-			m.r.finish(ctx, q, overload.Refusal())
+// admit sends a proposal when it has its turn, or refuses it.
+func (m *machineRoute) admit(ctx actor.Context, q *request) {
+	now, c := m.r.env.Boot(), q.call
+	q.ticket = &admission.Ticket{Timeout: max(q.deadline-now, 1), Decide: func(admitted bool) {
+		if admitted {
+			m.sessions.Send(c)
+			return
 		}
-	}})
-	return false
+		ctx.Send(ctx.Self(), &retry{func() { // not now, because the router may be in a loop over its requests
+			if !c.Abandoned() {
+				m.r.finish(ctx, q, overload.Refusal())
+			}
+		}})
+	}}
+	m.gate.Enter(q.ticket, now)
 }
 
 func (m *machineRoute) forget(_ actor.Context, q *request, now time.Duration) {
-	if q.sentAt != 0 {
-		m.line.Answered(now - q.sentAt)
-	}
 	m.sessions.Release(q.call)
+	if q.ticket != nil {
+		m.gate.Leave(q.ticket, q.call.Answer != nil && q.call.Err == nil, now)
+	}
 }
 
 // replica returns the actor to ask: first that of this node, and another one after each failure.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/clientsession"
 	"github.com/hupe1980/rivven-cluster/internal/pacing/priority"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -78,7 +79,8 @@ type request struct {
 	follower  *request // see noteFollowers
 
 	// Of a proposal and a query.
-	call *clientsession.Call
+	call   *clientsession.Call
+	ticket *admission.Ticket // nil for a query
 }
 
 // isDelivery reports whether it carries the messages of another partition. Those were accepted, so new requests must

@@ -6,15 +6,24 @@ const (
 	firstWindow, minWindow, maxWindow = 16, 8, 4096
 	// queueTime is for how long the work that has passed a Gate should wait at its servers.
 	queueTime = shortWait / 2
+	// maxDistance limits how far a Gate raises its estimate of the distance. Gates that share servers
+	// would otherwise take each other's queues for distance, and lengthen them without an end.
+	maxDistance = 300 * time.Millisecond
+	// ProposalWindow is the MinWindow of a gate in front of a Raft group.
+	ProposalWindow = 32
 	// MaxTickets is how many tickets may wait at a Gate.
 	MaxTickets = 16 << 10
 )
 
-// A Gate admits work that needs an answer from each of several servers. If these refused on their own, each
-// would serve another part of a flood, and almost no work would get all of its answers. The gate lets only
-// so much work through that the servers' queues stay short, and judges what waits with one [Line].
-// Its zero value is ready.
+// A Gate admits work that its servers can't refuse for themselves. A proposal can't be taken back once it is in
+// a log. And if each server of a query refused another part of a flood, almost no query would get all of its answers.
+//
+// The gate lets only so much work through that the servers' queues stay short, and judges what waits
+// with one [Line]. Its zero value is ready.
 type Gate struct {
+	// MinWindow raises the number of tickets that may always run, for servers that work in batches.
+	MinWindow int
+
 	line    Line
 	waiting []*Ticket
 	passed  int           // tickets that haven't left yet
@@ -25,7 +34,7 @@ type Gate struct {
 // A Ticket is one piece of work at a [Gate].
 type Ticket struct {
 	Timeout time.Duration
-	// Decide is called at most once. It must not use the gate.
+	// Decide is called at most once. It may call [Gate.Leave].
 	Decide func(admitted bool)
 
 	since           time.Duration // it has been waiting, or running
@@ -40,7 +49,7 @@ func (g *Gate) Enter(t *Ticket, now time.Duration) {
 		return
 	}
 	if g.window == 0 {
-		g.window = firstWindow
+		g.window = max(firstWindow, g.MinWindow)
 	}
 	t.since = now
 	g.waiting = append(g.waiting, t)
@@ -54,23 +63,28 @@ func (g *Gate) Leave(t *Ticket, succeeded bool, now time.Duration) {
 		return
 	}
 	g.passed--
-	took := now - t.since
+	took, least := now-t.since, max(minWindow, g.MinWindow)
 	if succeeded {
 		g.line.Answered(took)
 		if g.fastest == 0 || took < g.fastest {
 			g.fastest = took
+		} else if t.beside <= least { // this gate has caused no queue, so a server has moved away or has become slower
+			g.fastest += max(min(took, maxDistance)-g.fastest, 0) / 8
 		}
 	}
 	// By Little's law, this many tickets would have made it wait for queueTime.
 	fitting := int(time.Duration(t.beside) * (g.fastest + queueTime) / max(took, time.Millisecond))
 	switch {
 	case fitting < g.window && took > g.fastest+queueTime:
-		g.window = max(g.window-1, minWindow)
+		g.window = max(g.window-1, least)
 	case fitting > g.window && succeeded && len(g.waiting) > 0:
 		g.window = min(g.window+1, maxWindow)
 	}
 	g.advance(now)
 }
+
+// Usual returns how long recent work has taken once it was admitted.
+func (g *Gate) Usual() time.Duration { return g.line.finish }
 
 // IsIdle reports whether no work runs or waits.
 func (g *Gate) IsIdle() bool { return g.passed == 0 }

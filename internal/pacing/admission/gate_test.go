@@ -6,9 +6,8 @@ import (
 )
 
 // fanOut offers work to a gate for ten seconds. The slowest server takes 2 ms for each piece, so it can answer 5,000.
-func fanOut(perSecond int, distance time.Duration) (answered, refused int, longestQueue time.Duration) {
+func fanOut(g *Gate, perSecond int, distance time.Duration) (answered, refused int, longestQueue time.Duration) {
 	const step, cost, timeout = 100 * time.Microsecond, 2 * time.Millisecond, 2 * time.Second
-	var g Gate
 	var now, free, nextArrival time.Duration
 	ends := map[time.Duration]func(){}
 	arrive := func() {
@@ -43,11 +42,18 @@ func fanOut(perSecond int, distance time.Duration) (answered, refused int, longe
 func TestAGateKeepsTheServersBusyAndTheirQueuesShort(t *testing.T) {
 	for _, distance := range []time.Duration{time.Millisecond, 120 * time.Millisecond} {
 		for _, perSecond := range []int{400, 600, 1000, 5000} {
-			answered, refused, queue := fanOut(perSecond, distance)
+			answered, refused, queue := fanOut(&Gate{}, perSecond, distance)
 			if answered < 9*min(perSecond, 500) || perSecond < 500 && refused > 0 || queue > 2*shortWait {
 				t.Errorf("%d a second at %v: %d answered, %d refused, a queue of %v", perSecond, distance, answered, refused, queue)
 			}
 		}
+	}
+}
+
+func TestAGateFollowsServersThatMoveAway(t *testing.T) {
+	g := Gate{fastest: time.Millisecond}
+	if answered, refused, _ := fanOut(&g, 300, 200*time.Millisecond); answered < 2800 || refused > 0 {
+		t.Errorf("of 3,000, %d were answered and %d refused", answered, refused)
 	}
 }
 

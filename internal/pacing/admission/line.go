@@ -52,7 +52,7 @@ func (l *Line) Admit(now, waited, timeout time.Duration) bool {
 	l.follow(now, waited)
 	switch {
 	case timeout == 0:
-	case waited >= timeout-l.reserve(timeout) && l.Missed(now, waited, timeout):
+	case l.IsTooLate(now, waited, timeout):
 		return false
 	case timeout <= l.missed+l.missed/4 && waited > l.Patience():
 		l.lastRefusal = now
@@ -63,6 +63,12 @@ func (l *Line) Admit(now, waited, timeout time.Duration) bool {
 	}
 	l.lastTurn = now
 	return true
+}
+
+// IsTooLate reports whether a request has waited for others until it can't be answered in time. That
+// proves an overload. The request may be anywhere in the queue.
+func (l *Line) IsTooLate(now, waited, timeout time.Duration) bool {
+	return timeout > 0 && waited >= timeout-l.reserve(timeout) && l.Missed(now, waited, timeout)
 }
 
 // Missed notes a request whose time has run out, and reports whether the turns of others are the cause.

@@ -24,9 +24,6 @@ type Call struct {
 	Done func()
 	// Abandoned reports whether the caller has stopped waiting. It may be nil.
 	Abandoned func() bool
-	// Admit is asked when a command is about to get its number. If it returns false, the call ends without an
-	// effect and without Done. It must not use the Sessions, and may be nil.
-	Admit func() bool
 
 	// Answer is what the last attempt has got. Err is its error as [consensus.Reply] gives it.
 	Answer any

@@ -77,9 +77,6 @@ func (s *Sessions) number() {
 			s.openWith(c)
 			return
 		}
-		if c.Admit != nil && !c.Admit() {
-			continue
-		}
 		x := s.open[i]
 		x.last++
 		x.unfinished = append(x.unfinished, x.last)

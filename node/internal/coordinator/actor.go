@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/internal/pacing/admission"
 	"github.com/hupe1980/rivven-cluster/node/client"
 	"github.com/hupe1980/rivven-cluster/node/events"
 	"github.com/hupe1980/rivven-cluster/node/internal/coordapi"
@@ -66,7 +67,7 @@ type coordinator struct {
 	seen uint64
 
 	requests requests
-	writes   keyWrites
+	writes   admission.Gate
 	renewals renewals
 	keeper   keeper
 	locks    lockWaits
@@ -169,7 +170,7 @@ func (a *coordinator) start(ctx actor.Context) {
 	sys := actors.Of(ctx)
 	a.env, a.metrics, a.calls = sys.Env(), newInstruments(sys.Metrics()), map[uint64]*call{}
 	a.requests = requests{coordinator: a}
-	a.writes = keyWrites{coordinator: a}
+	a.writes = admission.Gate{MinWindow: admission.ProposalWindow}
 	a.renewals = renewals{coordinator: a}
 	a.keeper = keeper{coordinator: a, rand: a.env.Rand("keeper"), log: sys.Log().Named("keeper")}
 	a.locks = newLockWaits(a)
@@ -277,11 +278,10 @@ func (a *coordinator) accept(ctx actor.Context, c *call) {
 	case *consensus.Query:
 		a.requests.query(ctx, c, r, func(m *consensus.Answer) { a.reply(ctx, c, m) })
 	case write:
-		propose := func() { a.requests.write(ctx, c, r, func(m *consensus.Proposed) { a.reply(ctx, c, m) }) }
 		if r.command.MessageIs((*metadata.Txn)(nil)) {
-			a.writes.add(ctx, c, propose)
+			a.writeKeys(ctx, c, r)
 		} else {
-			propose()
+			a.requests.write(ctx, c, r, func(m *consensus.Proposed) { a.reply(ctx, c, m) })
 		}
 	case *KeepAlive:
 		a.requests.whenReady(ctx, c, false, func() { a.renewals.add(ctx, c) })
