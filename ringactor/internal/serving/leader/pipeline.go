@@ -63,6 +63,7 @@ type batch struct {
 	*turn.Batch
 	requests []*request        // in order
 	replies  []*protocol.Reply // nil where no answer is expected
+	refusals int               // no entry waits for the callers of these requests to ask again
 	tidied   bool              // the entry began with changes of the server
 	since    time.Duration     // when it was proposed
 	applied  bool              // this node has applied the entry
@@ -131,7 +132,7 @@ func (p *pipeline) prepare(ctx actor.Context) bool {
 func (p *pipeline) gather(ctx actor.Context) bool {
 	inFlight := 0
 	for _, b := range p.inFlight {
-		inFlight += len(b.requests)
+		inFlight += len(b.requests) - b.refusals
 	}
 	now := p.env.Boot()
 	left := p.gathering.left(now, p.waiting.count, len(p.inFlight), inFlight)
@@ -173,6 +174,7 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 	now := p.fillBegan
 	p.waiting.now = now
 	p.locks.notice(b)
+	p.pressure.refuseLate(&p.waiting.byClass[newRequests], now)
 	turns := 0
 	for p.waiting.count > 0 && !b.Full() && now-p.fillBegan < timeSlice && !p.screen.endsBatch() {
 		key := p.waiting.front()
@@ -191,6 +193,9 @@ func (p *pipeline) fill(ctx actor.Context, b *batch) {
 			continue
 		}
 		p.pressure.judge(r, now)
+		if r.Refusal != nil || r.patienceEnded {
+			b.refusals++
+		}
 		b.requests = append(b.requests, p.waiting.take(key, p.pressure.keepsTurn(key, now)))
 		b.replies = append(b.replies, p.watcher.run(ctx, b.Batch, &r.Request))
 		p.screen.returned()
@@ -268,7 +273,7 @@ func (p *pipeline) propose(ctx actor.Context, b *batch) {
 func (p *pipeline) committed(ctx actor.Context, b *batch) {
 	p.refused = false
 	now := p.env.Boot()
-	p.gathering.applied(now, now-b.since, p.routers.open-p.waiting.asideCount)
+	p.gathering.applied(now, now-b.since, p.routers.open-p.waiting.asideCount-b.refusals)
 	p.pressure.committed(now - b.since)
 	i := slices.Index(p.inFlight, b)
 	for _, done := range p.inFlight[:i+1] { // entries apply in order, so those before it were applied, too

@@ -12,6 +12,10 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
+// searchInterval is how often a long queue is searched for late requests. It is well below the time that
+// an admission.Line leaves for an answer.
+const searchInterval = 25 * time.Millisecond
+
 // pressure refuses the requests and prepares that have waited for too long, and reports that.
 //
 // A refusal goes through a batch like any other answer. So a request that has taken effect before, under
@@ -22,6 +26,7 @@ type pressure struct {
 	lines    [classes]admission.Line
 	prepares map[turn.PrepareLine]*admission.Line // those that were used since the review before the last
 	commit   time.Duration                        // of the last entry
+	searched time.Duration                        // when refuseLate has last looked at the queue
 	report   overload.Report
 }
 
@@ -51,6 +56,25 @@ func (p *pressure) judge(r *request, now time.Duration) {
 	case r.patienceEnded && r.timeout < 2*lockPatience: // one lock has followed the other, and its router will give up
 		p.report.Note(r.Key, now)
 	}
+}
+
+// refuseLate refuses the requests whose time is running out in the middle of the queue, while their callers
+// can still learn of it. Deadlines aren't in the queue's order if callers have different timeouts, or if
+// several routers have sent their backlogs to a new leader.
+func (p *pressure) refuseLate(keys *rotation, now time.Duration) {
+	if keys.first == nil || now-max(p.searched, keys.first.since) < searchInterval {
+		return
+	}
+	p.searched = now
+	keys.promote(func(k *keyQueue) bool {
+		r := k.first
+		if r.Refusal != nil || !r.waitsForOthers() || !p.lines[r.class].IsTooLate(now, now-r.arrived, r.timeout) {
+			return false
+		}
+		r.Refusal = overload.Refusal()
+		p.refused(r.Key, now)
+		return true
+	})
 }
 
 // keepsTurn reports whether a key stays in front after its first request. A refusal doesn't use up its turn,

@@ -80,6 +80,21 @@ func (c *rotation) precedes(other *rotation) bool {
 	return c.first.ticket < other.first.ticket
 }
 
+// promote moves some keys to the front.
+func (c *rotation) promote(chosen func(*keyQueue) bool) {
+	for before := c.first; before != nil && before.next != nil; {
+		k := before.next
+		if !chosen(k) {
+			before = k
+			continue
+		}
+		before.next, k.next, c.first = k.next, c.first, k
+		if c.last == k {
+			c.last = before
+		}
+	}
+}
+
 func (s *shares) pushKey(k *keyQueue) {
 	s.tickets++
 	k.class, k.ticket, k.since = k.first.class, s.tickets, max(s.now, k.first.arrived)
