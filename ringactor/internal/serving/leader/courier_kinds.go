@@ -52,7 +52,7 @@ func (c *courier) settleKinds(b *turn.Batch) {
 	directory := c.p.Directory()
 	for _, name := range c.dueDeleted() {
 		switch {
-		case b.Outbox.GiveUpDeleted(name, c.kinds[name].kind.ID):
+		case b.UnknownKinds.GiveUpDeleted(name, c.kinds[name].kind.ID):
 			delete(c.deleted, name)
 		case !b.Full():
 			c.deleted[name] = c.env.Boot() + giveUpRetry // there is no room
@@ -61,11 +61,11 @@ func (c *courier) settleKinds(b *turn.Batch) {
 	for _, name := range c.dueKinds() {
 		switch id := directory.Kind(name).ID; {
 		case id != 0:
-			allBound := b.Outbox.Bind(name, id)
+			allBound := b.UnknownKinds.Bind(name, id)
 			if allBound {
 				delete(c.unknown, name)
 			}
-		case b.Outbox.GiveUp(name, directory):
+		case b.UnknownKinds.GiveUp(name, directory):
 			delete(c.unknown, name)
 			delete(c.deleted, name)
 			delete(c.kinds, name)

@@ -72,7 +72,7 @@ func (c *courier) findOrphans(ctx actor.Context) {
 // failOrphans gives as many of those that were found their Failure or their inquiry as fit into an entry.
 func (c *courier) failOrphans(b *turn.Batch) {
 	for o := &c.orphans; len(o.found) > 0 && !b.Full(); o.found = o.found[1:] {
-		b.Outbox.FailOrphan(o.found[0])
+		b.UnknownKinds.FailOrphan(o.found[0])
 	}
 	for o := &c.orphans; len(o.doubtful) > 0 && !b.Full(); o.doubtful = o.doubtful[1:] {
 		b.Work.Inquire(o.doubtful[0])

@@ -21,7 +21,9 @@ func TestALeaderHoldsItsRecordsOnce(t *testing.T) {
 		second := &entry.Entry{Id: 2, Base: 1, Keys: []*keystates.Key{{Key: "b", State: []byte("in flight")}}}
 		for _, e := range []*entry.Entry{first, second} {
 			p.head, _ = p.head.Apply(0, e)
-			p.serving, p.inFlight = true, append(p.inFlight, &batch{Batch: &turn.Batch{Entry: e}})
+			b := &batch{Batch: &turn.Batch{}}
+			b.Entry = e
+			p.serving, p.inFlight = true, append(p.inFlight, b)
 			p.replica.Offer(e, p.head)
 		}
 		_, err := machine.Apply(consensus.Entry{Command: first})

@@ -32,7 +32,7 @@ type pipeline struct {
 	waiting    *waiting
 	clock      *clock
 	courier    *courier
-	expiry     *expiry
+	cleanup    *cleanup
 	splits     *splits
 	activities *activities
 	room       *room
@@ -122,7 +122,7 @@ func (p *pipeline) prepare(ctx actor.Context) bool {
 	if !p.serving || p.yielded || !p.splits.prepare(ctx) {
 		return false
 	}
-	if !p.entryNeeded && p.waiting.count+len(p.expiry.unused) == 0 {
+	if !p.entryNeeded && p.waiting.count+len(p.cleanup.unused) == 0 {
 		return false
 	}
 	return p.screen.allowsBatch(ctx) && p.gather(ctx) && p.clock.settle(ctx)
@@ -159,12 +159,12 @@ func (p *pipeline) newBatch() *batch {
 
 // tidy begins an entry with the changes that need no turn.
 func (p *pipeline) tidy(b *batch) {
-	p.expiry.closeSessions(b.Batch)
+	p.cleanup.closeSessions(b.Batch)
 	if !p.head.HasEffects() || p.waiting.count > 0 && p.waiting.front().first.Alone {
 		return
 	}
 	p.courier.tidy(b.Batch)
-	p.expiry.tidy(b.Batch)
+	p.cleanup.tidy(b.Batch)
 	b.tidied = b.Changes()
 }
 
@@ -281,10 +281,10 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 		for _, c := range done.Entry.GetItems() {
 			p.metrics.itemWrites.Add(uint64(len(c.GetWrites())))
 		}
-		for _, number := range done.Retried {
+		for _, number := range done.Operator.Retried {
 			p.activities.reschedule(number)
 		}
-		if done.PausesChanged {
+		if done.Operator.PausesChanged {
 			p.activities.forget()
 			p.p.Jobs.NotePauses()
 		}
@@ -311,7 +311,7 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 			r.done()
 		}
 	}
-	for _, number := range b.Released {
+	for _, number := range b.Work.Released {
 		p.activities.release(number)
 	}
 	p.metrics.countDerived(b.Derived())
@@ -319,10 +319,10 @@ func (p *pipeline) answer(ctx actor.Context, b *batch) {
 		p.findings.noteObserved(ctx, o)
 	}
 	p.routers.answer(ctx, b)
-	p.load.busy.hopCount += b.HopsWithinKind
-	if b.Decided != (turn.Decided{}) {
-		p.metrics.committed.Add(b.Decided.Committed)
-		p.metrics.aborted.Add(b.Decided.Aborted)
+	p.load.busy.hopCount += b.Chain.HopsWithinKind
+	if b.Chain.Decided != (turn.Decided{}) {
+		p.metrics.committed.Add(b.Chain.Decided.Committed)
+		p.metrics.aborted.Add(b.Chain.Decided.Aborted)
 	}
 	for _, h := range b.Handled {
 		p.findings.noteMessage(ctx, h)

@@ -172,7 +172,7 @@ func (rs *routers) answer(ctx actor.Context, b *batch) {
 	byRouter := map[*router][]*protocol.Reply{}
 	var order []*router
 	var answered uint64
-	replied := b.Replied
+	replied := b.Deferrals.Replied
 	for i, r := range b.requests {
 		if r.router == nil {
 			continue
@@ -202,8 +202,8 @@ func (rs *routers) answer(ctx actor.Context, b *batch) {
 		rs.sendReplies(ctx, r, byRouter[r])
 	}
 	rs.tellAskers(ctx, replied)
-	if b.Published > 0 {
-		rs.metrics.events.Add(uint64(b.Published))
+	if b.Events.Published > 0 {
+		rs.metrics.events.Add(uint64(b.Events.Published))
 		rs.tellWatchers(ctx)
 	}
 }

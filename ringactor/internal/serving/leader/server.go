@@ -61,7 +61,7 @@ type server struct {
 	room       room
 	deadlines  deadlines
 	activities activities
-	expiry     expiry
+	cleanup    cleanup
 	jobs       jobs
 	splits     splits
 	load       load
@@ -90,7 +90,7 @@ func New(cfg Config) actor.Actor {
 	}
 	s.waiting = waiting{shared: c, pool: fetch.Pool{Width: fetchersMax}}
 	s.pipeline = pipeline{
-		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, expiry: &s.expiry, splits: &s.splits,
+		shared: c, routers: &s.routers, waiting: &s.waiting, clock: &s.clock, courier: &s.courier, cleanup: &s.cleanup, splits: &s.splits,
 		activities: &s.activities, room: &s.room, load: &s.load, findings: &s.findings, watcher: &s.watcher, screen: &s.screen,
 		locks: &s.locks, stages: &s.stages, pressure: &s.pressure,
 	}
@@ -104,7 +104,7 @@ func New(cfg Config) actor.Actor {
 		shared: c, waiting: &s.waiting, load: &s.load, findings: &s.findings,
 		open: map[uint64]*attempt{}, own: map[*attempts.Running]*attempt{}, lanes: map[string]*lane{},
 	}
-	s.expiry = expiry{shared: c, clock: &s.clock, routers: &s.routers}
+	s.cleanup = cleanup{shared: c, clock: &s.clock, routers: &s.routers}
 	s.splits = splits{shared: c, waiting: &s.waiting, pipeline: &s.pipeline, clock: &s.clock, courier: &s.courier, activities: &s.activities, load: &s.load, stall: stall{shared: c}}
 	s.jobs = jobs{shared: c, waiting: &s.waiting, clock: &s.clock, splits: &s.splits}
 	s.locks = locks{shared: c, waiting: &s.waiting, waking: map[string]bool{}}
@@ -239,7 +239,7 @@ func (s *server) start(ctx actor.Context) {
 
 func (s *server) renew(ctx actor.Context) {
 	s.subscribe(ctx)
-	s.expiry.findUnusedSessions()
+	s.cleanup.findUnusedSessions()
 	s.locks.review()
 	s.routers.askers.age()
 	s.clock.recheck(ctx)
@@ -295,7 +295,7 @@ func (s *server) onReadsConfirmed(ctx actor.Context, m *readsConfirmed) {
 // advance does all that the state and the time ask for. It may be called at any moment.
 func (s *server) advance(ctx actor.Context) {
 	s.reminders.setAlarm(ctx)
-	s.expiry.tend()
+	s.cleanup.tend()
 	s.locks.tend(ctx)
 	s.stages.tend(ctx)
 	// A child's records count once the entry is applied with which it has got its keys.
@@ -311,7 +311,7 @@ func (s *server) advance(ctx actor.Context) {
 			s.deadlines.queueDue(ctx, nowMs)
 		}
 		s.courier.tend(ctx)
-		s.expiry.checkEvents(nowMs)
+		s.cleanup.checkEvents(nowMs)
 	}
 	s.splits.tend(ctx)
 	s.jobs.tend(ctx)

@@ -109,7 +109,7 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.inbox.endTerm()
 	s.deadlines.endTerm()
 	s.room.endTerm()
-	s.expiry.endTerm()
+	s.cleanup.endTerm()
 	s.p.Jobs.Reset()
 	s.locks.endTerm()
 	s.stages.endTerm()

@@ -92,7 +92,7 @@ func misfit(format string, args ...any) Outcome {
 
 // ResultFormOf returns the type that this program has for the results of an activity, or nil.
 func ResultFormOf(t *Turn, activity string) plain.Form {
-	return t.batch.p.Settings.Activity(&anypb.Any{TypeUrl: activity}).Out
+	return t.invoker.p.Settings.Activity(&anypb.Any{TypeUrl: activity}).Out
 }
 
 // isRefusal reports whether an error is that of ringactor.Refuse, or of a request that was refused with a
@@ -104,7 +104,7 @@ func isRefusal(err error) bool {
 
 // Conclude records the outcome of an attempt. The entry that removes the activity also has the
 // turn for its result, so that takes effect once. It returns false if the activity is no longer there.
-func (ow openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) bool {
+func (ow *openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) bool {
 	it := messages.Get(ow.tx, attempted.GetNumber())
 	if it.GetPlace() != messages.Activities || !ow.base.Share.Owns(it.GetKey()) {
 		return false // an earlier evaluation has taken effect, an operator has dropped it, or its key has moved
@@ -126,7 +126,7 @@ func (ow openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) 
 	case attempts > 0 && it.FailedAttempts()+1 >= attempts:
 		message = failureOf(ow.inputOf(it), messages.ReasonAttempts, fmt.Sprintf("the last of %d attempts failed: %s", attempts, o.Failed.GetMessage()))
 	default:
-		ow.Change(entry.Put(ow.Inbox.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, ow.p.Runner.RandomNumber())))
+		ow.Change(entry.Put(ow.inbox.afterFailure(it, o.Failed.GetMessage(), activity.Backoff, ow.p.Runner.RandomNumber())))
 		return true
 	}
 	var others Running
@@ -138,7 +138,7 @@ func (ow openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) 
 }
 
 // afterMisfit returns an activity that waits for another program. Operators see it fail, but it keeps its attempts.
-func (ow openWork) afterMisfit(it *messages.Pending, why string) *messages.Pending {
+func (ow *openWork) afterMisfit(it *messages.Pending, why string) *messages.Pending {
 	next := it.Rescheduled(ow.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
 	next.Error = protocol.Encodable(why, maxErrorText)
 	if ow.level < featurelevel.Programs { // nothing can be counted, so the pause can't grow
@@ -153,14 +153,14 @@ func (ow openWork) afterMisfit(it *messages.Pending, why string) *messages.Pendi
 const misfitPause = 10 * time.Second
 
 // endActivity removes an activity, and gives its key a message in its place.
-func (ow openWork) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
+func (ow *openWork) endActivity(r *Request, it *messages.Pending, message *anypb.Any, running Running) {
 	ow.removeActivity(it, running)
 	ow.allowance.growth -= it.Memory()
-	ow.Inbox.receiveOwn(r, ow.resultOf(it, message))
+	ow.inbox.receiveOwn(r, ow.resultOf(it, message))
 }
 
 // removeActivity removes an activity. running says which of its attempts may go on.
-func (ow openWork) removeActivity(it *messages.Pending, running Running) {
+func (ow *openWork) removeActivity(it *messages.Pending, running Running) {
 	ow.Change(entry.Remove(it.GetNumber()))
 	if awaited.Table.Len(ow.tx) > 0 {
 		ow.stopAwaiting(awaited.PositionFor(it))
@@ -170,7 +170,7 @@ func (ow openWork) removeActivity(it *messages.Pending, running Running) {
 }
 
 // resultOf returns the message with which an activity ends.
-func (ow openWork) resultOf(activity *messages.Pending, message *anypb.Any) *messages.Pending {
+func (ow *openWork) resultOf(activity *messages.Pending, message *anypb.Any) *messages.Pending {
 	it := activity.Moved(messages.Inbox)
 	it.OtherKey, it.Message = activity.GetId(), message
 	if ow.hasRuns() && activity.FailedAttempts() > 0 {

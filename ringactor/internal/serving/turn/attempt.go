@@ -120,7 +120,7 @@ type Running struct {
 }
 
 // activityOf returns the activity that an attempt is of, nil if that has ended or moved.
-func (ow openWork) activityOf(id *protocol.AttemptID) *messages.Pending {
+func (ow *openWork) activityOf(id *protocol.AttemptID) *messages.Pending {
 	if it := messages.Get(ow.tx, id.GetActivity()); it.GetPlace() == messages.Activities && ow.base.Share.Owns(it.GetKey()) {
 		return it
 	}
@@ -128,11 +128,11 @@ func (ow openWork) activityOf(id *protocol.AttemptID) *messages.Pending {
 }
 
 // claim refuses an attempt whose failure, or that of a later one, has been counted.
-func (ow openWork) claim(it *messages.Pending, id *protocol.AttemptID) bool {
+func (ow *openWork) claim(it *messages.Pending, id *protocol.AttemptID) bool {
 	return it.GetFailures() == id.GetFailures() && ow.p.Runner.Claim(it, id.GetAttempt())
 }
 
-func (ow openWork) takeHandover(m *protocol.Handover) {
+func (ow *openWork) takeHandover(m *protocol.Handover) {
 	for _, id := range m.GetAttempts() {
 		if it := ow.activityOf(id); it != nil {
 			ow.claim(it, id)
@@ -142,7 +142,7 @@ func (ow openWork) takeHandover(m *protocol.Handover) {
 }
 
 // takeReport evaluates a protocol.Report.
-func (ow openWork) takeReport(r *Request) *partition.Failed {
+func (ow *openWork) takeReport(r *Request) *partition.Failed {
 	if failed := ow.refusal(r.Key, gate.Report); failed != nil {
 		return failed
 	}
@@ -177,7 +177,7 @@ func (ow openWork) takeReport(r *Request) *partition.Failed {
 }
 
 // addOutput stores the event or the progress in a report.
-func (ow openWork) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
+func (ow *openWork) addOutput(it *messages.Pending, m *protocol.Report) *partition.Failed {
 	a := awaited.For(ow.tx, it)
 	switch {
 	case !ow.hasWork():
@@ -193,5 +193,5 @@ func (ow openWork) addOutput(it *messages.Pending, m *protocol.Report) *partitio
 		a.Progress = ow.storable(m.GetProgress())
 		awaited.Table.Put(ow.fork(&e), a)
 	}
-	return ow.write(&Request{Key: it.GetKey()}, &e).failed
+	return ow.writer.write(&Request{Key: it.GetKey()}, &e).failed
 }

@@ -11,50 +11,28 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
-// openWork follows the calls and activities that keys have started, until each has had its one outcome.
-type openWork struct{ *Batch }
+// openWork adds the messages, calls and activities that turns start. It follows each call and activity until its key
+// has received exactly one outcome: the answer, the result, or a Failure.
+type openWork struct {
+	*builder
+	outbox *outbox
+	writer *writer
+	inbox  *inbox
 
-// newWork is a message or an activity that a turn adds.
-type newWork struct {
-	*messages.Pending
-	awaited *awaited.Awaited // nil if it needs none
-}
-
-// withOptions gives a message or an activity its options, which may be nil.
-func (ow openWork) withOptions(it *messages.Pending, w *work) newWork {
-	if w == nil && (!it.GetCall() || !ow.hasWork()) {
-		return newWork{Pending: it}
-	}
-	w = cmp.Or(w, &work{})
-	it.Name, it.Tenant, it.Id = w.name, w.tenant, cmp.Or(w.id, it.GetId())
-	it.Policy = w.policy
-	a := &awaited.Awaited{Key: it.GetKey(), Name: w.name, OtherKind: it.GetOtherKind(), OtherKey: it.GetOtherKey(), SinceMs: it.GetSinceMs()}
-	if w.timed {
-		a.DeadlineMs = ow.deadlineIn(w.timeout)
-	}
-	switch {
-	case w.cancelled:
-		a.Cancelled, a.DeadlineMs = true, ow.deadlineNow()
-	case it.GetCall() && w.timed:
-		a.Message = it.GetMessage()
-	case it.GetCall():
-		a.Message = &anypb.Any{TypeUrl: it.GetMessage().GetTypeUrl()}
-	case w.name == "" && !w.timed:
-		a = nil
-	}
-	return newWork{it, a}
+	// Released lists the numbers of the activities whose running attempt, if there is one, no longer counts.
+	Released []uint64
 }
 
 // deadlineIn returns the deadline after a time, rounded up.
-func (ow openWork) deadlineIn(d time.Duration) int64 {
+func (ow *openWork) deadlineIn(d time.Duration) int64 {
 	return max(ow.nowMs()+max(d-1, 0).Milliseconds()+1, 1)
 }
 
 // deadlineNow returns a deadline that has come. 0 would mean none.
-func (ow openWork) deadlineNow() int64 { return cmp.Or(ow.nowMs(), -1) }
+func (ow *openWork) deadlineNow() int64 { return cmp.Or(ow.nowMs(), -1) }
 
 // await stores the record of work that is about to get the next number.
-func (ow openWork) await(it newWork) {
+func (ow *openWork) await(it newWork) {
 	it.awaited.Id = ow.nextNumber()
 	if it.GetCall() {
 		it.Awaited, it.awaited.KindId = it.awaited.GetId(), it.GetKindId()
@@ -65,13 +43,13 @@ func (ow openWork) await(it newWork) {
 }
 
 // stopAwaiting removes the record for a call, its answer or an activity, if there is one.
-func (ow openWork) stopAwaiting(position string) {
+func (ow *openWork) stopAwaiting(position string) {
 	awaited.Table.Delete(ow.tx, position)
 }
 
 // cancelRuns moves the deadlines of the activities that a turn cancels. Their Failures repeat their
 // messages, which may not all fit into this entry, so [openWork.Expire] ends them one by one.
-func (ow openWork) cancelRuns(turn *Turn, e *changes) {
+func (ow *openWork) cancelRuns(turn *Turn, e *changes) {
 	for _, name := range turn.cancelledRuns {
 		tx := ow.fork(e)
 		for a := range awaited.Named(tx, turn.key, name) {
@@ -84,7 +62,7 @@ func (ow openWork) cancelRuns(turn *Turn, e *changes) {
 }
 
 // Expire ends the call or the activity at a position with a Failure, if its deadline has come.
-func (ow openWork) Expire(r *Request, position string) {
+func (ow *openWork) Expire(r *Request, position string) {
 	a := awaited.Table.Get(ow.tx, position)
 	if !a.IsOverdue(ow.nowMs()) {
 		return
@@ -100,11 +78,11 @@ func (ow openWork) Expire(r *Request, position string) {
 		}
 		failure := ow.inPlaceOfAnswer(a, messages.ReasonTimeout, text)
 		ow.giveUpCall(a)
-		ow.Inbox.receiveOwn(r, failure)
+		ow.inbox.receiveOwn(r, failure)
 		return
 	}
 	if a.Lingers() {
-		ow.Inbox.receiveOwn(r, ow.messageFor(a, late(a.GetLingering().GetResult())))
+		ow.inbox.receiveOwn(r, ow.messageFor(a, late(a.GetLingering().GetResult())))
 		return
 	}
 	reason, text := messages.ReasonTimeout, "the activity has not finished in time"
@@ -128,7 +106,7 @@ func withLastError(text string, it *messages.Pending) string {
 }
 
 // inPlaceOfAnswer returns the message with the Failure of a call.
-func (ow openWork) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *messages.Pending {
+func (ow *openWork) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *messages.Pending {
 	return ow.messageFor(a, outcomeFor(a, failureOf(a.GetMessage(), reason, text)))
 }
 
@@ -141,7 +119,7 @@ func outcomeFor(a *awaited.Awaited, outcome *anypb.Any) *anypb.Any {
 }
 
 // messageFor returns a message about the work of a record, to its key.
-func (ow openWork) messageFor(a *awaited.Awaited, message *anypb.Any) *messages.Pending {
+func (ow *openWork) messageFor(a *awaited.Awaited, message *anypb.Any) *messages.Pending {
 	it := &messages.Pending{
 		Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(),
 		Message: message, SinceMs: ow.Entry.TimeMs,

@@ -7,23 +7,16 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors"
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
-	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 const (
@@ -97,217 +90,116 @@ type Start struct {
 	Growth int64
 }
 
-// Batch evaluates requests on a state, and collects what they change in one entry.
+// Batch evaluates requests one after the other, and collects what they change in one entry. Nothing that it does
+// takes effect before that entry is committed, so a runner can discard a batch and evaluate its requests again.
 //
-// Whatever changes Entry changes tx in the same way and raises edits, so that later turns see it. The
-// exceptions are sessions, shares and parts, which no turn of the same batch reads. Plain tables are
-// only written to tx, which passes their changes on to Entry.
+// Batch itself only gives each request to the part that it is for. Each part owns its state, and has pointers to the
+// other parts that it uses. No part can reach the Batch. A part is exported if runners call it or read its results.
 type Batch struct {
-	// Entry lacks its id and its term.
-	Entry *entry.Entry
-	// Trace is the first among those of its inputs. The others have no spans for the replication of the entry.
-	Trace actors.TraceContext
+	builder
+	report
 
-	// Handled lists the turns for messages and reminders, Panicked the requests on which the app's code has panicked,
-	// and Published counts the events. The leader reports these once the entry is committed.
-	Handled, Panicked []Handled
-	Published         int
-	Observed          []Observation
-	// Retried has the numbers of the records that an operator has made due.
-	Retried []uint64
-	// Released has those of the activities whose present attempt, if they have one, no longer counts.
-	Released []uint64
-	// Replied lists the deferred requests from outside that have got their answers.
-	Replied []LateReply
-	// PausesChanged says that an operator has paused or resumed something.
-	PausesChanged bool
-	Decided       Decided
-	// HopsWithinKind counts the hops to other partitions of the same kind.
-	HopsWithinKind int
-
-	// The parts. Those with exported names have methods that a runner calls.
-	Inbox     inbox
-	Outbox    outbox
-	Work      openWork
-	Waiters   waiters
-	Split     splitter
+	// These parts keep one sort of record each, and never start a turn.
+	outbox    outbox
 	timers    timers
-	deferrals deferrals
-	chain     chain
-	expiry    expiry
-	operator  operator
-	importer  importer
-	indexes   indexes.Keeper
+	Events    eventLog
+	history   historian
+	sessions  sessionAnswers
+	ids       requestIDs
+	Deferrals deferrals
+	Split     splitter
 
-	p         *Partition
-	base      replica.State
-	tx        *store.Tx // a fork of base
-	level     uint32
-	filling   bool
-	allowance allowance
+	// These parts are the stages of a turn.
+	path    path
+	expirer expirer
+	guard   guard
+	invoker invoker
+	writer  writer
+	uniques uniqueValues
+	indexes indexes.Keeper
 
-	requests int // so far
-	size     int // of the entry, roughly
-	edits    int // rises with each change of the entry
+	// These parts bring inputs to keys.
+	Inbox        inbox
+	due          dueReminders
+	Work         openWork
+	Chain        chain
+	Waiters      waiters
+	UnknownKinds unknownKinds
+	Operator     operator
+	importer     importer
 
-	keys   map[string]*keystates.Key // in the entry, which has each key once
-	stored map[*passive]bool         // answers without an effect that the entry adds to sessions
-	epoch  *epochs.Epoch             // nil until it is needed
+	queries uint64 // counts the queries of indexes
+}
 
-	derived Derived
-	told    told
+// report collects what the leader logs, counts and traces once the entry is committed.
+type report struct {
+	// Trace is the trace of the first input that has one. Only this trace gets spans for the replication of the entry.
+	Trace actors.TraceContext
+	// Handled lists the turns that the batch has run for messages, reminders and prepares.
+	Handled []Handled
+	// Panicked lists the requests on which the app's code has panicked.
+	Panicked []Handled
+	Observed []Observation
 }
 
 // NewBatch returns a batch without requests.
 func NewBatch(p *Partition, start Start) *Batch {
 	base := start.State
-	b := &Batch{
+	b := &Batch{builder: builder{
 		Entry: &entry.Entry{Base: base.Last, TimeMs: max(start.TimeMs, base.TimeMs), Clock: start.Clock},
 		p:     p, base: base, level: start.Level, filling: start.Filling, allowance: allowance{start.Budget, start.Growth},
 		keys: map[string]*keystates.Key{},
-	}
+	}}
 	b.tx = b.base.Tx().Fork()
-	b.tx.Observe(b)
-	b.Inbox, b.Outbox, b.Work, b.Waiters, b.Split = inbox{b}, outbox{b}, openWork{b}, waiters{Batch: b}, splitter{b}
-	b.timers, b.deferrals, b.chain, b.expiry, b.operator, b.importer = timers{b}, deferrals{b}, chain{b}, expiry{b}, operator{b}, importer{b}
-	b.indexes = b.survey().indexes()
-	b.indexes.Host = host{b}
+	b.tx.Observe(&b.builder)
+	b.connectParts()
 	return b
 }
 
-// Tx returns the state after the changes so far. What a job writes to its plain tables becomes part of the entry.
-func (b *Batch) Tx() *store.Tx { return b.tx }
+func (b *Batch) connectParts() {
+	c := &b.builder
+	b.outbox = outbox{builder: c}
+	b.timers = timers{builder: c}
+	b.Events = eventLog{builder: c}
+	b.history = historian{builder: c}
+	b.sessions = sessionAnswers{builder: c}
+	b.ids = requestIDs{builder: c, report: &b.report}
+	b.Deferrals = deferrals{builder: c, outbox: &b.outbox, ids: &b.ids}
+	b.Split = splitter{builder: c}
 
-// Full reports whether the batch is to get no further request.
-func (b *Batch) Full() bool {
-	return b.size >= b.p.Low.Int(lowered.EntryBytes, batchBytes) || b.requests >= b.p.Low.Int(lowered.EntryRequests, batchRequests)
-}
-
-// Changes reports whether the entry has an effect. Otherwise all requests were reads.
-func (b *Batch) Changes() bool { return entry.Changes(b.Entry) }
-
-// After returns the state after the entry, once that has its id and its term.
-//
-// It continues from the batch's own changes, because making them again would cost a leader a quarter
-// more time. Only items and parts are applied differently from how a batch writes them.
-func (b *Batch) After() (replica.State, error) {
-	e, state := b.Entry, b.base
-	if len(e.Items)+len(e.Parts) > 0 {
-		return state.Apply(e.Term, e)
+	b.path = path{builder: c, expirer: &b.expirer, guard: &b.guard, invoker: &b.invoker, writer: &b.writer, chain: &b.Chain}
+	b.expirer = expirer{builder: c, writer: &b.writer, waiters: &b.Waiters, deadlines: b.survey().deadlines()}
+	b.guard = guard{builder: c}
+	b.invoker = invoker{
+		builder: c, timers: &b.timers, events: &b.Events, deferrals: &b.Deferrals,
+		guard: &b.guard, work: &b.Work, report: &b.report,
 	}
-	*state.Tx() = b.tx.Result()
-	last := reminders.Last.Get(b.base.Tx()) // without those that were added and taken out again
-	if n := len(e.Added); n > 0 {
-		last = e.Added[n-1].GetId().GetNumber()
+	b.writer = writer{
+		builder: c, timers: &b.timers, events: &b.Events, history: &b.history, ids: &b.ids, deferrals: &b.Deferrals,
+		guard: &b.guard, uniques: &b.uniques, work: &b.Work, chain: &b.Chain, report: &b.report, indexes: &b.indexes,
 	}
-	reminders.Last.Set(state.Tx(), last)
-	return state.Apply(e.Term, &entry.Entry{Id: e.Id, Base: e.Base, Term: e.Term, TimeMs: e.TimeMs, Clock: e.Clock, Share: e.Share, Closed: e.Closed, Answered: e.Answered})
-}
+	b.uniques = uniqueValues{builder: c, guard: &b.guard, writer: &b.writer}
+	b.indexes = b.survey().indexes()
+	b.indexes.Host = &b.guard
 
-// nowMs returns the partition's elapsed time, by which messages and activities are due.
-func (b *Batch) nowMs() int64 { return b.Entry.Clock.GetElapsedMs() }
-
-// edited notes a change of the entry that has a size.
-func (b *Batch) edited(size int) {
-	b.edits++
-	b.size += size
-}
-
-// Change changes the messages, activities, events or holds.
-func (b *Batch) Change(c *entry.Change) {
-	b.edited(c.SizeVT())
-	b.Entry.Effects = append(b.Entry.Effects, c)
-	c.ApplyTo(b.tx)
-}
-
-func (b *Batch) setState(key string, state []byte) {
-	k := b.keys[key]
-	if k == nil {
-		k = &keystates.Key{Key: key}
-		b.keys[key], b.Entry.Keys = k, append(b.Entry.Keys, k)
+	b.Inbox = inbox{
+		builder: c, outbox: &b.outbox, path: &b.path, work: &b.Work,
+		chain: &b.Chain, waiters: &b.Waiters, report: &b.report,
 	}
-	b.edited(len(key) + len(state) - len(k.State))
-	k.State = state
-	keystates.Set(b.tx, k)
-}
-
-// join takes over what a turn has written to its own fork: items, and the records of plain tables.
-func (b *Batch) join(fork *store.Tx, draft *items.Draft) {
-	if len(draft.Changes())+len(fork.Changes()) == 0 {
-		return
+	b.due = dueReminders{builder: c, timers: &b.timers, path: &b.path, inbox: &b.Inbox, waiters: &b.Waiters, report: &b.report}
+	b.Work = openWork{builder: c, outbox: &b.outbox, writer: &b.writer, inbox: &b.Inbox}
+	b.Chain = chain{
+		builder: c, outbox: &b.outbox, timers: &b.timers, history: &b.history, deferrals: &b.Deferrals, path: &b.path,
+		guard: &b.guard, invoker: &b.invoker, writer: &b.writer, inbox: &b.Inbox, waiters: &b.Waiters, report: &b.report,
 	}
-	b.edited(draft.Written())
-	b.tx.Join(fork)
-	b.Entry.Items = append(b.Entry.Items, draft.Changes()...)
-}
-
-// fork returns the transaction of a turn's changes, and begins it if the turn has not.
-func (b *Batch) fork(e *changes) *store.Tx {
-	if e.tx == nil {
-		e.tx = b.tx.Fork()
+	b.Waiters = waiters{builder: c, expirer: &b.expirer, inbox: &b.Inbox, due: &b.due}
+	b.UnknownKinds = unknownKinds{builder: c, outbox: &b.outbox, inbox: &b.Inbox, work: &b.Work, chain: &b.Chain}
+	b.Operator = operator{
+		builder: c, outbox: &b.outbox, timers: &b.timers, deferrals: &b.Deferrals, split: &b.Split, guard: &b.guard, writer: &b.writer,
+		uniques: &b.uniques, inbox: &b.Inbox, work: &b.Work, chain: &b.Chain, importer: &b.importer, indexes: &b.indexes,
 	}
-	return e.tx
-}
-
-// Wrote implements store.Observer. It gives the entry what has been written to the plain tables of tx.
-func (b *Batch) Wrote(bytes int) {
-	b.edited(bytes)
-	b.Entry.Records = b.tx.Changes()
-}
-
-// nextNumber returns the number for a new message, activity or event. After a restore or a repair it
-// first begins an epoch, whose numbers are above those of the lost time unless the clock is behind.
-func (b *Batch) nextNumber() uint64 {
-	if b.epoch == nil {
-		b.epoch = epochs.Present(b.tx)
+	b.importer = importer{
+		builder: c, timers: &b.timers, deferrals: &b.Deferrals, path: &b.path,
+		expirer: &b.expirer, guard: &b.guard, writer: &b.writer, indexes: &b.indexes,
 	}
-	if b.epoch == nil || b.epoch.GetOrigin() != b.p.Origin {
-		b.beginEpoch()
-	}
-	return epochs.Last.Get(b.tx) + 1
-}
-
-func (b *Batch) beginEpoch() {
-	microseconds := uint64(max(b.Entry.TimeMs, 0)) * 1000
-	b.epoch = &epochs.Epoch{
-		Id: b.p.Runner.RandomNumber() | 1, Origin: b.p.Origin, Floor: max(epochs.Last.Get(b.tx), microseconds),
-		Previous: epochs.Present(b.tx).GetId(), PreviousLast: epochs.Last.Get(b.tx),
-	}
-	if old := epochs.Present(b.tx); old != nil && old.GetFloor() == b.epoch.Floor { // epochs are stored by it
-		b.epoch.Floor++
-	}
-	b.Change(entry.Begin(b.epoch))
-}
-
-// clockMs returns the time on the clock of relative reminders, on which the time counts while the
-// cluster is down.
-func (b *Batch) clockMs() int64 { return b.nowMs() + b.Entry.Clock.GetMissedMs() }
-
-// add gives a pending record a number, and adds it.
-func (b *Batch) add(it *messages.Pending) {
-	it.Number = b.nextNumber()
-	b.Change(entry.Put(it))
-}
-
-// move is messages.Pending.Moved for a message that operators go on knowing under the same id.
-func (b *Batch) move(it *messages.Pending, to messages.Place) *messages.Pending {
-	moved := it.Moved(to)
-	if b.hasWork() {
-		moved.FirstNumber = it.Origin()
-	}
-	return moved
-}
-
-func (b *Batch) hasLevelRuns() bool { return b.level >= featurelevel.Runs }
-
-func (b *Batch) hasLevelLifecycle() bool { return b.level >= featurelevel.Lifecycle }
-
-// hasRuns reports whether the keys are the runs of a workflow, and all nodes know the rules for those.
-func (b *Batch) hasRuns() bool { return b.hasLevelRuns() && b.p.Settings.Workflow.Is() }
-
-// hasWork reports whether the entry may have what featurelevel.Work adds.
-func (b *Batch) hasWork() bool { return b.level >= featurelevel.Work && b.Entry.Clock != nil }
-
-func needsLevelWork(what string) *partition.Failed {
-	return protocol.Failedf(partition.CodeUnavailable, "%s need feature level %d: upgrade or remove all older nodes", what, featurelevel.Work)
 }

@@ -151,7 +151,7 @@ func TestEffectsNeedTheirFeatureLevel(t *testing.T) {
 		turn.Publish(m)
 		return []byte{1}, nil, nil
 	}, time.UnixMilli(1))
-	if failed := b.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed.GetCode() != partition.CodeUnavailable || b.Changes() {
+	if failed := b.path.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed.GetCode() != partition.CodeUnavailable || b.Changes() {
 		t.Errorf("got %v and the entry %v", failed, b.Entry)
 	}
 }
@@ -170,8 +170,8 @@ func TestRenamedPackageKeepsWhatIsStored(t *testing.T) {
 		b.timers.addReminder(b.timers.newReminder("k", old(1), 0, false))
 		b.Inbox.enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "a", Message: old(2)})
 		b.Inbox.enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "a", Message: failureOf(old(4), "", "")})
-		b.publish([]*events.Event{{Key: "k", Message: old(0)}})
-		b.addID(&Request{Key: "k", ID: []byte("x"), Message: old(8)}, &protocol.Reply{Message: old(99)})
+		b.Events.publish([]*events.Event{{Key: "k", Message: old(0)}})
+		b.ids.addID(&Request{Key: "k", ID: []byte("x"), Message: old(8)}, &protocol.Reply{Message: old(99)})
 	})
 	if err := s.Advance(t.Context(), time.Second); err != nil {
 		t.Fatal(err)

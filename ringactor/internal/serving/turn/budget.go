@@ -35,38 +35,38 @@ func (e *changes) changesData() bool {
 
 // admit refuses a turn that grows the state while a node is at its budget. The answer in the
 // router's session is no growth, because the router's next request removes it.
-func (b *Batch) admit(r *Request, e changes) error {
+func (w *writer) admit(r *Request, e changes) error {
 	effects := e.effectGrowth()
-	growth := e.tx.Growth() + keystates.Memory(r.Key, e.after) - keystates.Memory(r.Key, e.before) + b.reminderGrowth(r, e) + effects
+	growth := e.tx.Growth() + keystates.Memory(r.Key, e.after) - keystates.Memory(r.Key, e.before) + w.reminderGrowth(r, e) + effects
 	if r.Pending.GetNumber() != 0 { // it leaves the inbox
 		growth -= r.Pending.Memory()
 	}
 	// A delete works with an id, too, and if it tells others.
 	frees := len(e.after) == 0 && len(e.before) > 0 || e.tx.Growth() < 0
 	deletes := len(e.after) == 0 && growth < 0 || frees && growth < effects && growth < deleteAllowance
-	if b.storesID(r, growth != 0 || len(e.added) > 0 || e.changesData()) {
+	if w.ids.storesID(r, growth != 0 || len(e.added) > 0 || e.changesData()) {
 		reply := &protocol.Reply{Number: r.Number, Message: e.answer}
-		growth += requestids.Table.MemoryOf((&requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: b.Entry.TimeMs, Reply: reply}).SizeVT())
+		growth += requestids.Table.MemoryOf((&requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: w.Entry.TimeMs, Reply: reply}).SizeVT())
 	}
-	if a := b.allowance; a.budget != nil && !deletes && (growth > 0 && !e.urgent || a.onlyDeletes(e)) {
+	if a := w.allowance; a.budget != nil && !deletes && (growth > 0 && !e.urgent || a.onlyDeletes(e)) {
 		if err := a.budget.Admit(uint64(max(a.growth, 0))); err != nil {
 			return &partition.Error{Code: partition.CodeBusy, Reason: consensus.ReasonOverBudget, Message: err.Error()}
 		}
 	}
-	b.allowance.growth += growth
+	w.allowance.growth += growth
 	return nil
 }
 
 // reminderGrowth is the memory of the reminders that a turn sets, less that of those it removes.
-func (b *Batch) reminderGrowth(r *Request, e changes) (growth int64) {
+func (w *writer) reminderGrowth(r *Request, e changes) (growth int64) {
 	for _, added := range e.added {
 		growth += reminders.Memory(added)
 	}
 	if r.Delivered != nil {
 		growth -= reminders.Memory(r.Delivered)
 	}
-	for _, id := range b.timers.replacedBy(r.Key, e) {
-		growth -= reminders.Memory(reminders.Get(b.tx, id))
+	for _, id := range w.timers.replacedBy(r.Key, e) {
+		growth -= reminders.Memory(reminders.Get(w.tx, id))
 	}
 	return growth
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/disk/stored"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -63,35 +62,28 @@ func (res result) err() error {
 	return res.failed.AsError()
 }
 
-// call takes an input from the verdict of [Batch.enter] through the rest of its path.
-func (b *Batch) call(r *Request, v Verdict) result {
-	if r.Refusal != nil {
-		return result{failed: r.Refusal}
-	}
-	if v.IsOpen() {
-		v = b.screen(r)
-	}
-	if !v.IsOpen() {
-		return b.stopped(r.Key, v)
-	}
-	if transactions.Is(r.Message) {
-		return b.chain.transact(r)
-	}
-	e, res := b.guarded(r)
-	if res.failed != nil {
-		return res
-	}
-	return b.write(r, &e)
+// invoker calls the kind's handler, and encodes all that the handler asks for as [changes]. It adds nothing to
+// the entry, so a turn that fails or panics has no effect.
+type invoker struct {
+	*builder
+	timers    *timers
+	events    *eventLog
+	deferrals *deferrals
+	guard     *guard
+	work      *openWork
+	report    *report
+
+	told told
 }
 
 // callHandler runs all code of the application, which includes the methods of its messages and errors,
 // and turns a panic into a failure.
-func (b *Batch) callHandler(r *Request) (e changes, res result) {
+func (iv *invoker) callHandler(r *Request) (e changes, res result) {
 	var message proto.Message
-	turn := New(r.Key, time.UnixMilli(b.Entry.TimeMs))
-	turn.batch, turn.request, turn.trace = b, r, r.Trace
+	turn := New(r.Key, time.UnixMilli(iv.Entry.TimeMs))
+	turn.invoker, turn.request, turn.trace = iv, r, r.Trace
 	defer func() {
-		b.keepLogged(turn)
+		iv.keepLogged(turn)
 		if fault := recover(); fault != nil {
 			if unread, ok := fault.(*stored.Fault); ok {
 				panic(unread) // it is no failure of the handler
@@ -104,14 +96,14 @@ func (b *Batch) callHandler(r *Request) (e changes, res result) {
 			res.failed = protocol.Failedf(partition.CodePanicked, "the handler panicked on %T: %v", message, fault)
 		}
 	}()
-	message, err := decode(b.p.Settings.Renames, r.Message)
+	message, err := decode(iv.p.Settings.Renames, r.Message)
 	if err != nil {
 		return e, result{failed: protocol.Failedf(partition.CodeInvalid, "the message is of type %q, which the leader's program does not know: %v", r.Message.GetTypeUrl(), err)}
 	}
-	if err := b.checkWriter(message); err != nil {
+	if err := iv.checkWriter(message); err != nil {
 		return e, failure(r.Key, err)
 	}
-	if e, err = b.takeTurn(r, turn, message); err != nil {
+	if e, err = iv.takeTurn(r, turn, message); err != nil {
 		_, isExcess := errors.AsType[excessError](err)
 		return e, result{failed: protocol.FailedFrom(r.Key, err), final: isRefusal(err), isExcess: isExcess, stack: stackOf(err)}
 	}
@@ -119,20 +111,20 @@ func (b *Batch) callHandler(r *Request) (e changes, res result) {
 }
 
 // takeTurn calls the handler and encodes all that it asks for. It doesn't change the batch.
-func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes, error) {
+func (iv *invoker) takeTurn(r *Request, turn *Turn, message proto.Message) (changes, error) {
 	if r.Pending.IsFromKey() {
 		turn.senderKind, turn.senderKey = r.Pending.GetOtherKind(), r.Pending.GetOtherKey()
 	}
 	if !r.Pending.GetCall() { // the name of a call is its sender's
 		turn.cause = r.Pending.GetName()
 	}
-	e := changes{before: keystates.Get(b.tx, r.Key)}
-	next, answer, err := b.p.Handler(turn, e.before, message)
+	e := changes{before: keystates.Get(iv.tx, r.Key)}
+	next, answer, err := iv.p.Handler(turn, e.before, message)
 	if failed := turn.end(); failed != nil {
 		return e, failed
 	}
 	if err == nil {
-		err = b.checkWrites(turn.tx, turn.draft)
+		err = iv.checkWrites(turn.tx, turn.draft)
 	}
 	if err != nil {
 		return e, err
@@ -147,25 +139,25 @@ func (b *Batch) takeTurn(r *Request, turn *Turn, message proto.Message) (changes
 	turn.settle()
 	e.cancelled, e.names = turn.cancelled, turn.names
 	e.observed, e.refusal = turn.observed, turn.refusal
-	if err = b.checkTurn(turn); err != nil {
+	if err = iv.checkTurn(turn); err != nil {
 		return e, err
 	}
-	if e.pending, err = b.Outbox.encodePending(turn); err != nil {
+	if e.pending, err = iv.work.encodePending(turn); err != nil {
 		return e, err
 	}
-	if e.events, err = b.encodeEvents(turn); err != nil {
+	if e.events, err = iv.events.encodeEvents(turn); err != nil {
 		return e, err
 	}
-	if err = b.deferrals.encodeReplies(turn, &e); err != nil {
+	if err = iv.deferrals.encodeReplies(turn, &e); err != nil {
 		return e, err
 	}
-	if err = b.encodeLetters(turn, &e); err != nil {
+	if err = iv.encodeLetters(turn, &e); err != nil {
 		return e, err
 	}
-	b.Work.cancelRuns(turn, &e)
-	e.added, err = b.timers.encodeReminders(turn, r.Delivered)
-	b.fitWriters(r, &e)
-	b.timers.keepOverdue(turn, &e)
+	iv.work.cancelRuns(turn, &e)
+	e.added, err = iv.timers.encodeReminders(turn, r.Delivered)
+	iv.fitWriters(r, &e)
+	iv.timers.keepOverdue(turn, &e)
 	return e, err
 }
 
@@ -185,18 +177,18 @@ func encodeAnswer(r *Request, answer proto.Message) (*anypb.Any, error) {
 }
 
 // checkTurn refuses a turn that has misused its Turn, or asks for what older nodes can't apply.
-func (b *Batch) checkTurn(turn *Turn) error {
+func (iv *invoker) checkTurn(turn *Turn) error {
 	switch {
 	case turn.fault != "":
 		return protocol.Invalid("%s", turn.fault)
-	case b.Entry.Clock == nil && len(turn.sent)+len(turn.started)+len(turn.published)+len(turn.names) > 0:
+	case iv.Entry.Clock == nil && len(turn.sent)+len(turn.started)+len(turn.published)+len(turn.names) > 0:
 		return &partition.Error{Code: partition.CodeUnavailable,
 			Message: "messages, activities, events and named reminders need feature level 3: upgrade or remove all older nodes"}
-	case !b.hasWork() && (turn.deferred != nil || len(turn.sentWith)+len(turn.startedWith) > 0):
+	case !iv.hasWork() && (turn.deferred != nil || len(turn.sentWith)+len(turn.startedWith) > 0):
 		return needsLevelWork("Defer, CallWith and RunWith").AsError()
-	case turn.needsLevelRuns != "" && !b.hasLevelRuns():
+	case turn.needsLevelRuns != "" && !iv.hasLevelRuns():
 		return LacksLevelRuns(turn.needsLevelRuns)
-	case turn.hasSundayAsSeven && !b.hasLevelLifecycle():
+	case turn.hasSundayAsSeven && !iv.hasLevelLifecycle():
 		return LacksLevelLifecycle(sundayAsSeven)
 	}
 	return nil

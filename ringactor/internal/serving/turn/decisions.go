@@ -35,7 +35,7 @@ func (d *Decided) count(h *transactions.Hop) {
 var abortedEarlier = protocol.Failedf(partition.CodeUnavailable, "the transaction was aborted and had no effect, but a repair has lost the reason: try again")
 
 // receiveHop takes a hop from another partition.
-func (ch chain) receiveHop(r *Request, m *messages.Deliver, sent *messages.Pending) {
+func (ch *chain) receiveHop(r *Request, m *messages.Deliver, sent *messages.Pending) {
 	h := &transactions.Hop{}
 	if h.UnmarshalVT(sent.GetMessage().GetValue()) != nil || !h.Valid(ch.p.Group.Kind, sent.GetOtherKey()) {
 		return // no leader has sent it
@@ -48,19 +48,19 @@ func (ch chain) receiveHop(r *Request, m *messages.Deliver, sent *messages.Pendi
 }
 
 // turnBack sends a decision to the keys before a step of this partition.
-func (ch chain) turnBack(h *transactions.Hop, at int32) {
+func (ch *chain) turnBack(h *transactions.Hop, at int32) {
 	h.At = at - 1
 	ch.send(h.Steps[at].GetKey(), h)
 }
 
-func (ch chain) visitAndSend(h *transactions.Hop) {
+func (ch *chain) visitAndSend(h *transactions.Hop) {
 	if from := h.Step().GetKey(); ch.visit(h) {
 		ch.send(from, h)
 	}
 }
 
 // send takes a hop other than a prepare through the steps of this partition, and posts it to the next one.
-func (ch chain) send(from string, h *transactions.Hop) (number uint64) {
+func (ch *chain) send(from string, h *transactions.Hop) (number uint64) {
 	for h.IsUnderWay() && ch.isHere(h.Step()) {
 		from = h.Step().GetKey()
 		if !ch.visit(h) {
@@ -77,7 +77,7 @@ func (ch chain) send(from string, h *transactions.Hop) (number uint64) {
 }
 
 // postHop adds a hop to the outbox, whatever room that has, and returns its number.
-func (ch chain) postHop(from string, h *transactions.Hop, r *Request) uint64 {
+func (ch *chain) postHop(from string, h *transactions.Hop, r *Request) uint64 {
 	to := h.Step()
 	if to.GetKind() == ch.p.Group.Kind {
 		ch.HopsWithinKind++
@@ -86,12 +86,12 @@ func (ch chain) postHop(from string, h *transactions.Hop, r *Request) uint64 {
 		Place: messages.Outbox, Key: from, OtherKind: to.GetKind(), OtherKey: to.GetKey(), KindId: ch.p.Directory().Kind(to.GetKind()).ID,
 		Message: consensus.Pack(h), IsHop: true, SinceMs: ch.Entry.TimeMs, Trace: string(r.Trace),
 	}
-	ch.Outbox.addOutgoing(it)
+	ch.outbox.addOutgoing(it)
 	return it.GetNumber()
 }
 
 // lockFor returns the lock that the hop's transaction has on a key, or nil.
-func (ch chain) lockFor(h *transactions.Hop, key string) *transactions.Lock {
+func (ch *chain) lockFor(h *transactions.Hop, key string) *transactions.Lock {
 	if lock := transactions.LockOf(ch.tx, key); bytes.Equal(lock.GetHop().GetId(), h.GetId()) {
 		return lock
 	}
@@ -99,7 +99,7 @@ func (ch chain) lockFor(h *transactions.Hop, key string) *transactions.Lock {
 }
 
 // visit does what a hop asks of its step, and moves it on. It returns false if the hop ends here.
-func (ch chain) visit(h *transactions.Hop) bool {
+func (ch *chain) visit(h *transactions.Hop) bool {
 	lock := ch.lockFor(h, h.Step().GetKey())
 	switch phase := h.GetPhase(); {
 	case phase == transactions.Ask && (lock != nil || messages.FirstInInbox(ch.tx, waiterOf(h)) != nil):
@@ -120,7 +120,7 @@ func (ch chain) visit(h *transactions.Hop) bool {
 }
 
 // askFurther moves a question past a step that doesn't have the transaction, or answers it.
-func (ch chain) askFurther(h *transactions.Hop) {
+func (ch *chain) askFurther(h *transactions.Hop) {
 	switch {
 	case ch.recall(h):
 		h.At--
@@ -132,7 +132,7 @@ func (ch chain) askFurther(h *transactions.Hop) {
 }
 
 // recall turns a hop into the decision of its transaction, if the partition remembers one.
-func (ch chain) recall(h *transactions.Hop) bool {
+func (ch *chain) recall(h *transactions.Hop) bool {
 	known := transactions.OutcomeOf(ch.tx, h.GetId())
 	if known == nil {
 		return false
@@ -145,7 +145,7 @@ func (ch chain) recall(h *transactions.Hop) bool {
 }
 
 // settle carries a decision out at a locked key.
-func (ch chain) settle(lock *transactions.Lock, h *transactions.Hop) {
+func (ch *chain) settle(lock *transactions.Lock, h *transactions.Hop) {
 	key := lock.GetKey()
 	transactions.Locks.Delete(ch.tx, key)
 	if h.GetPhase() == transactions.Commit {
@@ -156,11 +156,11 @@ func (ch chain) settle(lock *transactions.Lock, h *transactions.Hop) {
 		transactions.RememberFirst(ch.tx, h)
 		ch.conclude(key, lock.GetOrigin(), h)
 	}
-	ch.Waiters.touch(key)
+	ch.waiters.touch(key)
 }
 
 // conclude gives the outcome to the request, message or reminder that began a transaction.
-func (ch chain) conclude(key string, origin *transactions.Origin, h *transactions.Hop) {
+func (ch *chain) conclude(key string, origin *transactions.Origin, h *transactions.Hop) {
 	failed, answer := h.GetFailed(), h.Answer(origin.GetAnswer())
 	deferred := failed == nil && origin.GetAnswer() == transactions.Origin_ANSWER_NONE
 	if open := replies.ByToken(ch.tx, key, origin.GetToken()); open != nil && !deferred {
@@ -171,17 +171,17 @@ func (ch chain) conclude(key string, origin *transactions.Origin, h *transaction
 	}
 	if origin.GetSender() != nil {
 		if it := messages.FirstInInbox(ch.tx, origin.GetSender()); it != nil {
-			again := ch.Inbox.afterAttempt(turnFor(it, nil), result{answer: answer, deferred: deferred, failed: failed, final: h.GetFinal()})
+			again := ch.inbox.afterAttempt(turnFor(it, nil), result{answer: answer, deferred: deferred, failed: failed, final: h.GetFinal()})
 			if again != nil {
 				ch.Change(entry.Put(again))
 			} else {
-				ch.Inbox.dequeue(it)
+				ch.inbox.dequeue(it)
 			}
 		}
 	}
 	if due := origin.GetReminder(); due != nil && failed != nil {
 		ch.timers.remindAgain(due, failed)
-		ch.Handled = append(ch.Handled, Handled{Request: &Request{Key: key, Message: due.GetMessage(), Delivered: due}, Failed: failed})
+		ch.report.Handled = append(ch.report.Handled, Handled{Request: &Request{Key: key, Message: due.GetMessage(), Delivered: due}, Failed: failed})
 	}
 	if claim := origin.GetClaim(); claim != nil && failed.GetReason() == unique.Reason(claim.GetIndex()) {
 		unique.NoteConflict(ch.tx, claim, "another key has the same value")
@@ -189,7 +189,7 @@ func (ch chain) conclude(key string, origin *transactions.Origin, h *transaction
 }
 
 // abortWaiting aborts the transaction of a prepare that is removed from the inbox without its turn.
-func (ch chain) abortWaiting(it *messages.Pending, reason, text string) {
+func (ch *chain) abortWaiting(it *messages.Pending, reason, text string) {
 	h := records.Decode(it.GetMessage().GetValue(), &transactions.Hop{})
 	h.Abort(protocol.NewFailed(partition.CodeRefused, reason, ch.p.Group.Kind+"/"+it.GetKey()+": "+text), true)
 	ch.turnBack(h, h.GetAt())
@@ -197,7 +197,7 @@ func (ch chain) abortWaiting(it *messages.Pending, reason, text string) {
 
 // skipDeleted sends a hop past a key whose kind is deleted. A prepare may have arrived there and gone on, so it
 // becomes a question, unless nothing outside of that kind can have committed.
-func (ch chain) skipDeleted(it *messages.Pending, text string) {
+func (ch *chain) skipDeleted(it *messages.Pending, text string) {
 	h := records.Decode(it.GetMessage().GetValue(), &transactions.Hop{})
 	isElsewhere := func(s *transactions.Step) bool { return s.GetKind() != it.GetOtherKind() }
 	switch phase := h.GetPhase(); {
@@ -221,7 +221,7 @@ const askAfter = 5 * time.Second
 
 // askAboutLocks lets the keys after one that have waited for long ask their successors. Without a repair that is
 // never needed, and it never decides anything by itself. It returns where to go on, or "" at the end.
-func (ch chain) askAboutLocks(r *Request, after string) string {
+func (ch *chain) askAboutLocks(r *Request, after string) string {
 	step := ch.newStep(r)
 	for listed := range transactions.LocksAfter(ch.tx, after) {
 		if !step.goesOn() {
@@ -244,7 +244,7 @@ func (ch chain) askAboutLocks(r *Request, after string) string {
 }
 
 // decide ends a transaction that is in doubt. The decision travels to the earlier keys like any other.
-func (ch chain) decide(m *protocol.Decide) error {
+func (ch *chain) decide(m *protocol.Decide) error {
 	lock := transactions.LockOf(ch.tx, m.GetKey())
 	switch h := lock.GetHop(); {
 	case !ch.Gate().IsLocked(m.GetKey()) || h.Name() != m.GetTransaction():

@@ -20,7 +20,7 @@
 //
 // Expiry (expiry.go) deletes a key whose time is up, so that no handler sees it, however far the background
 // job has got. It comes after the gate, because a key that can't have turns can't renew itself. Deleting may
-// lock the key, and overdue work has to run first, so this stage can stop the input too. [Batch.enter] is
+// lock the key, and overdue work has to run first, so this stage can stop the input too. [path.enter] is
 // these two stages.
 //
 // The screen ([Partition.Screen]) keeps the handler from an input that has ended processes or has blocked. It
@@ -37,9 +37,13 @@
 //
 // # The parts of a batch
 //
-// Batch itself has this path, the entry, and the sessions of routers. Each feature around it is a part with a
-// type of its own, which are listed in [Batch]. The rules of indexes and of unique values are in packages indexes
-// and claims, which see a batch only through the interfaces in features.go.
+// A batch consists of parts, which [Batch] lists. They share only the [builder] of the entry. The declaration of each
+// part shows its own state, and which other parts it uses. The parts that keep records use no part that runs turns.
+// The other parts depend on each other in circles, because turns do: a message may begin a transaction, whose decision
+// lets the next message have its turn.
+//
+// The rules for indexes, unique values and expiry are in packages indexes, unique and expiry. The files with the same
+// names connect these packages to a batch, and contain their jobs.
 //
 // Work that belongs to no key's turn is a [Job]. The list in jobs.go is run by leaders and by the harness alike.
 package turn

@@ -12,39 +12,47 @@ import (
 // eventsDroppedPerEntry bounds the work of one entry.
 const eventsDroppedPerEntry = 32 << 10
 
-func (b *Batch) encodeEvents(turn *Turn) (all []*events.Event, _ error) {
+// eventLog stores the events that keys publish, reads them for watchers, and drops them when their retention ends.
+type eventLog struct {
+	*builder
+
+	// Published counts the events that this batch has added.
+	Published int
+}
+
+func (ev *eventLog) encodeEvents(turn *Turn) (all []*events.Event, _ error) {
 	for _, m := range turn.published {
 		message, err := encodeMessage("an event", m)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, &events.Event{Key: turn.key, Message: message, TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs()})
+		all = append(all, &events.Event{Key: turn.key, Message: message, TimeMs: ev.Entry.TimeMs, ElapsedMs: ev.nowMs()})
 	}
 	return all, nil
 }
 
-func (b *Batch) publish(all []*events.Event) {
+func (ev *eventLog) publish(all []*events.Event) {
 	for _, e := range all {
-		e.Number = b.nextNumber()
-		b.Change(entry.Publish(e))
-		b.Published++
+		e.Number = ev.nextNumber()
+		ev.Change(entry.Publish(e))
+		ev.Published++
 	}
 }
 
 // DropOldEvents keeps the events within their time and size. It is called before any turn, so an
 // event outlasts at least its own entry. A child that is being filled leaves that to its parent.
-func (b *Batch) DropOldEvents() {
-	if keep := b.p.Settings.Retention(); !b.filling && keep.Exceeded(b.tx, b.nowMs()) {
-		upTo := keep.LastToDrop(b.tx, b.nowMs(), b.p.Low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry))
-		if b.level >= featurelevel.Work {
-			events.NoteDrop(b.tx, upTo)
+func (ev *eventLog) DropOldEvents() {
+	if keep := ev.p.Settings.Retention(); !ev.filling && keep.Exceeded(ev.tx, ev.nowMs()) {
+		upTo := keep.LastToDrop(ev.tx, ev.nowMs(), ev.p.Low.Int(lowered.EventsDroppedPerEntry, eventsDroppedPerEntry))
+		if ev.level >= featurelevel.Work {
+			events.NoteDrop(ev.tx, upTo)
 		}
-		b.Change(entry.DropEvents(upTo))
+		ev.Change(entry.DropEvents(upTo))
 	}
 }
 
-func (b *Batch) readEvents(r *Request, m *events.ReadEvents) (*events.EventPage, *partition.Failed) {
-	page, err := events.Read(b.base.Tx(), m, b.base.Share)
+func (ev *eventLog) readEvents(r *Request, m *events.ReadEvents) (*events.EventPage, *partition.Failed) {
+	page, err := events.Read(ev.base.Tx(), m, ev.base.Share)
 	if err != nil {
 		return nil, protocol.NewFailed(partition.CodeInvalid, events.ReasonCursorLost, err.Error())
 	}
@@ -52,7 +60,7 @@ func (b *Batch) readEvents(r *Request, m *events.ReadEvents) (*events.EventPage,
 		r.Caller.Watching = true
 	}
 	for i, e := range page.GetEvents() {
-		if current := b.p.Settings.Renames.Current(e.GetMessage()); current != e.GetMessage() {
+		if current := ev.p.Settings.Renames.Current(e.GetMessage()); current != e.GetMessage() {
 			page.Events[i] = &events.Event{Number: e.GetNumber(), Key: e.GetKey(), Message: current, TimeMs: e.GetTimeMs()}
 		}
 	}

@@ -2,22 +2,31 @@ package turn
 
 import (
 	"math"
+	"time"
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// expiry deletes the keys whose time is up. Package indexes knows when that is, and this part knows what comes first.
+// expirer deletes the keys whose time is up. Package expiry knows when that is, and the expirer knows which of a
+// key's work has to finish first.
 //
 // A delay must not change what happens to a key. So after an outage, a pause or a lock, the reminders and messages
 // that came in time have their turns before anything else does, and may renew the key. And a key that is still
 // owed something doesn't expire at all, because the outcome would bring it back with an empty state.
-type expiry struct{ *Batch }
+type expirer struct {
+	*builder
+	writer  *writer
+	waiters *waiters
+
+	deadlines expiry.Deadlines
+	expired   uint64 // counts the keys that this batch has deleted
+}
 
 // unfinished is the work that stands between a key whose time is up and its deletion. At most one field is set.
 type unfinished struct {
@@ -28,7 +37,7 @@ type unfinished struct {
 }
 
 // expireBefore deletes the key of an input if its time was up before the input came.
-func (ex expiry) expireBefore(r *Request) Verdict {
+func (ex *expirer) expireBefore(r *Request) Verdict {
 	overdueMs := ex.overdueMs(r.Key)
 	if overdueMs < 0 || ex.cameInTime(r.Pending, overdueMs) || r.Delivered != nil && ex.lateMs(r.Delivered.GetId()) >= overdueMs {
 		return Verdict{}
@@ -37,29 +46,29 @@ func (ex expiry) expireBefore(r *Request) Verdict {
 	case work.lasts:
 		return Verdict{}
 	case work.exists():
-		ex.Waiters.touch(r.Key)
+		ex.waiters.touch(r.Key)
 		return Verdict{Condition: gate.CatchingUp}
 	}
 	return ex.expire(r.Key)
 }
 
 // overdueMs returns for how long a key's time has been up. It is negative unless the key may expire now.
-func (ex expiry) overdueMs(key string) int64 {
+func (ex *expirer) overdueMs(key string) int64 {
 	if ex.p.Settings.ExpireAfter == 0 || ex.Entry.Clock == nil || !ex.Gate().Admits(key, gate.Expiry) {
 		return -1
 	}
-	return ex.indexes.OverdueMs(key)
+	return ex.deadlines.OverdueMs(key)
 }
 
 // firstOverdue returns what must have its turn before anything else may see a key.
-func (ex expiry) firstOverdue(key string) waiter {
+func (ex *expirer) firstOverdue(key string) waiter {
 	if overdueMs := ex.overdueMs(key); overdueMs >= 0 {
 		return ex.unfinishedOf(key, overdueMs).waiter
 	}
 	return waiter{}
 }
 
-func (ex expiry) unfinishedOf(key string, overdueMs int64) unfinished {
+func (ex *expirer) unfinishedOf(key string, overdueMs int64) unfinished {
 	for range awaited.Of(ex.tx, key) {
 		return unfinished{lasts: true}
 	}
@@ -89,7 +98,7 @@ func (ex expiry) unfinishedOf(key string, overdueMs int64) unfinished {
 
 // cameInTime reports whether a message, which may be nil, is to see its key as it was. The outcome of the key's own
 // work always is.
-func (ex expiry) cameInTime(it *messages.Pending, overdueMs int64) bool {
+func (ex *expirer) cameInTime(it *messages.Pending, overdueMs int64) bool {
 	if it.GetPlace() != messages.Inbox || isWaitingPrepare(it) {
 		return false
 	}
@@ -97,7 +106,7 @@ func (ex expiry) cameInTime(it *messages.Pending, overdueMs int64) bool {
 }
 
 // lateMs returns for how long a reminder has been due.
-func (ex expiry) lateMs(id *reminders.ReminderID) int64 {
+func (ex *expirer) lateMs(id *reminders.ReminderID) int64 {
 	nowMs := ex.Entry.Clock.GetWallMs()
 	if id.GetRelative() {
 		nowMs = ex.clockMs()
@@ -106,17 +115,58 @@ func (ex expiry) lateMs(id *reminders.ReminderID) int64 {
 }
 
 // expire deletes a key. One with unique values is locked until the transaction that releases them has committed.
-func (ex expiry) expire(key string) Verdict {
+func (ex *expirer) expire(key string) Verdict {
 	if ex.isUsed(key) {
-		res := ex.deleteKey(&Request{Key: key})
+		res := ex.writer.deleteKey(&Request{Key: key})
 		if res.failed != nil {
 			return Verdict{gate.PutOff, protocol.Failedf(partition.CodeUnavailable, "key %.100q has expired, but can't be deleted yet: %s", key, res.failed.GetMessage())}
 		}
-		ex.derived.Expired++
+		ex.expired++
 		if res.undecided {
 			return Verdict{Condition: gate.Locked}
 		}
 	}
-	indexes.Stamps.Delete(ex.tx, key)
+	expiry.Stamps.Delete(ex.tx, key)
 	return Verdict{}
+}
+
+func (s *Survey) deadlines() expiry.Deadlines {
+	return expiry.Deadlines{Tx: s.Tx, ExpireAfter: s.Partition.Settings.ExpireAfter, ClockMs: s.clockMs()}
+}
+
+// expireKeys deletes the keys whose time is up, and that no input has reached since.
+type expireKeys struct {
+	expiry.Walk
+	// last is the id of the entry after which the walk began. The keys that it has put off need no further
+	// look until there is another entry, unless a deletion has failed.
+	last   uint64
+	failed bool
+}
+
+func (at expireKeys) Due(s *Survey) time.Duration {
+	if s.Partition.Settings.ExpireAfter == 0 || !s.gate().Admits("", gate.Expiry) {
+		return Never
+	}
+	dueMs := s.deadlines().NextMs(at.Walk)
+	if at.failed || at.last != s.Last {
+		dueMs = min(dueMs, at.AgainMs())
+	}
+	return dueAt(dueMs, s.clockMs())
+}
+
+func (at expireKeys) Step(b *Batch, r *Request) (Progress, Rest) {
+	if at.AgainMs() == expiry.Never {
+		at = expireKeys{last: b.base.Last}
+	}
+	at.Walk = b.expirer.deadlines.Expire(at.Walk, b.newStep(r).goesOn, func(key string) {
+		v := b.path.enter(&Request{Key: key}, gate.Expiry)
+		if v.Condition == gate.Moved {
+			expiry.Stamps.Delete(b.tx, key)
+		}
+		at.failed = at.failed || v.Why != nil
+	})
+	if b.expirer.deadlines.NextMs(at.Walk) > b.clockMs() {
+		return at, Rest{Gather: expiryGather}
+	}
+	return at, Rest{}
 }

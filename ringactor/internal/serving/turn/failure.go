@@ -34,7 +34,7 @@ func failureOf(message *anypb.Any, reason, text string) *anypb.Any {
 }
 
 // refusalOf is failureOf for a call that has had no effect.
-func (b *Batch) refusalOf(call *messages.Pending, reason, text string) *anypb.Any {
+func (b *builder) refusalOf(call *messages.Pending, reason, text string) *anypb.Any {
 	return consensus.Pack(&messages.Failure{Message: call.GetMessage(), Reason: reason, Text: text, Refused: b.hasLevelRuns()})
 }
 

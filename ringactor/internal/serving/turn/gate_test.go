@@ -162,7 +162,7 @@ func (c *carts) lift() {
 	c.commit(c.localKind, func(b *Batch) {
 		abort := proto.CloneOf(lockOfK.GetHop())
 		abort.Abort(abortedEarlier, false)
-		b.chain.visit(abort)
+		b.Chain.visit(abort)
 	})
 	c.pass(0)
 }
@@ -204,7 +204,7 @@ func (c *carts) enter(b *Batch, entrance string) string {
 		report.Content = &protocol.Report_Progress{Progress: consensus.Pack(one)}
 		return requestIn(b, "k", report, "saved")
 	case "claim":
-		host{b}.Reclaim("k", unique.Edit{Claims: []*unique.Claim{{Key: "k", Index: "text", Conflict: "none"}}})
+		b.uniques.Reclaim("k", unique.Edit{Claims: []*unique.Claim{{Key: "k", Index: "text", Conflict: "none"}}})
 		return outcomeIf(unique.Table.Len(b.tx) > 0, "claimed")
 	case "attempt":
 		return outcomeIf(b.Gate().Admits("k", gate.Attempt), "starts")

@@ -10,29 +10,32 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
+// historian records the last turns of each key for operators, if the kind keeps a history.
+type historian struct{ *builder }
+
 // noteTurn keeps the history of a key after a turn that has been added to the entry.
-func (b *Batch) noteTurn(key string, deleted, wrote bool, describe func() *history.PastTurn) {
-	keep := b.p.Settings.History.Turns
+func (hs *historian) noteTurn(key string, deleted, wrote bool, describe func() *history.PastTurn) {
+	keep := hs.p.Settings.History.Turns
 	if deleted {
-		b.clearHistory(key)
+		hs.clearHistory(key)
 		return
 	}
-	if keep == 0 || !wrote || !b.hasWork() {
+	if keep == 0 || !wrote || !hs.hasWork() {
 		return
 	}
 	// A history never keeps a turn from taking effect. At the budget it has a gap instead.
-	b.allowance.spend(b.tx, func() { history.Add(b.tx, describe(), keep) })
+	hs.allowance.spend(hs.tx, func() { history.Add(hs.tx, describe(), keep) })
 }
 
-func (b *Batch) clearHistory(key string) {
-	if history.Table.Len(b.tx) > 0 {
-		history.Clear(b.tx, key)
+func (hs *historian) clearHistory(key string) {
+	if history.Table.Len(hs.tx) > 0 {
+		history.Clear(hs.tx, key)
 	}
 }
 
-func (b *Batch) describeTurn(r *Request, e *changes) *history.PastTurn {
+func (hs *historian) describeTurn(r *Request, e *changes) *history.PastTurn {
 	x := &history.PastTurn{
-		Key: r.Key, TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs(), Message: history.ExcerptOf(r.Message), Deferred: e.deferred,
+		Key: r.Key, TimeMs: hs.Entry.TimeMs, ElapsedMs: hs.nowMs(), Message: history.ExcerptOf(r.Message), Deferred: e.deferred,
 		ChangedState: !bytes.Equal(e.before, e.after), ChangedItems: len(e.draft.Changes()) > 0,
 	}
 	switch it := r.Pending; {

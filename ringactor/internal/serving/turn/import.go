@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/views"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -28,10 +29,20 @@ import (
 // large as its JSON.
 const maxImportedAtOnce = maxTurnBytes / 2
 
-// importer turns the records of an import into changes of their keys.
-type importer struct{ *Batch }
+// importer turns the records of an import into changes of their keys. No handler runs, but the changes pass the same
+// checks as a turn's, and keep indexes and unique values up to date.
+type importer struct {
+	*builder
+	timers    *timers
+	deferrals *deferrals
+	path      *path
+	expirer   *expirer
+	guard     *guard
+	writer    *writer
+	indexes   *indexes.Keeper
+}
 
-func (im importer) importKeys(m *protocol.ImportKeys) *protocol.ImportedKeys {
+func (im *importer) importKeys(m *protocol.ImportKeys) *protocol.ImportedKeys {
 	switch {
 	case !m.GetCheck():
 		return importEach(m, im.decoder(m, false), im.store)
@@ -42,8 +53,8 @@ func (im importer) importKeys(m *protocol.ImportKeys) *protocol.ImportedKeys {
 }
 
 // importKey imports the one record of a request to its key.
-func (im importer) importKey(r *Request, m *protocol.ImportKeys) result {
-	v := im.enter(r, gate.Edit)
+func (im *importer) importKey(r *Request, m *protocol.ImportKeys) result {
+	v := im.path.enter(r, gate.Edit)
 	if !v.IsOpen() {
 		return im.stopped(r.Key, v)
 	}
@@ -60,24 +71,24 @@ func (im importer) importKey(r *Request, m *protocol.ImportKeys) result {
 }
 
 // store writes one of the records of a request to the whole partition.
-func (im importer) store(key string, e changes) error {
+func (im *importer) store(key string, e changes) error {
 	return im.writeImported(&Request{Key: key, OfRuntime: true}, &e).err()
 }
 
-func (im importer) writeImported(r *Request, e *changes) result {
-	if err := im.screenEdit(r.Key, e.after); err != nil {
+func (im *importer) writeImported(r *Request, e *changes) result {
+	if err := im.guard.screenEdit(r.Key, e.after); err != nil {
 		return failure(r.Key, err)
 	}
 	e.byRuntime = true
 	if e.cancelled && im.hasRuns() { // the imported run knows nothing of what waited for the one that it replaces
 		im.deferrals.rejectAll(e, r.Key, nil)
 	}
-	return im.write(r, e)
+	return im.writer.write(r, e)
 }
 
 // checkAndStore stores the records if all are valid and fit into one entry. So they are sent to the
 // leader only once, and most are decoded only once.
-func (im importer) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
+func (im *importer) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys {
 	// The changes of a record that has only a state don't depend on the records before it, so they can
 	// be kept. Reminders and items take their numbers from the batch.
 	kept, size, decode := make([]*changes, len(m.GetRecords())), 0, im.decoder(m, true)
@@ -87,7 +98,7 @@ func (im importer) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys 
 		for _, r := range e.added {
 			size += r.SizeVT()
 		}
-		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && im.indexes.OverdueMs(m.Records[i].GetKey()) < 0 && im.Gate().Admits(m.Records[i].GetKey(), gate.Edit) && size <= maxImportedAtOnce {
+		if len(e.added)+len(e.draft.Changes())+len(e.tx.Changes()) == 0 && im.expirer.deadlines.OverdueMs(m.Records[i].GetKey()) < 0 && im.Gate().Admits(m.Records[i].GetKey(), gate.Edit) && size <= maxImportedAtOnce {
 			kept[i] = &changes{before: e.before, after: e.after, cancelled: e.cancelled} // its fork will be outdated
 		}
 		return e, err
@@ -107,10 +118,10 @@ func (im importer) checkAndStore(m *protocol.ImportKeys) *protocol.ImportedKeys 
 }
 
 // decoder returns a function that returns the changes of one of the records.
-func (im importer) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes, error) {
+func (im *importer) decoder(m *protocol.ImportKeys, check bool) func(i int) (changes, error) {
 	return func(i int) (changes, error) {
 		record := m.Records[i]
-		v := im.enter(&Request{Key: record.GetKey()}, gate.Edit)
+		v := im.path.enter(&Request{Key: record.GetKey()}, gate.Edit)
 		if !v.IsOpen() && !check {
 			return changes{}, im.stopped(record.GetKey(), v).err()
 		}
@@ -120,14 +131,14 @@ func (im importer) decoder(m *protocol.ImportKeys, check bool) func(i int) (chan
 	}
 }
 
-func (im importer) checkImported(key string, e changes) error {
-	if err := im.screenEdit(key, e.after); err != nil {
+func (im *importer) checkImported(key string, e changes) error {
+	if err := im.guard.screenEdit(key, e.after); err != nil {
 		return err
 	}
 	if err := im.indexes.Check(e.after); err != nil {
 		return err
 	}
-	return im.checkLimits(&Request{Key: key}, e)
+	return im.writer.checkLimits(&Request{Key: key}, e)
 }
 
 // importEach gives take the changes of each record that is not skipped, up to the first failure.
@@ -156,7 +167,7 @@ func importEach(m *protocol.ImportKeys, decode func(i int) (changes, error), tak
 }
 
 // changesOf returns the turn that gives a key what a record has.
-func (im importer) changesOf(record *protocol.KeyRecord) (e changes, err error) {
+func (im *importer) changesOf(record *protocol.KeyRecord) (e changes, err error) {
 	key := record.GetKey()
 	if key == "" || len(key) > protocol.MaxKey || !utf8.ValidString(key) {
 		return e, protocol.Invalid("the key has %d bytes, want 1 to %d bytes of UTF-8", len(key), protocol.MaxKey)
@@ -189,7 +200,7 @@ func (im importer) changesOf(record *protocol.KeyRecord) (e changes, err error) 
 	return e, nil
 }
 
-func (im importer) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.Reminder, error) {
+func (im *importer) reminderOf(key string, r *protocol.ReminderRecord) (*reminders.Reminder, error) {
 	const maxEveryMs = math.MaxInt64 / int64(time.Millisecond)
 	switch every, cron := r.GetEveryMs(), r.GetCron(); {
 	case len(r.GetName()) > reminders.MaxName || !utf8.ValidString(r.GetName()):
@@ -219,7 +230,7 @@ func (im importer) reminderOf(key string, r *protocol.ReminderRecord) (*reminder
 }
 
 // importItems returns the draft that gives a key the items of a record.
-func (im importer) importItems(fork *store.Tx, record *protocol.KeyRecord, check bool) (*items.Draft, error) {
+func (im *importer) importItems(fork *store.Tx, record *protocol.KeyRecord, check bool) (*items.Draft, error) {
 	draft := im.newDraft(fork, record.GetKey())
 	// A check has not stored the record that this one continues, which replaces all items.
 	if !record.GetContinues() || check {
@@ -240,7 +251,7 @@ func (im importer) importItems(fork *store.Tx, record *protocol.KeyRecord, check
 	return draft, im.checkWrites(fork, draft)
 }
 
-func (im importer) importCollection(draft *items.Draft, c *protocol.CollectionView) {
+func (im *importer) importCollection(draft *items.Draft, c *protocol.CollectionView) {
 	fail := func(format string, args ...any) { draft.Fail(partition.CodeInvalid, c.GetName(), format, args...) }
 	if !protoreflect.FullName(c.GetType()).IsValid() {
 		fail("their type is %.200q, want a full name such as chat.Said", c.GetType())

@@ -12,7 +12,7 @@ import (
 )
 
 // withUnknownFields adds to an answer the fields that the kind's types lack, in the records that have passed their check.
-func (im importer) withUnknownFields(m *protocol.ImportKeys, out *protocol.ImportedKeys) *protocol.ImportedKeys {
+func (im *importer) withUnknownFields(m *protocol.ImportKeys, out *protocol.ImportedKeys) *protocol.ImportedKeys {
 	s, checked := &im.p.Settings, m.GetRecords()
 	if !out.GetStored() {
 		checked = checked[:out.GetDone()]

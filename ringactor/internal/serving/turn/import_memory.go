@@ -13,7 +13,7 @@ import (
 
 // decodeRecord returns the turn that imports a record, unless decoding it would take too much
 // memory, by itself or together with what the node's other partitions are importing.
-func (im importer) decodeRecord(record *protocol.KeyRecord, check bool) (e changes, err error) {
+func (im *importer) decodeRecord(record *protocol.KeyRecord, check bool) (e changes, err error) {
 	switch size, decoding := int64(im.footprintOf(record)), im.p.Decoding; {
 	case size > footprint.Max:
 		return e, protocol.TooLarge("decoding it would take more than %d MiB: it has too many values, or too many levels of messages or of Any", footprint.Max>>20)
@@ -32,7 +32,7 @@ func (im importer) decodeRecord(record *protocol.KeyRecord, check bool) (e chang
 }
 
 // footprintOf sums the payloads of a record. Those of unknown types aren't decoded.
-func (im importer) footprintOf(record *protocol.KeyRecord) (total int) {
+func (im *importer) footprintOf(record *protocol.KeyRecord) (total int) {
 	add := func(p *protocol.Payload, t protoreflect.MessageType) {
 		switch typed, isPlain := t.(*plain.Type); {
 		case p == nil || t == nil || total > footprint.Max:

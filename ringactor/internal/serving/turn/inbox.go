@@ -25,12 +25,22 @@ import (
 // maxErrorText bounds the text of a pending record's last error, in bytes.
 const maxErrorText = 2 << 10
 
-// inbox gives messages their turns, and keeps those that have to wait.
-type inbox struct{ *Batch }
+// inbox gives the messages that arrive for keys their turns. It stores a message only if that has to wait, for example
+// because its turn has failed or its key is locked. Later messages between the same two keys then wait too, which keeps
+// their order. The messages of other pairs of keys go ahead.
+type inbox struct {
+	*builder
+	outbox  *outbox
+	path    *path
+	work    *openWork
+	chain   *chain
+	waiters *waiters
+	report  *report
+}
 
 // deliver takes as many messages of another partition as it can. The position of their stream is
 // committed with their effects, so each takes effect once.
-func (in inbox) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
+func (in *inbox) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 	epoch := m.GetEpoch().GetId()
 	if holds.Any(in.tx) || in.Entry.Clock == nil {
 		return &messages.Delivered{Number: messages.Received(in.tx, epoch).GetNumber()}
@@ -58,7 +68,7 @@ func (in inbox) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 		if !in.receiveAwaited(r, it) {
 			break
 		}
-		in.Outbox.closeCall(sent.GetCallNumber(), it)
+		in.outbox.closeCall(sent.GetCallNumber(), it)
 		position = sent.GetNumber()
 	}
 	if before == nil || position != before.GetNumber() {
@@ -68,7 +78,7 @@ func (in inbox) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 }
 
 // reportGaps adds a dead letter if this partition or the sender has gone back in time alone.
-func (in inbox) reportGaps(m *messages.Deliver) {
+func (in *inbox) reportGaps(m *messages.Deliver) {
 	report := func(format string) {
 		in.add(&messages.Pending{
 			Place: messages.DeadLetters, OtherKind: m.GetKind(), Message: consensus.Pack(&messages.Gap{}), SinceMs: in.Entry.TimeMs,
@@ -86,7 +96,7 @@ func (in inbox) reportGaps(m *messages.Deliver) {
 
 // receive gives a new message its turn, or keeps it in the inbox. It returns false, and changes
 // nothing, if the inbox has no room for it.
-func (in inbox) receive(r *Request, it *messages.Pending) bool {
+func (in *inbox) receive(r *Request, it *messages.Pending) bool {
 	wasLocked := in.Gate().IsLocked(it.GetKey())
 	delay := in.delayInTest(it)
 	if delay > 0 {
@@ -106,14 +116,14 @@ func (in inbox) receive(r *Request, it *messages.Pending) bool {
 }
 
 // receiveOwn is receive for a message that takes the place of another record, as a result does of its activity.
-func (in inbox) receiveOwn(r *Request, it *messages.Pending) {
+func (in *inbox) receiveOwn(r *Request, it *messages.Pending) {
 	if it = in.tryFirst(r, it); it != nil {
 		in.enqueue(it)
 	}
 }
 
 // tryFirst is attempt for a new message. It leaves one as it is that must wait for an earlier one.
-func (in inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
+func (in *inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 	if messages.FirstInInbox(in.tx, it) != nil {
 		return it
 	}
@@ -121,7 +131,7 @@ func (in inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 }
 
 // enqueue adds a message to the inbox, after those between the same keys.
-func (in inbox) enqueue(it *messages.Pending) {
+func (in *inbox) enqueue(it *messages.Pending) {
 	it.Waits = messages.FirstInInbox(in.tx, it) != nil
 	if in.p.Settings.ExpireAfter > 0 { // a sender whose time is ahead must not make it look late
 		it.SinceMs = min(it.GetSinceMs(), in.Entry.Clock.GetWallMs())
@@ -131,7 +141,7 @@ func (in inbox) enqueue(it *messages.Pending) {
 
 // dequeue removes a message from the inbox, and makes the next one between the same keys due. It
 // returns that one.
-func (in inbox) dequeue(it *messages.Pending) *messages.Pending {
+func (in *inbox) dequeue(it *messages.Pending) *messages.Pending {
 	in.Change(entry.Remove(it.GetNumber()))
 	next := messages.FirstInInbox(in.tx, it)
 	if next.GetWaits() {
@@ -143,28 +153,28 @@ func (in inbox) dequeue(it *messages.Pending) *messages.Pending {
 
 // attempt calls the handler for a message, and answers the sender. It returns nil if the message is
 // done with, and otherwise the record with which it waits in the inbox.
-func (in inbox) attempt(r *Request, it *messages.Pending) *messages.Pending {
+func (in *inbox) attempt(r *Request, it *messages.Pending) *messages.Pending {
 	switch {
 	case isWaitingPrepare(it):
 		return in.chain.resumePrepare(r, it)
 	case isInquiry(it):
-		in.Work.answerInquiry(it)
+		in.work.answerInquiry(it)
 		return nil
 	}
 	turn := turnFor(it, r.Refusal)
-	in.Trace = cmp.Or(in.Trace, turn.Trace.Span())
-	v := in.enter(turn, gate.Turn)
+	in.report.Trace = cmp.Or(in.report.Trace, turn.Trace.Span())
+	v := in.path.enter(turn, gate.Turn)
 	switch v.Condition {
 	case gate.Paused:
 		return held(it)
 	case gate.Locked, gate.CatchingUp:
-		return in.Waiters.lockedOut(it)
+		return in.waiters.lockedOut(it)
 	case gate.Moved, gate.Unserved, gate.AppPaused: // it is due for whichever leader can run it
 		return it.Rescheduled(in.nowMs())
 	}
-	res := in.call(turn, v)
+	res := in.path.call(turn, v)
 	if res.undecided {
-		return in.Waiters.lockedOut(it) // it keeps its place, in case the transaction aborts
+		return in.waiters.lockedOut(it) // it keeps its place, in case the transaction aborts
 	}
 	return in.afterAttempt(turn, res)
 }
@@ -174,11 +184,11 @@ func turnFor(it *messages.Pending, refusal *partition.Failed) *Request {
 }
 
 // afterAttempt is the rest of attempt, once the result of the turn is known.
-func (in inbox) afterAttempt(turn *Request, res result) *messages.Pending {
+func (in *inbox) afterAttempt(turn *Request, res result) *messages.Pending {
 	it := turn.Pending
 	switch {
 	case res.failed == nil && it.GetCall() && !res.deferred:
-		in.Outbox.answerCall(it, orEmpty(res.answer))
+		in.outbox.answerCall(it, orEmpty(res.answer))
 	case res.needsRoom && in.hasWork():
 		waiting := it.Rescheduled(in.nowMs())
 		waiting.NeedsRoom = true
@@ -192,14 +202,14 @@ func (in inbox) afterAttempt(turn *Request, res result) *messages.Pending {
 	case it.GetCall() && res.failed.GetCode() == partition.CodeTooLarge: // no further attempt would be smaller
 		res.final = in.refuse(it, protocol.NewFailed(partition.CodeTooLarge, messages.ReasonTooLarge, res.failed.GetMessage()))
 	}
-	in.Handled = append(in.Handled, res.of(turn))
+	in.report.Handled = append(in.report.Handled, res.of(turn))
 	if res.failed == nil || res.final {
 		return nil
 	}
 	if isSuspected(res.failed) {
 		return leftToOperator(it, res.failed, in.level)
 	}
-	in.Work.tellFailure(it, res.failed)
+	in.work.tellFailure(it, res.failed)
 	return in.afterFailure(it, res.failed.GetMessage(), settings.RetryPause, 0)
 }
 
@@ -209,7 +219,7 @@ const patientAttempts = 10
 
 // holdsUpOthers reports whether a later message of its sender waits for a call. That message may be the one that
 // makes the key answer its deferred requests.
-func (in inbox) holdsUpOthers(call *messages.Pending) bool {
+func (in *inbox) holdsUpOthers(call *messages.Pending) bool {
 	for it := range messages.InInbox(in.tx, call) {
 		isAlike := it.GetCall() && it.GetMessage().MessageName() == call.GetMessage().MessageName()
 		if it.GetWaits() && !isInquiry(it) && (!isAlike || call.FailedAttempts() >= patientAttempts) {
@@ -221,7 +231,7 @@ func (in inbox) holdsUpOthers(call *messages.Pending) bool {
 
 // waitsForKind reports whether a message is a transaction with a kind that doesn't exist, and its pauses haven't yet
 // added up to the time for which a message to that kind would wait.
-func (in inbox) waitsForKind(it *messages.Pending, why *partition.Failed) bool {
+func (in *inbox) waitsForKind(it *messages.Pending, why *partition.Failed) bool {
 	if why.GetCode() != partition.CodeNotFound || why.GetReason() != messages.ReasonNoSuchKind || !transactions.Is(it.GetMessage()) {
 		return false
 	}
@@ -234,9 +244,9 @@ func (in inbox) waitsForKind(it *messages.Pending, why *partition.Failed) bool {
 
 // refuse ends a call with a Failure, and another message as a dead letter. It returns false if the
 // dead letters have no room.
-func (in inbox) refuse(it *messages.Pending, why *partition.Failed) bool {
+func (in *inbox) refuse(it *messages.Pending, why *partition.Failed) bool {
 	if it.GetCall() {
-		in.Outbox.answerCall(it, in.refusalOf(it, why.GetReason(), why.GetMessage()))
+		in.outbox.answerCall(it, in.refusalOf(it, why.GetReason(), why.GetMessage()))
 		return true
 	}
 	if !messages.HasRoom(in.tx, messages.DeadLetters) {
@@ -246,15 +256,9 @@ func (in inbox) refuse(it *messages.Pending, why *partition.Failed) bool {
 	return true
 }
 
-func (b *Batch) deadLetterOf(it *messages.Pending, why *partition.Failed) *messages.Pending {
-	dead := b.move(it, messages.DeadLetters)
-	dead.Error = protocol.Encodable(why.GetReason()+": "+why.GetMessage(), maxErrorText)
-	return dead
-}
-
 // afterFailure returns a pending record with the time of its next attempt. A random number above 0 shortens
 // the wait by up to a half.
-func (in inbox) afterFailure(it *messages.Pending, why string, pause backoff.Policy, random uint64) *messages.Pending {
+func (in *inbox) afterFailure(it *messages.Pending, why string, pause backoff.Policy, random uint64) *messages.Pending {
 	wait := pause.At(it.FailedAttempts()).Milliseconds()
 	next := it.Rescheduled(in.nowMs() + wait - int64(random>>32)%max(wait/2, 1))
 	next.Failures++
@@ -263,7 +267,7 @@ func (in inbox) afterFailure(it *messages.Pending, why string, pause backoff.Pol
 }
 
 // headOfPair returns the message in the inbox that a job is for, nil unless that may have its turn.
-func (in inbox) headOfPair(r *Request, number uint64) *messages.Pending {
+func (in *inbox) headOfPair(r *Request, number uint64) *messages.Pending {
 	it := messages.Get(in.tx, number)
 	if it.GetPlace() != messages.Inbox || it.GetWaits() || it.GetKey() != r.Key {
 		return nil // dropped, or added by an entry that had no effect
@@ -276,7 +280,7 @@ func (in inbox) headOfPair(r *Request, number uint64) *messages.Pending {
 }
 
 // RetryInbox gives a message in the inbox another turn, and then those that wait for it.
-func (in inbox) RetryInbox(r *Request, number uint64) {
+func (in *inbox) RetryInbox(r *Request, number uint64) {
 	it := in.headOfPair(r, number)
 	if it.GetNeedsRoom() && !in.room().AdmitsAll() {
 		return // it keeps its place
@@ -300,7 +304,7 @@ func isDeliverable(m *messages.Deliver) bool {
 }
 
 // receiveAwaited is [inbox.receive] for a message of another key, which may be the answer to a call.
-func (in inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
+func (in *inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
 	if it.GetCall() || it.GetAwaited() == 0 {
 		return in.receive(r, it)
 	}
@@ -309,23 +313,23 @@ func (in inbox) receiveAwaited(r *Request, it *messages.Pending) bool {
 	case a == nil:
 		return true // the key has had a Failure in its place
 	case isInquiryReply(it):
-		in.Work.takeInquiryReply(r, a, it)
+		in.work.takeInquiryReply(r, a, it)
 		return true
 	case a.Lingers():
-		in.Work.stopAwaiting(position)
-		in.receiveOwn(r, in.Work.messageFor(a, late(it.GetMessage())))
+		in.work.stopAwaiting(position)
+		in.receiveOwn(r, in.work.messageFor(a, late(it.GetMessage())))
 		return true
 	}
 	it.CallNumber, it.Awaited = it.GetAwaited(), 0 // it stays an answer, but no longer has a record
 	if !in.receive(r, it) {
 		return false
 	}
-	in.Work.stopAwaiting(position)
+	in.work.stopAwaiting(position)
 	return true
 }
 
 // crowded returns the number of one message for each pair of keys in a delivery that fills the inbox.
-func (in inbox) crowded(m *messages.Deliver) (numbers []uint64) {
+func (in *inbox) crowded(m *messages.Deliver) (numbers []uint64) {
 	if !messages.UsageOf(in.tx, messages.Inbox).Reaches(in.p.Settings.OutboxLimit) {
 		return nil
 	}
@@ -340,7 +344,7 @@ func (in inbox) crowded(m *messages.Deliver) (numbers []uint64) {
 }
 
 // GiveUpWaiting ends a message that has waited for room for too long, as if its receiver had refused it.
-func (in inbox) GiveUpWaiting(r *Request, number uint64) {
+func (in *inbox) GiveUpWaiting(r *Request, number uint64) {
 	it := in.headOfPair(r, number)
 	if !it.GetNeedsRoom() {
 		return

@@ -139,7 +139,7 @@ func TestLossOfASenderIsReportedOnceAcrossItsSplits(t *testing.T) {
 func TestAnswerRemovesItsCallFromTheOutbox(t *testing.T) {
 	caller, callee := newSums(t, Partition{}), newSums(t, Partition{})
 	call := &messages.Pending{Place: messages.Outbox, Key: "a", OtherKind: "callee", OtherKey: "b", Call: true, Message: consensus.Pack(wrapperspb.Int64(1))}
-	caller.commit(caller.localKind, func(b *Batch) { b.Outbox.post(call) })
+	caller.commit(caller.localKind, func(b *Batch) { b.outbox.post(call) })
 	deliver := func(from, to sums, kind string) {
 		m := &messages.Deliver{Kind: kind, KindId: 1, Modulus: 1, Epoch: epochs.Present(from.state.Tx())}
 		for it := range messages.Outgoing(from.state.Tx(), 0) {

@@ -19,6 +19,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -226,8 +227,8 @@ func TestChangesThatMustNotFailAreMarked(t *testing.T) {
 	s.commit(s.localKind, func(b *Batch) {
 		state, _ := proto.Marshal(wrapperspb.String("!"))
 		e := changes{after: state}
-		fixture.Must(t, b.derive("A", &e, true))
-		b.addTurn("A", e)
+		fixture.Must(t, b.writer.derive("A", &e, true))
+		b.writer.addTurn("A", e)
 	})
 	s.advance(0)
 	if _, reason := s.query(1); reason != protocol.ReasonIndexFailing {
@@ -244,7 +245,7 @@ func TestAFillWaitsAtTheBudget(t *testing.T) {
 		b.allowance.budget = noRoomAtAll{}
 		_, rest = tendIndexes{}.Step(b, &Request{})
 	})
-	if _, reason := s.query(1); rest.Pause == 0 || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.state.Tx())+indexes.Stamps.Len(s.state.Tx()) > 0 {
+	if _, reason := s.query(1); rest.Pause == 0 || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.state.Tx())+expiry.Stamps.Len(s.state.Tx()) > 0 {
 		t.Errorf("the index answers %q after %+v", reason, rest)
 	}
 	s.advance(0)
@@ -300,7 +301,7 @@ func TestATurnNeverSeesAKeyWhoseTimeHasCome(t *testing.T) {
 		t.Errorf("the handler has seen %q", seen)
 	}
 	for r := range reminders.OfKey(s.state.Tx(), "C", nil) {
-		s.commit(s.localKind, func(b *Batch) { b.timers.remind(&Request{Key: "C", Reminder: r}) })
+		s.commit(s.localKind, func(b *Batch) { b.due.remind(&Request{Key: "C", Reminder: r}) })
 	}
 	s.commit(s.localKind, func(b *Batch) { expireKeys{}.Step(b, &Request{}) })
 	if s.advance(0); s.keys() != "B" || s.put("B", "read") != "reminded" {

@@ -41,7 +41,7 @@ func (p *Partition) NeedsInquiry(a *awaited.Awaited, directory keymap.Directory)
 }
 
 // putCall stores the record of a call that is about to be sent or inquired after.
-func (ow openWork) putCall(a *awaited.Awaited) {
+func (ow *openWork) putCall(a *awaited.Awaited) {
 	if ow.hasLevelRuns() {
 		a.Route = ow.p.routeOf(a, ow.p.Directory())
 	}
@@ -49,22 +49,22 @@ func (ow openWork) putCall(a *awaited.Awaited) {
 }
 
 // Inquire sends an inquiry after the call with a record at a position, unless it has ended.
-func (ow openWork) Inquire(position string) {
+func (ow *openWork) Inquire(position string) {
 	if a := awaited.Table.Get(ow.tx, position); a != nil && ow.base.Share.Owns(a.GetKey()) {
 		ow.inquire(a)
 	}
 }
 
-func (ow openWork) inquire(a *awaited.Awaited) {
+func (ow *openWork) inquire(a *awaited.Awaited) {
 	ow.putCall(a)
-	ow.Outbox.post(&messages.Pending{
+	ow.outbox.post(&messages.Pending{
 		Place: messages.Outbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), SinceMs: ow.Entry.TimeMs,
 		Message: consensus.Pack(&messages.Inquiry{Name: a.GetName(), Awaited: a.GetId()}),
 	})
 }
 
 // answerInquiry needs no turn, so neither a pause nor a lock holds it up.
-func (ow openWork) answerInquiry(it *messages.Pending) {
+func (ow *openWork) answerInquiry(it *messages.Pending) {
 	var m messages.Inquiry
 	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil || m.GetAwaited() == 0 {
 		return
@@ -73,14 +73,14 @@ func (ow openWork) answerInquiry(it *messages.Pending) {
 	for open := range replies.Of(ow.tx, it.GetKey()) {
 		isOpen = isOpen || open.GetRequest().GetAwaited() == m.GetAwaited() && open.GetRequest().Pair() == it.Pair()
 	}
-	reply := ow.Outbox.answerTo(it, consensus.Pack(&messages.InquiryReply{Open: isOpen}))
+	reply := ow.outbox.answerTo(it, consensus.Pack(&messages.InquiryReply{Open: isOpen}))
 	reply.Name, reply.Awaited = m.GetName(), m.GetAwaited()
-	ow.Outbox.post(reply)
+	ow.outbox.post(reply)
 }
 
 // tellFailure lets a caller know why its call keeps failing, so that a timeout can name the cause. It does so after
 // the second attempt, and whenever the error changes. The value of a panic stays with the receiver.
-func (ow openWork) tellFailure(call *messages.Pending, why *partition.Failed) {
+func (ow *openWork) tellFailure(call *messages.Pending, why *partition.Failed) {
 	text := protocol.Encodable(why.GetMessage(), maxErrorText)
 	isNews := call.GetFailures() == 1 || call.GetFailures() > 1 && text != call.GetError()
 	if !isNews || text == "" || !call.GetCall() || call.GetAwaited() == 0 || !ow.hasLevelLifecycle() {
@@ -89,12 +89,12 @@ func (ow openWork) tellFailure(call *messages.Pending, why *partition.Failed) {
 	if why.GetCode() == partition.CodePanicked {
 		text = "the handler panicked"
 	}
-	notice := ow.Outbox.answerTo(call, consensus.Pack(&messages.InquiryReply{Open: true, Error: text}))
+	notice := ow.outbox.answerTo(call, consensus.Pack(&messages.InquiryReply{Open: true, Error: text}))
 	notice.CallNumber = 0 // it doesn't end the call
-	ow.Outbox.post(notice)
+	ow.outbox.post(notice)
 }
 
-func (ow openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages.Pending) {
+func (ow *openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages.Pending) {
 	var m messages.InquiryReply
 	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil {
 		return
@@ -106,7 +106,7 @@ func (ow openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages
 	}
 	if !m.GetOpen() {
 		ow.stopAwaiting(a.Position())
-		ow.Inbox.receiveOwn(r, ow.inPlaceOfAnswer(a, messages.ReasonLost, "a repair or an operator has removed the call or its answer, so it may or may not have taken effect"))
+		ow.inbox.receiveOwn(r, ow.inPlaceOfAnswer(a, messages.ReasonLost, "a repair or an operator has removed the call or its answer, so it may or may not have taken effect"))
 		return
 	}
 	if a.Lingers() {
@@ -114,6 +114,6 @@ func (ow openWork) takeInquiryReply(r *Request, a *awaited.Awaited, it *messages
 		awaited.Table.Put(ow.tx, a)
 	}
 	if ow.hasRuns() {
-		ow.Inbox.receiveOwn(r, ow.messageFor(a, late(nil)))
+		ow.inbox.receiveOwn(r, ow.messageFor(a, late(nil)))
 	}
 }

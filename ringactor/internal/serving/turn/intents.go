@@ -10,7 +10,7 @@ import (
 
 // intentOf returns what a turn changes, in a form that can be stored and applied later. That stays right while
 // the key is locked, because nothing else can change its state, its items or its reminders.
-func (ch chain) intentOf(r *Request, e *changes) *transactions.Intent {
+func (ch *chain) intentOf(r *Request, e *changes) *transactions.Intent {
 	x := &transactions.Intent{
 		Deleted: e.deleted, Answer: e.answer, Items: e.draft.Changes(), Records: e.tx.Changes()[:e.ownRecords],
 		Reminders: e.added, CancelsReminders: e.cancelled, CancelledNames: e.names,
@@ -23,13 +23,13 @@ func (ch chain) intentOf(r *Request, e *changes) *transactions.Intent {
 		x.Work = append(x.Work, &transactions.Work{Pending: it.Pending, Awaited: it.awaited})
 	}
 	if ch.p.Settings.History.Turns > 0 && !e.byRuntime {
-		x.Past = ch.describeTurn(r, e)
+		x.Past = ch.history.describeTurn(r, e)
 	}
 	return x
 }
 
 // commitStep applies the intent of a step. That can't fail: the turn was admitted when it was prepared.
-func (ch chain) commitStep(s *transactions.Step, x *transactions.Intent) {
+func (ch *chain) commitStep(s *transactions.Step, x *transactions.Intent) {
 	key := s.GetKey()
 	e := changes{
 		before: keystates.Get(ch.tx, key), after: x.State, deleted: x.GetDeleted(),
@@ -54,8 +54,8 @@ func (ch chain) commitStep(s *transactions.Step, x *transactions.Intent) {
 	for _, event := range e.events { // they expire in their order
 		event.TimeMs, event.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 	}
-	_ = ch.derive(key, &e, true) // again, because the program may not be that of the prepare
-	ch.apply(key, &e, func() *history.PastTurn {
+	_ = ch.writer.derive(key, &e, true) // again, because the program may not be that of the prepare
+	ch.writer.apply(key, &e, func() *history.PastTurn {
 		x.Past.TimeMs, x.Past.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 		return x.GetPast()
 	})

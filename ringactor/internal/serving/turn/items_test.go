@@ -50,7 +50,7 @@ func newItemBatch(s replica.State) *itemBatch {
 
 func (b *itemBatch) turn(key string, do func(*Turn)) *partition.Failed {
 	b.do = do
-	failed := b.call(&Request{Key: key, Message: consensus.Pack(one), ID: []byte("id")}, Verdict{}).failed
+	failed := b.path.call(&Request{Key: key, Message: consensus.Pack(one), ID: []byte("id")}, Verdict{}).failed
 	return failed
 }
 

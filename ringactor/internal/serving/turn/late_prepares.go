@@ -47,7 +47,7 @@ func timeoutOf(h *transactions.Hop) time.Duration {
 
 // continueAfter is [chain.continueAt], unless the prepare has waited for too long. It is then aborted as if
 // its step had failed, so the refusal is stored and unlocks the earlier keys.
-func (ch chain) continueAfter(wait prepareWait, r *Request, h *transactions.Hop, v Verdict) {
+func (ch *chain) continueAfter(wait prepareWait, r *Request, h *transactions.Hop, v Verdict) {
 	if ch.p.Runner.AdmitsPrepare(wait.line, h.Step().GetKey(), wait.took, timeoutOf(h)) {
 		h.TimeoutMs = timeLeftMs(timeoutOf(h), wait.took)
 		ch.continueAt(r, h, v)

@@ -23,9 +23,9 @@ func LeaveDeadLetter(t *Turn, message proto.Message, reason, text string) {
 	t.letters = append(t.letters, letter{message, reason, text})
 }
 
-func (b *Batch) encodeLetters(turn *Turn, e *changes) error {
+func (iv *invoker) encodeLetters(turn *Turn, e *changes) error {
 	for _, l := range turn.letters {
-		if !messages.HasRoom(b.tx, messages.DeadLetters) {
+		if !messages.HasRoom(iv.tx, messages.DeadLetters) {
 			return protocol.Failedf(partition.CodeBusy, "the dead letters have no room, so the turn had no effect: retry or drop some").AsError()
 		}
 		message, err := encodeMessage("a dead letter", l.message)
@@ -33,7 +33,7 @@ func (b *Batch) encodeLetters(turn *Turn, e *changes) error {
 			return err
 		}
 		e.dead = append(e.dead, &messages.Pending{
-			Place: messages.DeadLetters, Key: turn.key, OtherKind: b.p.Group.Kind, OtherKey: turn.key, SinceMs: b.Entry.TimeMs,
+			Place: messages.DeadLetters, Key: turn.key, OtherKind: iv.p.Group.Kind, OtherKey: turn.key, SinceMs: iv.Entry.TimeMs,
 			Message: message, Error: protocol.Encodable(l.reason+": "+l.text, maxErrorText),
 		})
 	}

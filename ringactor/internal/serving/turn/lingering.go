@@ -20,7 +20,7 @@ func late(outcome *anypb.Any) *anypb.Any { return consensus.Pack(&messages.Late{
 func isLate(it *messages.Pending) bool { return it.GetMessage().MessageIs((*messages.Late)(nil)) }
 
 // giveUpCall stops waiting for the answer to a call. A call that already lingers is forgotten.
-func (ow openWork) giveUpCall(a *awaited.Awaited) {
+func (ow *openWork) giveUpCall(a *awaited.Awaited) {
 	if !ow.hasRuns() || a.Lingers() {
 		ow.stopAwaiting(a.Position())
 		return
@@ -30,7 +30,7 @@ func (ow openWork) giveUpCall(a *awaited.Awaited) {
 }
 
 // linger leaves a record of an activity that has been removed, if attempts may go on.
-func (ow openWork) linger(it *messages.Pending, running Running) {
+func (ow *openWork) linger(it *messages.Pending, running Running) {
 	left := max(running.Left, running.StraysLeft)
 	if left <= 0 || !ow.hasRuns() {
 		return
@@ -43,7 +43,7 @@ func (ow openWork) linger(it *messages.Pending, running Running) {
 }
 
 // NoteLateReturn takes the result of [Attempt.LateReport]. It does nothing unless the activity lingers.
-func (ow openWork) NoteLateReturn(key string, m *protocol.Report) {
+func (ow *openWork) NoteLateReturn(key string, m *protocol.Report) {
 	a := awaited.For(ow.tx, &messages.Pending{Place: messages.Activities, Key: key, Name: m.GetLate().GetName(), Number: m.GetOf().GetActivity()})
 	if !a.Lingers() || a.IsCall() {
 		return
@@ -58,7 +58,7 @@ func (ow openWork) NoteLateReturn(key string, m *protocol.Report) {
 }
 
 // wakeRun gives a run a turn after an operator has removed some of its work, so that it can report that.
-func (ow openWork) wakeRun(key string) {
+func (ow *openWork) wakeRun(key string) {
 	if !ow.hasRuns() || key == "" {
 		return
 	}
@@ -67,11 +67,11 @@ func (ow openWork) wakeRun(key string) {
 		Message: settings.Named(ow.p.Settings.Workflow.Resume, []byte("{}")),
 	}
 	if messages.FirstInInbox(ow.tx, it) == nil {
-		ow.Inbox.enqueue(it)
+		ow.inbox.enqueue(it)
 	}
 }
 
-func (ow openWork) isResume(it *messages.Pending) bool {
+func (ow *openWork) isResume(it *messages.Pending) bool {
 	return ow.hasRuns() && it.GetMessage().MessageName() == ow.p.Settings.Workflow.Resume
 }
 

@@ -181,10 +181,10 @@ func (localRunner) BacklogOf(tx *store.Tx, place messages.Place) messages.Backlo
 
 // IsLocal reports whether a turn runs in a [Local], and so in a test.
 func IsLocal(t *Turn) bool {
-	if t.batch == nil {
+	if t.invoker == nil {
 		return false
 	}
-	_, local := t.batch.p.Runner.(localRunner)
+	_, local := t.invoker.p.Runner.(localRunner)
 	return local
 }
 
@@ -214,7 +214,7 @@ func (l *Local) commit(k *localKind, fill func(*Batch)) {
 func (l *Local) newBatch(k *localKind) *Batch {
 	b := NewBatch(&k.Partition, Start{State: k.state, TimeMs: l.nowMs, Clock: &entry.Clock{ElapsedMs: l.nowMs, WallMs: l.nowMs}, Level: l.level})
 	b.Entry.Id = k.state.Last + 1
-	b.DropOldEvents()
+	b.Events.DropOldEvents()
 	return b
 }
 
@@ -226,11 +226,11 @@ func (l *Local) apply(k *localKind, b *Batch) {
 	}
 	k.state, _ = b.After() // it was made for this state
 	l.printLogged(b)
-	if b.PausesChanged {
+	if b.Operator.PausesChanged {
 		k.Jobs.NotePauses()
 	}
 	for _, a := range l.attempts {
-		if a.kind == k && slices.Contains(b.Released, a.activity.GetNumber()) {
+		if a.kind == k && slices.Contains(b.Work.Released, a.activity.GetNumber()) {
 			a.cancel(nil)
 		}
 	}
@@ -318,7 +318,7 @@ func (l *Local) next(ctx context.Context) (atMs int64, step func()) {
 		}
 		for _, relative := range [...]bool{false, true} {
 			if r := reminders.Next(tx, relative); r != nil {
-				offer(k, r.GetId().GetDueMs(), func(b *Batch) { b.timers.remind(&Request{Key: r.GetKey(), Reminder: r.GetId()}) })
+				offer(k, r.GetId().GetDueMs(), func(b *Batch) { b.due.remind(&Request{Key: r.GetKey(), Reminder: r.GetId()}) })
 			}
 		}
 		for task, wait := range l.planned(k) {
@@ -343,7 +343,7 @@ func (l *Local) canSend(from *localKind, it *messages.Pending) bool {
 func (l *Local) send(from *localKind, it *messages.Pending) {
 	to := l.kinds[it.GetOtherKind()]
 	if to == nil {
-		l.commit(from, func(b *Batch) { b.Outbox.GiveUp(it.GetOtherKind(), localDirectory{l}) })
+		l.commit(from, func(b *Batch) { b.UnknownKinds.GiveUp(it.GetOtherKind(), localDirectory{l}) })
 		return
 	}
 	delivery := &messages.Deliver{Kind: from.Group.Kind, Epoch: epochs.Present(from.state.Tx()), Messages: []*messages.Pending{it}}

@@ -60,10 +60,10 @@ func (s turnSink) Add(line slog.Record) {
 }
 
 // keepLogged lets the lines of a turn travel with its batch, and not with its changes, so that a refusal is logged too.
-func (b *Batch) keepLogged(t *Turn) {
+func (iv *invoker) keepLogged(t *Turn) {
 	if l := t.logged; l != nil {
-		b.Observed = append(b.Observed, TurnLogged{Key: t.key, Lines: l.Kept, Dropped: l.Dropped})
-		b.size += min(l.bytes, maxLogBytes) // or a batch could hold the limit for each of its turns
+		iv.report.Observed = append(iv.report.Observed, TurnLogged{Key: t.key, Lines: l.Kept, Dropped: l.Dropped})
+		iv.size += min(l.bytes, maxLogBytes) // or a batch could hold the limit for each of its turns
 	}
 }
 

@@ -94,7 +94,7 @@ var RefusalCauses = []RefusalCause{OpenBranches, OpenUpdates, Continuing, TooLar
 
 // ObserveRefusal counts a turn that is about to fail. It has no changes, so the count travels with its batch.
 func ObserveRefusal(t *Turn, cause RefusalCause) {
-	t.batch.Observed = append(t.batch.Observed, RunRefused{Count: 1, Cause: cause})
+	t.invoker.report.Observed = append(t.invoker.report.Observed, RunRefused{Count: 1, Cause: cause})
 }
 
 // TraceOf returns the trace and the baggage of a turn's input.

@@ -27,7 +27,7 @@ func TestPausedKeysAreLimitedAndListed(t *testing.T) {
 	s := newSums(t, Partition{})
 	s.commit(s.localKind, func(b *Batch) {
 		for i := range pauses.Max {
-			_, err := b.operator.setPause(&protocol.SetPause{Key: fmt.Sprintf("%05d", i), Paused: true})
+			_, err := b.Operator.setPause(&protocol.SetPause{Key: fmt.Sprintf("%05d", i), Paused: true})
 			fixture.Must(t, err)
 		}
 	})
@@ -48,10 +48,10 @@ func TestPausedKeysAreLimitedAndListed(t *testing.T) {
 func TestOlderNodesGetNoPauseAndNoHistory(t *testing.T) {
 	s := newSums(t, Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
 	b := NewBatch(&s.Partition, Start{Clock: &entry.Clock{}, Level: featurelevel.Clock})
-	if _, err := b.operator.setPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
+	if _, err := b.Operator.setPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
 		t.Errorf("a pause: %v", err)
 	}
-	if failed := b.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || len(b.Entry.Keys) != 1 || len(b.Entry.Records) > 0 {
+	if failed := b.path.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || len(b.Entry.Keys) != 1 || len(b.Entry.Records) > 0 {
 		t.Errorf("%v with the entry %v", failed, b.Entry)
 	}
 }
@@ -84,7 +84,7 @@ func TestTheStepsOfAPurgeFitIntoEntries(t *testing.T) {
 	var removed uint32
 	for request := (&protocol.Purge{Key: "k"}); request != nil; {
 		s.commit(s.localKind, func(b *Batch) {
-			stepped, err := b.operator.purge(&Request{}, request)
+			stepped, err := b.Operator.purge(&Request{}, request)
 			if size := proto.Size(b.Entry); err != nil || size > maxTurnBytes {
 				t.Fatalf("an entry of %d bytes: %v", size, err)
 			}
@@ -103,12 +103,12 @@ func TestAPurgeRemovesTheCopyThatASplitHasLeftInAnOutbox(t *testing.T) {
 	s := newSums(t, Partition{})
 	s.commit(s.localKind, func(b *Batch) {
 		for _, key := range []string{"k", "spared"} {
-			b.Outbox.post(&messages.Pending{Place: messages.Outbox, Key: key, OtherKind: "other", OtherKey: "to", Message: consensus.Pack(one)})
+			b.outbox.post(&messages.Pending{Place: messages.Outbox, Key: key, OtherKind: "other", OtherKey: "to", Message: consensus.Pack(one)})
 		}
 		b.Split.setShare(&keymap.Share{Modulus: 2, Partition: 1 - keymap.PartitionOf("k", 2)})
 	})
 	s.commit(s.localKind, func(b *Batch) {
-		if stepped, err := b.operator.purge(&Request{}, &protocol.Purge{Key: "k"}); err != nil || stepped.GetRemoved()[0] != 0 {
+		if stepped, err := b.Operator.purge(&Request{}, &protocol.Purge{Key: "k"}); err != nil || stepped.GetRemoved()[0] != 0 {
 			t.Errorf("%v, %v: the key's own partition counts it", stepped, err)
 		}
 	})
@@ -129,10 +129,10 @@ func TestAHistoryNeverKeepsATurnOrADeletionFromWorking(t *testing.T) {
 	s.take(&messages.Deliver{}, 1, 2)
 	s.commit(s.localKind, func(b *Batch) {
 		b.allowance.budget = fullBudget{}
-		if failed := b.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || history.Table.Len(b.tx) != 2 {
+		if failed := b.path.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || history.Table.Len(b.tx) != 2 {
 			t.Errorf("at the budget: %v with %d turns", failed, history.Table.Len(b.tx))
 		}
-		if err := b.deleteKey(&Request{Key: "k"}).err(); err != nil || history.Table.Len(b.tx) != 0 {
+		if err := b.writer.deleteKey(&Request{Key: "k"}).err(); err != nil || history.Table.Len(b.tx) != 0 {
 			t.Errorf("after the deletion: %v with %d turns", err, history.Table.Len(b.tx))
 		}
 	})

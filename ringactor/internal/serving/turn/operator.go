@@ -10,6 +10,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
@@ -18,12 +19,31 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// operator runs the commands of operators.
-type operator struct{ *Batch }
+// operator runs the commands with which operators change a partition, such as pause, purge, retry, drop and import.
+type operator struct {
+	*builder
+	outbox    *outbox
+	timers    *timers
+	deferrals *deferrals
+	split     *splitter
+	guard     *guard
+	writer    *writer
+	uniques   *uniqueValues
+	inbox     *inbox
+	work      *openWork
+	chain     *chain
+	importer  *importer
+	indexes   *indexes.Keeper
+
+	// Retried lists the numbers of the messages and activities that an operator has made due.
+	Retried []uint64
+	// PausesChanged says that an operator has paused or resumed something.
+	PausesChanged bool
+}
 
 // operate runs a request of an operator that changes something. Like a turn it takes effect at most once.
-func (op operator) operate(r *Request, request proto.Message) result {
-	if !op.Split.fits(r) {
+func (op *operator) operate(r *Request, request proto.Message) result {
+	if !op.split.fits(r) {
 		return op.stopped("", Verdict{Condition: gate.Moved})
 	}
 	var answer proto.Message
@@ -48,7 +68,7 @@ func (op operator) operate(r *Request, request proto.Message) result {
 	case *protocol.Decide:
 		err = op.chain.decide(m)
 	case *protocol.RetireUnique:
-		err = op.uniques().Retire(m.GetIndex())
+		err = op.uniques.keeper().Retire(m.GetIndex())
 	case *protocol.ImportKeys:
 		answer = op.importer.importKeys(m)
 	default:
@@ -65,7 +85,7 @@ func (op operator) operate(r *Request, request proto.Message) result {
 
 // operateKey runs a protocol.ForKey. Unlike a request to the whole partition, that may wait for a lock and
 // begin a transaction.
-func (op operator) operateKey(r *Request) result {
+func (op *operator) operateKey(r *Request) result {
 	var m protocol.ForKey
 	err := m.UnmarshalVT(r.Message.GetValue())
 	switch records := m.GetImport().GetRecords(); {
@@ -81,30 +101,30 @@ func (op operator) operateKey(r *Request) result {
 	return failure(r.Key, protocol.Invalid("the leader doesn't know this change of a key"))
 }
 
-func (op operator) delete(r *Request) result {
+func (op *operator) delete(r *Request) result {
 	if failed := op.refusal(r.Key, gate.Edit); failed != nil {
 		return result{failed: failed}
 	}
-	return op.deleteKey(r)
+	return op.writer.deleteKey(r)
 }
 
-func (op operator) checkClaim(r *Request, m *protocol.CheckClaim) result {
+func (op *operator) checkClaim(r *Request, m *protocol.CheckClaim) result {
 	if failed := op.refusal(r.Key, gate.Edit); failed != nil {
 		return result{failed: failed}
 	}
-	if err := op.screenEdit(r.Key, keystates.Get(op.tx, r.Key)); err != nil {
+	if err := op.guard.screenEdit(r.Key, keystates.Get(op.tx, r.Key)); err != nil {
 		return failure(r.Key, err)
 	}
 	var edit unique.Edit
-	if err := op.uniques().Check(&edit, r.Key, m); err != nil {
+	if err := op.uniques.keeper().Check(&edit, r.Key, m); err != nil {
 		return failure(r.Key, err)
 	}
-	e := op.reclaiming(r.Key, edit)
+	e := op.uniques.reclaiming(r.Key, edit)
 	e.checks = true
-	return op.write(r, e)
+	return op.writer.write(r, e)
 }
 
-func (op operator) setPause(m *protocol.SetPause) (*protocol.PauseSet, error) {
+func (op *operator) setPause(m *protocol.SetPause) (*protocol.PauseSet, error) {
 	key := m.GetKey()
 	old, out := pauses.Get(op.tx, key), &protocol.PauseSet{}
 	switch {
@@ -127,17 +147,17 @@ func (op operator) setPause(m *protocol.SetPause) (*protocol.PauseSet, error) {
 }
 
 // undecided is the answer to an operator who would remove what a transaction may still answer.
-func (op operator) undecided() error {
+func (op *operator) undecided() error {
 	return protocol.Invalid(`its key waits for the decision of a transaction: see "rivven-node kinds locks %s"`, op.p.Group.Kind)
 }
 
 // reject ends a deferred request for an operator.
-func (op operator) reject(open *replies.OpenRequest, reason, text string) {
+func (op *operator) reject(open *replies.OpenRequest, reason, text string) {
 	op.deferrals.endRequest(open, nil, protocol.NewFailed(partition.CodeRejected, reason, text))
 }
 
 // dropOpen rejects a deferred request, or gives the key of an unanswered call a Failure.
-func (op operator) dropOpen(ref *protocol.Ref) error {
+func (op *operator) dropOpen(ref *protocol.Ref) error {
 	position := string(ref.GetPosition())
 	if open := replies.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_DEFERRED && open != nil && op.base.Share.Owns(open.GetKey()) {
 		if op.Gate().IsLocked(open.GetKey()) {
@@ -147,8 +167,8 @@ func (op operator) dropOpen(ref *protocol.Ref) error {
 		return nil
 	}
 	if a := awaited.Table.Get(op.tx, position); ref.GetList() == protocol.Ref_LIST_CALLS && a.IsCall() && op.base.Share.Owns(a.GetKey()) {
-		op.Inbox.enqueue(op.Work.inPlaceOfAnswer(a, messages.ReasonDropped, droppedText+", but the call may still take effect"))
-		op.Work.giveUpCall(a)
+		op.inbox.enqueue(op.work.inPlaceOfAnswer(a, messages.ReasonDropped, droppedText+", but the call may still take effect"))
+		op.work.giveUpCall(a)
 		return nil
 	}
 	return &partition.Error{Code: partition.CodeNotFound, Message: "it has been answered in the meantime"}

@@ -97,32 +97,40 @@ func (ps *Passives) Forget(upTo uint64) {
 	}
 }
 
+// sessionAnswers stores answers in the client sessions of routers. An answer is stored in the same entry as the effects
+// of its request, so a request that a router repeats gets the same answer and has no second effect.
+type sessionAnswers struct {
+	*builder
+
+	stored map[*passive]bool // the answers without an effect that this batch has added to sessions
+}
+
 // passiveAnswer returns the earlier answer to a request without an effect, or nil if the request
 // is to be evaluated.
-func (b *Batch) passiveAnswer(r *Request) *protocol.Reply {
+func (sa *sessionAnswers) passiveAnswer(r *Request) *protocol.Reply {
 	p := r.Caller.Passives.byNumber[r.Number]
 	if p == nil {
 		return nil
 	}
-	if p.reply.GetFailed() == answerLost && !b.stored[p] { // no later request has had an effect
+	if p.reply.GetFailed() == answerLost && !sa.stored[p] { // no later request has had an effect
 		r.Caller.Passives.void(p)
 	}
 	return p.reply
 }
 
 // rememberPassives adds the passives of a request's key to the session of its router.
-func (b *Batch) rememberPassives(r *Request) {
+func (sa *sessionAnswers) rememberPassives(r *Request) {
 	from, ps := r.Caller, &r.Caller.Passives
-	for p := ps.byNumber[ps.last[r.Key]]; p != nil && !b.stored[p]; p = ps.byNumber[p.previous] {
+	for p := ps.byNumber[ps.last[r.Key]]; p != nil && !sa.stored[p]; p = ps.byNumber[p.previous] {
 		switch {
 		case p.reply == nil || p.number <= from.Answered:
-		case sessions.Of(b.base.Tx(), from.Node).GetIncarnation() != from.Incarnation || sessions.AnswerTo(b.base.Tx(), from.Node, p.number) == nil:
-			if b.stored == nil {
-				b.stored = map[*passive]bool{}
+		case sessions.Of(sa.base.Tx(), from.Node).GetIncarnation() != from.Incarnation || sessions.AnswerTo(sa.base.Tx(), from.Node, p.number) == nil:
+			if sa.stored == nil {
+				sa.stored = map[*passive]bool{}
 			}
-			b.stored[p] = true
-			b.size += p.reply.SizeVT()
-			b.remember(from, p.reply)
+			sa.stored[p] = true
+			sa.size += p.reply.SizeVT()
+			sa.remember(from, p.reply)
 		case !p.unqueued:
 			return // those before it were stored with it
 		}
@@ -130,12 +138,12 @@ func (b *Batch) rememberPassives(r *Request) {
 }
 
 // remember adds an answer to the session of its router.
-func (b *Batch) remember(r *Caller, reply *protocol.Reply) {
-	for _, a := range b.Entry.Answered {
+func (sa *sessionAnswers) remember(r *Caller, reply *protocol.Reply) {
+	for _, a := range sa.Entry.Answered {
 		if a.GetNodeId() == r.Node {
 			a.Replies = append(a.Replies, reply)
 			return
 		}
 	}
-	b.Entry.Answered = append(b.Entry.Answered, &sessions.Answered{NodeId: r.Node, Incarnation: r.Incarnation, UpTo: r.Answered, Replies: []*protocol.Reply{reply}})
+	sa.Entry.Answered = append(sa.Entry.Answered, &sessions.Answered{NodeId: r.Node, Incarnation: r.Incarnation, UpTo: r.Answered, Replies: []*protocol.Reply{reply}})
 }

@@ -22,7 +22,7 @@ func CanPostpone(t *Turn) bool { return t.request.Pending.IsFromKey() && !t.requ
 // Postpone stores the message of a turn. If it is a call, the caller gets the answer of this turn, and a
 // later refusal makes a dead letter.
 func Postpone(t *Turn, order uint64, label string) {
-	open := t.batch.deferrals.newOpenRequest(t.request)
+	open := t.invoker.deferrals.newOpenRequest(t.request)
 	open.Order, open.Label = order, label
 	it := open.GetRequest()
 	it.Call, it.CallNumber, it.Awaited, it.Name = false, 0, 0, ""
@@ -31,7 +31,7 @@ func Postpone(t *Turn, order uint64, label string) {
 
 // PostponeWithAnswer is [Postpone], but a caller waits for the turn that takes its call up.
 func PostponeWithAnswer(t *Turn, order uint64, label string) {
-	t.deferred = t.batch.deferrals.newOpenRequest(t.request)
+	t.deferred = t.invoker.deferrals.newOpenRequest(t.request)
 	t.deferred.Order, t.deferred.Label = order, label
 }
 
@@ -39,9 +39,9 @@ func PostponeWithAnswer(t *Turn, order uint64, label string) {
 // fail the turn, so handle must refuse before it changes anything. TakeUp returns all other errors.
 func TakeUp(t *Turn, open *replies.OpenRequest, handle func(proto.Message) (proto.Message, error)) error {
 	it, own := open.GetRequest(), t.request
-	message, err := decode(t.batch.p.Settings.Renames, it.GetMessage())
+	message, err := decode(t.invoker.p.Settings.Renames, it.GetMessage())
 	if err == nil {
-		err = t.batch.checkWriter(message)
+		err = t.invoker.checkWriter(message)
 	}
 	if err != nil {
 		return fmt.Errorf("a postponed message can't be read: %w", err)
@@ -66,10 +66,10 @@ func TakeUp(t *Turn, open *replies.OpenRequest, handle func(proto.Message) (prot
 }
 
 // refusePostponed ends a postponed message as it would have ended in the inbox.
-func (ds deferrals) refusePostponed(e *changes, it *messages.Pending, why *partition.Failed) {
+func (ds *deferrals) refusePostponed(e *changes, it *messages.Pending, why *partition.Failed) {
 	switch reason := why.GetReason(); {
 	case it.GetCall():
-		e.answers = append(e.answers, ds.Outbox.answerTo(it, ds.refusalOf(it, reason, why.GetMessage())))
+		e.answers = append(e.answers, ds.outbox.answerTo(it, ds.refusalOf(it, reason, why.GetMessage())))
 	case reason != messages.ReasonDropped && reason != messages.ReasonPurged:
 		e.dead = append(e.dead, ds.deadLetterOf(it, why))
 	}

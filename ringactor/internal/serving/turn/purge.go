@@ -25,18 +25,19 @@ const purgedText = "an operator has purged the work of the key"
 // finds its work missing, and parks itself.
 type purge struct {
 	*step
+	op      *operator
 	key     string // "" for all
 	at      *protocol.Step
 	removed []uint32
 }
 
-func (op operator) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) {
+func (op *operator) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, error) {
 	key, from := m.GetKey(), m.GetFrom()
 	owns := op.base.Share.Owns(key)
 	if owns && !pauses.Holds(op.tx, key) {
 		return nil, &partition.Error{Code: partition.CodeRefused, Message: "somebody has resumed what was being purged, so the purge has stopped"}
 	}
-	p := &purge{step: op.newStep(r), key: key, at: &protocol.Step{Last: epochs.Last.Get(op.tx)}, removed: make([]uint32, len(messages.AllPlaceNames))}
+	p := &purge{step: op.newStep(r), op: op, key: key, at: &protocol.Step{Last: epochs.Last.Get(op.tx)}, removed: make([]uint32, len(messages.AllPlaceNames))}
 	if from != nil {
 		p.at.Stage, p.at.Position, p.at.Last = from.GetStage(), from.GetPosition(), from.GetLast()
 		p.at.LeavesLocked = from.GetLeavesLocked()
@@ -63,9 +64,9 @@ func (op operator) purge(r *Request, m *protocol.Purge) (*protocol.Stepped, erro
 
 // hasLocks reports whether the purge has to wait for a transaction, whose commit may add work. Paused keys join no further one.
 func (p *purge) hasLocks() (bool, error) {
-	for lock := range transactions.LocksAfter(p.b.tx, "") {
+	for lock := range transactions.LocksAfter(p.op.tx, "") {
 		if p.takes(lock.GetKey()) && lock.GetInDoubt() {
-			return true, p.b.operator.undecided()
+			return true, p.op.undecided()
 		}
 		if p.takes(lock.GetKey()) {
 			return true, nil
@@ -76,7 +77,7 @@ func (p *purge) hasLocks() (bool, error) {
 
 // walk visits the next records of a table, until visit returns false. It reports whether it has ended.
 func walk[R store.Record](p *purge, t *store.Table[R], prefix string, visit func(R) bool) bool {
-	for at, encoded := range t.Rows(p.b.tx).Range(prefix, string(p.at.GetPosition())) {
+	for at, encoded := range t.Rows(p.op.tx).Range(prefix, string(p.at.GetPosition())) {
 		if !p.goesOn() {
 			p.at.Position = []byte(at)
 			return false
@@ -97,15 +98,15 @@ func (p *purge) prefix() string {
 
 // covers reports whether a key of this kind is being purged. The report of a gap has no key, and stays.
 func (p *purge) covers(key string) bool {
-	isLeft := p.at.GetLeavesLocked() && transactions.IsLocked(p.b.tx, key)
+	isLeft := p.at.GetLeavesLocked() && transactions.IsLocked(p.op.tx, key)
 	return key != "" && (p.key == "" || p.key == key) && !isLeft
 }
 
-func (p *purge) takes(key string) bool { return p.covers(key) && p.b.base.Share.Owns(key) }
+func (p *purge) takes(key string) bool { return p.covers(key) && p.op.base.Share.Owns(key) }
 
 // coversOther reports whether the other key of a message is being purged, too.
 func (p *purge) coversOther(it *messages.Pending) bool {
-	return it.GetOtherKind() == p.b.p.Group.Kind && p.covers(it.GetOtherKey())
+	return it.GetOtherKind() == p.op.p.Group.Kind && p.covers(it.GetOtherKey())
 }
 
 func (p *purge) count(place string) { p.removed[messages.IndexOfPlace(place)]++ }
@@ -115,7 +116,7 @@ func (p *purge) spares(it *messages.Pending) bool {
 	if it.GetPlace() == messages.DeadLetters {
 		return false
 	}
-	return isInquiry(it) || isInquiryReply(it) || p.b.Work.isResume(it) || p.b.hasRuns() && isOutcome(it)
+	return isInquiry(it) || isInquiryReply(it) || p.op.work.isResume(it) || p.op.hasRuns() && isOutcome(it)
 }
 
 // removeOutgoing spares the answers and the decisions that other keys are waiting for.
@@ -124,7 +125,7 @@ func (p *purge) removeOutgoing(it *messages.Pending) bool {
 		return false
 	}
 	if p.covers(it.GetKey()) && !it.GetIsHop() && !p.spares(it) && (!it.IsAnswer() || p.coversOther(it)) {
-		p.b.Change(entry.Remove(it.GetNumber()))
+		p.op.Change(entry.Remove(it.GetNumber()))
 		if p.takes(it.GetKey()) {
 			p.count(messages.Outbox.Name())
 		}
@@ -138,13 +139,13 @@ func (p *purge) removeKept(it *messages.Pending) bool {
 		return false
 	}
 	if p.takes(it.GetKey()) && !p.spares(it) {
-		p.b.operator.remove(it)
-		p.b.Work.wakeRun(it.GetKey())
+		p.op.remove(it)
+		p.op.work.wakeRun(it.GetKey())
 		if isWaitingPrepare(it) {
-			p.b.chain.abortWaiting(it, messages.ReasonPurged, purgedText)
+			p.op.chain.abortWaiting(it, messages.ReasonPurged, purgedText)
 		}
 		if it.GetCall() && !p.coversOther(it) {
-			p.b.Outbox.answerCall(it, p.b.refusalOf(it, messages.ReasonPurged, purgedText))
+			p.op.outbox.answerCall(it, p.op.refusalOf(it, messages.ReasonPurged, purgedText))
 		}
 		p.count(it.GetPlace().Name())
 	}
@@ -153,8 +154,8 @@ func (p *purge) removeKept(it *messages.Pending) bool {
 
 func (p *purge) removeReminder(r *reminders.Reminder) bool {
 	if p.takes(r.GetKey()) {
-		p.b.timers.removeReminders(r.GetId())
-		p.b.Work.wakeRun(r.GetKey())
+		p.op.timers.removeReminders(r.GetId())
+		p.op.work.wakeRun(r.GetKey())
 		p.count(messages.PlaceReminders)
 	}
 	return true
@@ -163,8 +164,8 @@ func (p *purge) removeReminder(r *reminders.Reminder) bool {
 // removeAwaited makes sure that the answer to a call is dropped if it still comes.
 func (p *purge) removeAwaited(a *awaited.Awaited) bool {
 	if p.takes(a.GetKey()) && a.IsCall() && !a.Lingers() {
-		p.b.Work.giveUpCall(a)
-		p.b.Work.wakeRun(a.GetKey())
+		p.op.work.giveUpCall(a)
+		p.op.work.wakeRun(a.GetKey())
 		p.count(messages.PlaceCalls)
 	}
 	return true
@@ -172,7 +173,7 @@ func (p *purge) removeAwaited(a *awaited.Awaited) bool {
 
 func (p *purge) rejectOpen(open *replies.OpenRequest) bool {
 	if p.takes(open.GetKey()) {
-		p.b.operator.reject(open, messages.ReasonPurged, purgedText)
+		p.op.reject(open, messages.ReasonPurged, purgedText)
 		p.count(messages.PlaceDeferred)
 	}
 	return true
@@ -181,8 +182,8 @@ func (p *purge) rejectOpen(open *replies.OpenRequest) bool {
 // hasLeft reports whether nothing that the keys sent before the purge is still on its way. Whatever
 // its receivers have sent back is in their outboxes then, where the purge looks next.
 func (p *purge) hasLeft() bool {
-	if p.hasChanged() || p.b.p.Runner.SendsRemoved() { // the courier goes by what is committed
+	if p.hasChanged() || p.op.p.Runner.SendsRemoved() { // the courier goes by what is committed
 		return false
 	}
-	return views.HaveLeft(p.b.tx, p.at, func(it *messages.Pending) bool { return p.covers(it.GetKey()) })
+	return views.HaveLeft(p.op.tx, p.at, func(it *messages.Pending) bool { return p.covers(it.GetKey()) })
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/pacing/backoff"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 )
@@ -27,65 +26,8 @@ const (
 // reminderPause follows a reminder on which the handler has failed.
 var reminderPause = backoff.Policy{Min: time.Second, Max: 5 * time.Minute}
 
-// timers sets, delivers and repeats reminders.
-type timers struct{ *Batch }
-
-// remind is called for a reminder that is due.
-func (ts timers) remind(r *Request) {
-	switch stored := ts.earlierReminder(r.Reminder); {
-	case stored == nil || stored.GetKey() != r.Key: // cancelled, delivered before, or set by an entry that had no effect
-	case reminders.FirstHeld(ts.tx, r.Key) != nil && ts.base.Share.Owns(r.Key): // it must not overtake those
-		ts.holdReminder(stored)
-	default:
-		ts.offer(stored, r.Refusal)
-	}
-}
-
-// offer delivers a reminder, or holds it if its key can't have a turn. It may be held already.
-func (ts timers) offer(stored *reminders.Reminder, refusal *partition.Failed) {
-	turn := &Request{Key: stored.GetKey(), Message: stored.GetMessage(), Delivered: unheld(stored), Refusal: refusal}
-	edits := ts.edits
-	v := ts.enter(turn, gate.Turn)
-	if ts.edits != edits && reminders.Get(ts.tx, stored.GetId()) == nil {
-		return // it has expired with its key
-	}
-	switch v.Condition {
-	case gate.Moved:
-		ts.removeReminders(stored.GetId())
-	case gate.Paused, gate.Locked, gate.CatchingUp:
-		ts.holdReminder(stored)
-	case gate.Unserved, gate.AppPaused: // it stays due for whichever leader can run it
-	default:
-		ts.removeReminders(stored.GetId())
-		ts.deliverReminder(turn, v)
-	}
-}
-
-// deliverReminder runs the turn for a reminder that has been removed. If the handler fails, it is delivered
-// again later: the program may be replaced by one that can handle it.
-func (ts timers) deliverReminder(r *Request, v Verdict) {
-	// A handler that compares the time with a deadline in its state must find that it has come,
-	// although clocks drift. Without a bound, a periodic reminder would keep a wrong time for ever.
-	if at := r.Delivered.GetExpectedMs(); at <= ts.Entry.Clock.GetWallMs()+maxTimeLead.Milliseconds() {
-		ts.Entry.TimeMs = max(ts.Entry.TimeMs, at)
-	}
-	res := ts.call(r, v)
-	// A reminder that must never run becomes a dead letter. One that repeats ends with that.
-	isSetAside := res.final && res.failed.GetCode() == partition.CodePanicked && ts.Entry.Clock != nil
-	res.final = isSetAside && ts.Inbox.refuse(&messages.Pending{Key: r.Key, Message: r.Message, SinceMs: ts.Entry.TimeMs}, res.failed)
-	if res.failed != nil && !res.final {
-		ts.remindAgain(r.Delivered, res.failed)
-	}
-	ts.Handled = append(ts.Handled, res.of(r))
-}
-
-// holdReminder replaces a reminder that is due with one that waits for its key.
-func (ts timers) holdReminder(r *reminders.Reminder) {
-	if dueMs := r.GetId().GetDueMs(); dueMs != reminders.HeldMs {
-		ts.moveReminder(r, reminders.HeldMs, dueMs)
-	}
-	ts.Waiters.touch(r.GetKey())
-}
+// timers adds, replaces and removes reminders, and computes when they repeat. It runs no turns: see [dueReminders].
+type timers struct{ *builder }
 
 // unheld returns a reminder with the time at which it was due.
 func unheld(r *reminders.Reminder) *reminders.Reminder {
@@ -97,14 +39,14 @@ func unheld(r *reminders.Reminder) *reminders.Reminder {
 	return due
 }
 
-func (ts timers) moveReminder(r *reminders.Reminder, dueMs, heldDueMs int64) {
+func (ts *timers) moveReminder(r *reminders.Reminder, dueMs, heldDueMs int64) {
 	moved := proto.CloneOf(r)
 	moved.Id.DueMs, moved.HeldDueMs, moved.FirstNumber = dueMs, heldDueMs, r.Origin()
 	ts.removeReminders(r.GetId())
 	ts.addReminder(moved)
 }
 
-func (ts timers) remindAgain(failed *reminders.Reminder, why *partition.Failed) {
+func (ts *timers) remindAgain(failed *reminders.Reminder, why *partition.Failed) {
 	delay := reminderPause.At(int(failed.GetFailures()))
 	again := ts.newReminder(failed.GetKey(), failed.GetMessage(), ts.Entry.TimeMs+delay.Milliseconds(), true)
 	again.Failures = failed.GetFailures() + 1
@@ -116,7 +58,7 @@ func (ts timers) remindAgain(failed *reminders.Reminder, why *partition.Failed) 
 }
 
 // newReminder returns a reminder without a number. atMs is on the clock of Turn.Time.
-func (ts timers) newReminder(key string, message *anypb.Any, atMs int64, relative bool) *reminders.Reminder {
+func (ts *timers) newReminder(key string, message *anypb.Any, atMs int64, relative bool) *reminders.Reminder {
 	r := &reminders.Reminder{Id: &reminders.ReminderID{DueMs: atMs}, Key: key, Message: message}
 	if clock := ts.Entry.Clock; relative && clock != nil {
 		r.Id.DueMs = clock.ElapsedMs + clock.MissedMs + atMs - ts.Entry.TimeMs
@@ -127,7 +69,7 @@ func (ts timers) newReminder(key string, message *anypb.Any, atMs int64, relativ
 
 // encodeReminders returns the reminders of a turn. If it is that of a repeating reminder, which it
 // neither cancels nor replaces, the next one is among them.
-func (ts timers) encodeReminders(turn *Turn, delivered *reminders.Reminder) ([]*reminders.Reminder, error) {
+func (ts *timers) encodeReminders(turn *Turn, delivered *reminders.Reminder) ([]*reminders.Reminder, error) {
 	out := make([]*reminders.Reminder, 0, len(turn.reminders))
 	for i, r := range turn.reminders {
 		message, err := encodeMessage("a reminder", r.Message)
@@ -149,7 +91,7 @@ func (ts timers) encodeReminders(turn *Turn, delivered *reminders.Reminder) ([]*
 }
 
 // keepOverdue keeps the time of each overdue cron reminder that a turn sets again with the same expression.
-func (ts timers) keepOverdue(turn *Turn, e *changes) {
+func (ts *timers) keepOverdue(turn *Turn, e *changes) {
 	if turn.cancelled || len(turn.renewed) == 0 {
 		return
 	}
@@ -187,7 +129,7 @@ func ceilMilli(t time.Time) int64 {
 
 // repetition returns the reminder that follows one that is delivered, nil if it doesn't repeat.
 // Times that have passed are left out.
-func (ts timers) repetition(delivered *reminders.Reminder) (*reminders.Reminder, error) {
+func (ts *timers) repetition(delivered *reminders.Reminder) (*reminders.Reminder, error) {
 	var next *reminders.Reminder
 	switch id, clock := delivered.GetId(), ts.Entry.Clock; {
 	case delivered.GetEveryMs() > 0:
@@ -213,7 +155,7 @@ func (ts timers) repetition(delivered *reminders.Reminder) (*reminders.Reminder,
 
 // inherit gives a reminder the name and the repetition of the one that it replaces, and lets operators
 // go on knowing the reminder under the same id.
-func (ts timers) inherit(r, from *reminders.Reminder) {
+func (ts *timers) inherit(r, from *reminders.Reminder) {
 	r.Name, r.EveryMs, r.Cron = from.GetName(), from.GetEveryMs(), from.GetCron()
 	if ts.hasWork() {
 		r.FirstNumber = from.Origin()
@@ -221,19 +163,19 @@ func (ts timers) inherit(r, from *reminders.Reminder) {
 }
 
 // isNew reports whether this batch has added a reminder.
-func (ts timers) isNew(id *reminders.ReminderID) bool {
+func (ts *timers) isNew(id *reminders.ReminderID) bool {
 	return id.GetNumber() > reminders.Last.Get(ts.base.Tx())
 }
 
 // earlierReminder returns a reminder from before this batch, nil if it no longer waits.
-func (ts timers) earlierReminder(id *reminders.ReminderID) *reminders.Reminder {
+func (ts *timers) earlierReminder(id *reminders.ReminderID) *reminders.Reminder {
 	if ts.isNew(id) {
 		return nil
 	}
 	return reminders.Get(ts.tx, id)
 }
 
-func (ts timers) addReminder(r *reminders.Reminder) {
+func (ts *timers) addReminder(r *reminders.Reminder) {
 	r.Id.Number = reminders.Last.Get(ts.base.Tx()) + 1
 	if n := len(ts.Entry.Added); n > 0 {
 		r.Id.Number = ts.Entry.Added[n-1].GetId().GetNumber() + 1
@@ -245,7 +187,7 @@ func (ts timers) addReminder(r *reminders.Reminder) {
 
 // removeReminders removes reminders that wait. An entry removes before it adds, so one that this batch
 // has added is taken out of the entry instead.
-func (ts timers) removeReminders(ids ...*reminders.ReminderID) {
+func (ts *timers) removeReminders(ids ...*reminders.ReminderID) {
 	var withdrawn []uint64
 	for _, id := range ids {
 		reminders.Remove(ts.tx, id)
@@ -267,7 +209,7 @@ func (ts timers) removeReminders(ids ...*reminders.ReminderID) {
 }
 
 // replacedBy returns the reminders that a turn removes: all of its key, or those with its names.
-func (ts timers) replacedBy(key string, e changes) (ids []*reminders.ReminderID) {
+func (ts *timers) replacedBy(key string, e changes) (ids []*reminders.ReminderID) {
 	if e.cancelled {
 		return slices.Collect(reminders.OfKey(ts.tx, key, nil))
 	}
@@ -280,7 +222,7 @@ func (ts timers) replacedBy(key string, e changes) (ids []*reminders.ReminderID)
 }
 
 // removeReplaced removes them. Where a key loses very many, the entry names only the key.
-func (ts timers) removeReplaced(key string, e changes) {
+func (ts *timers) removeReplaced(key string, e changes) {
 	listed := len(ts.Entry.Removed)
 	ts.removeReminders(ts.replacedBy(key, e)...)
 	if e.cancelled && ts.Entry.Clock != nil && len(ts.Entry.Removed)-listed > ts.p.Low.Int(lowered.ListedCancels, maxListedCancels) {
@@ -290,7 +232,7 @@ func (ts timers) removeReplaced(key string, e changes) {
 }
 
 // checkReminderCount refuses a turn after which the partition would have more reminders than a limit.
-func (ts timers) checkReminderCount(key string, e changes, limit int) error {
+func (ts *timers) checkReminderCount(key string, e changes, limit int) error {
 	count := reminders.Table.Len(ts.tx) + len(e.added)
 	if count > limit {
 		count -= len(ts.replacedBy(key, e))

@@ -191,7 +191,7 @@ func TestNameIsReplacedWithinABatch(t *testing.T) {
 	for _, values := range [][]int32{{1}, {2, 4, 8}} {
 		s.commit(s.localKind, func(b *Batch) {
 			for _, v := range values {
-				b.call(&Request{Key: "k", Message: consensus.Pack(wrapperspb.Int32(v))}, Verdict{})
+				b.path.call(&Request{Key: "k", Message: consensus.Pack(wrapperspb.Int32(v))}, Verdict{})
 			}
 		})
 	}

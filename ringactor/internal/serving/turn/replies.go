@@ -26,11 +26,19 @@ type LateReply struct {
 	Reply *protocol.Reply // nil if it isn't at hand
 }
 
-// deferrals keeps the requests and calls whose answers come from a later turn.
-type deferrals struct{ *Batch }
+// deferrals keeps the requests and calls whose answers come from a later turn. The entry that removes such a request
+// also stores or sends its answer, so each is answered once.
+type deferrals struct {
+	*builder
+	outbox *outbox
+	ids    *requestIDs
 
-func (ds deferrals) newOpenRequest(r *Request) *replies.OpenRequest {
-	open := &replies.OpenRequest{Key: r.Key, Id: r.ID, Nonce: ds.p.Runner.RandomNumber(), Input: ds.inputHash(r)}
+	// Replied lists the deferred requests from outside that this batch has answered.
+	Replied []LateReply
+}
+
+func (ds *deferrals) newOpenRequest(r *Request) *replies.OpenRequest {
+	open := &replies.OpenRequest{Key: r.Key, Id: r.ID, Nonce: ds.p.Runner.RandomNumber(), Input: ds.ids.inputHash(r)}
 	if len(r.ID) == 0 {
 		open.Id, open.IdIsRandom = binary.BigEndian.AppendUint64([]byte{0xff}, ds.p.Runner.RandomNumber()), true // it is no text, as most ids are
 	}
@@ -46,7 +54,7 @@ func deferredAnswer(open *replies.OpenRequest) *anypb.Any {
 }
 
 // encodeReplies stores the request that a turn has deferred, and closes those that it answers.
-func (ds deferrals) encodeReplies(turn *Turn, e *changes) error {
+func (ds *deferrals) encodeReplies(turn *Turn, e *changes) error {
 	if open := turn.deferred; open != nil {
 		replies.Table.Put(ds.fork(e), open)
 		e.answer, e.deferred, e.open = deferredAnswer(open), true, open
@@ -92,7 +100,7 @@ type excessError struct{ error }
 func (e excessError) Unwrap() error { return e.error }
 
 // rejectAll rejects the open requests of a key that is deleted, the postponed ones in their order. spared may be nil.
-func (ds deferrals) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
+func (ds *deferrals) rejectAll(e *changes, key string, spared *replies.OpenRequest) {
 	if spared == nil && replies.Table.Len(cmp.Or(e.tx, ds.tx)) == 0 {
 		return
 	}
@@ -115,16 +123,16 @@ func (ds deferrals) rejectAll(e *changes, key string, spared *replies.OpenReques
 }
 
 // closeRequest gives an open request its answer or its failure.
-func (ds deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+func (ds *deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
 	replies.Table.Delete(ds.fork(e), open.Position())
 	request := open.GetRequest()
 	switch {
 	case open.IsPostponed() && failed != nil:
 		ds.refusePostponed(e, request, failed)
 	case request.GetCall() && failed != nil:
-		e.answers = append(e.answers, ds.Outbox.answerTo(request, failureOf(request.GetMessage(), failed.GetReason(), failed.GetMessage())))
+		e.answers = append(e.answers, ds.outbox.answerTo(request, failureOf(request.GetMessage(), failed.GetReason(), failed.GetMessage())))
 	case request.GetCall():
-		e.answers = append(e.answers, ds.Outbox.answerTo(request, orEmpty(answer)))
+		e.answers = append(e.answers, ds.outbox.answerTo(request, orEmpty(answer)))
 	default:
 		retention := ds.p.IDRetention
 		if open.GetIdIsRandom() {
@@ -139,21 +147,22 @@ func (ds deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer *
 }
 
 // endRequest is closeRequest outside of a turn.
-func (ds deferrals) endRequest(open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
+func (ds *deferrals) endRequest(open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
 	var e changes
 	ds.closeRequest(&e, open, answer, failed)
-	ds.addTurn(open.GetKey(), e)
+	ds.join(e.tx, nil)
+	ds.addReplies(e)
 }
 
 // addReplies adds the late answers of a turn to the entry.
-func (ds deferrals) addReplies(e changes) {
+func (ds *deferrals) addReplies(e changes) {
 	for _, id := range e.ids {
 		requestids.Table.Put(ds.tx, id)
 		ds.edited(id.SizeVT())
 		ds.Entry.Ids = append(ds.Entry.Ids, id)
 	}
 	for _, answer := range e.answers {
-		ds.Outbox.post(answer)
+		ds.outbox.post(answer)
 	}
 	for _, letter := range e.dead {
 		ds.add(letter)
@@ -164,7 +173,7 @@ func (ds deferrals) addReplies(e changes) {
 }
 
 // awaitReply answers a protocol.AwaitReply.
-func (ds deferrals) awaitReply(r *Request) (*anypb.Any, *partition.Failed) {
+func (ds *deferrals) awaitReply(r *Request) (*anypb.Any, *partition.Failed) {
 	var m protocol.AwaitReply
 	if err := m.UnmarshalVT(r.Message.GetValue()); err != nil {
 		return nil, protocol.Failedf(partition.CodeInvalid, "the question for a deferred reply is malformed: %v", err)

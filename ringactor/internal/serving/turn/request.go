@@ -85,10 +85,10 @@ func (b *Batch) Run(r *Request) *protocol.Reply {
 func (b *Batch) evaluate(r *Request) *protocol.Reply {
 	b.Trace = cmp.Or(b.Trace, r.Trace.Span())
 	if b.requests == 0 && !b.filling && b.hasWork() && b.p.hasUniques(b.tx) {
-		b.uniques().Declare()
+		b.uniques.keeper().Declare()
 	}
 	if r.Reminder != nil {
-		b.timers.remind(r)
+		b.due.remind(r)
 		return nil
 	}
 	if r.Job != nil {
@@ -118,7 +118,7 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 			return earlier
 		}
 	}
-	if earlier := b.passiveAnswer(r); earlier != nil {
+	if earlier := b.sessions.passiveAnswer(r); earlier != nil {
 		return earlier
 	}
 	edits := b.edits
@@ -127,14 +127,14 @@ func (b *Batch) evaluate(r *Request) *protocol.Reply {
 		r.Caller.Passives.keep(r.Key, reply)
 		return reply
 	}
-	b.rememberPassives(r)
-	b.remember(r.Caller, reply)
+	b.sessions.rememberPassives(r)
+	b.sessions.remember(r.Caller, reply)
 	return reply
 }
 
 // handle evaluates a request that has no answer yet. command is its message if it is an operator's.
 func (b *Batch) handle(r *Request, command proto.Message) *protocol.Reply {
-	if reply := b.checkID(r); reply != nil {
+	if reply := b.ids.checkID(r); reply != nil {
 		return reply
 	}
 	edits := b.edits
@@ -143,8 +143,8 @@ func (b *Batch) handle(r *Request, command proto.Message) *protocol.Reply {
 		b.Panicked = append(b.Panicked, res.of(r))
 	}
 	reply := &protocol.Reply{Number: r.Number, Message: res.answer, Failed: res.failed}
-	if res.failed == nil && b.storesID(r, b.edits != edits) && !res.deferred {
-		b.addID(r, reply)
+	if res.failed == nil && b.ids.storesID(r, b.edits != edits) && !res.deferred {
+		b.ids.addID(r, reply)
 	}
 	return reply
 }
@@ -155,14 +155,14 @@ func (b *Batch) dispatch(r *Request, command proto.Message) result {
 	case r.Refusal != nil:
 		return result{failed: r.Refusal}
 	case r.OfRuntime:
-		return b.operator.operate(r, command)
+		return b.Operator.operate(r, command)
 	case protocol.IsAwaitReply(r.Message):
-		answer, failed := b.deferrals.awaitReply(r)
+		answer, failed := b.Deferrals.awaitReply(r)
 		return result{answer: answer, failed: failed}
 	case protocol.IsReport(r.Message):
 		return result{failed: b.Work.takeReport(r)}
 	case protocol.IsForKey(r.Message):
-		return b.operator.operateKey(r)
+		return b.Operator.operateKey(r)
 	}
-	return b.call(r, b.enter(r, gate.Turn))
+	return b.path.call(r, b.path.enter(r, gate.Turn))
 }

@@ -25,29 +25,36 @@ const sharedAnswerBytes = 64 << 10
 // reasonReusedID is documented with ringactor.StrictRequestIDs.
 const reasonReusedID = "request_id_reused"
 
+// requestIDs remembers answers under the ids that callers give their requests. A client session only covers the
+// repetitions of one router, whereas an id also covers a caller that tries again later or through another node.
+type requestIDs struct {
+	*builder
+	report *report
+}
+
 // checkID returns the answer to a request whose id keeps it from being handled, otherwise nil.
-func (b *Batch) checkID(r *Request) *protocol.Reply {
+func (ri *requestIDs) checkID(r *Request) *protocol.Reply {
 	if len(r.ID) == 0 {
 		return nil
 	}
-	first := requestids.Get(b.tx, r.Key, r.ID)
+	first := requestids.Get(ri.tx, r.Key, r.ID)
 	if protocol.IsAborted(first.GetReply().GetMessage()) { // it had no effect, and was only kept for its caller
 		first = nil
 	}
-	if open := replies.ByID(b.tx, r.Key, r.ID); open != nil {
+	if open := replies.ByID(ri.tx, r.Key, r.ID); open != nil {
 		first = &requestids.RequestID{MessageType: requestids.TypeOf(open.GetRequest().GetMessage()), Reply: &protocol.Reply{Message: deferredAnswer(open)}}
 		first.Input = open.GetInput()
 	}
 	switch {
-	case first.GetMessageType() != 0 && first.GetMessageType() != requestids.TypeOf(r.Message) && !b.isRenamed(r.Message, first.GetMessageType()):
+	case first.GetMessageType() != 0 && first.GetMessageType() != requestids.TypeOf(r.Message) && !ri.isRenamed(r.Message, first.GetMessageType()):
 		return &protocol.Reply{Number: r.Number, Failed: protocol.Failedf(partition.CodeInvalid,
 			"key %q has had the request id %q with another type of message than %s: give each request an id of its own", r.Key, r.ID, r.Message.MessageName())}
 	case first != nil:
-		if failed := b.compareInputs(r, first.GetInput()); failed != nil {
+		if failed := ri.compareInputs(r, first.GetInput()); failed != nil {
 			return &protocol.Reply{Number: r.Number, Failed: failed}
 		}
 		return &protocol.Reply{Number: r.Number, Message: first.GetReply().GetMessage(), Failed: first.GetReply().GetFailed()}
-	case b.Entry.Clock == nil && requestids.Table.Len(b.tx) >= requestids.MaxWithoutClock:
+	case ri.Entry.Clock == nil && requestids.Table.Len(ri.tx) >= requestids.MaxWithoutClock:
 		return &protocol.Reply{Number: r.Number, Failed: protocol.Failedf(partition.CodeBusy,
 			"the partition has %d request ids, which is the limit until all nodes are upgraded: try again later", requestids.MaxWithoutClock)}
 	}
@@ -55,12 +62,12 @@ func (b *Batch) checkID(r *Request) *protocol.Reply {
 }
 
 // compareInputs reports a request whose id the key has had with another input, and returns its refusal if the kind wants one.
-func (b *Batch) compareInputs(r *Request, first uint64) *partition.Failed {
-	if hash := b.inputHash(r); first == 0 || hash == 0 || hash == first {
+func (ri *requestIDs) compareInputs(r *Request, first uint64) *partition.Failed {
+	if hash := ri.inputHash(r); first == 0 || hash == 0 || hash == first {
 		return nil
 	}
-	b.Observed = append(b.Observed, ReusedID{Key: r.Key, Message: string(r.Message.MessageName())})
-	if !b.p.Settings.StrictIDs {
+	ri.report.Observed = append(ri.report.Observed, ReusedID{Key: r.Key, Message: string(r.Message.MessageName())})
+	if !ri.p.Settings.StrictIDs {
 		return nil
 	}
 	return protocol.NewFailed(partition.CodeInvalid, reasonReusedID,
@@ -69,12 +76,12 @@ func (b *Batch) compareInputs(r *Request, first uint64) *partition.Failed {
 
 // inputHash returns RequestID.Input, and so is a format. It leaves out all that may differ between two attempts of one
 // request: the writers of plain values, and the run that a workflow's handle names.
-func (b *Batch) inputHash(r *Request) uint64 {
-	if len(r.ID) == 0 || b.level < featurelevel.Senders {
+func (ri *requestIDs) inputHash(r *Request) uint64 {
+	if len(r.ID) == 0 || ri.level < featurelevel.Senders {
 		return 0
 	}
 	value := r.Message.GetValue()
-	switch flow := &b.p.Settings.Workflow; {
+	switch flow := &ri.p.Settings.Workflow; {
 	case transactions.Is(r.Message):
 		return transactions.HashOfInputs(value)
 	case !flow.Is():
@@ -97,11 +104,11 @@ func valueForRun(text []byte) []byte {
 }
 
 // isRenamed reports whether a RequestID.MessageType is that of a message under another name.
-func (b *Batch) isRenamed(message *anypb.Any, stored uint64) bool {
-	if b.p.Settings.Workflow.Is() && requestids.TypeOf(settings.Named(settings.TwinOf(message.MessageName()), nil)) == stored {
+func (ri *requestIDs) isRenamed(message *anypb.Any, stored uint64) bool {
+	if ri.p.Settings.Workflow.Is() && requestids.TypeOf(settings.Named(settings.TwinOf(message.MessageName()), nil)) == stored {
 		return true
 	}
-	renames := b.p.Settings.Renames
+	renames := ri.p.Settings.Renames
 	if len(renames) == 0 {
 		return false
 	}
@@ -110,22 +117,22 @@ func (b *Batch) isRenamed(message *anypb.Any, stored uint64) bool {
 }
 
 // storesID reports whether a request that succeeds is remembered under an id.
-func (b *Batch) storesID(r *Request, hasEffect bool) bool {
-	return len(r.ID) > 0 && (hasEffect || !r.IDOnlyForChanges || !b.hasLevelRuns())
+func (ri *requestIDs) storesID(r *Request, hasEffect bool) bool {
+	return len(r.ID) > 0 && (hasEffect || !r.IDOnlyForChanges || !ri.hasLevelRuns())
 }
 
 // addID remembers the answer to a request with an id.
-func (b *Batch) addID(r *Request, reply *protocol.Reply) {
-	id := &requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: b.Entry.TimeMs, Input: b.inputHash(r), Reply: reply}
-	clock := b.Entry.Clock
+func (ri *requestIDs) addID(r *Request, reply *protocol.Reply) {
+	id := &requestids.RequestID{Key: r.Key, Id: r.ID, TimeMs: ri.Entry.TimeMs, Input: ri.inputHash(r), Reply: reply}
+	clock := ri.Entry.Clock
 	if clock != nil {
 		id.TimeMs, id.MessageType = clock.ElapsedMs, requestids.TypeOf(r.Message)
 	}
-	id.TimeMs += (b.p.IDRetention - requestids.Retention).Milliseconds()
-	requestids.Table.Put(b.tx, id)
-	if clock != nil && len(reply.GetMessage().GetValue()) >= b.p.Low.Int(lowered.SharedAnswerBytes, sharedAnswerBytes) {
+	id.TimeMs += (ri.p.IDRetention - requestids.Retention).Milliseconds()
+	requestids.Table.Put(ri.tx, id)
+	if clock != nil && len(reply.GetMessage().GetValue()) >= ri.p.Low.Int(lowered.SharedAnswerBytes, sharedAnswerBytes) {
 		id = &requestids.RequestID{Key: id.Key, Id: id.Id, TimeMs: id.TimeMs, MessageType: id.MessageType, Input: id.Input, Reply: &protocol.Reply{Number: r.Number}, AnsweredTo: r.Caller.Node}
 	}
-	b.edited(id.SizeVT())
-	b.Entry.Ids = append(b.Entry.Ids, id)
+	ri.edited(id.SizeVT())
+	ri.Entry.Ids = append(ri.Entry.Ids, id)
 }

@@ -14,7 +14,7 @@ import (
 
 // These are an operator's ways to retry or drop what is stuck.
 
-func (op operator) resolve(m *protocol.Resolve) error {
+func (op *operator) resolve(m *protocol.Resolve) error {
 	it := messages.Get(op.tx, m.GetNumber())
 	switch {
 	case it == nil || !op.base.Share.Owns(it.GetKey()):
@@ -35,35 +35,35 @@ func (op operator) resolve(m *protocol.Resolve) error {
 const droppedText = "an operator has dropped it"
 
 // drop removes a pending record. A key that waits for it gets a Failure.
-func (op operator) drop(it *messages.Pending) {
+func (op *operator) drop(it *messages.Pending) {
 	text := withLastError(droppedText, it)
 	op.remove(it)
 	switch {
 	case isWaitingPrepare(it):
 		op.chain.abortWaiting(it, messages.ReasonDropped, droppedText)
 	case it.GetPlace() == messages.Activities:
-		op.Inbox.enqueue(op.Work.resultOf(it, failureOf(op.inputOf(it), messages.ReasonDropped, text)))
+		op.inbox.enqueue(op.work.resultOf(it, failureOf(op.inputOf(it), messages.ReasonDropped, text)))
 	case it.GetCall():
-		op.Outbox.answerCall(it, op.refusalOf(it, messages.ReasonDropped, text))
-	case it.GetPlace() == messages.Inbox || !op.Work.isResume(it): // as a dead letter, that very message has ended processes
-		op.Work.wakeRun(it.GetKey())
+		op.outbox.answerCall(it, op.refusalOf(it, messages.ReasonDropped, text))
+	case it.GetPlace() == messages.Inbox || !op.work.isResume(it): // as a dead letter, that very message has ended processes
+		op.work.wakeRun(it.GetKey())
 	}
 }
 
 // remove removes a pending record, and tells nobody.
-func (op operator) remove(it *messages.Pending) {
+func (op *operator) remove(it *messages.Pending) {
 	switch it.GetPlace() {
 	case messages.Inbox:
-		op.Inbox.dequeue(it)
+		op.inbox.dequeue(it)
 	case messages.Activities:
-		op.Work.removeActivity(it, op.p.Runner.Running(it))
+		op.work.removeActivity(it, op.p.Runner.Running(it))
 	default:
 		op.Change(entry.Remove(it.GetNumber()))
 	}
 }
 
 // retry makes a pending record due at once. A dead letter goes after the messages between its keys.
-func (op operator) retry(it *messages.Pending) error {
+func (op *operator) retry(it *messages.Pending) error {
 	switch {
 	case it.GetWaits():
 		return protocol.Invalid("message %d waits for message %d: retry or drop that one", it.GetNumber(), messages.FirstInInbox(op.tx, it).GetNumber())
@@ -74,17 +74,17 @@ func (op operator) retry(it *messages.Pending) error {
 		return protocol.Invalid("dead letter %d only reports a gap: drop it", it.GetNumber())
 	case it.GetOutgoing():
 		op.Change(entry.Remove(it.GetNumber()))
-		op.Outbox.post(op.move(it, messages.Outbox))
+		op.outbox.post(op.move(it, messages.Outbox))
 	case !op.room().inboxTakes() && messages.HasRoom(op.tx, messages.DeadLetters): // if both are full, one must move
 		return &partition.Error{Code: partition.CodeBusy, Reason: messages.ReasonOutboxFull, Message: "the partition's inbox is full: retry or drop its messages first"}
 	default:
 		op.Change(entry.Remove(it.GetNumber()))
-		op.Inbox.enqueue(op.move(it, messages.Inbox))
+		op.inbox.enqueue(op.move(it, messages.Inbox))
 	}
 	return nil
 }
 
-func (op operator) resolveSelected(r *Request, m *protocol.ResolvePending) (*protocol.ResolvedPending, error) {
+func (op *operator) resolveSelected(r *Request, m *protocol.ResolvePending) (*protocol.ResolvedPending, error) {
 	from, asked := m.GetFrom(), m.GetSelection()
 	next := &protocol.Bookmark{LastPending: from.GetLastPending(), LastReminder: from.GetLastReminder()}
 	if from.GetAfter() == nil {
@@ -122,7 +122,7 @@ func (op operator) resolveSelected(r *Request, m *protocol.ResolvePending) (*pro
 
 // canResolve reports whether something is still there, and is of a sort that can be retried or
 // dropped.
-func (op operator) canResolve(p views.Waiting, drop bool) bool {
+func (op *operator) canResolve(p views.Waiting, drop bool) bool {
 	if p.Pending == nil {
 		return op.timers.earlierReminder(p.Reminder.GetId()) != nil
 	}
@@ -131,7 +131,7 @@ func (op operator) canResolve(p views.Waiting, drop bool) bool {
 }
 
 // resolveReminder removes a reminder, or makes one that has failed due at once.
-func (op operator) resolveReminder(ref *protocol.Ref, drop bool) error {
+func (op *operator) resolveReminder(ref *protocol.Ref, drop bool) error {
 	r := op.timers.earlierReminder(views.ReminderID(ref))
 	switch {
 	case r == nil || !op.base.Share.Owns(r.GetKey()):
@@ -141,7 +141,7 @@ func (op operator) resolveReminder(ref *protocol.Ref, drop bool) error {
 	}
 	op.timers.removeReminders(r.GetId())
 	if drop {
-		op.Work.wakeRun(r.GetKey())
+		op.work.wakeRun(r.GetKey())
 	} else {
 		again := op.timers.newReminder(r.GetKey(), r.GetMessage(), op.Entry.TimeMs, true)
 		again.Failures = r.GetFailures()

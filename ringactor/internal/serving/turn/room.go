@@ -50,7 +50,7 @@ type Room struct {
 	Budget    consensus.Budget // nil if the node has none
 }
 
-func (b *Batch) room() Room { return Room{b.p, b.tx, b.allowance.budget} }
+func (b *builder) room() Room { return Room{b.p, b.tx, b.allowance.budget} }
 
 // exceeds reports whether the queues take so many quarters of the budget.
 func (r Room) exceeds(quarters int64) bool {
@@ -88,7 +88,7 @@ func (r Room) inboxTakes() bool {
 }
 
 // checkRoom fails a turn whose messages or activities would be too many.
-func (b *Batch) checkRoom(r *Request, e changes) error {
+func (w *writer) checkRoom(r *Request, e changes) error {
 	if len(e.pending) == 0 || e.urgent {
 		return nil
 	}
@@ -101,24 +101,24 @@ func (b *Batch) checkRoom(r *Request, e changes) error {
 		}
 		bytes += it.SizeVT()
 	}
-	if most := longFactor * b.p.Settings.OutboxLimit; max(sent, started) > most {
+	if most := longFactor * w.p.Settings.OutboxLimit; max(sent, started) > most {
 		return protocol.TooLarge("the turn has %d messages and %d activities, allowed are %d of each", sent, started, most)
 	}
-	room := b.room()
+	room := w.room()
 	switch {
 	case r.Caller != nil || r.IsStep:
-		return b.checkRequest(r.Key, e, sent, started)
+		return w.checkRequest(r.Key, e, sent, started)
 	case r.Pending != nil && len(e.pending) == 1 && bytes <= r.Pending.SizeVT()+sizeSlack:
 		return nil
-	case room.IsFull() || r.Pending != nil && sent > fanOut && b.hasWork() && room.isDraining():
+	case room.IsFull() || r.Pending != nil && sent > fanOut && w.hasWork() && room.isDraining():
 		return queuesFullError{noRoom("the queues of the partition's node are full")}
 	}
 	return nil
 }
 
 // checkRequest refuses a request from outside at a backlog, unless a few other keys have caused that.
-func (b *Batch) checkRequest(key string, e changes, sent, started int) error {
-	if b.room().RefusesRequests() {
+func (w *writer) checkRequest(key string, e changes, sent, started int) error {
+	if w.room().RefusesRequests() {
 		return noRoom("the queues of the partition's node are full")
 	}
 	for _, p := range [...]struct {
@@ -126,13 +126,13 @@ func (b *Batch) checkRequest(key string, e changes, sent, started int) error {
 		added int
 		what  string
 	}{{messages.Outbox, sent, "messages"}, {messages.Activities, started, "activities"}} {
-		open, limit := messages.UsageOf(b.tx, p.place), b.p.Settings.OutboxLimit
-		if p.added > 0 && open.Reaches(limit) && b.p.Runner.BacklogOf(b.tx, p.place).Facing(key, open).Reaches(limit) {
+		open, limit := messages.UsageOf(w.tx, p.place), w.p.Settings.OutboxLimit
+		if p.added > 0 && open.Reaches(limit) && w.p.Runner.BacklogOf(w.tx, p.place).Facing(key, open).Reaches(limit) {
 			return noRoom("the partition has %d open %s with %d bytes", open.Count, p.what, open.Bytes)
 		}
 	}
 	for _, it := range e.pending {
-		if b.p.Runner.IsCrowded(it.Pending) {
+		if w.p.Runner.IsCrowded(it.Pending) {
 			return noRoom("key %.100q of kind %q has a long backlog of messages from this key", it.GetOtherKey(), it.GetOtherKind())
 		}
 	}

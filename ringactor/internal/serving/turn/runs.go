@@ -18,7 +18,7 @@ import (
 // This is what package workflow needs of a turn beyond its public methods.
 
 // HasLevelRuns reports whether a turn may store what featurelevel.Runs adds.
-func HasLevelRuns(t *Turn) bool { return t.batch.hasLevelRuns() }
+func HasLevelRuns(t *Turn) bool { return t.invoker.hasLevelRuns() }
 
 // RequireLevelRuns makes a turn fail below featurelevel.Runs. what names the feature that it has used.
 func RequireLevelRuns(t *Turn, what string) { t.needsLevelRuns = what }
@@ -29,7 +29,7 @@ func LacksLevelRuns(what string) error {
 }
 
 // HasLevelLifecycle reports whether a turn may store what featurelevel.Lifecycle adds.
-func HasLevelLifecycle(t *Turn) bool { return t.batch.hasLevelLifecycle() }
+func HasLevelLifecycle(t *Turn) bool { return t.invoker.hasLevelLifecycle() }
 
 // LacksLevelLifecycle returns the error for a feature that is used below featurelevel.Lifecycle.
 func LacksLevelLifecycle(what string) error {
@@ -52,7 +52,7 @@ func IsRequest(t *Turn) bool { return t.request.Caller != nil && !t.request.IsSt
 func RefuseAndCommit(t *Turn, why error) { t.refusal = why }
 
 // RandomNumber returns one that is new in each evaluation of a turn.
-func RandomNumber(t *Turn) uint64 { return t.batch.p.Runner.RandomNumber() }
+func RandomNumber(t *Turn) uint64 { return t.invoker.p.Runner.RandomNumber() }
 
 // WithID gives an activity an id in place of a random one.
 func WithID(id string) Option { return Option{func(w *work) { w.id = id }} }
@@ -78,7 +78,7 @@ func ArrivedIn(t *Turn, message proto.Message) (a Arrived, err error) {
 	if m, ok := message.(*messages.Late); ok {
 		packed, a = m.GetOutcome(), Arrived{Late: true}
 		if packed != nil {
-			a.Message, err = decode(t.batch.p.Settings.Renames, packed)
+			a.Message, err = decode(t.invoker.p.Settings.Renames, packed)
 		}
 	}
 	if _, failed := a.Message.(*Failure); failed && err == nil {
@@ -178,7 +178,7 @@ func AwaitAgain(t *Turn, name string, options ...Option) bool {
 	for a := range awaited.Named(TxOf(t), t.key, name) {
 		a.Lingering, a.DeadlineMs = nil, 0
 		if w := workWith(options); w.timed {
-			a.DeadlineMs = t.batch.Work.deadlineIn(w.timeout)
+			a.DeadlineMs = t.invoker.work.deadlineIn(w.timeout)
 		}
 		awaited.Table.Put(TxOf(t), a)
 		return true

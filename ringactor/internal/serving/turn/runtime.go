@@ -49,14 +49,14 @@ func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 	case *split.Fill:
 		answer, reply.Failed = b.Split.takeFill(r, m)
 	case *events.ReadEvents:
-		answer, reply.Failed = b.readEvents(r, m)
+		answer, reply.Failed = b.Events.readEvents(r, m)
 	case *protocol.VerifyIndex:
 		reply.Failed = r.Refusal
 		if r.Refusal == nil {
 			answer, reply.Failed = b.indexes.Verify(m, b.newIndexStep(r).goesOn)
 		}
 	case *protocol.QueryIndex:
-		b.derived.Queries++
+		b.queries++
 		answer, reply.Failed = b.view().Answer(m)
 	default:
 		answer, reply.Failed = b.view().Answer(request)
@@ -72,7 +72,7 @@ func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 }
 
 // view shows the state before this batch.
-func (b *Batch) view() *views.Partition {
+func (b *builder) view() *views.Partition {
 	return &views.Partition{
 		State: &b.base, Settings: &b.p.Settings, Directory: b.p.Directory(), Low: b.p.Low,
 		TimeMs: b.Entry.TimeMs, ElapsedMs: b.nowMs(), ClockMs: b.clockMs(), Level: b.level, Leader: b.p.Runner,

@@ -11,7 +11,7 @@ import (
 // export, because the key gets just its state, its items and its reminders.
 func CommitSaved(state replica.State, lock *transactions.Lock) replica.State {
 	b, x := NewBatch(&Partition{}, Start{State: state, Clock: state.Clock, Level: math.MaxUint32}), lock.DecodeIntent()
-	b.chain.commitStep(lock.GetHop().Step(), &transactions.Intent{
+	b.Chain.commitStep(lock.GetHop().Step(), &transactions.Intent{
 		State: x.State, Items: x.GetItems(), Reminders: x.GetReminders(), CancelsReminders: x.GetCancelsReminders(), CancelledNames: x.GetCancelledNames(),
 		OnlyClaims: true, // so no function of an index is called
 	})

@@ -65,7 +65,7 @@ type Survey struct {
 	Splitting bool
 }
 
-func (b *Batch) survey() *Survey {
+func (b *builder) survey() *Survey {
 	return &Survey{Partition: b.p, Tx: b.tx, Share: b.base.Share, Level: b.level, ElapsedMs: b.nowMs(), MissedMs: b.Entry.Clock.GetMissedMs()}
 }
 

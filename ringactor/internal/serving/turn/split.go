@@ -16,8 +16,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// splitter writes the entries of a split: the shares, the records that fill a child, and the sweep.
-type splitter struct{ *Batch }
+// splitter writes the entries of a split. They change which keys the partition owns (its share), fill a child with
+// the records of its parent, and sweep away the records of keys that have moved.
+type splitter struct{ *builder }
 
 // isFill reports whether a request is a split.Fill.
 func isFill(r *Request) bool {
@@ -32,13 +33,15 @@ func IsForFilling(r *Request) bool {
 }
 
 // Takes reports whether the batch may evaluate a request.
-func (sp splitter) Takes(r *Request) bool { return !sp.filling || IsForFilling(r) }
+func (sp *splitter) Takes(r *Request) bool { return !sp.filling || IsForFilling(r) }
 
 // fits reports whether the sender of a request of the runtime knows which keys the partition has.
-func (sp splitter) fits(r *Request) bool { return r.Modulus == sp.base.Share.GetModulus() || isFill(r) }
+func (sp *splitter) fits(r *Request) bool {
+	return r.Modulus == sp.base.Share.GetModulus() || isFill(r)
+}
 
 // takeFill adds the records of a Fill to a child if it is the next one.
-func (sp splitter) takeFill(r *Request, m *split.Fill) (*split.Filled, *partition.Failed) {
+func (sp *splitter) takeFill(r *Request, m *split.Fill) (*split.Filled, *partition.Failed) {
 	share := sp.share()
 	order := cmp.Or(cmp.Compare(m.GetSource(), share.GetFilledBy()), cmp.Compare(m.GetAttempt(), share.GetAttempt()))
 	if share.GetOrigin() != sp.p.Origin {
@@ -68,7 +71,7 @@ func (sp splitter) takeFill(r *Request, m *split.Fill) (*split.Filled, *partitio
 	return answer, nil
 }
 
-func (sp splitter) addFill(m *split.Fill) *partition.Failed {
+func (sp *splitter) addFill(m *split.Fill) *partition.Failed {
 	parts := make([]*entry.Entry, len(m.GetParts()))
 	for i, encoded := range m.GetParts() {
 		parts[i] = &entry.Entry{}
@@ -102,15 +105,15 @@ func (sp splitter) addFill(m *split.Fill) *partition.Failed {
 	return nil
 }
 
-func (sp splitter) setShare(share *keymap.Share) {
+func (sp *splitter) setShare(share *keymap.Share) {
 	sp.edited(0)
 	sp.Entry.Share = share
 }
 
 // share returns the share after the changes so far.
-func (sp splitter) share() *keymap.Share { return cmp.Or(sp.Entry.Share, sp.base.Share) }
+func (sp *splitter) share() *keymap.Share { return cmp.Or(sp.Entry.Share, sp.base.Share) }
 
-func (sp splitter) addParts(parts ...*entry.Entry) {
+func (sp *splitter) addParts(parts ...*entry.Entry) {
 	for _, part := range parts {
 		sp.edited(part.SizeVT())
 		sp.Entry.Parts = append(sp.Entry.Parts, part)
@@ -119,7 +122,7 @@ func (sp splitter) addParts(parts ...*entry.Entry) {
 
 // Reshare makes the batch one that changes only the share, and what follows from that. It reports
 // whether the partition has other keys then.
-func (sp splitter) Reshare(next *keymap.Share) (moved bool) {
+func (sp *splitter) Reshare(next *keymap.Share) (moved bool) {
 	old := sp.base.Share
 	sp.setShare(next)
 	moved = next.GetModulus() != old.GetModulus() || old.GetFilledBy() != 0 || old != nil && old.GetPartition() != next.GetPartition()
@@ -138,7 +141,7 @@ func (sp splitter) Reshare(next *keymap.Share) (moved bool) {
 }
 
 // Sweep removes further records that are not of the share, and returns where to go on.
-func (sp splitter) Sweep(from split.Sweep) split.Sweep {
+func (sp *splitter) Sweep(from split.Sweep) split.Sweep {
 	switch {
 	case !sp.share().GetSweeps():
 		return split.Sweep{}

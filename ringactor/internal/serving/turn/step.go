@@ -1,8 +1,6 @@
 package turn
 
-import (
-	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
-)
+import "github.com/hupe1980/rivven-cluster/internal/process/lowered"
 
 const (
 	// recordsPerStep bounds the records that one step of a job or a purge looks at.
@@ -13,7 +11,7 @@ const (
 
 // step bounds the work of one request that walks through records. It always allows the first one.
 type step struct {
-	b          *Batch
+	b          *builder
 	r          *Request
 	edits      int // of the batch at the beginning
 	seen, most int
@@ -21,11 +19,11 @@ type step struct {
 	runsApp bool
 }
 
-func (b *Batch) newStep(r *Request) *step {
+func (b *builder) newStep(r *Request) *step {
 	return &step{b: b, r: r, edits: b.edits, most: recordsPerStep}
 }
 
-func (b *Batch) newIndexStep(r *Request) *step {
+func (b *builder) newIndexStep(r *Request) *step {
 	s := b.newStep(r)
 	s.most, s.runsApp = b.p.Low.Int(lowered.StepRecords, indexedPerStep), true
 	return s
@@ -41,4 +39,4 @@ func (s *step) goesOn() bool {
 }
 
 // leavesRest reports whether a request that has had a turn is to have no further one.
-func (b *Batch) leavesRest(r *Request) bool { return r.Alone || b.Full() || b.p.Runner.TimeIsUp() }
+func (b *builder) leavesRest(r *Request) bool { return r.Alone || b.Full() || b.p.Runner.TimeIsUp() }

@@ -17,8 +17,8 @@ func TxOf(t *Turn) *store.Tx {
 	case t.ended:
 		panic(items.ErrEnded)
 	case t.tx != nil:
-	case t.batch != nil:
-		t.tx = t.batch.tx.Fork()
+	case t.invoker != nil:
+		t.tx = t.invoker.tx.Fork()
 	default:
 		t.tx = new(store.Tx).Fork()
 	}
@@ -27,10 +27,10 @@ func TxOf(t *Turn) *store.Tx {
 
 // RemovedOf returns Settings.Removed of a turn's kind.
 func RemovedOf(t *Turn) []string {
-	if t.batch == nil {
+	if t.invoker == nil {
 		return nil
 	}
-	return t.batch.p.Settings.Removed
+	return t.invoker.p.Settings.Removed
 }
 
 // MemoryOf returns the fields that a turn has read and its program doesn't know.
@@ -43,34 +43,34 @@ func EncodedMessageOf(t *Turn) []byte { return t.request.Message.GetValue() }
 func ItemsOf(t *Turn) *items.Draft {
 	switch tx := TxOf(t); {
 	case t.draft != nil:
-	case t.batch != nil:
-		t.draft = t.batch.newDraft(tx, t.key)
+	case t.invoker != nil:
+		t.draft = t.invoker.newDraft(tx, t.key)
 	default:
 		t.draft = items.NewDraft(tx, t.key, nil)
 	}
 	return t.draft
 }
 
-func (b *Batch) newDraft(fork *store.Tx, key string) *items.Draft {
+func (b *builder) newDraft(fork *store.Tx, key string) *items.Draft {
 	return items.NewDraft(fork, key, func(name string) string { return string(b.p.Settings.Renames.CurrentName(name)) })
 }
 
 // clearItems removes all items of the key. It costs nothing in a partition that has none.
 func (t *Turn) clearItems() {
-	if !t.ended && (t.draft != nil || t.batch != nil && items.Table.Len(t.batch.tx) > 0) {
+	if !t.ended && (t.draft != nil || t.invoker != nil && items.Table.Len(t.invoker.tx) > 0) {
 		ItemsOf(t).ClearAll()
 	}
 }
 
 // end returns why the turn's items have failed, also if the handler has recovered from that.
 func (t *Turn) end() error {
-	t.ended, t.batch = true, nil
+	t.ended, t.invoker = true, nil
 	return t.draft.End()
 }
 
 // checkWrites refuses changes of a fork that older nodes can't apply, or that no node would. Otherwise
 // the group would refuse the whole entry, with the turns of other callers.
-func (b *Batch) checkWrites(fork *store.Tx, draft *items.Draft) error {
+func (b *builder) checkWrites(fork *store.Tx, draft *items.Draft) error {
 	if b.Entry.Clock == nil && len(draft.Changes()) > 0 {
 		return &partition.Error{Code: partition.CodeUnavailable, Message: "items need feature level 3: upgrade or remove all older nodes"}
 	}

@@ -144,7 +144,7 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 	} {
 		b := newPlainBatch(s, featurelevel.PlainTables)
 		b.allowance.budget, b.do = c.budget, c.do
-		failed := b.call(&Request{Key: "a", Message: consensus.Pack(one)}, Verdict{}).failed
+		failed := b.path.call(&Request{Key: "a", Message: consensus.Pack(one)}, Verdict{}).failed
 		if overBudget(&protocol.Reply{Failed: failed}) != c.refused || b.Changes() == c.refused {
 			t.Errorf("%s: got %v and the entry %v", name, failed, b.Entry)
 		}

@@ -17,59 +17,58 @@ import (
 )
 
 // TestOf returns nil outside of a harness and a simulation.
-func TestOf(t *Turn) *boundary.Test { return t.batch.p.Test }
+func TestOf(t *Turn) *boundary.Test { return t.invoker.p.Test }
 
 // told is what a batch keeps for its test.
 type told struct {
-	input *Request // that the app's code has got last
 	deeds []string // of the present turn
 	lines []*boundary.Line
 }
 
 // Tell adds to what a test that listens learns about a turn.
-func Tell(t *Turn, deed string) { t.batch.told.deeds = append(t.batch.told.deeds, deed) }
+func Tell(t *Turn, deed string) { t.invoker.told.deeds = append(t.invoker.told.deeds, deed) }
 
 // Confirm tells the test, if there is one, that the turns of the batch are committed.
 func (b *Batch) Confirm() {
-	for _, line := range b.told.lines {
+	for _, line := range b.invoker.told.lines {
 		line.Unconfirmed = false
 	}
 }
 
-// guarded is [Batch.callHandler]. In a test it may call the handler twice, and it tells the test about the turn.
-func (b *Batch) guarded(r *Request) (changes, result) {
-	test := b.p.Test
+// guarded is [invoker.callHandler]. In a test it may call the handler twice, and it tells the test about the turn.
+func (iv *invoker) guarded(r *Request) (changes, result) {
+	test := iv.p.Test
 	if test == nil {
-		return b.callHandler(r)
+		return iv.callHandler(r)
 	}
-	actor := boundary.Actor{Kind: b.p.Group.Kind, Key: r.Key}
+	actor := boundary.Actor{Kind: iv.p.Group.Kind, Key: r.Key}
 	fault := test.Faults.Draw(boundary.Occasion{Actor: actor, What: "a turn for " + nameOf(r.Message)}, boundary.RepeatedTurn)
 	if fault.Sort != "" {
 		test.Tell(boundary.Line{Actor: actor, IsFault: true}, "the handler runs twice for %s, and only the second call counts", nameOf(r.Message))
-		observed := b.Observed
-		b.callHandler(r)
-		b.Observed = observed
+		observed := iv.report.Observed
+		iv.callHandler(r)
+		iv.report.Observed = observed
 	}
-	b.told.deeds = nil
-	e, res := b.callHandler(r)
-	if test.Listens() && b.p.hasAppCode() {
-		b.tellTurn(actor, r, &e, res)
+	iv.told.deeds = nil
+	e, res := iv.callHandler(r)
+	if test.Listens() && iv.p.hasAppCode() {
+		iv.tellTurn(actor, r, &e, res)
 	}
 	if res.stack != "" {
-		b.reportPanic(r, nameOf(r.Message)+": "+res.failed.GetMessage(), res.stack)
+		iv.guard.reportPanic(r, nameOf(r.Message)+": "+res.failed.GetMessage(), res.stack)
 	}
 	return e, res
 }
 
 // delayInTest returns for how long a fault keeps a new message of another key in the inbox. Later messages between
 // the same keys wait behind it, and all others overtake it.
-func (b *Batch) delayInTest(it *messages.Pending) time.Duration {
-	test := b.p.Test
+func (in *inbox) delayInTest(it *messages.Pending) time.Duration {
+	test := in.p.Test
 	if test == nil || test.Faults == nil || !it.IsFromKey() || it.GetIsHop() || isInquiry(it) {
 		return 0
 	}
-	to, from := boundary.Actor{Kind: b.p.Group.Kind, Key: it.GetKey()}, boundary.Actor{Kind: it.GetOtherKind(), Key: it.GetOtherKey()}
-	if from == to || messages.FirstInInbox(b.tx, it) != nil {
+	to, from := boundary.Actor{Kind: in.p.Group.Kind, Key: it.GetKey()}, boundary.Actor{Kind: it.GetOtherKind(), Key: it.GetOtherKey()}
+	if from == to || messages.FirstInInbox(in.tx, it) != nil {
 		return 0
 	}
 	what := fmt.Sprintf("%s from %s", nameOf(it.GetMessage()), from)
@@ -81,20 +80,20 @@ func (b *Batch) delayInTest(it *messages.Pending) time.Duration {
 }
 
 // reportPanic tells the test, if there is one, that the app's code has panicked on an input, which may be nil.
-func (b *Batch) reportPanic(r *Request, text, stack string) {
-	p := boundary.Panic{Actor: boundary.Actor{Kind: b.p.Group.Kind}, Text: text, Stack: stack}
+func (g *guard) reportPanic(r *Request, text, stack string) {
+	p := boundary.Panic{Actor: boundary.Actor{Kind: g.p.Group.Kind}, Text: text, Stack: stack}
 	if r != nil {
 		p.Key, p.HasCaller = r.Key, r.Caller != nil || r.IsStep
 	}
-	b.p.Test.Panicked(p)
+	g.p.Test.Panicked(p)
 }
 
-func (b *Batch) tellTurn(actor boundary.Actor, r *Request, e *changes, res result) {
+func (iv *invoker) tellTurn(actor boundary.Actor, r *Request, e *changes, res result) {
 	deeds := []string{"fails: " + res.failed.GetMessage()}
 	if res.failed == nil {
-		deeds = append(b.deedsOf(e), b.told.deeds...)
+		deeds = append(iv.deedsOf(e), iv.told.deeds...)
 	}
-	isRead, staysParked := len(deeds) == 0 && r.Caller != nil, res.failed != nil && r.Message.MessageName() == b.p.Settings.Workflow.Resume
+	isRead, staysParked := len(deeds) == 0 && r.Caller != nil, res.failed != nil && r.Message.MessageName() == iv.p.Settings.Workflow.Resume
 	if isRead || staysParked { // other lines say all there is to say
 		return
 	}
@@ -111,14 +110,14 @@ func (b *Batch) tellTurn(actor boundary.Actor, r *Request, e *changes, res resul
 		text += ": " + strings.Join(deeds, "; ")
 	}
 	line := &boundary.Line{Actor: actor, Text: text, Unconfirmed: res.failed == nil}
-	b.told.lines = append(b.told.lines, line)
-	b.p.Test.OnLine(line)
+	iv.told.lines = append(iv.told.lines, line)
+	iv.p.Test.OnLine(line)
 }
 
 // deedsOf describes the changes of a turn. The state, the items and the reminders of a workflow are the runtime's.
-func (b *Batch) deedsOf(e *changes) (deeds []string) {
+func (iv *invoker) deedsOf(e *changes) (deeds []string) {
 	add := func(format string, args ...any) { deeds = append(deeds, fmt.Sprintf(format, args...)) }
-	s := &b.p.Settings
+	s := &iv.p.Settings
 	for _, it := range e.pending {
 		switch {
 		case it.GetPlace() == messages.Activities:

@@ -16,9 +16,27 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// chain takes transactions through the keys of this partition. This file has their way forward, and
-// decisions.go their way back.
-type chain struct{ *Batch }
+// chain takes transactions through the keys of this partition. A prepare travels forward from key to key. At each key
+// it runs the turn, and stores the changes as an intent under a lock. The last key, or the first that fails, decides. The
+// decision travels back, and applies or drops each intent. This file has the way forward, and decisions.go the way back.
+type chain struct {
+	*builder
+	outbox    *outbox
+	timers    *timers
+	history   *historian
+	deferrals *deferrals
+	path      *path
+	guard     *guard
+	invoker   *invoker
+	writer    *writer
+	inbox     *inbox
+	waiters   *waiters
+	report    *report
+
+	Decided Decided
+	// HopsWithinKind counts the hops that this batch has sent to other partitions of the same kind.
+	HopsWithinKind int
+}
 
 // leg is the stretch of a transaction's steps that one batch prepares in a row. If the transaction is decided
 // within a leg, the keys of that leg are never locked.
@@ -32,7 +50,7 @@ type leg struct {
 }
 
 // transact begins a transaction at its first key.
-func (ch chain) transact(r *Request) result {
+func (ch *chain) transact(r *Request) result {
 	if !ch.hasWork() {
 		return result{failed: needsLevelWork("transactions")}
 	}
@@ -52,7 +70,7 @@ func (ch chain) transact(r *Request) result {
 }
 
 // transactTurn makes a transaction of a turn that has passed all checks, because it changes unique values.
-func (ch chain) transactTurn(r *Request, e *changes) result {
+func (ch *chain) transactTurn(r *Request, e *changes) result {
 	origin := &transactions.Origin{Answer: transactions.Origin_ANSWER_FIRST, Reminder: r.Delivered, Claim: e.claims.Filled}
 	if e.deferred {
 		origin.Answer = transactions.Origin_ANSWER_NONE
@@ -66,8 +84,8 @@ func (ch chain) transactTurn(r *Request, e *changes) result {
 	return ch.begin(l, e.open)
 }
 
-// begin runs the first leg, and returns what [Batch.call] does. open is the request that the first turn has deferred, or nil.
-func (ch chain) begin(l *leg, open *replies.OpenRequest) result {
+// begin runs the first leg, and returns what [path.call] does. open is the request that the first turn has deferred, or nil.
+func (ch *chain) begin(l *leg, open *replies.OpenRequest) result {
 	r, h := l.r, l.hop
 	decided := ch.runLeg(l, Verdict{})
 	if decided {
@@ -102,7 +120,7 @@ func (ch chain) begin(l *leg, open *replies.OpenRequest) result {
 // runLeg prepares steps for as long as their keys are here and free. If that decides the transaction, it carries
 // the decision out for these steps, and returns true. Otherwise it has changed nothing, and the caller must lock the leg.
 // v is the verdict with which the leg has entered its first key.
-func (ch chain) runLeg(l *leg, v Verdict) (decided bool) {
+func (ch *chain) runLeg(l *leg, v Verdict) (decided bool) {
 	h, growth := l.hop, ch.allowance.growth
 	var failed *partition.Failed
 	for failed == nil && h.IsUnderWay() && (h.GetAt() == l.first || ch.isHere(h.Step())) {
@@ -132,7 +150,7 @@ func (ch chain) runLeg(l *leg, v Verdict) (decided bool) {
 }
 
 // isHere reports whether the key of a step belongs to this partition. In doubt it says no, and the hop takes the long way.
-func (ch chain) isHere(s *transactions.Step) bool {
+func (ch *chain) isHere(s *transactions.Step) bool {
 	g, share := ch.p.Group, ch.base.Share
 	if s.GetKind() != g.Kind {
 		return false
@@ -145,15 +163,15 @@ func (ch chain) isHere(s *transactions.Step) bool {
 }
 
 // arrive enters the key of a step, unless that would overtake others that wait for it.
-func (ch chain) arrive(key string) Verdict {
+func (ch *chain) arrive(key string) Verdict {
 	if messages.FirstLockedOut(ch.tx, key) != nil {
 		return Verdict{Condition: gate.Locked}
 	}
-	return ch.enter(&Request{Key: key, IsStep: true}, gate.Step)
+	return ch.path.enter(&Request{Key: key, IsStep: true}, gate.Step)
 }
 
 // prepareStep runs the turn of the next step, whose key has been entered with a verdict.
-func (ch chain) prepareStep(l *leg, v Verdict) *partition.Failed {
+func (ch *chain) prepareStep(l *leg, v Verdict) *partition.Failed {
 	s := l.hop.Step()
 	turn := &Request{Key: s.GetKey(), Message: s.GetMessage(), Trace: l.r.Trace, IsStep: true, Principal: l.hop.GetPrincipal(), isStepOfRequest: !l.hop.GetFromKey()}
 	res := ch.stepTurn(l, turn, v)
@@ -171,20 +189,20 @@ func (ch chain) prepareStep(l *leg, v Verdict) *partition.Failed {
 	return protocol.NewFailed(res.failed.GetCode(), reason, text)
 }
 
-func (ch chain) stepTurn(l *leg, turn *Request, v Verdict) result {
+func (ch *chain) stepTurn(l *leg, turn *Request, v Verdict) result {
 	if v.IsOpen() {
-		v = ch.screen(turn)
+		v = ch.guard.screen(turn)
 	}
 	if !v.IsOpen() {
 		return ch.stopped(turn.Key, v)
 	}
-	e, res := ch.guarded(turn)
+	e, res := ch.invoker.guarded(turn)
 	if res.failed != nil {
 		return res
 	}
 	e.answer = ch.p.Settings.Renames.AnswerTo(turn.Message, orEmpty(e.answer))
 	l.hop.AnswerBytes += uint32(protocol.BareSize(e.answer))
-	err := ch.vet(turn, &e)
+	err := ch.writer.vet(turn, &e)
 	if err == nil && l.hop.GetAnswerBytes() > transactions.MaxAnswers {
 		err = protocol.TooLarge("the answers of the transaction have more than %d bytes together", transactions.MaxAnswers)
 	}
@@ -199,7 +217,7 @@ func (ch chain) stepTurn(l *leg, turn *Request, v Verdict) result {
 }
 
 // extend adds a turn to a leg. The limits are the same whether or not its intent is ever stored, so no split changes them.
-func (ch chain) extend(l *leg, turn *Request, e *changes) (err error) {
+func (ch *chain) extend(l *leg, turn *Request, e *changes) (err error) {
 	h, intent := l.hop, ch.intentOf(turn, e)
 	size := intent.SizeVT() + turn.Delivered.SizeVT()
 	h.IntentBytes += uint32(size)
@@ -217,7 +235,7 @@ func (ch chain) extend(l *leg, turn *Request, e *changes) (err error) {
 }
 
 // checkPassing returns why a prepare can't go on to its next step. Nothing but a lock may hold it up from here on.
-func (ch chain) checkPassing(h *transactions.Hop) *partition.Failed {
+func (ch *chain) checkPassing(h *transactions.Hop) *partition.Failed {
 	next, directory := h.Step(), ch.p.Directory()
 	switch kind := next.GetKind(); {
 	case transactions.Locks.Len(ch.tx) >= transactions.MaxLocks:
@@ -237,7 +255,7 @@ func (ch chain) checkPassing(h *transactions.Hop) *partition.Failed {
 }
 
 // lockLeg locks the keys of a leg, and passes the prepare on.
-func (ch chain) lockLeg(l *leg) {
+func (ch *chain) lockLeg(l *leg) {
 	h := l.hop
 	var number uint64
 	if !ch.isHere(h.Step()) {
@@ -267,15 +285,15 @@ func isWaitingPrepare(it *messages.Pending) bool {
 	return it.GetPlace() == messages.Inbox && !it.IsFromKey() && transactions.IsHop(it.GetMessage())
 }
 
-func (ch chain) queuePrepare(h *transactions.Hop, r *Request) {
+func (ch *chain) queuePrepare(h *transactions.Hop, r *Request) {
 	it := waiterOf(h)
 	it.Message, it.SinceMs, it.Trace = consensus.Pack(h), ch.Entry.TimeMs, string(r.Trace)
 	ch.add(it)
-	ch.Waiters.touch(it.GetKey())
+	ch.waiters.touch(it.GetKey())
 }
 
 // receivePrepare continues a transaction that comes from another partition.
-func (ch chain) receivePrepare(r *Request, h *transactions.Hop, wait prepareWait) {
+func (ch *chain) receivePrepare(r *Request, h *transactions.Hop, wait prepareWait) {
 	key := h.Step().GetKey()
 	v := ch.arrive(key)
 	switch {
@@ -291,18 +309,18 @@ func (ch chain) receivePrepare(r *Request, h *transactions.Hop, wait prepareWait
 }
 
 // resumePrepare is [inbox.attempt] for a prepare that has waited in the inbox.
-func (ch chain) resumePrepare(r *Request, it *messages.Pending) *messages.Pending {
+func (ch *chain) resumePrepare(r *Request, it *messages.Pending) *messages.Pending {
 	turn := turnFor(it, r.Refusal)
-	v := ch.enter(turn, gate.Step)
+	v := ch.path.enter(turn, gate.Step)
 	if v.Passes() {
-		return ch.Waiters.lockedOut(it)
+		return ch.waiters.lockedOut(it)
 	}
 	ch.continueAfter(waitAtKey(it, ch.Entry.TimeMs), turn, records.Decode(it.GetMessage().GetValue(), &transactions.Hop{}), v)
 	return nil
 }
 
 // continueAt runs a later leg, whose first key has no need to wait.
-func (ch chain) continueAt(r *Request, h *transactions.Hop, v Verdict) {
+func (ch *chain) continueAt(r *Request, h *transactions.Hop, v Verdict) {
 	first := h.GetAt()
 	if ch.recall(h) { // a repair has brought the prepare back, and its turns must not take effect twice
 		ch.turnBack(h, first)
@@ -317,21 +335,21 @@ func (ch chain) continueAt(r *Request, h *transactions.Hop, v Verdict) {
 		v = Verdict{gate.PutOff, r.Refusal}
 	}
 	if v.IsOpen() {
-		v = ch.screen(turn)
+		v = ch.guard.screen(turn)
 	}
 	l := &leg{r: turn, hop: h, first: first}
 	decided := ch.runLeg(l, v)
 	if !decided {
 		ch.lockLeg(l)
 	}
-	ch.Handled = append(ch.Handled, Handled{turn, h.GetFailed(), h.GetFailed().GetCode() != partition.CodePanicked, l.stack})
+	ch.report.Handled = append(ch.report.Handled, Handled{turn, h.GetFailed(), h.GetFailed().GetCode() != partition.CodePanicked, l.stack})
 	if h.GetPhase() != transactions.Prepare {
 		ch.turnBack(h, first)
 	}
 }
 
 // hasBegunTransaction reports whether a message has had its turn, which may still commit.
-func (ch chain) hasBegunTransaction(it *messages.Pending) bool {
+func (ch *chain) hasBegunTransaction(it *messages.Pending) bool {
 	sender := transactions.LockOf(ch.tx, it.GetKey()).GetOrigin().GetSender()
 	return sender != nil && sender.Pair() == it.Pair() && it.GetPlace() == messages.Inbox && !it.GetWaits()
 }

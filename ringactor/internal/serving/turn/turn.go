@@ -55,7 +55,7 @@ type Turn struct {
 	observed []Observation
 	logged   *Lines // nil until the handler logs
 
-	batch   *Batch       // nil for a turn of New, and once the handler has returned
+	invoker *invoker     // nil for a turn of New, and once the handler has returned
 	tx      *store.Tx    // a fork of the batch's; nil until the handler needs it
 	draft   *items.Draft // nil until the handler uses items
 	unknown plain.Memory

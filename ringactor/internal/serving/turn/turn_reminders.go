@@ -114,7 +114,7 @@ func IsForReminder(t *Turn) bool { return t.request.Delivered != nil }
 func DueTimeOf(t *Turn, name string) (due time.Time, isSet bool) {
 	r := t.request.Delivered
 	if r.GetName() != name {
-		r = reminders.Named(t.batch.tx, t.key, name)
+		r = reminders.Named(t.invoker.tx, t.key, name)
 	}
 	switch {
 	case r == nil:

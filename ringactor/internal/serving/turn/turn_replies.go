@@ -28,7 +28,7 @@ func (t *Turn) Defer() string {
 	case r.Caller == nil && !r.Pending.GetCall():
 		return ""
 	default:
-		t.deferred = t.batch.deferrals.newOpenRequest(r)
+		t.deferred = t.invoker.deferrals.newOpenRequest(r)
 	}
 	return t.deferred.Token()
 }

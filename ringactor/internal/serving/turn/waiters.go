@@ -14,7 +14,11 @@ import (
 // waiters lets work wait in line at a key that is locked or is catching up. Messages and prepares wait in a lane of the
 // inbox that belongs to the key, reminders are held as in a pause, and the requests of routers wait in the leader's memory.
 type waiters struct {
-	*Batch
+	*builder
+	expirer *expirer
+	inbox   *inbox
+	due     *dueReminders
+
 	touched []string // see TakeTouched
 }
 
@@ -27,7 +31,7 @@ type waiter struct {
 func (w waiter) exists() bool { return w != waiter{} }
 
 // IsCatchingUp reports whether a key has the condition gate.CatchingUp, which [waiters.Wake] ends.
-func (ws *waiters) IsCatchingUp(key string) bool { return ws.expiry.firstOverdue(key).exists() }
+func (ws *waiters) IsCatchingUp(key string) bool { return ws.expirer.firstOverdue(key).exists() }
 
 // LockedFor returns a lower bound for the age of a key's lock. The time of turns isn't enough for that, because it
 // stands still after the clocks have been set back.
@@ -69,7 +73,7 @@ func (ws *waiters) firstWaiter(key string) waiter {
 	case gate.Moved:
 		return waiter{}
 	case gate.Open, gate.Locked:
-		if first := cmp.Or(ws.expiry.firstOverdue(key), waiter{reminder: reminders.FirstHeld(ws.tx, key)}); first.exists() {
+		if first := cmp.Or(ws.expirer.firstOverdue(key), waiter{reminder: reminders.FirstHeld(ws.tx, key)}); first.exists() {
 			return first
 		}
 	}
@@ -84,9 +88,9 @@ func (ws *waiters) Wake(r *Request) {
 			break
 		}
 		if first.reminder != nil {
-			ws.timers.offer(first.reminder, r.Refusal)
+			ws.due.offer(first.reminder, r.Refusal)
 		} else {
-			ws.Inbox.RetryInbox(r, first.message.GetNumber())
+			ws.inbox.RetryInbox(r, first.message.GetNumber())
 		}
 	}
 	ws.touch(r.Key)

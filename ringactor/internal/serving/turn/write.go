@@ -29,9 +29,6 @@ const maxTurnBytes = items.MaxWritten
 // adds many keys to one entry, and their index entries may be larger than their states.
 const maxDerivingEntry = 2 * batchBytes
 
-// errClaims is the answer to an operator's request to a partition, which can't wait for a transaction.
-var errClaims = &partition.Error{Code: partition.CodeUnavailable, Reason: protocol.ReasonClaims, Message: "the change concerns a unique value, which this program can't do: upgrade it"}
-
 // changes is what one turn is about to change. The turn has written items and the records of plain
 // tables to a fork. The rest is encoded, and gets its numbers only when the turn is admitted.
 type changes struct {
@@ -67,16 +64,32 @@ type changes struct {
 	checks     bool        // the answer is that of the value
 }
 
+// writer checks the [changes] of a turn and adds them to the entry, either all of them or none.
+type writer struct {
+	*builder
+	timers    *timers
+	events    *eventLog
+	history   *historian
+	ids       *requestIDs
+	deferrals *deferrals
+	guard     *guard
+	uniques   *uniqueValues
+	work      *openWork
+	chain     *chain
+	report    *report
+	indexes   *indexes.Keeper
+}
+
 // write is the one way in which a key changes. It adds changes to the entry, or begins the transaction that
 // they need. After a failure it has done neither.
-func (b *Batch) write(r *Request, e *changes) result {
-	if err := b.vet(r, e); err != nil {
+func (w *writer) write(r *Request, e *changes) result {
+	if err := w.vet(r, e); err != nil {
 		return failure(r.Key, err)
 	}
 	if len(e.claims.Steps) > 0 {
-		return b.chain.transactTurn(r, e)
+		return w.chain.transactTurn(r, e)
 	}
-	b.apply(r.Key, e, func() *history.PastTurn { return b.describeTurn(r, e) })
+	w.apply(r.Key, e, func() *history.PastTurn { return w.history.describeTurn(r, e) })
 	if e.refusal != nil {
 		return failure(r.Key, e.refusal)
 	}
@@ -84,80 +97,64 @@ func (b *Batch) write(r *Request, e *changes) result {
 }
 
 // vet completes the changes of a turn, and returns why they may not take effect.
-func (b *Batch) vet(r *Request, e *changes) error {
-	if err := b.claimValues(r, e); err != nil {
+func (w *writer) vet(r *Request, e *changes) error {
+	if err := w.uniques.claimValues(r, e); err != nil {
 		return err
 	}
 	e.ownRecords = len(e.tx.Changes())
-	if err := b.derive(r.Key, e, false); err != nil {
+	if err := w.derive(r.Key, e, false); err != nil {
 		return err
 	}
-	if err := b.checkLimits(r, *e); err != nil {
+	if err := w.checkLimits(r, *e); err != nil {
 		return err
 	}
-	if err := b.checkRoom(r, *e); err != nil {
+	if err := w.checkRoom(r, *e); err != nil {
 		return err
 	}
-	return b.admit(r, *e)
-}
-
-// claimValues adds to a turn the unique values that it claims and releases.
-func (b *Batch) claimValues(r *Request, e *changes) error {
-	if b.p.hasUniques(b.tx) && !bytes.Equal(e.before, e.after) {
-		if err := b.uniques().Follow(&e.claims, r.Key, e.before, e.after); err != nil {
-			return err
-		}
-	}
-	if r.OfRuntime && len(e.claims.Steps) > 0 {
-		return errClaims
-	}
-	for _, claim := range e.claims.Claims {
-		unique.Set(b.fork(e), claim)
-	}
-	return nil
+	return w.admit(r, *e)
 }
 
 // derive adds a key's index entries and its stamp to its changes. It can't fail once these are decided.
-func (b *Batch) derive(key string, e *changes, decided bool) error {
-	if !indexes.HasCatalog(b.tx) || e.onlyClaims {
+func (w *writer) derive(key string, e *changes, decided bool) error {
+	if !indexes.HasCatalog(w.tx) || e.onlyClaims {
 		return nil
 	}
-	c := indexes.Change{Key: key, State: e.after, StateChanged: !bytes.Equal(e.before, e.after), Decided: decided, MarksOnly: b.size > maxDerivingEntry}
+	c := indexes.Change{Key: key, State: e.after, StateChanged: !bytes.Equal(e.before, e.after), Decided: decided, MarksOnly: w.size > maxDerivingEntry}
 	if !c.StateChanged && len(e.draft.Changes()) == 0 {
 		return nil
 	}
 	if decided && c.StateChanged {
-		err := b.screenEdit(key, e.after)
+		err := w.guard.screenEdit(key, e.after)
 		c.MarksOnly = c.MarksOnly || err != nil
 	}
-	return b.indexes.Follow(b.fork(e), c)
+	return w.indexes.Follow(w.fork(e), c)
 }
 
 // apply adds changes that have been vetted to the entry, and to the history of their key.
-func (b *Batch) apply(key string, e *changes, describe func() *history.PastTurn) {
-	edits := b.edits
-	b.addTurn(key, *e)
-	b.noteTurn(key, e.deleted, b.edits != edits && !e.byRuntime, describe)
+func (w *writer) apply(key string, e *changes, describe func() *history.PastTurn) {
+	edits := w.edits
+	w.addTurn(key, *e)
+	w.history.noteTurn(key, e.deleted, w.edits != edits && !e.byRuntime, describe)
 }
 
 // addTurn adds all that a turn changes to the entry.
-func (b *Batch) addTurn(key string, e changes) {
-	b.join(e.tx, e.draft) // first, because the fork has none of what follows
+func (w *writer) addTurn(key string, e changes) {
+	w.join(e.tx, e.draft) // first, because the fork has none of what follows
 	if !bytes.Equal(e.before, e.after) {
-		b.setState(key, e.after)
+		w.setState(key, e.after)
 	}
-	b.timers.removeReplaced(key, e)
+	w.timers.removeReplaced(key, e)
 	for _, reminder := range e.added {
-		b.timers.addReminder(reminder)
+		w.timers.addReminder(reminder)
 	}
-	b.Outbox.addPending(e.pending)
-	b.deferrals.addReplies(e)
-	b.publish(e.events)
-	b.Observed = append(b.Observed, e.observed...)
+	w.work.addPending(e.pending)
+	w.deferrals.addReplies(e)
+	w.events.publish(e.events)
+	w.report.Observed = append(w.report.Observed, e.observed...)
 }
 
 // checkLimits refuses a turn that doesn't fit into an entry or into the partition.
-func (b *Batch) checkLimits(r *Request, e changes) error {
+func (w *writer) checkLimits(r *Request, e changes) error {
 	size := len(e.answer.GetValue())
 	if len(e.after) > protocol.MaxState || size > protocol.MaxMessage {
 		return protocol.TooLarge("the new state has %d bytes and the answer %d, allowed are %d and %d%s",
@@ -177,10 +174,10 @@ func (b *Batch) checkLimits(r *Request, e changes) error {
 		return protocol.TooLarge("the new state, the answer, the items, %d reminders and %d messages, activities and events have %d bytes together, allowed are %d",
 			len(e.added), len(e.pending)+len(e.events), size, maxTurnBytes)
 	}
-	if b.p.Settings.Workflow.Is() { // its reminders are the runtime's timers, which only the budget bounds
+	if w.p.Settings.Workflow.Is() { // its reminders are the runtime's timers, which only the budget bounds
 		return nil
 	}
-	return b.timers.checkReminderCount(r.Key, e, reminders.Max)
+	return w.timers.checkReminderCount(r.Key, e, reminders.Max)
 }
 
 // effectBytes is about what the messages, activities and events of a turn add to an entry.
@@ -200,29 +197,18 @@ func (e *changes) effectBytes() (size int) {
 	return size
 }
 
-// isUsed reports whether a key has a state, items or reminders after the changes so far.
-func (b *Batch) isUsed(key string) bool {
-	return len(keystates.Get(b.tx, key)) > 0 || len(items.Of(b.tx, key)) > 0 || key != "" && reminders.NextKey(b.tx, key) == key
-}
-
 // deleteKey removes all that the key of a request has, without its handler.
-func (b *Batch) deleteKey(r *Request) result {
+func (w *writer) deleteKey(r *Request) result {
 	key := r.Key
-	if !b.isUsed(key) && replies.Count(b.tx, key) == 0 && !history.Has(b.tx, key) {
+	if !w.isUsed(key) && replies.Count(w.tx, key) == 0 && !history.Has(w.tx, key) {
 		return result{failed: protocol.Failedf(partition.CodeNotFound, "key %.100q has no state, items or reminders", key)}
 	}
-	e := changes{before: keystates.Get(b.tx, key), cancelled: true, tx: b.tx.Fork(), byRuntime: true}
-	e.draft = b.newDraft(e.tx, key)
+	e := changes{before: keystates.Get(w.tx, key), cancelled: true, tx: w.tx.Fork(), byRuntime: true}
+	e.draft = w.newDraft(e.tx, key)
 	if err := e.draft.Try(e.draft.ClearAll); err != nil {
 		return failure(key, err)
 	}
-	b.deferrals.rejectAll(&e, key, nil)
+	w.deferrals.rejectAll(&e, key, nil)
 	history.Clear(e.tx, key)
-	return b.write(r, &e)
-}
-
-// reclaiming returns the changes of a key that keeps its state, and only claims or releases unique values.
-func (b *Batch) reclaiming(key string, edit unique.Edit) *changes {
-	state := keystates.Get(b.tx, key)
-	return &changes{before: state, after: state, claims: edit, byRuntime: true, onlyClaims: true}
+	return w.write(r, &e)
 }

@@ -13,18 +13,18 @@ import (
 
 // checkWriter keeps a message from a handler that would take one of its fields for zero. That is no refusal by the
 // app, so a request fails, and accepted work is tried again until a program fits.
-func (b *Batch) checkWriter(message proto.Message) error {
+func (iv *invoker) checkWriter(message proto.Message) error {
 	if plain.WriterOf(message) == "" {
 		return nil
 	}
-	if err := b.p.Settings.Plain.Messages[plain.NameOf(message)].CheckWriter(message); err != nil {
+	if err := iv.p.Settings.Plain.Messages[plain.NameOf(message)].CheckWriter(message); err != nil {
 		return protocol.Misfit(protocol.Invalid("%v", err))
 	}
 	return nil
 }
 
 // storable returns a message, which may be nil, as the feature level allows it to be stored.
-func (b *Batch) storable(message *anypb.Any) *anypb.Any {
+func (b *builder) storable(message *anypb.Any) *anypb.Any {
 	if b.level < featurelevel.Senders {
 		return protocol.Bare(message)
 	}
@@ -32,7 +32,7 @@ func (b *Batch) storable(message *anypb.Any) *anypb.Any {
 }
 
 // inputOf returns the input of an activity with its writer, for a Failure.
-func (b *Batch) inputOf(activity *messages.Pending) *anypb.Any {
+func (b *builder) inputOf(activity *messages.Pending) *anypb.Any {
 	input := activity.GetMessage()
 	if activity.GetLayout() == "" {
 		return input
@@ -42,11 +42,11 @@ func (b *Batch) inputOf(activity *messages.Pending) *anypb.Any {
 
 // fitWriters removes the writers from the messages of a turn if the feature level has none, or if they might make a
 // turn fail that would otherwise fit.
-func (b *Batch) fitWriters(r *Request, e *changes) {
-	if b.level >= featurelevel.Senders && !b.isNearlyTooLarge(r, e) {
+func (iv *invoker) fitWriters(r *Request, e *changes) {
+	if iv.level >= featurelevel.Senders && !iv.isNearlyTooLarge(r, e) {
 		return
 	}
-	e.answer = b.storable(e.answer)
+	e.answer = iv.storable(e.answer)
 	for _, it := range e.pending {
 		it.Message = protocol.Bare(it.GetMessage())
 	}
@@ -67,7 +67,7 @@ func (b *Batch) fitWriters(r *Request, e *changes) {
 // fewMessages is the number up to which the messages of a turn always keep their writers.
 const fewMessages = 16
 
-func (b *Batch) isNearlyTooLarge(r *Request, e *changes) bool {
+func (iv *invoker) isNearlyTooLarge(r *Request, e *changes) bool {
 	if len(e.pending)+len(e.answers)+len(e.ids)+len(e.added)+len(e.events) <= fewMessages {
 		return false
 	}
@@ -76,7 +76,7 @@ func (b *Batch) isNearlyTooLarge(r *Request, e *changes) bool {
 		size += reminder.SizeVT()
 	}
 	room := maxTurnBytes
-	if r.IsStep || b.p.hasUniques(b.tx) {
+	if r.IsStep || iv.p.hasUniques(iv.tx) {
 		room = transactions.MaxIntent
 	}
 	return size > room-room/8 // the rest is for the entries of indexes

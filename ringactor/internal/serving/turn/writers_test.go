@@ -21,11 +21,11 @@ func TestWritersInputsAndPrincipalsKeepTheirFormats(t *testing.T) {
 	if _, err := consensus.Unpack(pay); err != nil || pay.GetTypeUrl() != "~1F6HjoG6/go.till.Pay" {
 		t.Errorf("a program that knows no writers gets %s: %v", pay.GetTypeUrl(), err)
 	}
-	b := &Batch{p: &Partition{}, level: featurelevel.Senders}
+	b := NewBatch(&Partition{}, Start{Level: featurelevel.Senders})
 	both := consensus.Pack(&transactions.Transaction{Steps: []*transactions.Step{{Kind: "till", Key: "a", Message: pay}}})
 	for golden, record := range map[string]proto.Message{
-		"39e47a0fffff6f7005": &requestids.RequestID{Input: b.inputHash(&Request{ID: []byte("1"), Message: pay})},
-		"41ebaf6ab0472d487b": &replies.OpenRequest{Input: b.inputHash(&Request{ID: []byte("1"), Message: both})},
+		"39e47a0fffff6f7005": &requestids.RequestID{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: pay})},
+		"41ebaf6ab0472d487b": &replies.OpenRequest{Input: b.ids.inputHash(&Request{ID: []byte("1"), Message: both})},
 		"5a03616e6e6001":     &transactions.Hop{Principal: "ann", FromKey: true},
 	} {
 		if got := fmt.Sprintf("%x", consensus.Pack(record).GetValue()); got != golden {

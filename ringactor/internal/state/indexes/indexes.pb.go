@@ -430,60 +430,6 @@ func (x *Entries) GetError() string {
 	return ""
 }
 
-// Stamp is the time at which the state or the items of a key last changed.
-type Stamp struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// It has a fixed size, so that a change is no growth.
-	TimeMs        int64 `protobuf:"fixed64,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Stamp) Reset() {
-	*x = Stamp{}
-	mi := &file_ringactor_internal_state_indexes_indexes_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Stamp) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Stamp) ProtoMessage() {}
-
-func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_ringactor_internal_state_indexes_indexes_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
-func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_ringactor_internal_state_indexes_indexes_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *Stamp) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *Stamp) GetTimeMs() int64 {
-	if x != nil {
-		return x.TimeMs
-	}
-	return 0
-}
-
 var File_ringactor_internal_state_indexes_indexes_proto protoreflect.FileDescriptor
 
 const file_ringactor_internal_state_indexes_indexes_proto_rawDesc = "" +
@@ -514,10 +460,7 @@ const file_ringactor_internal_state_indexes_indexes_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x16\n" +
 	"\x06tuples\x18\x02 \x03(\fR\x06tuples\x12+\n" +
 	"\x04mark\x18\x03 \x01(\x0e2\x17.rivven.effects.v1.MarkR\x04mark\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"2\n" +
-	"\x05Stamp\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x10R\x06timeMs*6\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error*6\n" +
 	"\x04Mark\x12\r\n" +
 	"\tMARK_NONE\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -537,7 +480,7 @@ func file_ringactor_internal_state_indexes_indexes_proto_rawDescGZIP() []byte {
 }
 
 var file_ringactor_internal_state_indexes_indexes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_ringactor_internal_state_indexes_indexes_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_ringactor_internal_state_indexes_indexes_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_ringactor_internal_state_indexes_indexes_proto_goTypes = []any{
 	(Mark)(0),       // 0: rivven.effects.v1.Mark
 	(*Catalog)(nil), // 1: rivven.effects.v1.Catalog
@@ -545,7 +488,6 @@ var file_ringactor_internal_state_indexes_indexes_proto_goTypes = []any{
 	(*Walk)(nil),    // 3: rivven.effects.v1.Walk
 	(*Indexed)(nil), // 4: rivven.effects.v1.Indexed
 	(*Entries)(nil), // 5: rivven.effects.v1.Entries
-	(*Stamp)(nil),   // 6: rivven.effects.v1.Stamp
 }
 var file_ringactor_internal_state_indexes_indexes_proto_depIdxs = []int32{
 	2, // 0: rivven.effects.v1.Catalog.indexes:type_name -> rivven.effects.v1.Index
@@ -572,7 +514,7 @@ func file_ringactor_internal_state_indexes_indexes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ringactor_internal_state_indexes_indexes_proto_rawDesc), len(file_ringactor_internal_state_indexes_indexes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

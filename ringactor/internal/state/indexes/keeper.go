@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
@@ -92,9 +93,9 @@ func (k *Keeper) Follow(fork *store.Tx, c Change) error {
 	switch stamps := catalog.GetStamps(); {
 	case stamps == nil:
 	case stamps.GetRemoving() || len(c.State) == 0 && len(items.Of(fork, c.Key)) == 0:
-		Stamps.Delete(fork, c.Key)
+		expiry.Stamps.Delete(fork, c.Key)
 	default:
-		Stamps.Put(fork, &Stamp{Key: c.Key, TimeMs: k.ClockMs})
+		expiry.Stamps.Put(fork, &expiry.Stamp{Key: c.Key, TimeMs: k.ClockMs})
 	}
 	return nil
 }

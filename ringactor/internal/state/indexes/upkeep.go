@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
@@ -185,8 +186,8 @@ func (u *upkeep) stampAll() {
 	}
 	stamps.Walk = u.walk(stamps.GetWalk(), items.NextKey, func(key string, _ []byte) bool {
 		return u.grows(func() bool {
-			if u.Share.Owns(key) && Stamps.Get(u.Tx, key) == nil {
-				Stamps.Put(u.Tx, &Stamp{Key: key, TimeMs: u.ClockMs})
+			if u.Share.Owns(key) && expiry.Stamps.Get(u.Tx, key) == nil {
+				expiry.Stamps.Put(u.Tx, &expiry.Stamp{Key: key, TimeMs: u.ClockMs})
 			}
 			return true
 		})
@@ -242,11 +243,11 @@ func (u *upkeep) removeStamps() {
 	if !u.catalog().GetStamps().GetRemoving() {
 		return
 	}
-	for key := range Stamps.Rows(u.Tx).Range("", "") {
+	for key := range expiry.Stamps.Rows(u.Tx).Range("", "") {
 		if !u.goesOn() {
 			return
 		}
-		Stamps.Delete(u.Tx, key)
+		expiry.Stamps.Delete(u.Tx, key)
 	}
 	u.catalog().Stamps = nil
 }

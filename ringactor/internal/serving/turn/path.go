@@ -3,6 +3,7 @@ package turn
 import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
@@ -28,28 +29,50 @@ func (p *Partition) Gate(tx *store.Tx, share *keymap.Share) gate.Gate {
 func (p *Partition) hasAppCode() bool { return p.Group.Kind != unique.Kind }
 
 // Gate returns the gate after the changes so far.
-func (b *Batch) Gate() gate.Gate { return b.p.Gate(b.tx, b.base.Share) }
+func (b *builder) Gate() gate.Gate { return b.p.Gate(b.tx, b.base.Share) }
 
-// enter takes an input through the gate, and then lets its key expire if that is due.
-func (b *Batch) enter(r *Request, e gate.Entrance) Verdict {
-	if c := b.Gate().Judge(r.Key, e); c != gate.Open {
-		return Verdict{Condition: c}
-	}
-	return b.expiry.expireBefore(r)
+// path takes an input through the stages that the package comment describes. It has two halves, [path.enter] and
+// [path.call], so that the caller can decide between them where an input waits if its key can't have a turn.
+type path struct {
+	*builder
+	expirer *expirer
+	guard   *guard
+	invoker *invoker
+	writer  *writer
+	chain   *chain
 }
 
-// screen comes right before the app's code gets an input.
-func (b *Batch) screen(r *Request) Verdict {
-	b.p.Runner.BeginTurn(r)
-	b.told.input = r
-	if b.p.Screen == nil || !b.p.hasAppCode() {
-		return Verdict{}
+// enter takes an input through the gate, and then lets its key expire if that is due.
+func (pa *path) enter(r *Request, e gate.Entrance) Verdict {
+	if c := pa.Gate().Judge(r.Key, e); c != gate.Open {
+		return Verdict{Condition: c}
 	}
-	return b.p.Screen(r)
+	return pa.expirer.expireBefore(r)
+}
+
+// call takes an input from the verdict of [path.enter] through the rest of its path.
+func (pa *path) call(r *Request, v Verdict) result {
+	if r.Refusal != nil {
+		return result{failed: r.Refusal}
+	}
+	if v.IsOpen() {
+		v = pa.guard.screen(r)
+	}
+	if !v.IsOpen() {
+		return pa.stopped(r.Key, v)
+	}
+	if transactions.Is(r.Message) {
+		return pa.chain.transact(r)
+	}
+	e, res := pa.invoker.guarded(r)
+	if res.failed != nil {
+		return res
+	}
+	return pa.writer.write(r, &e)
 }
 
 // stopped returns the result of an input that has not reached its key.
-func (b *Batch) stopped(key string, v Verdict) result {
+func (b *builder) stopped(key string, v Verdict) result {
 	if v.Why != nil {
 		return result{failed: v.Why, final: v.Condition == gate.SetAside}
 	}
@@ -58,18 +81,7 @@ func (b *Batch) stopped(key string, v Verdict) result {
 
 // refusal returns what keeps an entrance from a key, or nil. It is for those that don't read the key's state,
 // and so need no expiry.
-func (b *Batch) refusal(key string, e gate.Entrance) *partition.Failed {
+func (b *builder) refusal(key string, e gate.Entrance) *partition.Failed {
 	g := b.Gate()
 	return g.Refusal(g.Judge(key, e), b.p.Group, key)
-}
-
-// screenEdit comes before the functions of indexes get a state from an operator or from a stored intent. They run
-// although the app is paused, because an import is one way to replace a state that crashes the handler.
-func (b *Batch) screenEdit(key string, state []byte) error {
-	if s := &b.p.Settings; b.p.AppPaused || len(s.Indexes.List())+len(s.Uniques.List()) == 0 {
-		return nil
-	}
-	r := indexing(key, state)
-	r.IsStep = true
-	return b.stopped(key, b.screen(r)).err()
 }

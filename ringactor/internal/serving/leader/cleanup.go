@@ -1,0 +1,108 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/sessions"
+)
+
+// sessionsClosed is how many sessions one entry closes.
+const sessionsClosed = 100
+
+// cleanup removes what has had its time: sessions, request ids, holds, events, and the items of cleared
+// collections. Only an entry removes anything, and a partition has none while it is idle or refuses all
+// requests. So this part mostly asks for one.
+type cleanup struct {
+	*shared
+	clock   *clock
+	routers *routers
+
+	unused []uint64 // sessions to close with the next entry
+	holds  map[uint64]seenHold
+}
+
+// seenHold is when a leader has first seen a hold with its number of renewals.
+type seenHold struct {
+	renewals uint64
+	at       time.Duration
+}
+
+func (c *cleanup) tend() {
+	if !c.serving {
+		return
+	}
+	idle := len(c.inFlight) == 0
+	if idle && (c.hasOldIDs() || items.Clearing(c.head.Tx())) {
+		c.entryNeeded = true
+	}
+	if len(c.expiredHolds()) > 0 {
+		c.entryNeeded = true
+	}
+}
+
+func (c *cleanup) hasOldIDs() bool {
+	if c.isOpen() {
+		for oldest := range requestids.ByTime(c.head.Tx()) {
+			return oldest < c.clock.now().elapsedMs-(requestids.Retention+renewInterval).Milliseconds()
+		}
+	}
+	return false
+}
+
+func (c *cleanup) checkEvents(nowMs int64) {
+	if len(c.inFlight) == 0 && c.p.Settings.Retention().Exceeded(c.head.Tx(), nowMs) {
+		c.entryNeeded = true
+	}
+}
+
+// expiredHolds returns the holds that were not renewed in time, or are of a backup that has been
+// restored.
+func (c *cleanup) expiredHolds() (ids []uint64) {
+	if !holds.Any(c.head.Tx()) {
+		c.holds = nil
+		return nil
+	}
+	now, seen := c.env.Boot(), map[uint64]seenHold{}
+	for h := range holds.All(c.head.Tx()) {
+		since := c.holds[h.GetId()]
+		if since.renewals != h.GetRenewals() {
+			since = seenHold{h.GetRenewals(), now}
+		}
+		seen[h.GetId()] = since
+		if h.GetOrigin() != c.p.Origin || now-since.at >= c.p.Low.Duration(lowered.HoldLifetime, holds.Lifetime) {
+			ids = append(ids, h.GetId())
+		}
+	}
+	c.holds = seen
+	return ids
+}
+
+// tidy begins an entry with the end of expired holds and events.
+func (c *cleanup) tidy(b *turn.Batch) {
+	for _, id := range c.expiredHolds() {
+		b.Change(entry.EndHold(id))
+	}
+	b.Events.DropOldEvents()
+}
+
+func (c *cleanup) findUnusedSessions() {
+	if !c.isOpen() || len(c.unused) > 0 {
+		return
+	}
+	oldest := c.clock.now().elapsedMs - sessions.Lifetime.Milliseconds()
+	for session := range sessions.From(c.head.Tx(), 0) {
+		if session.GetTimeMs() < oldest && len(c.unused) < sessionsClosed && !c.routers.hasOpen(session.GetNodeId()) {
+			c.unused = append(c.unused, session.GetNodeId())
+		}
+	}
+}
+
+func (c *cleanup) closeSessions(b *turn.Batch) { b.Entry.Closed, c.unused = c.unused, nil }
+
+func (c *cleanup) endTerm() { c.unused, c.holds = nil, nil }

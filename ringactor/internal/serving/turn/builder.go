@@ -1,0 +1,189 @@
+package turn
+
+import (
+	"github.com/hupe1980/rivven-cluster/actors/partition"
+	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
+)
+
+// builder builds the entry of a batch, and shows the state as it will be after that entry. It is all that the parts
+// of a batch share, and it knows none of them.
+//
+// Whatever changes Entry changes tx in the same way and raises edits, so that later turns see the change. The
+// exceptions are client sessions and the shares and records of a split, which no turn of the same batch reads. Plain
+// tables are only written to tx, which passes their changes on to Entry.
+type builder struct {
+	// Entry is the entry so far. The runner sets its id and its term.
+	Entry *entry.Entry
+
+	p         *Partition
+	base      replica.State // the state before the batch
+	tx        *store.Tx     // a fork of base with the changes so far
+	level     uint32        // see Start.Level
+	filling   bool          // see Start.Filling
+	allowance allowance
+
+	requests int // how many have been evaluated
+	size     int // the approximate size of the entry and the replies, in bytes
+	edits    int // rises with each change of the entry
+
+	keys  map[string]*keystates.Key // the states in the entry, which lists each key once
+	epoch *epochs.Epoch             // nil until a record needs a number
+}
+
+// Tx returns the state after the changes so far. What a job writes to its plain tables becomes part of the entry.
+func (b *builder) Tx() *store.Tx { return b.tx }
+
+// Full reports whether the batch is to get no further request.
+func (b *builder) Full() bool {
+	return b.size >= b.p.Low.Int(lowered.EntryBytes, batchBytes) || b.requests >= b.p.Low.Int(lowered.EntryRequests, batchRequests)
+}
+
+// Changes reports whether the entry has an effect. Otherwise all requests were reads.
+func (b *builder) Changes() bool { return entry.Changes(b.Entry) }
+
+// After returns the state after the entry, once that has its id and its term.
+//
+// It continues from the batch's own changes, because making them again would cost a leader a quarter
+// more time. Only items and parts are applied differently from how a batch writes them.
+func (b *builder) After() (replica.State, error) {
+	e, state := b.Entry, b.base
+	if len(e.Items)+len(e.Parts) > 0 {
+		return state.Apply(e.Term, e)
+	}
+	*state.Tx() = b.tx.Result()
+	last := reminders.Last.Get(b.base.Tx()) // without those that were added and taken out again
+	if n := len(e.Added); n > 0 {
+		last = e.Added[n-1].GetId().GetNumber()
+	}
+	reminders.Last.Set(state.Tx(), last)
+	return state.Apply(e.Term, &entry.Entry{Id: e.Id, Base: e.Base, Term: e.Term, TimeMs: e.TimeMs, Clock: e.Clock, Share: e.Share, Closed: e.Closed, Answered: e.Answered})
+}
+
+// nowMs returns the partition's elapsed time, by which messages and activities are due.
+func (b *builder) nowMs() int64 { return b.Entry.Clock.GetElapsedMs() }
+
+// edited notes a change of the entry that has a size.
+func (b *builder) edited(size int) {
+	b.edits++
+	b.size += size
+}
+
+// Change changes the messages, activities, events or holds.
+func (b *builder) Change(c *entry.Change) {
+	b.edited(c.SizeVT())
+	b.Entry.Effects = append(b.Entry.Effects, c)
+	c.ApplyTo(b.tx)
+}
+
+func (b *builder) setState(key string, state []byte) {
+	k := b.keys[key]
+	if k == nil {
+		k = &keystates.Key{Key: key}
+		b.keys[key], b.Entry.Keys = k, append(b.Entry.Keys, k)
+	}
+	b.edited(len(key) + len(state) - len(k.State))
+	k.State = state
+	keystates.Set(b.tx, k)
+}
+
+// join takes over what a turn has written to its own fork: items, and the records of plain tables.
+func (b *builder) join(fork *store.Tx, draft *items.Draft) {
+	if len(draft.Changes())+len(fork.Changes()) == 0 {
+		return
+	}
+	b.edited(draft.Written())
+	b.tx.Join(fork)
+	b.Entry.Items = append(b.Entry.Items, draft.Changes()...)
+}
+
+// fork returns the transaction of a turn's changes, and begins it if the turn has not.
+func (b *builder) fork(e *changes) *store.Tx {
+	if e.tx == nil {
+		e.tx = b.tx.Fork()
+	}
+	return e.tx
+}
+
+// Wrote implements store.Observer. It gives the entry what has been written to the plain tables of tx.
+func (b *builder) Wrote(bytes int) {
+	b.edited(bytes)
+	b.Entry.Records = b.tx.Changes()
+}
+
+// nextNumber returns the number for a new message, activity or event. After a restore or a repair it
+// first begins an epoch, whose numbers are above those of the lost time unless the clock is behind.
+func (b *builder) nextNumber() uint64 {
+	if b.epoch == nil {
+		b.epoch = epochs.Present(b.tx)
+	}
+	if b.epoch == nil || b.epoch.GetOrigin() != b.p.Origin {
+		b.beginEpoch()
+	}
+	return epochs.Last.Get(b.tx) + 1
+}
+
+func (b *builder) beginEpoch() {
+	microseconds := uint64(max(b.Entry.TimeMs, 0)) * 1000
+	b.epoch = &epochs.Epoch{
+		Id: b.p.Runner.RandomNumber() | 1, Origin: b.p.Origin, Floor: max(epochs.Last.Get(b.tx), microseconds),
+		Previous: epochs.Present(b.tx).GetId(), PreviousLast: epochs.Last.Get(b.tx),
+	}
+	if old := epochs.Present(b.tx); old != nil && old.GetFloor() == b.epoch.Floor { // epochs are stored by it
+		b.epoch.Floor++
+	}
+	b.Change(entry.Begin(b.epoch))
+}
+
+// clockMs returns the time on the clock of relative reminders, on which the time counts while the
+// cluster is down.
+func (b *builder) clockMs() int64 { return b.nowMs() + b.Entry.Clock.GetMissedMs() }
+
+// add gives a pending record a number, and adds it.
+func (b *builder) add(it *messages.Pending) {
+	it.Number = b.nextNumber()
+	b.Change(entry.Put(it))
+}
+
+// move is messages.Pending.Moved for a message that operators go on knowing under the same id.
+func (b *builder) move(it *messages.Pending, to messages.Place) *messages.Pending {
+	moved := it.Moved(to)
+	if b.hasWork() {
+		moved.FirstNumber = it.Origin()
+	}
+	return moved
+}
+
+func (b *builder) hasLevelRuns() bool { return b.level >= featurelevel.Runs }
+
+func (b *builder) hasLevelLifecycle() bool { return b.level >= featurelevel.Lifecycle }
+
+// hasRuns reports whether the keys are the runs of a workflow, and all nodes know the rules for those.
+func (b *builder) hasRuns() bool { return b.hasLevelRuns() && b.p.Settings.Workflow.Is() }
+
+// hasWork reports whether the entry may have what featurelevel.Work adds.
+func (b *builder) hasWork() bool { return b.level >= featurelevel.Work && b.Entry.Clock != nil }
+
+func needsLevelWork(what string) *partition.Failed {
+	return protocol.Failedf(partition.CodeUnavailable, "%s need feature level %d: upgrade or remove all older nodes", what, featurelevel.Work)
+}
+
+// isUsed reports whether a key has a state, items or reminders after the changes so far.
+func (b *builder) isUsed(key string) bool {
+	return len(keystates.Get(b.tx, key)) > 0 || len(items.Of(b.tx, key)) > 0 || key != "" && reminders.NextKey(b.tx, key) == key
+}
+
+func (b *builder) deadLetterOf(it *messages.Pending, why *partition.Failed) *messages.Pending {
+	dead := b.move(it, messages.DeadLetters)
+	dead.Error = protocol.Encodable(why.GetReason()+": "+why.GetMessage(), maxErrorText)
+	return dead
+}

@@ -1,0 +1,50 @@
+package turn
+
+import (
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+// Derived counts what a batch has done with indexes and expiry.
+type Derived struct {
+	// Refreshed is the number of keys that were indexed in the background.
+	Refreshed, Expired, Queries uint64
+}
+
+// Derived returns those counts.
+func (b *Batch) Derived() Derived {
+	return Derived{Refreshed: b.indexes.Refreshed, Expired: b.expirer.expired, Queries: b.queries}
+}
+
+func (s *Survey) indexes() indexes.Keeper {
+	p := s.Partition
+	return indexes.Keeper{
+		Kind: p.Group.Kind, Declared: p.Settings.Indexes, ExpireAfter: p.Settings.ExpireAfter, Tx: s.Tx, Share: s.Share, Level: s.Level, ClockMs: s.clockMs(),
+	}
+}
+
+// Derives reports whether the program or a state has indexes or expiry, whose jobs go by the partition's clock.
+func (p *Partition) Derives(tx *store.Tx) bool {
+	return indexes.HasCatalog(tx) || len(p.Settings.Indexes.List()) > 0 || p.Settings.ExpireAfter > 0
+}
+
+// tendIndexes fills, updates and removes indexes and stamps.
+type tendIndexes struct{ indexes.Upkeep }
+
+func (at tendIndexes) Due(s *Survey) time.Duration {
+	if !s.Partition.Derives(s.Tx) {
+		return Never
+	}
+	k := s.indexes()
+	return dueAt(k.UpkeepMs(at.Upkeep), k.ClockMs)
+}
+
+func (at tendIndexes) Step(b *Batch, r *Request) (Progress, Rest) {
+	at.Upkeep = b.indexes.Tend(at.Upkeep, b.newIndexStep(r).goesOn)
+	if at.Blocked {
+		return at, Rest{Pause: blockedPause}
+	}
+	return at, Rest{Yield: 1}
+}

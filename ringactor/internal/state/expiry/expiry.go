@@ -1,0 +1,93 @@
+// Package expiry knows when the keys of a kind with ringactor.ExpireAfter are due to be deleted.
+//
+// Each key has a [Stamp] with the time of its last change. Package indexes writes the stamps, because they are filled
+// and removed in the background just like the entries of an index. Package turn deletes the keys whose time is up.
+package expiry
+
+import (
+	"math"
+	"time"
+
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
+)
+
+// Never is the time of something that isn't planned.
+const Never = math.MaxInt64
+
+// Deadlines tells when the keys of one state expire.
+type Deadlines struct {
+	Tx *store.Tx
+	// ExpireAfter is the kind's setting. With 0, no key is ever overdue.
+	ExpireAfter time.Duration
+	// ClockMs is the time on the clock of relative reminders, which goes on while the cluster is down.
+	ClockMs int64
+}
+
+// A leader looks again at the keys that could not expire after a time between these two. It grows with
+// their number, so that very many don't keep the leader busy.
+const (
+	putOffMs    = 1000
+	maxPutOffMs = 60_000
+)
+
+// OverdueMs returns for how long a key's time has been up. That is negative while it isn't.
+func (d Deadlines) OverdueMs(key string) int64 {
+	if d.ExpireAfter == 0 {
+		return -1
+	}
+	stamp := Stamps.Get(d.Tx, key)
+	if stamp == nil {
+		return -1
+	}
+	return d.ClockMs - d.endMs(stamp)
+}
+
+func (d Deadlines) endMs(stamp *Stamp) int64 { return stamp.GetTimeMs() + d.ExpireAfter.Milliseconds() }
+
+// Walk is how far a leader has got through the keys whose time is up. It passes those that can't
+// expire yet, so they hold up no others and cost no write. The zero value is the beginning.
+type Walk struct {
+	after   *Stamp // nil unless a key was put off
+	sinceMs int64  // when the first one was
+	count   int64  // of those keys
+}
+
+// AgainMs returns when the keys that were put off are to be looked at again, or Never.
+func (at Walk) AgainMs() int64 {
+	if at.after == nil {
+		return Never
+	}
+	return at.sinceMs + min(max(at.count/4, putOffMs), maxPutOffMs)
+}
+
+// NextMs returns when the time of the next key is up, apart from those that were put off, or Never.
+func (d Deadlines) NextMs(at Walk) int64 {
+	for stamp := range Oldest(d.Tx, at.after) {
+		return d.endMs(stamp)
+	}
+	return Never
+}
+
+// Expire calls expire for the next keys whose time is up, and returns where to go on. A key that keeps its
+// stamp is put off. It asks goesOn before each key.
+func (d Deadlines) Expire(at Walk, goesOn func() bool, expire func(key string)) Walk {
+	for stamp := range Oldest(d.Tx, at.after) {
+		if d.ClockMs < d.endMs(stamp) {
+			break
+		}
+		if !goesOn() {
+			return at
+		}
+		expire(stamp.GetKey())
+		switch stays := Stamps.Get(d.Tx, stamp.GetKey()) != nil; {
+		case stays && at.after == nil:
+			at = Walk{stamp, d.ClockMs, 1}
+		case stays:
+			at = Walk{stamp, at.sinceMs, at.count + 1}
+		}
+	}
+	if d.ClockMs >= at.AgainMs() {
+		return Walk{}
+	}
+	return at
+}
