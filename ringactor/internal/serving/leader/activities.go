@@ -143,8 +143,8 @@ func (x *activities) reschedule(number uint64) {
 	x.schedule(messages.Get(x.replica.State().Tx(), number))
 }
 
-// forget makes the next call of start read all activities again.
-func (x *activities) forget() {
+// forgetInFlight makes the next call of start read all activities again.
+func (x *activities) forgetInFlight() {
 	x.scanned, x.held = 0, nil
 	for _, l := range inOrder(x.lanes) {
 		l.forget()
@@ -260,7 +260,7 @@ func (x *activities) check(ctx actor.Context) {
 }
 
 // endTerm ends the contexts of all attempts. Their outcomes are ignored.
-func (x *activities) endTerm() {
+func (x *activities) endTerm(actor.Context) {
 	for _, a := range inOrder(x.open) {
 		x.close(a)
 	}

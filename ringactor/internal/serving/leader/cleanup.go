@@ -3,6 +3,8 @@ package leader
 import (
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
@@ -105,4 +107,4 @@ func (c *cleanup) findUnusedSessions() {
 
 func (c *cleanup) closeSessions(b *turn.Batch) { b.Entry.Closed, c.unused = c.unused, nil }
 
-func (c *cleanup) endTerm() { c.unused, c.holds = nil, nil }
+func (c *cleanup) endTerm(actor.Context) { c.unused, c.holds = nil, nil }

@@ -99,7 +99,9 @@ func (c *clock) ofNextEntry() (timeMs int64, _ *entry.Clock) {
 	return max(now.wallMs, c.latest), now.clock()
 }
 
-func (c *clock) endTerm() { *c = clock{shared: c.shared, latest: c.latest} }
+func (c *clock) forgetInFlight() { c.polling = false }
+
+func (c *clock) endTerm(actor.Context) { *c = clock{shared: c.shared, latest: c.latest} }
 
 // settle reports whether the time is known. If not, it finds out, and the server goes on once it is.
 func (c *clock) settle(ctx actor.Context) bool {

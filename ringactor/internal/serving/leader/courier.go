@@ -104,7 +104,7 @@ func newRouting(strict bool) *routing {
 	return &routing{kinds: map[string]*destination{}, unknown: map[string]time.Duration{}, deleted: map[string]time.Duration{}, strict: strict}
 }
 
-func (c *courier) forget() { c.routing = nil }
+func (c *courier) forgetInFlight() { c.routing = nil }
 
 // tend asks for an entry once confirmed messages are to be removed, or others bound or given up.
 func (c *courier) tend(ctx actor.Context) {

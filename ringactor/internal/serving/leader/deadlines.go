@@ -38,4 +38,4 @@ func (d *deadlines) queueDue(ctx actor.Context, nowMs int64) {
 	}
 }
 
-func (d *deadlines) endTerm() { clear(d.queued) }
+func (d *deadlines) endTerm(actor.Context) { clear(d.queued) }

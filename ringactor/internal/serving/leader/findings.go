@@ -273,3 +273,5 @@ func (f *findings) countPending(tx *store.Tx) {
 		}
 	}
 }
+
+func (f *findings) endTerm(ctx actor.Context) { f.review(ctx) }

@@ -95,7 +95,7 @@ func (x *inbox) fullFor() time.Duration {
 	return x.env.Boot() - x.fullSince
 }
 
-func (x *inbox) endTerm() {
+func (x *inbox) endTerm(actor.Context) {
 	clear(x.queued)
 	x.fullSince = 0
 }

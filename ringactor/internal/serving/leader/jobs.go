@@ -50,3 +50,8 @@ func (j *jobs) queue(task *turn.Task) {
 		j.stepped = true
 	})
 }
+
+// forgetInFlight assumes that one of the discarded entries has paused or resumed something.
+func (j *jobs) forgetInFlight() { j.p.Jobs.NotePauses() }
+
+func (j *jobs) endTerm(actor.Context) { j.p.Jobs.Reset() }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -79,7 +81,7 @@ func (s *sampler) pick(l *counts, count uint64) uint64 {
 	return weight
 }
 
-func (l *load) endTerm() {
+func (l *load) endTerm(actor.Context) {
 	now := l.env.Boot()
 	l.counts = counts{current: period{began: now}, previous: period{began: now}}
 	l.forgetBusy()

@@ -129,10 +129,10 @@ func (l *locks) review() {
 	l.scanned = false
 }
 
-// forget is called when the head is discarded, which may have had other locks than the next one.
-func (l *locks) forget() {
+// forgetInFlight is called when the head is discarded, which may have had other locks than the next one.
+func (l *locks) forgetInFlight() {
 	l.waiting.putBack(nil)
 	l.scanned, l.until = false, 0
 }
 
-func (l *locks) endTerm() { clear(l.waking) }
+func (l *locks) endTerm(actor.Context) { clear(l.waking) }

@@ -285,7 +285,7 @@ func (p *pipeline) committed(ctx actor.Context, b *batch) {
 			p.activities.reschedule(number)
 		}
 		if done.Operator.PausesChanged {
-			p.activities.forget()
+			p.activities.forgetInFlight()
 			p.p.Jobs.NotePauses()
 		}
 		p.answer(ctx, done)

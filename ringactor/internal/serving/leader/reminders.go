@@ -75,4 +75,6 @@ func (t *reminderTimer) queueDue(ctx actor.Context) {
 	t.waiting.fetch(ctx)
 }
 
-func (t *reminderTimer) endTerm() { t.queued = 0 }
+func (t *reminderTimer) forgetInFlight() { t.alarm.Stop() }
+
+func (t *reminderTimer) endTerm(actor.Context) { t.queued = 0 }

@@ -3,6 +3,8 @@ package leader
 import (
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -37,7 +39,7 @@ type roomTerm struct {
 	crowded map[messages.Source]time.Duration // until when
 }
 
-func (r *room) endTerm() { r.roomTerm = roomTerm{} }
+func (r *room) endTerm(actor.Context) { r.roomTerm = roomTerm{} }
 
 // judge returns the room in the head.
 func (r *room) judge() turn.Room {

@@ -175,8 +175,8 @@ func (s *screen) answered(b *batch) {
 	s.open = slices.Delete(s.open, i, i+1)
 }
 
-// forget closes the turns whose batches were discarded.
-func (s *screen) forget() {
+// forgetInFlight closes the turns whose batches were discarded.
+func (s *screen) forgetInFlight() {
 	for _, o := range s.open {
 		for _, run := range o.runs {
 			run.Close()

@@ -73,6 +73,14 @@ type server struct {
 	pressure   pressure
 }
 
+// parts lists all parts in the order in which they are reset. The findings come after the parts that they describe.
+func (s *server) parts() []part {
+	return []part{
+		&s.pipeline, &s.watcher, &s.screen, &s.waiting, &s.reminders, &s.courier, &s.clock, &s.activities, &s.inbox, &s.deadlines, &s.room,
+		&s.cleanup, &s.jobs, &s.locks, &s.stages, &s.splits, &s.load, &s.pressure, &s.findings, &s.splits.stall, &s.routers,
+	}
+}
+
 // Timers. They aren't empty, so that each has an address of its own.
 type (
 	renew struct{ _ byte }

@@ -72,8 +72,8 @@ func (s *splits) abandonFilling(why string) {
 	s.log.Warn("a split has to begin again", zap.String("reason", why), zap.Duration("in", s.pause))
 }
 
-// forgetCopy ends an attempt whose child may have got changes that never take effect.
-func (s *splits) forgetCopy() {
+// forgetInFlight ends an attempt whose child may have got changes that never take effect.
+func (s *splits) forgetInFlight() {
 	if s.filler != nil {
 		s.log.Info("a split has to begin again", zap.String("reason", "the leader has changed, or is unsure of its entries"))
 	}

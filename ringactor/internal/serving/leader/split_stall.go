@@ -86,3 +86,5 @@ func (st *stall) whyStuck() (why, remedy string) {
 	}
 	return "has made no progress for a minute: " + why, remedy
 }
+
+func (st *stall) endTerm(ctx actor.Context) { st.review(ctx) }

@@ -63,7 +63,7 @@ type splitTerm struct {
 	restsUntil time.Duration // see servingFor
 }
 
-func (s *splits) endTerm() { s.splitTerm = splitTerm{} }
+func (s *splits) endTerm(actor.Context) { s.splitTerm = splitTerm{} }
 
 func (s *splits) noteRequest(now time.Duration) { s.restsUntil = now + servingFor }
 
@@ -147,7 +147,7 @@ func (s *splits) proposeShare(ctx actor.Context, next *keymap.Share) {
 		s.endPause()
 	}
 	if moved || next.GetSealedFor() != old.GetSealedFor() {
-		s.courier.forget()
+		s.courier.forgetInFlight()
 	}
 }
 

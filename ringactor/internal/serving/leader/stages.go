@@ -82,4 +82,4 @@ func (s *stages) continuePoll(ctx actor.Context, p *stagePoll) {
 	}
 }
 
-func (s *stages) endTerm() { *s = stages{shared: s.shared} }
+func (s *stages) endTerm(actor.Context) { *s = stages{shared: s.shared} }

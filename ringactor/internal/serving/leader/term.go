@@ -14,6 +14,18 @@ import (
 // them to the next leader. When it is only unsure of its entries it keeps the requests, and evaluates
 // them again. Either way the state tells which of them have taken effect.
 
+// part is the lifecycle that all parts of a server share. A part that has nothing to discard inherits an empty method
+// from [shared].
+type part interface {
+	// forgetInFlight discards whatever relies on entries that may never be committed.
+	forgetInFlight()
+	// endTerm discards whatever else the part knew as a leader. It follows forgetInFlight.
+	endTerm(ctx actor.Context)
+}
+
+func (*shared) forgetInFlight()       {}
+func (*shared) endTerm(actor.Context) {}
+
 func (s *server) onLeaderChanged(ctx actor.Context, e *consensus.LeaderChanged) {
 	if e.GetTerm() == s.term && e.GetLeader().GetNodeId() == s.leader.GetNodeId() {
 		return
@@ -85,16 +97,10 @@ func (s *server) forgetInFlight() {
 	s.resets++
 	s.serving, s.inFlight = false, nil
 	s.replica.Withdraw()
-	s.pipeline.forgetInFlight()
-	s.screen.forget()
-	s.reminders.alarm.Stop()
 	s.wakeAlarm.Stop()
-	s.courier.forget()
-	s.activities.forget()
-	s.p.Jobs.NotePauses()
-	s.locks.forget()
-	s.splits.forgetCopy()
-	s.clock.polling = false
+	for _, p := range s.parts() {
+		p.forgetInFlight()
+	}
 }
 
 // stepDown ends a term.
@@ -102,20 +108,7 @@ func (s *server) stepDown(ctx actor.Context, term uint64, leader *consensus.Peer
 	s.forgetInFlight()
 	s.term, s.leader, s.entryNeeded = term, leader, false
 	s.head = replica.State{} // it would keep records in memory that the replica has replaced
-	s.waiting.endTerm()
-	s.reminders.endTerm()
-	s.clock.endTerm()
-	s.activities.endTerm()
-	s.inbox.endTerm()
-	s.deadlines.endTerm()
-	s.room.endTerm()
-	s.cleanup.endTerm()
-	s.p.Jobs.Reset()
-	s.locks.endTerm()
-	s.stages.endTerm()
-	s.splits.endTerm()
-	s.load.endTerm()
-	s.findings.review(ctx)
-	s.splits.stall.review(ctx)
-	s.routers.endTerm(ctx)
+	for _, p := range s.parts() {
+		p.endTerm(ctx)
+	}
 }

@@ -103,7 +103,7 @@ func (w *waiting) putOff(ctx actor.Context) {
 	w.wakeIn(ctx, putOffRecheck)
 }
 
-func (w *waiting) endTerm() {
+func (w *waiting) endTerm(actor.Context) {
 	w.queue, w.cold, w.later = queue{}, nil, nil
 	w.pool.Clear()
 }
