@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
@@ -11,11 +12,11 @@ import (
 func HandlerOf(k Kind) durable.Handler { return k.handler }
 
 // LocalOf returns what runs the kinds of a harness.
-func LocalOf(h *Harness) *turn.Local { return h.local }
+func LocalOf(h *Harness) *harness.Local { return h.local }
 
 // Deploy replaces a kind of a harness, and keeps its keys.
 func Deploy(h *Harness, k Kind) {
-	turn.Deploy(h.local, k.Name, func(t *turn.Turn, state []byte, message proto.Message) ([]byte, proto.Message, error) {
+	harness.Deploy(h.local, k.Name, func(t *turn.Turn, state []byte, message proto.Message) ([]byte, proto.Message, error) {
 		if failure, ok := message.(*turn.Failure); ok {
 			message = (*Failure)(failure)
 		}

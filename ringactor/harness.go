@@ -13,7 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
 	"github.com/hupe1980/rivven-cluster/ringactor/durable"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/router"
 )
@@ -83,7 +83,7 @@ func newHarness(t TestingT, start time.Time, kinds []Kind) *Harness {
 	system := sync.OnceValue(func() *actor.ActorSystem { return actor.NewActorSystem() })
 	h := &Harness{t: t, local: durable.NewLocal(start, configs), system: system}
 	h.test = boundary.Test{Fail: func(text string) { t.Errorf("%s", text) }, Remark: h.log}
-	turn.ReportTo(h.local, h.test)
+	harness.ReportTo(h.local, h.test)
 	return h
 }
 
@@ -111,7 +111,7 @@ func (h *Harness) Advance(d time.Duration) {
 // drive waits until the other calls and their activities are done, unless the caller is one of those
 // activities.
 func (h *Harness) drive(ctx context.Context) (release func()) {
-	if turn.IsFromActivity(ctx, &h.mu) {
+	if harness.IsFromActivity(ctx, &h.mu) {
 		h.mu.Lock()
 		return h.mu.Unlock
 	}
@@ -125,7 +125,7 @@ func (h *Harness) drive(ctx context.Context) (release func()) {
 
 func (h *Harness) advance(d time.Duration) {
 	h.t.Helper()
-	if err := h.local.Advance(turn.WithLock(h.t.Context(), &h.mu), d); err != nil {
+	if err := h.local.Advance(harness.WithLock(h.t.Context(), &h.mu), d); err != nil {
 		h.t.Errorf("the harness gave up: %v", err)
 	}
 }
@@ -152,7 +152,7 @@ func (h *Harness) request(ctx context.Context, k Kind, key string, message proto
 }
 
 func (h *Harness) send(ctx context.Context, kind, key string, message proto.Message, options []RequestOption) (proto.Message, error) {
-	answer, err := turn.AsCaller(ctx, h.local, func() (proto.Message, error) { return router.RequestLocal(h.local, kind, key, message, options...) })
+	answer, err := harness.AsCaller(ctx, h.local, func() (proto.Message, error) { return router.RequestLocal(h.local, kind, key, message, options...) })
 	h.advance(0)
 	if deferred, ok := answer.(*protocol.Deferred); ok {
 		answer, err = router.RequestLocal(h.local, kind, key, &protocol.AwaitReply{Token: deferred.GetToken()})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 )
 
@@ -45,9 +46,9 @@ func NewHarnessWith(t TestingT, options HarnessOptions, kinds ...Kind) *Harness 
 				h.log("fault at " + line.String() + ": " + line.Text)
 			}
 		}
-		turn.ReportTo(h.local, h.test)
+		harness.ReportTo(h.local, h.test)
 	}
-	stop := turn.AllowSleep(h.local)
+	stop := harness.AllowSleep(h.local)
 	if t, ok := t.(interface{ Cleanup(func()) }); ok {
 		t.Cleanup(stop)
 	}
@@ -66,7 +67,7 @@ func (h *Harness) withFaults(ctx context.Context, to boundary.Actor, message pro
 	packed, _ := consensus.TryPack(message) // send reports that
 	test := h.test
 	test.Sleep = func(_ context.Context, d time.Duration) error {
-		if !turn.IsFromActivity(ctx, &h.mu) { // an activity must not run ahead of the Advance that it is part of
+		if !harness.IsFromActivity(ctx, &h.mu) { // an activity must not run ahead of the Advance that it is part of
 			h.advance(d)
 		}
 		return nil

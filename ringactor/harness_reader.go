@@ -9,7 +9,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/reach"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/fronts/watch"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -43,7 +43,7 @@ func (r harnessReader) Querier(ctx context.Context, q reach.Query) (reach.Querie
 }
 
 func (r harnessReader) Owner(ctx context.Context, kind, index, value string, _ unique.Edition) (string, error) {
-	address := unique.Address{Kind: kind, KindID: turn.LocalKindID, Index: index, Value: value}
+	address := unique.Address{Kind: kind, KindID: harness.KindID, Index: index, Value: value}
 	owner, err := Request[*unique.Owner](ctx, r.h, Kind{Name: unique.Kind}, address.String(), &unique.Lookup{})
 	return owner.GetKey(), err
 }

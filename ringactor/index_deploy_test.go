@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 )
 
 // prices is a program that keeps prices in euros, or from version 2 on in cents.
@@ -36,14 +36,14 @@ func newPrices(factor int) prices {
 // stock returns a harness with 600 keys that cost 5 euros, whose index was made at a feature level.
 func stock(t *testing.T, level uint32) (operator, prices) {
 	o, p := operator{t, ringactor.NewHarness(t, ringactor.Define[int]("c").Kind)}, newPrices(0)
-	turn.SetLevel(o.local(), level)
+	harness.SetLevel(o.local(), level)
 	ringactor.Deploy(o.Harness, p.Kind)
 	for i := range 600 {
 		if _, err := p.set.Request(t.Context(), o.Harness, fmt.Sprint(i), 5); err != nil {
 			t.Fatal(err)
 		}
 	}
-	turn.SetLevel(o.local(), 5)
+	harness.SetLevel(o.local(), 5)
 	return o, p
 }
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
@@ -94,7 +94,7 @@ type operator struct {
 	*ringactor.Harness
 }
 
-func (o operator) local() *turn.Local { return ringactor.LocalOf(o.Harness) }
+func (o operator) local() *harness.Local { return ringactor.LocalOf(o.Harness) }
 
 func jsonPayload(text string) *protocol.Payload { return &protocol.Payload{Json: []byte(text)} }
 

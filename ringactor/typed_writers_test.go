@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 )
 
 // The versions of a sum. Its first field is what counts.
@@ -153,9 +153,9 @@ func TestAcceptedWorkWaitsForAProgramThatFits(t *testing.T) {
 func TestLevel5StoresNeitherWritersNorInputs(t *testing.T) {
 	old := newTillApp(sumInCents{500})
 	h := ringactor.NewHarness(t, old.tills.Kind)
-	turn.SetLevel(ringactor.LocalOf(h), 5)
+	harness.SetLevel(ringactor.LocalOf(h), 5)
 	wantError(t, onlyError(old.remind.Request(t.Context(), h, "a", 1, ringactor.WithRequestID("1"))), nil, "")
-	turn.SetLevel(ringactor.LocalOf(h), 6)
+	harness.SetLevel(ringactor.LocalOf(h), 6)
 	ringactor.Deploy(h, newTillApp(sumAsAmount{}, ringactor.StrictRequestIDs()).tills.Kind)
 	wantError(t, onlyError(old.remind.Request(t.Context(), h, "a", 2, ringactor.WithRequestID("1"))), nil, "")
 	h.Advance(time.Hour)

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -85,7 +86,7 @@ func convertAll[From, To any](all []From, convert func(From) To) (converted []To
 
 // Local runs kinds on the caller's goroutine, with one partition each and without replicas.
 // Apps don't need it, because ringactor.Harness is its API.
-type Local = turn.Local
+type Local = harness.Local
 
 // NewTurn returns a turn, for tests that call a handler. Its key has no items.
 func NewTurn(key string, now time.Time) *Turn { return (*Turn)(turn.New(key, now)) }
@@ -101,5 +102,5 @@ func NewLocal(now time.Time, kinds []Config) *Local {
 	for i, cfg := range kinds {
 		partitions[i] = cfg.partition()
 	}
-	return turn.NewLocal(now, partitions)
+	return harness.NewLocal(now, partitions)
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -73,7 +73,7 @@ func TestBothRulesForSignalsAreOffered(t *testing.T) {
 	}
 	for _, level := range []uint32{5, 6} {
 		r = newRig(t, twoApprovals, workflow.EagerSignals())
-		turn.SetLevel(r.runtime(), level)
+		harness.SetLevel(r.runtime(), level)
 		run = r.start("a", 0)
 		r.say(run, "ann")
 		r.expect(run, "running")

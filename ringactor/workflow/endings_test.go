@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
 )
@@ -64,10 +64,10 @@ func TestTheBranchOfAFinishedUpdateEndsWithItsRun(t *testing.T) {
 			})
 			return said.Receive(w, 0)
 		})
-		turn.SetLevel(d.runtime(), level)
+		harness.SetLevel(d.runtime(), level)
 		run := d.start("a", 0)
 		d.edit(run, "x", "=x")
-		turn.SetLevel(d.runtime(), 6) // an open run keeps its rules
+		harness.SetLevel(d.runtime(), 6) // an open run keeps its rules
 		d.say(run, "")
 		d.Advance(25 * time.Hour)
 		d.expect(run, want)

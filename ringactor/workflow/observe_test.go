@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -64,7 +64,7 @@ func TestALoggerIsSilentInReplays(t *testing.T) {
 			}
 			return said.Receive(w, 0)
 		})
-		turn.SetLevel(r.runtime(), level)
+		harness.SetLevel(r.runtime(), level)
 		run := r.start("a", 1)
 		r.expect(run, "running")
 		r.say(run, "done")

@@ -13,14 +13,14 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
 // runtime is for the feature levels and the operators that a harness doesn't offer.
-func (r *rig) runtime() *turn.Local {
-	return (*turn.Local)(reflect.ValueOf(r.Harness).Elem().FieldByName("local").UnsafePointer())
+func (r *rig) runtime() *harness.Local {
+	return (*harness.Local)(reflect.ValueOf(r.Harness).Elem().FieldByName("local").UnsafePointer())
 }
 
 func (r *rig) operate(kind string, requests ...proto.Message) {
@@ -406,12 +406,12 @@ func TestARunOfTheFirstRulesKeepsItsPathAndItsSignals(t *testing.T) {
 		}
 		return "", workflow.Continue(w, round+1)
 	})
-	turn.SetLevel(s.runtime(), 4)
+	harness.SetLevel(s.runtime(), 4)
 	run := s.start("a", 0)
 	s.must(other.Send(t.Context(), run, "swallowed"))
 	s.say(run, "a")
 	s.Advance(time.Second)
-	turn.SetLevel(s.runtime(), 5)
+	harness.SetLevel(s.runtime(), 5)
 	s.Advance(time.Second)
 	s.expectUnread(run, "map[Other:1]")
 	s.say(run, "b")
@@ -424,11 +424,11 @@ func TestAnActivityFromBeforeAnUpgradeKeepsItsIDOrIsNotRetried(t *testing.T) {
 	s := newShop(t, func(_ *shop, w *workflow.Run, minutes int) (string, error) {
 		return workflow.Do(w, charge, w.ID(), ringactor.Timeout(time.Duration(minutes)*time.Minute)).Get()
 	})
-	turn.SetLevel(s.runtime(), 4)
+	harness.SetLevel(s.runtime(), 4)
 	s.fail("", errors.New("down"))
 	before, after := s.start("before", 1), s.start("after", 2)
 	s.Advance(time.Minute)
-	turn.SetLevel(s.runtime(), 5)
+	harness.SetLevel(s.runtime(), 5)
 	s.Advance(time.Minute)
 	s.fail("", nil)
 	s.expectNoRetry(before)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 	"github.com/hupe1980/rivven-cluster/testkit/await"
@@ -102,7 +102,7 @@ func TestAnOutageOfEightHours(t *testing.T) {
 			r := newScheduleRig(t)
 			r.holdRunsFor(0)
 			r.setWith(everyFive, policy)
-			turn.Stall(r.local, 8*time.Hour+time.Minute)
+			harness.Stall(r.local, 8*time.Hour+time.Minute)
 			r.setWith(everyFive, policy) // as a node does when it starts
 			r.Advance(time.Minute)
 			r.expectTally(want)
@@ -116,7 +116,7 @@ func TestAScheduleRunsAtIntervalsBelowAMinute(t *testing.T) {
 	r.set("@every 2s", 7)
 	r.Advance(4 * time.Second)
 	r.set("@every 2s", 7)
-	turn.Stall(r.local, 6*time.Second)
+	harness.Stall(r.local, 6*time.Second)
 	r.Advance(2 * time.Second)
 	r.expectTimes("01T00:00:02Z=7, 01T00:00:04Z=7, 01T00:00:10Z=7, 01T00:00:12Z=7, 2 missed 01T00-01T00")
 }
@@ -153,7 +153,7 @@ func TestAPausedScheduleRecordsItsTimes(t *testing.T) {
 	if s := r.describe(); !s.Paused || s.Note != "migration" {
 		t.Errorf("the status is %+v", s)
 	}
-	turn.Stall(r.local, 10*time.Minute)
+	harness.Stall(r.local, 10*time.Minute)
 	r.must(r.schedule().Resume(t.Context()))
 	r.Advance(5 * time.Minute)
 	r.expectTally("completed:3 paused:14")
@@ -182,7 +182,7 @@ func TestATriggerStartsOneRun(t *testing.T) {
 func TestABackfillMakesUpForSkips(t *testing.T) {
 	r := newScheduleRig(t)
 	r.setWith(daily, workflow.Policy{Overlap: workflow.OverlapSkip})
-	turn.Stall(r.local, 60*time.Hour)
+	harness.Stall(r.local, 60*time.Hour)
 	r.set(daily, 8)
 	for last, want := range map[time.Time]int{r.skips()[0].Last: 2, r.Now().AddDate(1, 0, 0): 3} {
 		if count, err := r.schedule().Backfill(t.Context(), r.skips()[0].First, last); err != nil || count != want {
@@ -242,7 +242,7 @@ func TestTheQueueOfAScheduleIsBounded(t *testing.T) {
 	r := newScheduleRig(t)
 	r.holdRunsFor(2 * time.Hour)
 	r.setWith("@every 1s", workflow.Policy{Overlap: workflow.OverlapQueue, Missed: workflow.MissedAll})
-	turn.Stall(r.local, time.Hour)
+	harness.Stall(r.local, time.Hour)
 	r.expectTally("full:2600 running:1 waiting:999")
 	_, tooMany := r.schedule().Backfill(t.Context(), r.Now().Add(-1000*time.Second), r.Now())
 	_, err := r.schedule().Backfill(t.Context(), r.Now().Add(-999*time.Second), r.Now())
@@ -258,7 +258,7 @@ func TestAScheduleStartsMoreRunsThanItFollows(t *testing.T) {
 	r := newScheduleRig(t)
 	r.holdRunsFor(time.Hour)
 	r.setWith("@every 1s", workflow.Policy{Missed: workflow.MissedAll})
-	turn.Stall(r.local, 250*time.Second)
+	harness.Stall(r.local, 250*time.Second)
 	r.expectTally("running:250")
 	if open := r.describe().Open; len(open) != 100 {
 		t.Errorf("it follows %d runs", len(open))
@@ -302,9 +302,9 @@ func TestAScheduleRefusesWhatItCannotDo(t *testing.T) {
 	for _, name := range []string{"none", "run"} {
 		refused(r.flow.Scheduled(r.Harness, name).Pause(t.Context(), ""), ringactor.ErrNotFound, "no schedule")
 	}
-	turn.SetLevel(r.local, 4)
+	harness.SetLevel(r.local, 4)
 	refused(r.flow.Schedule(t.Context(), r.Harness, "s", "@every 2s", 8), ringactor.ErrUnavailable, "level 5")
-	turn.SetLevel(r.local, 5)
+	harness.SetLevel(r.local, 5)
 	r.Advance(3 * time.Hour)
 	r.expectTimes("run=1, 01T02:00Z=7")
 }

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
@@ -21,7 +21,7 @@ const daily = "0 2 * * *"
 // scheduleRig has a schedule named "s", whose runs return their input. Its clock begins on 1 January 2000.
 type scheduleRig struct {
 	*rig
-	local *turn.Local // for the outages and the operators that a harness doesn't offer
+	local *harness.Local // for the outages and the operators that a harness doesn't offer
 }
 
 func newScheduleRig(t *testing.T) scheduleRig {
@@ -83,10 +83,10 @@ func TestSettingAScheduleKeepsItsOverdueRun(t *testing.T) {
 		for _, levels := range [][2]uint32{{4, 4}, {4, 5}, {5, 5}} {
 			t.Run(fmt.Sprint(name, levels), func(t *testing.T) {
 				r := newScheduleRig(t)
-				turn.SetLevel(r.local, levels[0])
+				harness.SetLevel(r.local, levels[0])
 				r.set(daily, 7)
-				turn.Stall(r.local, 3*time.Hour)
-				turn.SetLevel(r.local, levels[1])
+				harness.Stall(r.local, 3*time.Hour)
+				harness.SetLevel(r.local, levels[1])
 				r.set(c.cron, c.in)
 				r.set(c.cron, c.in)
 				r.Advance(24 * time.Hour)
@@ -99,10 +99,10 @@ func TestSettingAScheduleKeepsItsOverdueRun(t *testing.T) {
 func TestAScheduleRunsOnceForMissedTimesAndRecordsTheOthers(t *testing.T) {
 	for levels, skips := range map[[2]uint32]string{{4, 4}: "", {4, 5}: ", 3 missed 01T02-03T02", {5, 5}: ", 3 missed 01T02-03T02"} {
 		r := newScheduleRig(t)
-		turn.SetLevel(r.local, levels[0])
+		harness.SetLevel(r.local, levels[0])
 		r.set(daily, 7)
-		turn.Stall(r.local, 98*time.Hour-time.Millisecond)
-		turn.SetLevel(r.local, levels[1])
+		harness.Stall(r.local, 98*time.Hour-time.Millisecond)
+		harness.SetLevel(r.local, levels[1])
 		r.Advance(time.Millisecond)
 		r.expectTimes("04T02:00Z=7, 05T02:00Z=7" + skips)
 	}
@@ -130,7 +130,7 @@ func TestAScheduleRecordsAStartThatConflicts(t *testing.T) {
 func TestARemovedScheduleKeepsItsSkipsForTheRetention(t *testing.T) {
 	r := newScheduleRig(t)
 	r.set(daily, 7)
-	turn.Stall(r.local, 30*time.Hour)
+	harness.Stall(r.local, 30*time.Hour)
 	r.set("", 0)
 	r.Advance(workflow.DefaultRetention - time.Second)
 	r.set("", 0)
@@ -142,7 +142,7 @@ func TestARemovedScheduleKeepsItsSkipsForTheRetention(t *testing.T) {
 func TestTheNameOfARemovedScheduleIsFree(t *testing.T) {
 	r := newScheduleRig(t)
 	r.set(daily, 7)
-	turn.Stall(r.local, 30*time.Hour)
+	harness.Stall(r.local, 30*time.Hour)
 	r.set("", 0)
 	r.Advance(48 * time.Hour)
 	r.set(daily, 8)
@@ -159,13 +159,13 @@ func TestTheSkipsOfAScheduleAreBounded(t *testing.T) {
 	r := newScheduleRig(t)
 	r.set("* * * * *", 7)
 	for range 150 {
-		turn.Stall(r.local, 3*time.Minute)
+		harness.Stall(r.local, 3*time.Minute)
 		r.Advance(0)
 	}
 	if skips := r.skips(); len(skips) != 100 || skips[0].Count != 2*51 || skips[0].Reason != "earlier" {
 		t.Fatalf("the skips are %v", skips)
 	}
-	turn.Stall(r.local, 50*365*24*time.Hour)
+	harness.Stall(r.local, 50*365*24*time.Hour)
 	r.Advance(0)
 	if last := r.skips()[99]; last.Count != 10_000 || r.Now().Sub(last.Last) != time.Minute {
 		t.Errorf("at %v the last skip is %v", r.Now(), last)
@@ -183,7 +183,7 @@ func TestAPurgedScheduleRecordsWhatItLostAndGoesOn(t *testing.T) {
 	for down, want := range map[time.Duration]string{time.Hour: "01T02:00Z=7", 30 * time.Hour: "03T02:00Z=7, 2 dropped 01T02-02T02"} {
 		r := newScheduleRig(t)
 		r.set(daily, 7)
-		turn.Stall(r.local, down)
+		harness.Stall(r.local, down)
 		r.purge()
 		r.Advance(24 * time.Hour)
 		r.expectTimes(want)
@@ -193,7 +193,7 @@ func TestAPurgedScheduleRecordsWhatItLostAndGoesOn(t *testing.T) {
 func TestAScheduleRecordsAStartThatWasPurged(t *testing.T) {
 	r := newScheduleRig(t)
 	r.set(daily, 7)
-	turn.Stall(r.local, 3*time.Hour)
+	harness.Stall(r.local, 3*time.Hour)
 	r.local.Request("flow", "s", settings.Named("go.flow.Schedule", []byte("{}")), nil) // a removal, whose start stays in the outbox
 	r.purge()
 	r.expectTimes("1 dropped 01T02-01T02")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -43,9 +43,9 @@ func TestARunUnderTheFirstRulesKeepsItsPathPastASentinel(t *testing.T) {
 		}
 		return "passed", w.Sleep(time.Hour)
 	}
-	turn.SetLevel(r.local, 4)
+	harness.SetLevel(r.local, 4)
 	old := r.start("old", 0)
-	turn.SetLevel(r.local, 5)
+	harness.SetLevel(r.local, 5)
 	r.Advance(time.Hour)
 	r.expect(old, "completed passed")
 	r.expect(r.start("new", 0), "completed matched")

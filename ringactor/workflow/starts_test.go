@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -225,7 +225,7 @@ func TestComposingWaitsForFeatureLevel5(t *testing.T) {
 		}
 		return "", nil
 	})
-	turn.SetLevel(d.runtime(), 4)
+	harness.SetLevel(d.runtime(), 4)
 	old, waiting := d.start("old", 0), []workflow.Handle[string]{d.start("1", 1), d.start("2", 2), d.start("3", 3)}
 	d.peek(old, "", "=")
 	d.edit(old, "x", "unavailable")
@@ -234,7 +234,7 @@ func TestComposingWaitsForFeatureLevel5(t *testing.T) {
 	for _, run := range waiting {
 		d.expect(run, "needs feature level 5")
 	}
-	turn.SetLevel(d.runtime(), 5)
+	harness.SetLevel(d.runtime(), 5)
 	d.Advance(time.Minute)
 	d.edit(old, "x", "=x")
 	for _, run := range waiting {

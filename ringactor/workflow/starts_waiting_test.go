@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
-	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
@@ -255,13 +255,13 @@ func TestAStartIsPostponedOnlyOnceTheClusterIsUpgraded(t *testing.T) {
 		workflow.Do(w, work, "slow")
 		return "old", nil
 	})
-	turn.SetLevel(d.runtime(), 4)
+	harness.SetLevel(d.runtime(), 4)
 	run := d.start("a", 0)
 	d.must(d.inTurn(func(t *ringactor.Turn) { // StartFrom would refuse to send this
 		t.Send("flow", "a", plain.NewType(plain.Name("flow", "_Start"), nil).Of([]byte(`{"Options":{"ReuseID":true}}`), nil))
 	}))
 	d.expectStuck("feature level 5")
-	turn.SetLevel(d.runtime(), 5)
+	harness.SetLevel(d.runtime(), 5)
 	d.Advance(5 * time.Second)
 	d.expectNote(run, "wait for the next run")
 	d.expectStuck("")

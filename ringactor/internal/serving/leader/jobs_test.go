@@ -10,6 +10,7 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
@@ -46,7 +47,7 @@ func TestNewJob(t *testing.T) {
 			done = chores.Len(turn.TxOf(t))
 			return state, nil, nil
 		}
-		l := turn.NewLocal(time.UnixMilli(1000), []turn.Partition{p})
+		l := harness.NewLocal(time.UnixMilli(1000), []turn.Partition{p})
 		for _, want := range []int{11, choreCount, choreCount} {
 			fixture.Must(t, l.Advance(t.Context(), time.Second))
 			l.Request(testGroup.Kind, "k", consensus.Pack(wrapperspb.Int64(0)), nil)

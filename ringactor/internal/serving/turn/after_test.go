@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"bytes"
@@ -13,12 +13,14 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 )
 
 // sameAfter checks that a leader's head is the state that its replicas will have.
-func sameAfter(t interface{ Fatalf(string, ...any) }, b *Batch, want replica.State) {
+func sameAfter(t interface{ Fatalf(string, ...any) }, b *turn.Batch, want replica.State) {
 	got, err := b.After()
 	var gotBytes, wantBytes bytes.Buffer
 	_, gotErr := got.WriteTo(&gotBytes)
@@ -29,40 +31,40 @@ func sameAfter(t interface{ Fatalf(string, ...any) }, b *Batch, want replica.Sta
 }
 
 func TestHeadIsTheStateOfTheReplicas(t *testing.T) {
-	steps := []func(*Turn){
-		func(t *Turn) { t.After(time.Second, wrapperspb.Int64(1)) },
-		func(t *Turn) { t.Remind("x", time.Minute, wrapperspb.Int64(2)) },
-		func(t *Turn) { t.Cancel("x") },
-		func(t *Turn) { t.Send("other", "k", wrapperspb.Int64(3)) },
-		func(t *Turn) { t.Run(wrapperspb.Int64(4)) },
-		func(t *Turn) { t.Publish(wrapperspb.Int64(5)) },
-		func(t *Turn) { ItemsOf(t).Put(items.Spec{Name: "c", Type: "t.T"}, t.Key(), nil) },
-		(*Turn).CancelReminders, (*Turn).Delete,
-		func(*Turn) { panic("oh") },
+	steps := []func(*turn.Turn){
+		func(t *turn.Turn) { t.After(time.Second, wrapperspb.Int64(1)) },
+		func(t *turn.Turn) { t.Remind("x", time.Minute, wrapperspb.Int64(2)) },
+		func(t *turn.Turn) { t.Cancel("x") },
+		func(t *turn.Turn) { t.Send("other", "k", wrapperspb.Int64(3)) },
+		func(t *turn.Turn) { t.Run(wrapperspb.Int64(4)) },
+		func(t *turn.Turn) { t.Publish(wrapperspb.Int64(5)) },
+		func(t *turn.Turn) { turn.ItemsOf(t).Put(items.Spec{Name: "c", Type: "t.T"}, t.Key(), nil) },
+		(*turn.Turn).CancelReminders, (*turn.Turn).Delete,
+		func(*turn.Turn) { panic("oh") },
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		l := NewLocal(time.UnixMilli(1000), []Partition{{
+		l := harness.NewLocal(time.UnixMilli(1000), []turn.Partition{{
 			Settings: settings.Settings{}.WithDefaults(), IDRetention: time.Minute,
-			Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+			Handler: func(tn *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 				for _, step := range m.(*wrapperspb.BytesValue).GetValue() {
-					steps[step](turn)
+					steps[step](tn)
 				}
 				return append(slices.Clone(state), 1), m, nil
 			},
 		}})
-		k, number := l.kinds[""], uint64(0)
+		k, number := harness.KindOf(l, ""), uint64(0)
 		for range rapid.IntRange(1, 8).Draw(t, "batches") {
-			var batch *Batch
-			base := k.state
-			l.nowMs += rapid.Int64Range(0, 40_000).Draw(t, "pause")
-			l.commit(k, func(b *Batch) {
+			var batch *turn.Batch
+			base := k.State
+			harness.Stall(l, time.Duration(rapid.Int64Range(0, 40_000).Draw(t, "pause"))*time.Millisecond)
+			k.Commit(func(b *turn.Batch) {
 				batch = b
 				for range rapid.IntRange(1, 5).Draw(t, "requests") {
 					number++
-					turn := rapid.SliceOfN(rapid.ByteRange(0, byte(len(steps)-1)), 0, 3).Draw(t, "steps")
-					b.Run(&Request{
-						Caller: &k.caller, Number: number, Key: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "key"),
-						ID: rapid.SliceOfN(rapid.ByteRange(0, 3), 0, 1).Draw(t, "id"), Message: consensus.Pack(wrapperspb.Bytes(turn)),
+					tn := rapid.SliceOfN(rapid.ByteRange(0, byte(len(steps)-1)), 0, 3).Draw(t, "steps")
+					b.Run(&turn.Request{
+						Caller: &k.Caller, Number: number, Key: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "key"),
+						ID: rapid.SliceOfN(rapid.ByteRange(0, 3), 0, 1).Draw(t, "id"), Message: consensus.Pack(wrapperspb.Bytes(tn)),
 					})
 				}
 			})

@@ -48,6 +48,8 @@ type Partition struct {
 	Runner Runner
 	Low    *lowered.Limits
 	Test   *boundary.Test // nil outside of tests
+	// InHarness says that the runner is a harness.
+	InHarness bool
 
 	prepared preparedObservations
 }

@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/events"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
@@ -71,13 +72,13 @@ func TestAnsweredRequestsAreForgotten(t *testing.T) {
 	if n := sessions.Answers.Len(p.state.Tx()); n != 3 {
 		t.Errorf("%d answers are kept, want 3", n)
 	}
-	late := &Request{Caller: p.caller(1), Number: 9, Key: "a", Message: consensus.Pack(wrapperspb.Int64(1))}
+	late := &turn.Request{Caller: p.caller(1), Number: 9, Key: "a", Message: consensus.Pack(wrapperspb.Int64(1))}
 	p.caller(1).Incarnation = 2 // the node restarted
 	p.run(p.request(1, "a", wrapperspb.Int64(1)))
 	if n := sessions.Answers.Len(p.state.Tx()); n != 1 {
 		t.Errorf("%d answers are kept after the router's restart, want 1", n)
 	}
-	late.Caller = &Caller{Node: 1, Incarnation: 1}
+	late.Caller = &turn.Caller{Node: 1, Incarnation: 1}
 	if replies := p.run(late); replies[0] != nil || p.sum("a") != 12 {
 		t.Errorf("a late request of the earlier process is answered with %v, a is %d, want 12", replies[0], p.sum("a"))
 	}
@@ -105,7 +106,7 @@ func TestSnapshotHasTheWholeState(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		p := newPartitionState(t)
 		for range rapid.IntRange(0, 30).Draw(rt, "batches") {
-			var requests []*Request
+			var requests []*turn.Request
 			for range rapid.IntRange(1, 5).Draw(rt, "requests") {
 				var m proto.Message = wrapperspb.Int64(rapid.Int64Range(-3, 3).Draw(rt, "n"))
 				if rapid.IntRange(0, 3).Draw(rt, "kind") == 0 {
@@ -147,11 +148,11 @@ func TestSnapshotHasTheWholeState(t *testing.T) {
 }
 
 func TestEffectsNeedTheirFeatureLevel(t *testing.T) {
-	b := newBatch(replica.State{}, func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
-		turn.Publish(m)
+	b := newBatch(replica.State{}, func(tn *turn.Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+		tn.Publish(m)
 		return []byte{1}, nil, nil
 	}, time.UnixMilli(1))
-	if failed := b.path.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed.GetCode() != partition.CodeUnavailable || b.Changes() {
+	if failed := b.Call(&turn.Request{Key: "k", Message: consensus.Pack(one)}); failed.GetCode() != partition.CodeUnavailable || b.Changes() {
 		t.Errorf("got %v and the entry %v", failed, b.Entry)
 	}
 }
@@ -160,18 +161,18 @@ func TestEffectsNeedTheirFeatureLevel(t *testing.T) {
 func TestRenamedPackageKeepsWhatIsStored(t *testing.T) {
 	renames := settings.Renames{{Old: "google", New: "google.protobuf"}}
 	old := func(n int64) *anypb.Any { return renames.Former(consensus.Pack(wrapperspb.Int64(n)))[0] }
-	s := newSums(t, Partition{Settings: settings.Settings{Renames: renames}, Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
-		if f, ok := m.(*Failure); ok {
+	s := newSums(t, turn.Partition{Settings: settings.Settings{Renames: renames}, Handler: func(tn *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+		if f, ok := m.(*turn.Failure); ok {
 			m = f.Message
 		}
-		return add(turn, state, m)
+		return add(tn, state, m)
 	}})
-	s.commit(s.localKind, func(b *Batch) {
-		b.timers.addReminder(b.timers.newReminder("k", old(1), 0, false))
-		b.Inbox.enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "a", Message: old(2)})
-		b.Inbox.enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "a", Message: failureOf(old(4), "", "")})
-		b.Events.publish([]*events.Event{{Key: "k", Message: old(0)}})
-		b.ids.addID(&Request{Key: "k", ID: []byte("x"), Message: old(8)}, &protocol.Reply{Message: old(99)})
+	s.Commit(func(b *turn.Batch) {
+		b.AddDueReminder("k", old(1))
+		b.Enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "a", Message: old(2)})
+		b.Enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "a", Message: turn.FailureOf(old(4), "", "")})
+		b.Publish([]*events.Event{{Key: "k", Message: old(0)}})
+		b.AddID(&turn.Request{Key: "k", ID: []byte("x"), Message: old(8)}, &protocol.Reply{Message: old(99)})
 	})
 	if err := s.Advance(t.Context(), time.Second); err != nil {
 		t.Fatal(err)

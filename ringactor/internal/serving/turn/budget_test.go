@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"errors"
@@ -50,7 +50,7 @@ func TestOnlyGrowthIsRefusedAtTheBudget(t *testing.T) {
 		first.ID = []byte("old")
 		p.run(first)
 		b, r := newBatch(p.state, add, p.now), p.request(1, c.key, c.message)
-		b.allowance.budget = room(0)
+		b.SetBudget(room(0))
 		r.ID = []byte(c.id)
 		reply := b.Run(r)
 		if overBudget(reply) != c.refused || c.refused && b.Changes() {
@@ -62,7 +62,7 @@ func TestOnlyGrowthIsRefusedAtTheBudget(t *testing.T) {
 func TestABatchCountsItsOwnGrowth(t *testing.T) {
 	p := newPartitionState(t)
 	b := newBatch(p.state, add, p.now)
-	b.allowance.budget = room(1)
+	b.SetBudget(room(1))
 	first := b.Run(p.request(1, "a", wrapperspb.Int64(1)))
 	second := b.Run(p.request(1, "b", wrapperspb.Int64(1)))
 	if overBudget(first) || !overBudget(second) {

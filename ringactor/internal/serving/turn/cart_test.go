@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/transactions"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -40,15 +41,15 @@ func newCarts(t *testing.T) *carts {
 		}
 		return text("paid"), nil
 	}}
-	c.sums = newSums(t, Partition{Handler: c.handle, Settings: settings.Settings{
+	c.sums = newSums(t, turn.Partition{Handler: c.handle, Settings: settings.Settings{
 		State: text("").ProtoReflect().Type(), ExpireAfter: time.Hour, Activities: []settings.Activity{charge},
 	}})
 	c.ask("k", "set full")
 	return c
 }
 
-func (c *carts) handle(t *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
-	if f, ok := m.(*Failure); ok {
+func (c *carts) handle(t *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+	if f, ok := m.(*turn.Failure); ok {
 		c.failures = append(c.failures, f.Reason)
 		return state, nil, nil
 	}
@@ -107,7 +108,7 @@ func (c *carts) pause(key string, paused bool) {
 	serve[*protocol.PauseSet](c.sums, &protocol.SetPause{Key: key, Paused: paused})
 }
 
-func (c *carts) stored() string { return textOf(keystates.Get(c.state.Tx(), "k")) }
+func (c *carts) stored() string { return textOf(keystates.Get(c.State.Tx(), "k")) }
 
 func (c *carts) expectSeen(command string, states ...string) {
 	c.t.Helper()

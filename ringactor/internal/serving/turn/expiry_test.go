@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -31,7 +32,7 @@ func TestAMessageThatReachedAPausedKeyInTimeRenewsIt(t *testing.T) {
 
 func TestAMessageIsInTimeAlthoughTheClocksWereSetBack(t *testing.T) {
 	c := newCarts(t)
-	c.state.TimeMs += (24 * time.Hour).Milliseconds() // so the time of turns stands still
+	c.State.TimeMs += (24 * time.Hour).Milliseconds() // so the time of turns stands still
 	c.pause("k", true)
 	c.ask("other", "send k set renewed")
 	c.pass(2 * time.Hour)
@@ -80,7 +81,7 @@ func TestOverdueRemindersComeBeforeAReadOfAnExpiredKey(t *testing.T) {
 	for reminder, want := range map[string]string{"look": "", "set renewed": "renewed"} {
 		c := newCarts(t)
 		c.ask("k", "in 30m "+reminder)
-		Stall(c.Local, 2*time.Hour)
+		harness.Stall(c.Local, 2*time.Hour)
 		c.ask("k", "read")
 		c.expectSeen(reminder, "full")
 		c.expectSeen("read", want)
@@ -89,7 +90,7 @@ func TestOverdueRemindersComeBeforeAReadOfAnExpiredKey(t *testing.T) {
 
 func TestAnImportDoesNotSkipAnExpiredKey(t *testing.T) {
 	c := newCarts(t)
-	Stall(c.Local, 2*time.Hour)
+	harness.Stall(c.Local, 2*time.Hour)
 	serve[*protocol.ImportedKeys](c.sums, importOf("imported", protocol.ImportKeys_EXISTING_SKIP))
 	c.pass(time.Minute)
 	if got := c.stored(); got != "imported" {
@@ -103,7 +104,7 @@ func TestTheHarnessExpiresHistories(t *testing.T) {
 	c.ask("k", "set fuller")
 	for want, wait := range slices.Backward([]time.Duration{time.Millisecond, time.Minute - time.Millisecond}) {
 		c.pass(wait)
-		if got := history.Table.Len(c.state.Tx()); got != want {
+		if got := history.Table.Len(c.State.Tx()); got != want {
 			t.Errorf("the history has %d turns, want %d", got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"bytes"
@@ -14,6 +14,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
@@ -99,7 +101,7 @@ func tryGate(t *testing.T, entrance, want string, conditions ...string) {
 	c.impose(has)
 
 	var got string
-	c.commit(c.localKind, func(b *Batch) { got = c.enter(b, entrance) })
+	c.Commit(func(b *turn.Batch) { got = c.enter(b, entrance) })
 	got = cmp.Or(got, c.whereIsInput())
 	if got != want {
 		t.Fatalf("got %s, want %s", got, want)
@@ -140,18 +142,18 @@ func (c *carts) impose(has func(...string) bool) {
 	c.pause("k", has("paused"))
 	c.pause("", has("kind-paused"))
 	if has("locked") {
-		c.commit(c.localKind, func(b *Batch) { transactions.Locks.Put(b.tx, lockOfK) })
+		c.Commit(func(b *turn.Batch) { transactions.Locks.Put(b.Tx(), lockOfK) })
 	}
 	if has("set-aside") {
-		c.Screen = func(*Request) Verdict {
-			return Verdict{gate.SetAside, protocol.NewFailed(partition.CodePanicked, messages.ReasonCrashed, "it is set aside")}
+		c.Screen = func(*turn.Request) turn.Verdict {
+			return turn.Verdict{gate.SetAside, protocol.NewFailed(partition.CodePanicked, messages.ReasonCrashed, "it is set aside")}
 		}
 	}
 	if has("moved") {
-		c.state.Share = &keymap.Share{Modulus: 2, Partition: 1 - keymap.PartitionOf("k", 2)}
+		c.State.Share = &keymap.Share{Modulus: 2, Partition: 1 - keymap.PartitionOf("k", 2)}
 	}
 	c.Settings.StandIn, c.AppPaused = has("unserved"), has("app-paused")
-	Stall(c.Local, 2*time.Hour)
+	harness.Stall(c.Local, 2*time.Hour)
 }
 
 // lift ends all conditions that operators and other partitions have imposed.
@@ -159,22 +161,22 @@ func (c *carts) lift() {
 	c.Settings.StandIn, c.AppPaused, c.Screen = false, false, nil
 	c.pause("k", false)
 	c.pause("", false)
-	c.commit(c.localKind, func(b *Batch) {
+	c.Commit(func(b *turn.Batch) {
 		abort := proto.CloneOf(lockOfK.GetHop())
-		abort.Abort(abortedEarlier, false)
-		b.Chain.visit(abort)
+		abort.Abort(turn.AbortedEarlier, false)
+		b.Visit(abort)
 	})
 	c.pass(0)
 }
 
 // enter gives the key an input. It returns "" unless the outcome is known without a look at the state.
-func (c *carts) enter(b *Batch, entrance string) string {
+func (c *carts) enter(b *turn.Batch, entrance string) string {
 	input := consensus.Pack(text("input"))
 	step := &transactions.Step{Kind: testGroup.Kind, Key: "k", Message: input}
-	activity := messages.FirstScheduled(b.tx, consensus.Pack(one).GetTypeUrl())
+	activity := messages.FirstScheduled(b.Tx(), consensus.Pack(one).GetTypeUrl())
 	deliver := func(it *messages.Pending) {
 		it.Number, it.Key, it.OtherKey, it.SinceMs = 1, "from", "k", b.Entry.TimeMs
-		b.Inbox.deliver(&Request{}, &messages.Deliver{Kind: "other", Epoch: &epochs.Epoch{Id: 7}, Messages: []*messages.Pending{it}})
+		b.Inbox.Deliver(&turn.Request{}, &messages.Deliver{Kind: "other", Epoch: &epochs.Epoch{Id: 7}, Messages: []*messages.Pending{it}})
 	}
 	skipping, deletion := importOf("imported", protocol.ImportKeys_EXISTING_SKIP), &protocol.DeleteKey{Key: "k"}
 	switch entrance {
@@ -183,10 +185,10 @@ func (c *carts) enter(b *Batch, entrance string) string {
 	case "message":
 		deliver(&messages.Pending{Message: input})
 	case "reminder":
-		all := slices.Collect(reminders.OfKey(b.tx, "k", nil))
-		b.Run(&Request{Key: "k", Reminder: all[len(all)-1]})
+		all := slices.Collect(reminders.OfKey(b.Tx(), "k", nil))
+		b.Run(&turn.Request{Key: "k", Reminder: all[len(all)-1]})
 	case "result":
-		b.Work.Conclude(&Request{}, activity, Outcome{Result: input})
+		b.Work.Conclude(&turn.Request{}, activity, turn.Outcome{Result: input})
 	case "first-step":
 		return requestIn(b, "k", &transactions.Transaction{Steps: []*transactions.Step{step}}, "")
 	case "later-step":
@@ -200,17 +202,17 @@ func (c *carts) enter(b *Batch, entrance string) string {
 	case "key-delete":
 		return requestIn(b, "k", &protocol.ForKey{Change: &protocol.ForKey_Delete{Delete: deletion}}, "deleted")
 	case "report":
-		report := (&Attempt{Activity: activity}).NewReport()
+		report := (&turn.Attempt{Activity: activity}).NewReport()
 		report.Content = &protocol.Report_Progress{Progress: consensus.Pack(one)}
 		return requestIn(b, "k", report, "saved")
 	case "claim":
-		b.uniques.Reclaim("k", unique.Edit{Claims: []*unique.Claim{{Key: "k", Index: "text", Conflict: "none"}}})
-		return outcomeIf(unique.Table.Len(b.tx) > 0, "claimed")
+		b.Reclaim("k", unique.Edit{Claims: []*unique.Claim{{Key: "k", Index: "text", Conflict: "none"}}})
+		return outcomeIf(unique.Table.Len(b.Tx()) > 0, "claimed")
 	case "attempt":
 		return outcomeIf(b.Gate().Admits("k", gate.Attempt), "starts")
 	case "expiry":
-		expireKeys{}.Step(b, &Request{})
-		return outcomeIf(!b.isUsed("k"), "deleted")
+		turn.ExpireKeys{}.Step(b, &turn.Request{})
+		return outcomeIf(!b.IsUsed("k"), "deleted")
 	}
 	return ""
 }
@@ -222,8 +224,8 @@ func outcomeIf(holds bool, outcome string) string {
 	return ""
 }
 
-func requestIn(b *Batch, key string, m proto.Message, success string) string {
-	reply := b.Run(&Request{Caller: &Caller{Node: 2, Incarnation: 1}, Number: 1, Key: key, Message: consensus.Pack(m), OfRuntime: key == "", Modulus: b.base.Share.GetModulus()})
+func requestIn(b *turn.Batch, key string, m proto.Message, success string) string {
+	reply := b.Run(&turn.Request{Caller: &turn.Caller{Node: 2, Incarnation: 1}, Number: 1, Key: key, Message: consensus.Pack(m), OfRuntime: key == "", Modulus: b.Base().Share.GetModulus()})
 	answer, _ := consensus.Unpack(reply.GetMessage())
 	switch imported, isImport := answer.(*protocol.ImportedKeys); {
 	case reply.GetFailed() != nil || imported.GetCode() != 0:
@@ -241,7 +243,7 @@ func (c *carts) whereIsInput() string {
 		found = append(found, cmp.Or(state, "empty"))
 	}
 	isInput := func(m *anypb.Any) bool { return bytes.Contains(m.GetValue(), []byte("input")) }
-	tx := c.state.Tx()
+	tx := c.State.Tx()
 	for it := range messages.Kept(tx, 0) {
 		if isInput(it.GetMessage()) {
 			found = append(found, cmp.Or(outcomeIf(it.GetPlace() == messages.DeadLetters, "dead"), outcomeIf(it.GetFailures() > 0, "fails"), "waits"))

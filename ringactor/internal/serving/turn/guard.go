@@ -3,13 +3,12 @@ package turn
 import (
 	"errors"
 
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/anypb"
+
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/gate"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
-
-	"go.uber.org/zap"
-
-	"google.golang.org/protobuf/types/known/anypb"
 )
 
 // guard protects the node from the app's code. It keeps away the inputs that have crashed or blocked a process

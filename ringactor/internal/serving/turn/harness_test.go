@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"math/rand/v2"
@@ -15,7 +15,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/requestids"
@@ -24,18 +26,18 @@ import (
 )
 
 var (
-	add       Handler = fixture.Add[*Turn]
-	one               = wrapperspb.Int64(1)
-	testGroup         = partition.Group{Kind: "sum", KindID: 1}
+	add       turn.Handler = fixture.Add[*turn.Turn]
+	one                    = wrapperspb.Int64(1)
+	testGroup              = partition.Group{Kind: "sum", KindID: 1}
 )
 
 // newBatch returns a batch without a clock and a budget.
-func newBatch(s replica.State, handler Handler, now time.Time) *Batch {
-	p := &Partition{
+func newBatch(s replica.State, handler turn.Handler, now time.Time) *turn.Batch {
+	p := &turn.Partition{
 		Group: testGroup, Handler: handler, Settings: settings.Settings{}.WithDefaults(), IDRetention: requestids.Retention,
-		Directory: func() keymap.Directory { return keymap.NoDirectory }, Decoding: &atomic.Int64{}, Runner: localRunner{&Local{}, rand.New(rand.NewPCG(1, 1))},
+		Directory: func() keymap.Directory { return keymap.NoDirectory }, Decoding: &atomic.Int64{}, Runner: harness.KindOf(harness.NewLocal(now, []turn.Partition{{}}), "").Runner,
 	}
-	return NewBatch(p, Start{State: s, TimeMs: now.UnixMilli()})
+	return turn.NewBatch(p, turn.Start{State: s, TimeMs: now.UnixMilli()})
 }
 
 // partitionState applies batches one after the other, as a group does.
@@ -44,27 +46,27 @@ type partitionState struct {
 	state   replica.State
 	now     time.Time
 	number  uint64
-	callers map[uint64]*Caller
+	callers map[uint64]*turn.Caller
 }
 
 func newPartitionState(t testing.TB) *partitionState {
-	return &partitionState{t: t, now: time.UnixMilli(1_000_000), callers: map[uint64]*Caller{}}
+	return &partitionState{t: t, now: time.UnixMilli(1_000_000), callers: map[uint64]*turn.Caller{}}
 }
 
-func (p *partitionState) caller(node uint64) *Caller {
+func (p *partitionState) caller(node uint64) *turn.Caller {
 	if p.callers[node] == nil {
-		p.callers[node] = &Caller{Node: node, Incarnation: 1}
+		p.callers[node] = &turn.Caller{Node: node, Incarnation: 1}
 	}
 	return p.callers[node]
 }
 
-func (p *partitionState) request(node uint64, key string, m proto.Message) *Request {
+func (p *partitionState) request(node uint64, key string, m proto.Message) *turn.Request {
 	p.number++
-	return &Request{Caller: p.caller(node), Number: p.number, Key: key, Message: consensus.Pack(m)}
+	return &turn.Request{Caller: p.caller(node), Number: p.number, Key: key, Message: consensus.Pack(m)}
 }
 
 // run evaluates requests as one batch, applies its entry and returns the answers.
-func (p *partitionState) run(requests ...*Request) []*protocol.Reply {
+func (p *partitionState) run(requests ...*turn.Request) []*protocol.Reply {
 	p.t.Helper()
 	b := newBatch(p.state, add, p.now)
 	var replies []*protocol.Reply
@@ -97,18 +99,18 @@ func (p *partitionState) sum(key string) int64 {
 
 // sums is one partition of the handler add, whose batches a test makes itself.
 type sums struct {
-	*Local
-	*localKind
+	*harness.Local
+	*harness.Kind
 	t *testing.T
 }
 
-func newSums(t *testing.T, cfg Partition) sums {
+func newSums(t *testing.T, cfg turn.Partition) sums {
 	cfg.Group, cfg.Settings, cfg.IDRetention = testGroup, cfg.Settings.WithDefaults(), requestids.Retention
 	if cfg.Handler == nil {
 		cfg.Handler = add
 	}
-	l := NewLocal(time.UnixMilli(1000), []Partition{cfg})
-	return sums{l, l.kinds[testGroup.Kind], t}
+	l := harness.NewLocal(time.UnixMilli(1000), []turn.Partition{cfg})
+	return sums{l, harness.KindOf(l, testGroup.Kind), t}
 }
 
 // take delivers messages with these numbers, each of which adds its number to the key "k".
@@ -117,7 +119,7 @@ func (s sums) take(m *messages.Deliver, numbers ...uint64) (position uint64) {
 	for _, n := range numbers {
 		m.Messages = append(m.Messages, &messages.Pending{Number: n, Place: messages.Outbox, Key: "from", OtherKey: "k", Message: consensus.Pack(wrapperspb.Int64(int64(n)))})
 	}
-	s.commit(s.localKind, func(b *Batch) { position = b.Inbox.deliver(&Request{}, m).GetNumber() })
+	s.Commit(func(b *turn.Batch) { position = b.Inbox.Deliver(&turn.Request{}, m).GetNumber() })
 	return position
 }
 

@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"runtime"
@@ -11,20 +11,21 @@ import (
 
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 func TestImportStoresAtOnceOnlyIfAllRecordsPass(t *testing.T) {
-	s := newSums(t, Partition{Settings: settings.Settings{State: (&wrapperspb.BytesValue{}).ProtoReflect().Type()}})
+	s := newSums(t, turn.Partition{Settings: settings.Settings{State: (&wrapperspb.BytesValue{}).ProtoReflect().Type()}})
 	state, tick := &protocol.Payload{Json: []byte(`"YQ=="`)}, &protocol.Payload{Type: "google.protobuf.Int64Value", Json: []byte(`"2"`)}
 	plain := func(key string) *protocol.KeyRecord { return &protocol.KeyRecord{Key: key, State: state} }
 	reminding := func(key string) *protocol.KeyRecord {
 		return &protocol.KeyRecord{Key: key, Reminders: []*protocol.ReminderRecord{{DueMs: 1 << 50, Message: tick}}}
 	}
 	large := func(key string) *protocol.KeyRecord {
-		encoded, _ := proto.Marshal(wrapperspb.Bytes(make([]byte, maxImportedAtOnce/2)))
+		encoded, _ := proto.Marshal(wrapperspb.Bytes(make([]byte, turn.MaxImportedAtOnce/2)))
 		return &protocol.KeyRecord{Key: key, State: &protocol.Payload{Binary: encoded}}
 	}
 	for _, c := range []struct {
@@ -40,19 +41,19 @@ func TestImportStoresAtOnceOnlyIfAllRecordsPass(t *testing.T) {
 		{"two exist", []*protocol.KeyRecord{plain("b"), plain("e"), reminding("a")}, 3, 2, true, 3, 2},
 	} {
 		got := serve[*protocol.ImportedKeys](s, &protocol.ImportKeys{Records: c.records, Existing: protocol.ImportKeys_EXISTING_SKIP, Check: true, ThenStore: true})
-		tx := s.state.Tx()
+		tx := s.State.Tx()
 		if int(got.Done) != c.done || len(got.Skipped) != c.skipped || got.Stored != c.stored || keystates.Table.Len(tx) != c.keys || reminders.Table.Len(tx) != c.reminders {
 			t.Errorf("%s: %v, and there are %d keys and %d reminders", c.name, got, keystates.Table.Len(tx), reminders.Table.Len(tx))
 		}
 	}
-	if got := string(keystates.Get(s.state.Tx(), "e")); got != "\x0a\x01a" {
+	if got := string(keystates.Get(s.State.Tx(), "e")); got != "\x0a\x01a" {
 		t.Errorf("the state is %q", got)
 	}
 }
 
 func TestImportMeasuresBeforeItDecodes(t *testing.T) {
 	list := &structpb.ListValue{}
-	s := newSums(t, Partition{Settings: settings.Settings{State: list.ProtoReflect().Type()}})
+	s := newSums(t, turn.Partition{Settings: settings.Settings{State: list.ProtoReflect().Type()}})
 	lists := func(n int) *protocol.Payload {
 		return &protocol.Payload{Type: "google.protobuf.ListValue", Json: []byte("[" + strings.Repeat("[],", n) + "[]]")}
 	}

@@ -38,9 +38,9 @@ type inbox struct {
 	report  *report
 }
 
-// deliver takes as many messages of another partition as it can. The position of their stream is
+// Deliver takes as many messages of another partition as it can. The position of their stream is
 // committed with their effects, so each takes effect once.
-func (in *inbox) deliver(r *Request, m *messages.Deliver) *messages.Delivered {
+func (in *inbox) Deliver(r *Request, m *messages.Deliver) *messages.Delivered {
 	epoch := m.GetEpoch().GetId()
 	if holds.Any(in.tx) || in.Entry.Clock == nil {
 		return &messages.Delivered{Number: messages.Received(in.tx, epoch).GetNumber()}

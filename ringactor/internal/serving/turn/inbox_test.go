@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/epochs"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/holds"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
@@ -19,7 +20,7 @@ import (
 )
 
 func TestRepairIsReportedOnceAndStreamsResume(t *testing.T) {
-	s, first := newSums(t, Partition{}), &epochs.Epoch{Id: 1}
+	s, first := newSums(t, turn.Partition{}), &epochs.Epoch{Id: 1}
 	s.take(&messages.Deliver{Epoch: first}, 1, 2)
 	s.take(&messages.Deliver{Epoch: first, Confirmed: &messages.Stream{Epoch: 1, Number: 1}}, 2, 4)
 	s.expect(7)
@@ -40,18 +41,18 @@ func TestRepairIsReportedOnceAndStreamsResume(t *testing.T) {
 }
 
 func TestHoldStopsMessagesAndEntriesInFlight(t *testing.T) {
-	s := newSums(t, Partition{})
+	s := newSums(t, turn.Partition{})
 	hold := func(step holds.Hold_Step) bool {
 		var held *holds.Held
-		s.state, held = s.state.ApplyHold(&holds.Hold{Id: 9, Step: step})
+		s.State, held = s.State.ApplyHold(&holds.Hold{Id: 9, Step: step})
 		return held.GetLasted()
 	}
 	if hold(holds.Hold_STEP_RENEW) || hold(holds.Hold_STEP_END) {
 		t.Error("a hold that has not begun has lasted")
 	}
-	inFlight := &entry.Entry{Id: 77, Base: s.state.Last}
+	inFlight := &entry.Entry{Id: 77, Base: s.State.Last}
 	hold(holds.Hold_STEP_BEGIN)
-	if _, err := s.state.Apply(0, inFlight); err == nil {
+	if _, err := s.State.Apply(0, inFlight); err == nil {
 		t.Error("an entry from before the hold applies behind it")
 	}
 	if got := s.take(&messages.Deliver{Epoch: &epochs.Epoch{Id: 1}}, 1); got != 0 {
@@ -67,11 +68,11 @@ func TestHoldStopsMessagesAndEntriesInFlight(t *testing.T) {
 func TestFullInboxStopsItsStream(t *testing.T) {
 	const limit = 1000
 	broken := true
-	s := newSums(t, Partition{Low: &lowered.Limits{lowered.Inbox: limit}, Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
-		if _, from := turn.Sender(); broken && from != "" {
+	s := newSums(t, turn.Partition{Low: &lowered.Limits{lowered.Inbox: limit}, Handler: func(tn *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+		if _, from := tn.Sender(); broken && from != "" {
 			return nil, nil, errors.New("not yet")
 		}
-		return add(turn, state, m)
+		return add(tn, state, m)
 	}})
 	var position uint64
 	for range 3 {
@@ -126,7 +127,7 @@ func TestLossOfASenderIsReportedOnceAcrossItsSplits(t *testing.T) {
 		"back to before two splits":   {[]sent{first, {1, 1, 2, right, 110}, {1, 3, 4, backAtTheSplit, 210}}, 1},
 		"back to before any message":  {[]sent{first, {1, 0, 1, after(nil, 6, 0, 200), 210}}, 1},
 	} {
-		s := newSums(t, Partition{})
+		s := newSums(t, turn.Partition{})
 		for _, d := range c.deliveries {
 			s.take(&messages.Deliver{KindId: d.kindID, Partition: d.partition, Modulus: d.modulus, Epoch: d.history[len(d.history)-1], History: d.history}, d.number)
 		}
@@ -137,19 +138,19 @@ func TestLossOfASenderIsReportedOnceAcrossItsSplits(t *testing.T) {
 }
 
 func TestAnswerRemovesItsCallFromTheOutbox(t *testing.T) {
-	caller, callee := newSums(t, Partition{}), newSums(t, Partition{})
+	caller, callee := newSums(t, turn.Partition{}), newSums(t, turn.Partition{})
 	call := &messages.Pending{Place: messages.Outbox, Key: "a", OtherKind: "callee", OtherKey: "b", Call: true, Message: consensus.Pack(wrapperspb.Int64(1))}
-	caller.commit(caller.localKind, func(b *Batch) { b.outbox.post(call) })
+	caller.Commit(func(b *turn.Batch) { b.Post(call) })
 	deliver := func(from, to sums, kind string) {
-		m := &messages.Deliver{Kind: kind, KindId: 1, Modulus: 1, Epoch: epochs.Present(from.state.Tx())}
-		for it := range messages.Outgoing(from.state.Tx(), 0) {
+		m := &messages.Deliver{Kind: kind, KindId: 1, Modulus: 1, Epoch: epochs.Present(from.State.Tx())}
+		for it := range messages.Outgoing(from.State.Tx(), 0) {
 			m.Messages = append(m.Messages, it)
 		}
-		to.commit(to.localKind, func(b *Batch) { b.Inbox.deliver(&Request{}, m) })
+		to.Commit(func(b *turn.Batch) { b.Inbox.Deliver(&turn.Request{}, m) })
 	}
 	deliver(caller, callee, "caller")
-	if deliver(callee, caller, "callee"); keystates.Get(caller.state.Tx(), "a") == nil || messages.Get(caller.state.Tx(), call.GetNumber()) != nil {
-		t.Errorf("the caller has the state %q, and %v in its outbox", keystates.Get(caller.state.Tx(), "a"), messages.Get(caller.state.Tx(), call.GetNumber()))
+	if deliver(callee, caller, "callee"); keystates.Get(caller.State.Tx(), "a") == nil || messages.Get(caller.State.Tx(), call.GetNumber()) != nil {
+		t.Errorf("the caller has the state %q, and %v in its outbox", keystates.Get(caller.State.Tx(), "a"), messages.Get(caller.State.Tx(), call.GetNumber()))
 	}
 }
 

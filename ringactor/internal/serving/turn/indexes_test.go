@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"context"
@@ -18,7 +18,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/process/lowered"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/expiry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
@@ -28,18 +30,18 @@ import (
 
 // shelf is one partition whose program a test can replace. The state of a key is the text of its last message.
 type shelf struct {
-	*Local
-	*localKind
+	*harness.Local
+	*harness.Kind
 	t rapid.TB
 }
 
 func newShelf(t rapid.TB) shelf {
-	l := NewLocal(time.UnixMilli(1000), []Partition{{
+	l := harness.NewLocal(time.UnixMilli(1000), []turn.Partition{{
 		Group: testGroup, Settings: settings.Settings{State: (*wrapperspb.StringValue)(nil).ProtoReflect().Type()}.WithDefaults(), IDRetention: time.Minute,
-		Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+		Handler: func(tn *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 			text := m.(*wrapperspb.StringValue).GetValue()
 			if wait, err := time.ParseDuration(text); err == nil {
-				turn.After(wait, wrapperspb.String("reminded"))
+				tn.After(wait, wrapperspb.String("reminded"))
 			} else if text != "read" {
 				next, err := proto.Marshal(m)
 				return next, wrapperspb.Bytes(state), err
@@ -47,7 +49,7 @@ func newShelf(t rapid.TB) shelf {
 			return state, wrapperspb.Bytes(state), nil
 		},
 	}})
-	return shelf{l, l.kinds[testGroup.Kind], t}
+	return shelf{l, harness.KindOf(l, testGroup.Kind), t}
 }
 
 func textOf(state []byte) string {
@@ -76,9 +78,9 @@ func (s shelf) deploy(expireAfter time.Duration, versions ...uint32) {
 
 // tendIndexes takes one step of that job, if one is due.
 func (s shelf) tendIndexes() {
-	for task, wait := range s.planned(s.localKind) {
-		if _, ok := task.at.(tendIndexes); ok && wait <= 0 {
-			s.step(s.localKind, task)
+	for task, wait := range s.Planned() {
+		if _, ok := task.Progress().(turn.TendIndexes); ok && wait <= 0 {
+			s.Step(task)
 		}
 	}
 }
@@ -100,7 +102,7 @@ func (s shelf) advance(d time.Duration) {
 }
 
 func (s shelf) keys() (all string) {
-	for key := range keystates.From(s.state.Tx(), "") {
+	for key := range keystates.From(s.State.Tx(), "") {
 		all += key
 	}
 	return all
@@ -120,7 +122,7 @@ func (s shelf) query(version uint32) (entries []string, reason string) {
 }
 
 func (s shelf) scan(version uint32) (entries []string) {
-	for key, state := range keystates.From(s.state.Tx(), "") {
+	for key, state := range keystates.From(s.State.Tx(), "") {
 		for i, letter := range textOf(state) {
 			if i+1 >= int(version) {
 				entries = append(entries, string(letter)+":"+key)
@@ -159,7 +161,7 @@ func TestAnIndexThatAnswersEqualsAScan(t *testing.T) {
 			},
 			"step":    func(*rapid.T) { s.tendIndexes() },
 			"rebuild": func(*rapid.T) { _, _ = s.Serve(testGroup.Kind, &protocol.RebuildIndex{Name: "1"}) },
-			"time":    func(*rapid.T) { s.nowMs += (40 * time.Minute).Milliseconds() },
+			"time":    func(*rapid.T) { harness.Stall(s.Local, 40*time.Minute) },
 			"": func(t *rapid.T) {
 				for version := range uint32(3) {
 					if got, reason := s.query(version + 1); reason == "" && !slices.Equal(got, s.scan(version+1)) {
@@ -176,8 +178,8 @@ func TestAnIndexThatAnswersEqualsAScan(t *testing.T) {
 			}
 		}
 		s.deploy(0)
-		if s.advance(indexes.Grace); s.state.Tx().Totals() != nil {
-			t.Fatalf("%v are left of removed indexes and stamps", s.state.Tx().Totals())
+		if s.advance(indexes.Grace); s.State.Tx().Totals() != nil {
+			t.Fatalf("%v are left of removed indexes and stamps", s.State.Tx().Totals())
 		}
 	})
 }
@@ -198,7 +200,7 @@ func TestAnIndexThatNoProgramHasStaysForAnHour(t *testing.T) {
 	}
 	s.deploy(0)
 	s.advance(time.Hour)
-	if _, reason := s.query(1); reason != protocol.ReasonIndexUnknown || indexes.HasCatalog(s.state.Tx()) {
+	if _, reason := s.query(1); reason != protocol.ReasonIndexUnknown || indexes.HasCatalog(s.State.Tx()) {
 		t.Errorf("after an hour the index answers %q", reason)
 	}
 }
@@ -224,11 +226,9 @@ func TestChangesThatMustNotFailAreMarked(t *testing.T) {
 	s := newShelf(t)
 	s.deploy(0, 1)
 	s.tendIndexes()
-	s.commit(s.localKind, func(b *Batch) {
+	s.Commit(func(b *turn.Batch) {
 		state, _ := proto.Marshal(wrapperspb.String("!"))
-		e := changes{after: state}
-		fixture.Must(t, b.writer.derive("A", &e, true))
-		b.writer.addTurn("A", e)
+		fixture.Must(t, b.CommitState("A", state))
 	})
 	s.advance(0)
 	if _, reason := s.query(1); reason != protocol.ReasonIndexFailing {
@@ -240,19 +240,19 @@ func TestAFillWaitsAtTheBudget(t *testing.T) {
 	s := newShelf(t)
 	s.put("A", "x")
 	s.deploy(time.Hour, 1)
-	var rest Rest
-	s.commit(s.localKind, func(b *Batch) {
-		b.allowance.budget = noRoomAtAll{}
-		_, rest = tendIndexes{}.Step(b, &Request{})
+	var rest turn.Rest
+	s.Commit(func(b *turn.Batch) {
+		b.SetBudget(noRoomAtAll{})
+		_, rest = turn.TendIndexes{}.Step(b, &turn.Request{})
 	})
-	if _, reason := s.query(1); rest.Pause == 0 || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.state.Tx())+expiry.Stamps.Len(s.state.Tx()) > 0 {
+	if _, reason := s.query(1); rest.Pause == 0 || reason != protocol.ReasonIndexFilling || indexes.Table.Len(s.State.Tx())+expiry.Stamps.Len(s.State.Tx()) > 0 {
 		t.Errorf("the index answers %q after %+v", reason, rest)
 	}
 	s.advance(0)
-	s.nowMs += time.Hour.Milliseconds()
-	s.commit(s.localKind, func(b *Batch) {
-		b.allowance.budget = noRoomAtAll{}
-		expireKeys{}.Step(b, &Request{})
+	harness.Stall(s.Local, time.Hour)
+	s.Commit(func(b *turn.Batch) {
+		b.SetBudget(noRoomAtAll{})
+		turn.ExpireKeys{}.Step(b, &turn.Request{})
 	})
 	if got, reason := s.query(1); reason != "" || len(got) > 0 || s.keys() != "" {
 		t.Errorf("at the budget %q and %v have not expired: %s", s.keys(), got, reason)
@@ -296,14 +296,14 @@ func TestATurnNeverSeesAKeyWhoseTimeHasCome(t *testing.T) {
 		s.put(key, "x")
 		s.put(key, reminder)
 	}
-	s.nowMs += (2 * time.Hour).Milliseconds() // an outage
+	harness.Stall(s.Local, 2*time.Hour) // an outage
 	if seen := s.put("A", "read"); seen != "" {
 		t.Errorf("the handler has seen %q", seen)
 	}
-	for r := range reminders.OfKey(s.state.Tx(), "C", nil) {
-		s.commit(s.localKind, func(b *Batch) { b.due.remind(&Request{Key: "C", Reminder: r}) })
+	for r := range reminders.OfKey(s.State.Tx(), "C", nil) {
+		s.Commit(func(b *turn.Batch) { b.Run(&turn.Request{Key: "C", Reminder: r}) })
 	}
-	s.commit(s.localKind, func(b *Batch) { expireKeys{}.Step(b, &Request{}) })
+	s.Commit(func(b *turn.Batch) { turn.ExpireKeys{}.Step(b, &turn.Request{}) })
 	if s.advance(0); s.keys() != "B" || s.put("B", "read") != "reminded" {
 		t.Errorf("the keys are %q, want only the one whose reminder was due before its time", s.keys())
 	}
@@ -314,18 +314,18 @@ func TestKeysThatArePutOffHoldUpNoOthers(t *testing.T) {
 	s.deploy(time.Hour)
 	s.tendIndexes()
 	setPauses := func(paused bool) {
-		for i := range recordsPerStep + 1 {
+		for i := range turn.RecordsPerStep + 1 {
 			_, err := s.Serve(testGroup.Kind, &protocol.SetPause{Key: fmt.Sprint(i), Paused: paused})
 			fixture.Must(t, err)
 		}
 	}
-	for i := range recordsPerStep + 1 {
+	for i := range turn.RecordsPerStep + 1 {
 		s.put(fmt.Sprint(i), "x")
 	}
 	s.put("A", "x")
 	setPauses(true)
 	s.advance(time.Hour + 2*time.Second)
-	if left := keystates.Table.Len(s.state.Tx()); left != recordsPerStep+1 {
+	if left := keystates.Table.Len(s.State.Tx()); left != turn.RecordsPerStep+1 {
 		t.Errorf("%d keys are left, want the paused ones", left)
 	}
 	setPauses(false)

@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"errors"
@@ -15,21 +15,22 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
 // appending returns a turn that adds lines of about a size behind the others.
-func appending(count, size int) func(*Turn) {
-	return func(t *Turn) { fixture.Appending(count, size)(ItemsOf(t)) }
+func appending(count, size int) func(*turn.Turn) {
+	return func(t *turn.Turn) { fixture.Appending(count, size)(turn.ItemsOf(t)) }
 }
 
-func clearing(t *Turn) { ItemsOf(t).Clear(fixture.Lines.Name) }
+func clearing(t *turn.Turn) { turn.ItemsOf(t).Clear(fixture.Lines.Name) }
 
 // scripted returns a handler that runs what do points to, and keeps the state.
-func scripted(do *func(*Turn)) Handler {
-	return func(t *Turn, state []byte, _ proto.Message) ([]byte, proto.Message, error) {
+func scripted(do *func(*turn.Turn)) turn.Handler {
+	return func(t *turn.Turn, state []byte, _ proto.Message) ([]byte, proto.Message, error) {
 		(*do)(t)
 		return state, nil, nil
 	}
@@ -37,8 +38,8 @@ func scripted(do *func(*Turn)) Handler {
 
 // itemBatch evaluates turns that are functions.
 type itemBatch struct {
-	*Batch
-	do func(*Turn)
+	*turn.Batch
+	do func(*turn.Turn)
 }
 
 func newItemBatch(s replica.State) *itemBatch {
@@ -48,14 +49,14 @@ func newItemBatch(s replica.State) *itemBatch {
 	return b
 }
 
-func (b *itemBatch) turn(key string, do func(*Turn)) *partition.Failed {
+func (b *itemBatch) turn(key string, do func(*turn.Turn)) *partition.Failed {
 	b.do = do
-	failed := b.path.call(&Request{Key: key, Message: consensus.Pack(one), ID: []byte("id")}, Verdict{}).failed
+	failed := b.Call(&turn.Request{Key: key, Message: consensus.Pack(one), ID: []byte("id")})
 	return failed
 }
 
 // commit runs one turn, and applies its entry.
-func commit(t testing.TB, d *fixture.Machine, key string, do func(*Turn)) {
+func commit(t testing.TB, d *fixture.Machine, key string, do func(*turn.Turn)) {
 	t.Helper()
 	b := newItemBatch(*d.State())
 	if failed := b.turn(key, do); failed != nil {
@@ -68,12 +69,12 @@ func TestTurnsOfABatchSeeTheItemsOfThoseThatSucceeded(t *testing.T) {
 	b, seen := newItemBatch(replica.State{}), -1
 	b.turn("a", appending(2, 1))
 	b.turn("b", appending(5, 1))
-	failed := b.turn("a", func(t *Turn) {
+	failed := b.turn("a", func(t *turn.Turn) {
 		clearing(t)
 		panic("oh")
 	})
 	b.turn("a", appending(1, 1))
-	b.turn("a", func(t *Turn) { seen = ItemsOf(t).Len(fixture.Lines.Name) })
+	b.turn("a", func(t *turn.Turn) { seen = turn.ItemsOf(t).Len(fixture.Lines.Name) })
 	s, err := replica.State{}.Apply(0, b.Entry)
 	if fixture.Must(t, err); seen != 3 || failed.GetCode() != partition.CodePanicked || items.CollectionOf(s.Tx(), "a", fixture.Lines.Name).GetCount() != 3 {
 		t.Errorf("the last turn sees %d items after %v, and the state has %v", seen, failed, items.Of(s.Tx(), "a"))
@@ -84,11 +85,11 @@ func TestTurnsThatChangeNoItemAreReads(t *testing.T) {
 	d := fixture.InMemory(t)
 	commit(t, d, "a", appending(1, 0))
 	b := newItemBatch(*d.State())
-	b.turn("b", (*Turn).Delete)
-	b.turn("a", func(t *Turn) {
-		ItemsOf(t).Put(fixture.Lines, items.NameOf(0), nil)
-		ItemsOf(t).Delete(fixture.Lines, items.NameOf(1))
-		ItemsOf(t).Clear("others")
+	b.turn("b", (*turn.Turn).Delete)
+	b.turn("a", func(t *turn.Turn) {
+		turn.ItemsOf(t).Put(fixture.Lines, items.NameOf(0), nil)
+		turn.ItemsOf(t).Delete(fixture.Lines, items.NameOf(1))
+		turn.ItemsOf(t).Clear("others")
 	})
 	if b.Changes() {
 		t.Errorf("the entry is %v", b.Entry)
@@ -114,16 +115,16 @@ func TestOnlyMoreItemsAreRefusedAtTheBudget(t *testing.T) {
 	if commit(t, d, "large", appending(100, 10_000)); d.StateBytes() < 1_000_000 || d.StateBytes() > 1_200_000 {
 		t.Errorf("a million bytes of items count as %d", d.StateBytes())
 	}
-	remove := func(numbers ...uint64) func(*Turn) {
-		return func(t *Turn) {
+	remove := func(numbers ...uint64) func(*turn.Turn) {
+		return func(t *turn.Turn) {
 			for _, n := range numbers {
-				ItemsOf(t).Delete(fixture.Lines, items.NameOf(n))
+				turn.ItemsOf(t).Delete(fixture.Lines, items.NameOf(n))
 			}
 		}
 	}
-	for i, do := range []func(*Turn){appending(1, 1), remove(0), remove(0, 1), clearing, (*Turn).Delete} {
+	for i, do := range []func(*turn.Turn){appending(1, 1), remove(0), remove(0, 1), clearing, (*turn.Turn).Delete} {
 		b := newItemBatch(*d.State())
-		b.allowance.budget = room(0)
+		b.SetBudget(room(0))
 		if failed := b.turn(key, do); overBudget(&protocol.Reply{Failed: failed}) != (i == 0) || b.Changes() == (i == 0) {
 			t.Errorf("turn %d: got %v and the entry %v", i, failed, b.Entry)
 		}
@@ -139,8 +140,8 @@ func TestAFullDiskOnlyLetsItemsBeDeleted(t *testing.T) {
 	d := fixture.InMemory(t)
 	commit(t, d, "a", appending(2, 1))
 	b := newItemBatch(*d.State())
-	b.allowance.budget = fullDisk{}
-	replaced := b.turn("a", func(t *Turn) { ItemsOf(t).Put(fixture.Lines, items.NameOf(0), []byte("abc")) })
+	b.SetBudget(fullDisk{})
+	replaced := b.turn("a", func(t *turn.Turn) { turn.ItemsOf(t).Put(fixture.Lines, items.NameOf(0), []byte("abc")) })
 	if cleared := b.turn("a", clearing); !overBudget(&protocol.Reply{Failed: replaced}) || cleared != nil {
 		t.Errorf("a value of the same size gets %v, and a clear %v", replaced, cleared)
 	}
@@ -149,12 +150,12 @@ func TestAFullDiskOnlyLetsItemsBeDeleted(t *testing.T) {
 func TestClearedItemsLeaveInBoundedStepsUnderAnyLoad(t *testing.T) {
 	d := fixture.InMemory(t)
 	commit(t, d, "a", appending(5000, 1))
-	commit(t, d, "a", (*Turn).Delete)
+	commit(t, d, "a", (*turn.Turn).Delete)
 	if left := items.Table.Len(d.State().Tx()); left != 5000-512 {
 		t.Errorf("%d items are left after one entry", left)
 	}
 	for range 10 {
-		commit(t, d, "a", func(t *Turn) {
+		commit(t, d, "a", func(t *turn.Turn) {
 			clearing(t)
 			appending(1000, 1)(t)
 		})
@@ -170,14 +171,14 @@ func TestHandlerThatRecoversFromAFaultCommitsNothing(t *testing.T) {
 	commit(t, d, "a", appending(3, 1))
 	d.Write(d.Prepare())
 	d.State().Tx().Base().Retire()
-	for i, then := range []func(*Turn){func(*Turn) {}, func(*Turn) { panic("another") }, appending(1, 1)} {
+	for i, then := range []func(*turn.Turn){func(*turn.Turn) {}, func(*turn.Turn) { panic("another") }, appending(1, 1)} {
 		b := newItemBatch(*d.State())
 		err := stored.Catch(func() {
-			b.turn("a", func(t *Turn) {
+			b.turn("a", func(t *turn.Turn) {
 				defer then(t)
 				defer func() { _ = recover() }()
 				t.After(time.Second, one)
-				ItemsOf(t).Len(fixture.Lines.Name)
+				turn.ItemsOf(t).Len(fixture.Lines.Name)
 			})
 		})
 		if !errors.Is(err, stored.ErrRetired) || b.Changes() {
@@ -189,11 +190,11 @@ func TestHandlerThatRecoversFromAFaultCommitsNothing(t *testing.T) {
 func TestExportAndImportCarryAllItems(t *testing.T) {
 	d := fixture.InMemory(t)
 	tags := items.Spec{Name: "tags", Type: "unknown.Tag"}
-	commit(t, d, "a", func(t *Turn) {
+	commit(t, d, "a", func(t *turn.Turn) {
 		appending(3000, 200)(t)
 		appending(1, items.MaxValue-4)(t)
-		ItemsOf(t).Put(tags, "\x00", nil)
-		ItemsOf(t).Put(tags, "\x00\x00", []byte{0xff})
+		turn.ItemsOf(t).Put(tags, "\x00", nil)
+		turn.ItemsOf(t).Put(tags, "\x00\x00", []byte{0xff})
 		for range 3 {
 			t.After(time.Hour, wrapperspb.Bytes(make([]byte, 300<<10)))
 		}
@@ -201,21 +202,21 @@ func TestExportAndImportCarryAllItems(t *testing.T) {
 	commit(t, d, "b", appending(1, 0))
 	export := func(s replica.State) (all []*protocol.KeyRecord) {
 		for from := (&protocol.Bookmark{}); from != nil; {
-			answer, _ := newItemBatch(s).view().Answer(&protocol.ExportKeys{From: from})
+			answer, _ := newItemBatch(s).View().Answer(&protocol.ExportKeys{From: from})
 			page := answer.(*protocol.ExportPage)
 			all, from = append(all, page.GetRecords()...), page.GetNext()
 		}
 		return all
 	}
 	copied := fixture.InMemory(t)
-	commit(t, copied, "a", func(t *Turn) {
-		ItemsOf(t).Put(items.Spec{Name: "tags", Type: "other.Tag", Numbered: true}, items.NameOf(1), nil)
+	commit(t, copied, "a", func(t *turn.Turn) {
+		turn.ItemsOf(t).Put(items.Spec{Name: "tags", Type: "other.Tag", Numbered: true}, items.NameOf(1), nil)
 	})
 	exported := export(*d.State())
 	for _, check := range []bool{true, false} {
 		for _, record := range exported {
 			b := newItemBatch(*copied.State())
-			out := b.importer.importKeys(&protocol.ImportKeys{Records: []*protocol.KeyRecord{record}, Existing: protocol.ImportKeys_EXISTING_OVERWRITE, Check: check})
+			out := b.ImportKeys(&protocol.ImportKeys{Records: []*protocol.KeyRecord{record}, Existing: protocol.ImportKeys_EXISTING_OVERWRITE, Check: check})
 			if out.GetDone() != 1 || b.Changes() == check || record.SizeVT() > protocol.MaxRuntimeMessage {
 				t.Fatalf("a record of %d bytes: %v", record.SizeVT(), out)
 			}

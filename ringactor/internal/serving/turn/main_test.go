@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"testing"

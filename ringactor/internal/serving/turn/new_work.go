@@ -5,16 +5,15 @@ import (
 	"regexp"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
-
-	"google.golang.org/protobuf/proto"
-
-	"google.golang.org/protobuf/types/known/anypb"
 )
 
 var kindName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)

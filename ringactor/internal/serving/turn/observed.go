@@ -1,9 +1,7 @@
 package turn
 
 import (
-	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -154,32 +152,4 @@ func (p *preparedObservations) take(key string, state []byte) []Observation {
 	id := preparedTurn{key, xxhash.Sum64(state)}
 	defer delete(*p, id)
 	return (*p)[id]
-}
-
-// printLogged gives the test of a Local the lines that runs and handlers have logged in a batch.
-func (l *Local) printLogged(b *Batch) {
-	for _, o := range b.Observed {
-		if odd, ok := o.(OddCron); ok {
-			l.print(fmt.Sprintf("%s: WARN the cron expression %q: %s", b.p.Group.Kind, odd.Expression, odd.Warning))
-		}
-		if reused, ok := o.(ReusedID); ok {
-			l.print(fmt.Sprintf("%s %q: WARN the request id of a %s was reused with another input", b.p.Group.Kind, reused.Key, reused.Message))
-		}
-		if logged, ok := o.(Logged); ok {
-			l.printLines(b.p.Group.Kind, logged.Run, logged.Lines)
-		}
-		if logged, ok := o.(TurnLogged); ok {
-			l.printLines(b.p.Group.Kind, logged.Key, logged.Lines)
-		}
-	}
-}
-
-func (l *Local) printLines(kind, key string, lines []slog.Record) {
-	for _, line := range lines {
-		words := []string{line.Level.String(), line.Message}
-		for a := range line.Attrs {
-			words = append(words, a.String())
-		}
-		l.print(fmt.Sprintf("%s %q: %s", kind, key, strings.Join(words, " ")))
-	}
 }

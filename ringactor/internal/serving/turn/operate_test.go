@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"errors"
@@ -16,6 +16,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/entry"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/history"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/pauses"
@@ -24,10 +25,10 @@ import (
 )
 
 func TestPausedKeysAreLimitedAndListed(t *testing.T) {
-	s := newSums(t, Partition{})
-	s.commit(s.localKind, func(b *Batch) {
+	s := newSums(t, turn.Partition{})
+	s.Commit(func(b *turn.Batch) {
 		for i := range pauses.Max {
-			_, err := b.Operator.setPause(&protocol.SetPause{Key: fmt.Sprintf("%05d", i), Paused: true})
+			_, err := b.SetPause(&protocol.SetPause{Key: fmt.Sprintf("%05d", i), Paused: true})
 			fixture.Must(t, err)
 		}
 	})
@@ -46,30 +47,30 @@ func TestPausedKeysAreLimitedAndListed(t *testing.T) {
 }
 
 func TestOlderNodesGetNoPauseAndNoHistory(t *testing.T) {
-	s := newSums(t, Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
-	b := NewBatch(&s.Partition, Start{Clock: &entry.Clock{}, Level: featurelevel.Clock})
-	if _, err := b.Operator.setPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
+	s := newSums(t, turn.Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
+	b := turn.NewBatch(&s.Partition, turn.Start{Clock: &entry.Clock{}, Level: featurelevel.Clock})
+	if _, err := b.SetPause(&protocol.SetPause{Paused: true}); !errors.Is(err, partition.ErrUnavailable) {
 		t.Errorf("a pause: %v", err)
 	}
-	if failed := b.path.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || len(b.Entry.Keys) != 1 || len(b.Entry.Records) > 0 {
+	if failed := b.Call(&turn.Request{Key: "k", Message: consensus.Pack(one)}); failed != nil || len(b.Entry.Keys) != 1 || len(b.Entry.Records) > 0 {
 		t.Errorf("%v with the entry %v", failed, b.Entry)
 	}
 }
 
 func TestAMessageOfAPausedKeyIsNotGivenUpForLackOfRoom(t *testing.T) {
-	s := newSums(t, Partition{})
+	s := newSums(t, turn.Partition{})
 	it := &messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "from", Message: consensus.Pack(one), NeedsRoom: true}
-	s.commit(s.localKind, func(b *Batch) { b.Inbox.enqueue(it) })
+	s.Commit(func(b *turn.Batch) { b.Enqueue(it) })
 	serve[*protocol.PauseSet](s, &protocol.SetPause{Key: "k", Paused: true})
-	s.commit(s.localKind, func(b *Batch) { b.Inbox.GiveUpWaiting(&Request{Key: "k"}, it.GetNumber()) })
+	s.Commit(func(b *turn.Batch) { b.Inbox.GiveUpWaiting(&turn.Request{Key: "k"}, it.GetNumber()) })
 	serve[*protocol.PauseSet](s, &protocol.SetPause{Key: "k"})
-	s.commit(s.localKind, func(b *Batch) { release{}.Step(b, &Request{}) })
+	s.Commit(func(b *turn.Batch) { turn.Release{}.Step(b, &turn.Request{}) })
 	fixture.Must(t, s.Advance(t.Context(), 0))
 	s.expect(1)
 }
 
 func TestTheStepsOfAPurgeFitIntoEntries(t *testing.T) {
-	s := newSums(t, Partition{})
+	s := newSums(t, turn.Partition{})
 	if _, err := s.Serve(testGroup.Kind, &protocol.Purge{Key: "k"}); !errors.Is(err, partition.ErrRefused) {
 		t.Errorf("without a pause: %v", err)
 	}
@@ -77,15 +78,15 @@ func TestTheStepsOfAPurgeFitIntoEntries(t *testing.T) {
 	const calls = 8
 	large := consensus.Pack(wrapperspb.String(strings.Repeat("x", protocol.MaxMessage-16)))
 	for range calls {
-		s.commit(s.localKind, func(b *Batch) {
-			b.Inbox.enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "from", Message: large, Call: true, CallNumber: 1})
+		s.Commit(func(b *turn.Batch) {
+			b.Enqueue(&messages.Pending{Place: messages.Inbox, Key: "k", OtherKind: "other", OtherKey: "from", Message: large, Call: true, CallNumber: 1})
 		})
 	}
 	var removed uint32
 	for request := (&protocol.Purge{Key: "k"}); request != nil; {
-		s.commit(s.localKind, func(b *Batch) {
-			stepped, err := b.Operator.purge(&Request{}, request)
-			if size := proto.Size(b.Entry); err != nil || size > maxTurnBytes {
+		s.Commit(func(b *turn.Batch) {
+			stepped, err := b.Purge(&turn.Request{}, request)
+			if size := proto.Size(b.Entry); err != nil || size > turn.MaxTurnBytes {
 				t.Fatalf("an entry of %d bytes: %v", size, err)
 			}
 			removed += stepped.GetRemoved()[messages.IndexOfPlace("inbox")]
@@ -94,25 +95,25 @@ func TestTheStepsOfAPurgeFitIntoEntries(t *testing.T) {
 			}
 		})
 	}
-	if failures := messages.UsageOf(s.state.Tx(), messages.Outbox).Count; removed != calls || failures != calls {
+	if failures := messages.UsageOf(s.State.Tx(), messages.Outbox).Count; removed != calls || failures != calls {
 		t.Errorf("%d calls are removed, and %d callers are told", removed, failures)
 	}
 }
 
 func TestAPurgeRemovesTheCopyThatASplitHasLeftInAnOutbox(t *testing.T) {
-	s := newSums(t, Partition{})
-	s.commit(s.localKind, func(b *Batch) {
+	s := newSums(t, turn.Partition{})
+	s.Commit(func(b *turn.Batch) {
 		for _, key := range []string{"k", "spared"} {
-			b.outbox.post(&messages.Pending{Place: messages.Outbox, Key: key, OtherKind: "other", OtherKey: "to", Message: consensus.Pack(one)})
+			b.Post(&messages.Pending{Place: messages.Outbox, Key: key, OtherKind: "other", OtherKey: "to", Message: consensus.Pack(one)})
 		}
-		b.Split.setShare(&keymap.Share{Modulus: 2, Partition: 1 - keymap.PartitionOf("k", 2)})
+		b.SetShare(&keymap.Share{Modulus: 2, Partition: 1 - keymap.PartitionOf("k", 2)})
 	})
-	s.commit(s.localKind, func(b *Batch) {
-		if stepped, err := b.Operator.purge(&Request{}, &protocol.Purge{Key: "k"}); err != nil || stepped.GetRemoved()[0] != 0 {
+	s.Commit(func(b *turn.Batch) {
+		if stepped, err := b.Purge(&turn.Request{}, &protocol.Purge{Key: "k"}); err != nil || stepped.GetRemoved()[0] != 0 {
 			t.Errorf("%v, %v: the key's own partition counts it", stepped, err)
 		}
 	})
-	for it := range messages.Outgoing(s.state.Tx(), 0) {
+	for it := range messages.Outgoing(s.State.Tx(), 0) {
 		if it.GetKey() != "spared" {
 			t.Errorf("%v is left", it)
 		}
@@ -125,15 +126,15 @@ type fullBudget struct{ consensus.Budget }
 func (fullBudget) Admit(uint64) error { return errors.New("full") }
 
 func TestAHistoryNeverKeepsATurnOrADeletionFromWorking(t *testing.T) {
-	s := newSums(t, Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
+	s := newSums(t, turn.Partition{Settings: settings.Settings{History: settings.History{Turns: 3, Time: time.Hour}}})
 	s.take(&messages.Deliver{}, 1, 2)
-	s.commit(s.localKind, func(b *Batch) {
-		b.allowance.budget = fullBudget{}
-		if failed := b.path.call(&Request{Key: "k", Message: consensus.Pack(one)}, Verdict{}).failed; failed != nil || history.Table.Len(b.tx) != 2 {
-			t.Errorf("at the budget: %v with %d turns", failed, history.Table.Len(b.tx))
+	s.Commit(func(b *turn.Batch) {
+		b.SetBudget(fullBudget{})
+		if failed := b.Call(&turn.Request{Key: "k", Message: consensus.Pack(one)}); failed != nil || history.Table.Len(b.Tx()) != 2 {
+			t.Errorf("at the budget: %v with %d turns", failed, history.Table.Len(b.Tx()))
 		}
-		if err := b.writer.deleteKey(&Request{Key: "k"}).err(); err != nil || history.Table.Len(b.tx) != 0 {
-			t.Errorf("after the deletion: %v with %d turns", err, history.Table.Len(b.tx))
+		if err := b.DeleteKey("k"); err != nil || history.Table.Len(b.Tx()) != 0 {
+			t.Errorf("after the deletion: %v with %d turns", err, history.Table.Len(b.Tx()))
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"errors"
@@ -13,6 +13,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/reminders"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/records"
@@ -38,7 +40,7 @@ func TestReminderIsDeliveredOnce(t *testing.T) {
 	if want := p.now.Add(time.Second).UnixMilli(); next.GetId().GetDueMs() != want {
 		t.Errorf("due at %d, want %d", next.GetId().GetDueMs(), want)
 	}
-	r := &Request{Key: next.GetKey(), Message: next.GetMessage(), Reminder: next.GetId()}
+	r := &turn.Request{Key: next.GetKey(), Message: next.GetMessage(), Reminder: next.GetId()}
 	p.run(r, r)
 	p.run(r)
 	if p.sum("a") != 100 || reminders.Table.Len(p.state.Tx()) != 0 {
@@ -54,14 +56,14 @@ func TestFailedReminderIsDeliveredAgainLater(t *testing.T) {
 		next := reminders.Next(p.state.Tx(), false)
 		delays = append(delays, time.UnixMilli(next.GetId().GetDueMs()).Sub(p.now))
 		p.now = time.UnixMilli(next.GetId().GetDueMs())
-		p.run(&Request{Key: next.GetKey(), Message: next.GetMessage(), Reminder: next.GetId()})
+		p.run(&turn.Request{Key: next.GetKey(), Message: next.GetMessage(), Reminder: next.GetId()})
 	}
 	if reminders.Table.Len(p.state.Tx()) != 1 {
 		t.Errorf("%d reminders wait, want 1", reminders.Table.Len(p.state.Tx()))
 	}
 	want := []time.Duration{time.Second, time.Second, 2 * time.Second, 4 * time.Second}
-	if !slices.Equal(delays[:4], want) || delays[11] != reminderPause.Max {
-		t.Errorf("delivered after %v, want %v first and %v last", delays, want, reminderPause.Max)
+	if !slices.Equal(delays[:4], want) || delays[11] != turn.ReminderPause.Max {
+		t.Errorf("delivered after %v, want %v first and %v last", delays, want, turn.ReminderPause.Max)
 	}
 }
 
@@ -75,23 +77,23 @@ func TestReminderBefore1970CanBeCancelled(t *testing.T) {
 
 func TestMissedTimesOfARepeatingReminderComeOnce(t *testing.T) {
 	for name, c := range map[string]struct {
-		set  func(*Turn)
+		set  func(*turn.Turn)
 		want []int64 // seconds
 	}{
-		"every": {func(t *Turn) { t.Every("x", time.Minute, wrapperspb.Int64(1)) }, []int64{1000, 1021, 1081}},
-		"cron":  {func(t *Turn) { t.Cron("x", "* * * * *", wrapperspb.Int64(1)) }, []int64{1000, 1020, 1080}},
+		"every": {func(t *turn.Turn) { t.Every("x", time.Minute, wrapperspb.Int64(1)) }, []int64{1000, 1021, 1081}},
+		"cron":  {func(t *turn.Turn) { t.Cron("x", "* * * * *", wrapperspb.Int64(1)) }, []int64{1000, 1020, 1080}},
 	} {
 		var got []int64
-		s := newSums(t, Partition{Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+		s := newSums(t, turn.Partition{Handler: func(tn *turn.Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
 			if _, reminded := m.(*wrapperspb.Int64Value); reminded {
-				got = append(got, turn.Time().Unix())
+				got = append(got, tn.Time().Unix())
 			} else {
-				c.set(turn)
+				c.set(tn)
 			}
 			return nil, nil, nil
 		}})
 		s.Request(testGroup.Kind, "k", consensus.Pack(wrapperspb.Bool(true)), nil)
-		s.nowMs = 1_000_000
+		harness.Stall(s.Local, time.UnixMilli(1_000_000).Sub(s.Now()))
 		if err := s.Advance(t.Context(), 100*time.Second); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%s: at %v, want %v: %v", name, got, c.want, err)
 		}
@@ -99,31 +101,31 @@ func TestMissedTimesOfARepeatingReminderComeOnce(t *testing.T) {
 }
 
 func TestSettingAReminderAgainWhileItIsOverdue(t *testing.T) {
-	hourly := func(t *Turn) { t.Cron("x", "0 * * * *", wrapperspb.Int64(1)) }
-	every := func(t *Turn) { t.Every("x", time.Hour, wrapperspb.Int64(1)) }
+	hourly := func(t *turn.Turn) { t.Cron("x", "0 * * * *", wrapperspb.Int64(1)) }
+	every := func(t *turn.Turn) { t.Every("x", time.Hour, wrapperspb.Int64(1)) }
 	for name, c := range map[string]struct {
-		first, again func(*Turn)
+		first, again func(*turn.Turn)
 		want         string // the messages, and the minutes at which they come
 	}{
 		"unchanged":          {hourly, hourly, "1@61 1@120 "},
-		"twice":              {hourly, func(t *Turn) { hourly(t); hourly(t) }, "1@61 1@120 "},
-		"another message":    {hourly, func(t *Turn) { t.Cron("x", "0 * * * *", wrapperspb.Int64(2)) }, "2@61 2@120 "},
-		"another expression": {hourly, func(t *Turn) { t.Cron("x", "30 * * * *", wrapperspb.Int64(1)) }, "1@90 "},
-		"cancelled first":    {hourly, func(t *Turn) { t.Cancel("x"); hourly(t) }, "1@120 "},
-		"all cancelled":      {hourly, func(t *Turn) { t.CancelReminders(); hourly(t) }, "1@120 "},
-		"cancelled after":    {hourly, func(t *Turn) { hourly(t); t.Cancel("x") }, ""},
+		"twice":              {hourly, func(t *turn.Turn) { hourly(t); hourly(t) }, "1@61 1@120 "},
+		"another message":    {hourly, func(t *turn.Turn) { t.Cron("x", "0 * * * *", wrapperspb.Int64(2)) }, "2@61 2@120 "},
+		"another expression": {hourly, func(t *turn.Turn) { t.Cron("x", "30 * * * *", wrapperspb.Int64(1)) }, "1@90 "},
+		"cancelled first":    {hourly, func(t *turn.Turn) { t.Cancel("x"); hourly(t) }, "1@120 "},
+		"all cancelled":      {hourly, func(t *turn.Turn) { t.CancelReminders(); hourly(t) }, "1@120 "},
+		"cancelled after":    {hourly, func(t *turn.Turn) { hourly(t); t.Cancel("x") }, ""},
 		"an interval":        {every, every, "1@121 "},
 	} {
 		for _, why := range []string{"down", "paused", "failing"} {
 			got, set, fails := "", c.first, true
-			s := newSums(t, Partition{Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+			s := newSums(t, turn.Partition{Handler: func(tn *turn.Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
 				switch value, reminded := m.(*wrapperspb.Int64Value); {
 				case !reminded:
-					set(turn)
+					set(tn)
 				case fails:
 					return nil, nil, errors.New("not now")
 				default:
-					got += fmt.Sprintf("%d@%d ", value.GetValue(), turn.Time().Unix()/60)
+					got += fmt.Sprintf("%d@%d ", value.GetValue(), tn.Time().Unix()/60)
 				}
 				return nil, nil, nil
 			}})
@@ -131,7 +133,7 @@ func TestSettingAReminderAgainWhileItIsOverdue(t *testing.T) {
 			request("k", wrapperspb.Bool(true))
 			request("", &protocol.SetPause{Key: "k", Paused: why == "paused"})
 			if why == "down" {
-				Stall(s.Local, 61*time.Minute)
+				harness.Stall(s.Local, 61*time.Minute)
 			} else {
 				fixture.Must(t, s.Advance(t.Context(), 61*time.Minute))
 			}
@@ -148,15 +150,15 @@ func TestSettingAReminderAgainWhileItIsOverdue(t *testing.T) {
 
 // The leader's timer knows a reminder by its id, and a busy key may set it again before each delivery.
 func TestAnUnchangedOverdueCronKeepsItsID(t *testing.T) {
-	s := newSums(t, Partition{Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
-		turn.Cron("x", "@hourly", m)
+	s := newSums(t, turn.Partition{Handler: func(tn *turn.Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+		tn.Cron("x", "@hourly", m)
 		return nil, nil, nil
 	}})
 	var ids [2]*reminders.ReminderID
 	for i := range ids {
 		s.Request(testGroup.Kind, "k", consensus.Pack(wrapperspb.Bool(true)), nil)
-		ids[i] = reminders.Named(s.state.Tx(), "k", "x").GetId()
-		Stall(s.Local, time.Hour)
+		ids[i] = reminders.Named(s.State.Tx(), "k", "x").GetId()
+		harness.Stall(s.Local, time.Hour)
 	}
 	if !proto.Equal(ids[0], ids[1]) {
 		t.Errorf("the ids are %v", ids)
@@ -165,12 +167,12 @@ func TestAnUnchangedOverdueCronKeepsItsID(t *testing.T) {
 
 func TestAFailingCronReminderIsDueAtItsLastTime(t *testing.T) {
 	var minutes []int64
-	s := newSums(t, Partition{Handler: func(turn *Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
-		if due, isSet := DueTimeOf(turn, "x"); isSet {
+	s := newSums(t, turn.Partition{Handler: func(tn *turn.Turn, _ []byte, m proto.Message) ([]byte, proto.Message, error) {
+		if due, isSet := turn.DueTimeOf(tn, "x"); isSet {
 			minutes = append(minutes, due.Unix()/60)
 			return nil, nil, errors.New("not now")
 		}
-		turn.Cron("x", "@hourly", m)
+		tn.Cron("x", "@hourly", m)
 		return nil, nil, nil
 	}})
 	s.Request(testGroup.Kind, "k", consensus.Pack(wrapperspb.Bool(true)), nil)
@@ -181,17 +183,17 @@ func TestAFailingCronReminderIsDueAtItsLastTime(t *testing.T) {
 }
 
 func TestNameIsReplacedWithinABatch(t *testing.T) {
-	s := newSums(t, Partition{Handler: func(turn *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+	s := newSums(t, turn.Partition{Handler: func(tn *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 		if set, ok := m.(*wrapperspb.Int32Value); ok {
-			turn.Remind("x", time.Second, wrapperspb.Int64(int64(set.GetValue())))
+			tn.Remind("x", time.Second, wrapperspb.Int64(int64(set.GetValue())))
 			return state, nil, nil
 		}
-		return add(turn, state, m)
+		return add(tn, state, m)
 	}})
 	for _, values := range [][]int32{{1}, {2, 4, 8}} {
-		s.commit(s.localKind, func(b *Batch) {
+		s.Commit(func(b *turn.Batch) {
 			for _, v := range values {
-				b.path.call(&Request{Key: "k", Message: consensus.Pack(wrapperspb.Int32(v))}, Verdict{})
+				b.Call(&turn.Request{Key: "k", Message: consensus.Pack(wrapperspb.Int32(v))})
 			}
 		})
 	}
@@ -213,8 +215,8 @@ func TestLastReminderOfAPartition(t *testing.T) {
 		command string
 		want    partition.Code
 	}{{"remind", 0}, {"remind", partition.CodeBusy}, {"cancel", 0}, {"remind", 0}} {
-		fixture.WantCode(t, b.evaluate(p.request(1, "a", wrapperspb.String(c.command))), c.want)
+		fixture.WantCode(t, b.Run(p.request(1, "a", wrapperspb.String(c.command))), c.want)
 	}
-	b.p.Settings.Workflow.Resume = "go.flow.Resume"
-	fixture.WantCode(t, b.evaluate(p.request(1, "a", wrapperspb.String("remind"))), 0)
+	b.Partition().Settings.Workflow.Resume = "go.flow.Resume"
+	fixture.WantCode(t, b.Run(p.request(1, "a", wrapperspb.String("remind"))), 0)
 }

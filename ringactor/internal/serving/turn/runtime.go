@@ -41,7 +41,7 @@ func (b *Batch) serve(r *Request) (*protocol.Reply, proto.Message) {
 		case !isDeliverable(m):
 			reply.Failed = protocol.Failedf(partition.CodeInvalid, "the delivery from kind %.100q is malformed", m.GetKind())
 		default:
-			answer = b.Inbox.deliver(r, m)
+			answer = b.Inbox.Deliver(r, m)
 		}
 	case *protocol.Handover:
 		b.Work.takeHandover(m)

@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"errors"
@@ -13,6 +13,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/fixture"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/replication/replica"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/items"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -21,20 +22,20 @@ import (
 // newPlainBatch returns a batch of turns that are functions, in a cluster with a feature level.
 func newPlainBatch(s replica.State, level uint32) *itemBatch {
 	b := newItemBatch(s)
-	b.level = level
+	b.SetLevel(level)
 	return b
 }
 
 // noting returns a turn that stores a note for its key.
-func noting(in *store.Table[*fixture.Note], text string) func(*Turn) {
-	return func(t *Turn) { in.Put(TxOf(t), &fixture.Note{Key: t.Key(), State: []byte(text)}) }
+func noting(in *store.Table[*fixture.Note], text string) func(*turn.Turn) {
+	return func(t *turn.Turn) { in.Put(turn.TxOf(t), &fixture.Note{Key: t.Key(), State: []byte(text)}) }
 }
 
 // applied returns the state after the batch, as a replica has it.
 func (b *itemBatch) applied(t *testing.T) *replica.State {
 	t.Helper()
 	fixture.Must(t, replica.Check(b.Entry))
-	s, err := b.base.Apply(0, b.Entry)
+	s, err := b.Base().Apply(0, b.Entry)
 	fixture.Must(t, err)
 	return &s
 }
@@ -43,11 +44,11 @@ func TestTurnsOfABatchSeeThePlainRecordsOfEachOther(t *testing.T) {
 	b, seen := newPlainBatch(replica.State{}, featurelevel.PlainTables), ""
 	b.turn("a", noting(fixture.Notes, "x"))
 	b.turn("b", noting(fixture.Notes, "y"))
-	b.turn("a", func(t *Turn) {
-		fixture.Notes.Delete(TxOf(t), "a")
+	b.turn("a", func(t *turn.Turn) {
+		fixture.Notes.Delete(turn.TxOf(t), "a")
 		appending(1, 1)(t) // items share the transaction
 	})
-	b.turn("c", func(t *Turn) { seen = fixture.NotesIn(TxOf(t), fixture.Notes) })
+	b.turn("c", func(t *turn.Turn) { seen = fixture.NotesIn(turn.TxOf(t), fixture.Notes) })
 	if s := b.applied(t); seen != "b=y" || fixture.Indexed(s.Tx()) != "y:b" || items.Table.Len(s.Tx()) != 1 {
 		t.Errorf("the last turn sees %q, and the entry is %v", seen, b.Entry)
 	}
@@ -55,26 +56,26 @@ func TestTurnsOfABatchSeeThePlainRecordsOfEachOther(t *testing.T) {
 
 func TestAFailedTurnLeavesNoPlainRecord(t *testing.T) {
 	for name, c := range map[string]struct {
-		then  func(*Turn)
+		then  func(*turn.Turn)
 		state []byte
 		err   error
 		want  partition.Code
 	}{
-		"an error":           {then: func(*Turn) {}, err: errors.New("no"), want: partition.CodeRefused},
-		"a panic":            {then: func(*Turn) { panic("oh") }, want: partition.CodePanicked},
-		"a large state":      {then: func(*Turn) {}, state: make([]byte, protocol.MaxState+1), want: partition.CodeTooLarge},
-		"an invalid message": {then: func(t *Turn) { t.Send("", "", one) }, want: partition.CodeInvalid},
+		"an error":           {then: func(*turn.Turn) {}, err: errors.New("no"), want: partition.CodeRefused},
+		"a panic":            {then: func(*turn.Turn) { panic("oh") }, want: partition.CodePanicked},
+		"a large state":      {then: func(*turn.Turn) {}, state: make([]byte, protocol.MaxState+1), want: partition.CodeTooLarge},
+		"an invalid message": {then: func(t *turn.Turn) { t.Send("", "", one) }, want: partition.CodeInvalid},
 	} {
 		b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
 		b.turn("a", noting(fixture.Notes, "x"))
-		b.p.Handler = func(t *Turn, _ []byte, _ proto.Message) ([]byte, proto.Message, error) {
-			fixture.Notes.Delete(TxOf(t), "a")
+		b.Partition().Handler = func(t *turn.Turn, _ []byte, _ proto.Message) ([]byte, proto.Message, error) {
+			fixture.Notes.Delete(turn.TxOf(t), "a")
 			noting(fixture.Notes, "y")(t)
 			c.then(t)
 			return c.state, nil, c.err
 		}
 		failed := b.turn("b", nil)
-		for _, tx := range []*store.Tx{b.tx, b.applied(t).Tx()} {
+		for _, tx := range []*store.Tx{b.Tx(), b.applied(t).Tx()} {
 			if failed.GetCode() != c.want || fixture.NotesIn(tx, fixture.Notes) != "a=x" || fixture.Indexed(tx) != "x:a" {
 				t.Errorf("%s: got %v, and the notes are %q", name, failed, fixture.NotesIn(tx, fixture.Notes))
 			}
@@ -95,9 +96,9 @@ func TestAPlainTableNeedsItsFeatureLevel(t *testing.T) {
 				t.Errorf("table %d at level %d: got %v and the entry %v", in.Kind(), level, failed, b.Entry)
 			}
 		}
-		failed := b.turn("b", func(t *Turn) {
-			fixture.Staying.Get(TxOf(t), "a")
-			fixture.Staying.Delete(TxOf(t), "absent")
+		failed := b.turn("b", func(t *turn.Turn) {
+			fixture.Staying.Get(turn.TxOf(t), "a")
+			fixture.Staying.Delete(turn.TxOf(t), "absent")
 			appending(1, 1)(t)
 		})
 		if failed != nil || items.Table.Len(b.applied(t).Tx()) != 1 {
@@ -108,13 +109,13 @@ func TestAPlainTableNeedsItsFeatureLevel(t *testing.T) {
 
 func TestAPlainRecordThatIsTooLargeRefusesOnlyItsTurn(t *testing.T) {
 	long := strings.Repeat("x", store.MaxPosition+1)
-	for name, do := range map[string]func(*Turn){
+	for name, do := range map[string]func(*turn.Turn){
 		"the record":          noting(fixture.Copied, strings.Repeat("x", store.MaxRecord)),
-		"its key":             func(t *Turn) { fixture.Copied.Put(TxOf(t), &fixture.Note{Key: long}) },
+		"its key":             func(t *turn.Turn) { fixture.Copied.Put(turn.TxOf(t), &fixture.Note{Key: long}) },
 		"its key in an index": noting(fixture.Notes, long),
-		"all of the turn": func(t *Turn) {
+		"all of the turn": func(t *turn.Turn) {
 			for i := range 4 {
-				fixture.Copied.Put(TxOf(t), &fixture.Note{Key: fmt.Sprint(i), State: make([]byte, maxTurnBytes/4)})
+				fixture.Copied.Put(turn.TxOf(t), &fixture.Note{Key: fmt.Sprint(i), State: make([]byte, turn.MaxTurnBytes/4)})
 			}
 		},
 	} {
@@ -129,10 +130,10 @@ func TestAPlainRecordThatIsTooLargeRefusesOnlyItsTurn(t *testing.T) {
 func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 	var s replica.State
 	fixture.Notes.Put(s.Tx(), &fixture.Note{Key: "a", State: []byte("x")})
-	deleting := func(t *Turn) { fixture.Notes.Delete(TxOf(t), "a") }
+	deleting := func(t *turn.Turn) { fixture.Notes.Delete(turn.TxOf(t), "a") }
 	for name, c := range map[string]struct {
 		budget  consensus.Budget
-		do      func(*Turn)
+		do      func(*turn.Turn)
 		refused bool
 	}{
 		"a new record":               {room(0), noting(fixture.Copied, "x"), true},
@@ -143,8 +144,9 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 		"a deletion, and no room":    {fullDisk{}, deleting, false},
 	} {
 		b := newPlainBatch(s, featurelevel.PlainTables)
-		b.allowance.budget, b.do = c.budget, c.do
-		failed := b.path.call(&Request{Key: "a", Message: consensus.Pack(one)}, Verdict{}).failed
+		b.SetBudget(c.budget)
+		b.do = c.do
+		failed := b.Call(&turn.Request{Key: "a", Message: consensus.Pack(one)})
 		if overBudget(&protocol.Reply{Failed: failed}) != c.refused || b.Changes() == c.refused {
 			t.Errorf("%s: got %v and the entry %v", name, failed, b.Entry)
 		}
@@ -155,8 +157,8 @@ func TestOnlyMorePlainRecordsAreRefusedAtTheBudget(t *testing.T) {
 func TestRepeatedRequestChangesPlainRecordsOnce(t *testing.T) {
 	b := newPlainBatch(replica.State{}, featurelevel.PlainTables)
 	b.do = noting(fixture.Notes, "first")
-	request := func() *Request {
-		return &Request{Caller: &Caller{Node: 1, Incarnation: 1}, Number: 1, Key: "a", Message: consensus.Pack(one)}
+	request := func() *turn.Request {
+		return &turn.Request{Caller: &turn.Caller{Node: 1, Incarnation: 1}, Number: 1, Key: "a", Message: consensus.Pack(one)}
 	}
 	fixture.WantCode(t, b.Run(request()), 0)
 	b = newPlainBatch(*b.applied(t), featurelevel.PlainTables) // of another leader

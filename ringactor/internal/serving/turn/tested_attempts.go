@@ -2,6 +2,8 @@ package turn
 
 import (
 	"context"
+	"runtime"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -142,7 +144,7 @@ func (a testedAttempt) leaveStraggler(o Outcome) {
 	a.Test.Go(fault.Delay+timeout, func(ctx context.Context) { straggle(ctx, former, fault) })
 }
 
-// straggle may sleep in a harness, because isOnActivityGoroutine knows its name.
+// straggle may sleep in a harness, because IsOnActivityGoroutine knows its name.
 func straggle(ctx context.Context, a testedAttempt, fault boundary.Fault) {
 	err := a.Test.Sleep(ctx, fault.Delay)
 	lasts := err == nil && a.Test.Faults.Prolong(fault)
@@ -170,4 +172,19 @@ func (a testedAttempt) overlap(ctx context.Context) Outcome {
 		}
 	}
 	return o
+}
+
+// IsOnActivityGoroutine reports whether its caller runs within an attempt of an activity.
+func IsOnActivityGoroutine() bool {
+	var callers [1024]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if strings.HasSuffix(frame.Function, "/turn.RunActivity") || strings.HasSuffix(frame.Function, "/turn.callActivity") ||
+			strings.HasSuffix(frame.Function, "/turn.straggle") {
+			return true
+		}
+	}
+	return false
 }

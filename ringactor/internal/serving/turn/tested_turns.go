@@ -19,6 +19,9 @@ import (
 // TestOf returns nil outside of a harness and a simulation.
 func TestOf(t *Turn) *boundary.Test { return t.invoker.p.Test }
 
+// IsInHarness reports whether a turn runs in a harness, and not on a real or simulated node.
+func IsInHarness(t *Turn) bool { return t.invoker != nil && t.invoker.p.InHarness }
+
 // told is what a batch keeps for its test.
 type told struct {
 	deeds []string // of the present turn

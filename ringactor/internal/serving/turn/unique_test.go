@@ -1,4 +1,4 @@
-package turn
+package turn_test
 
 import (
 	"slices"
@@ -12,7 +12,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
 	"github.com/hupe1980/rivven-cluster/actors/partition"
 	"github.com/hupe1980/rivven-cluster/internal/featurelevel"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/harness"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/settings"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/indexes"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/keystates"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/unique"
@@ -20,12 +22,12 @@ import (
 
 // newUniqueShelf returns a shelf at featurelevel.Work whose texts are unique. Key a has "Ann".
 func newUniqueShelf(t *testing.T) shelf {
-	values := Partition{Group: partition.Group{Kind: unique.Kind}, Settings: settings.Settings{}.WithDefaults()}
-	values.Handler = func(_ *Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
+	values := turn.Partition{Group: partition.Group{Kind: unique.Kind}, Settings: settings.Settings{}.WithDefaults()}
+	values.Handler = func(_ *turn.Turn, state []byte, m proto.Message) ([]byte, proto.Message, error) {
 		return unique.Handle(state, m)
 	}
-	l := NewLocal(time.UnixMilli(1000), []Partition{newShelf(t).Partition, values})
-	s := shelf{l, l.kinds[testGroup.Kind], t}
+	l := harness.NewLocal(time.UnixMilli(1000), []turn.Partition{newShelf(t).Partition, values})
+	s := shelf{l, harness.KindOf(l, testGroup.Kind), t}
 	s.deployUnique(featurelevel.Work, 1, 1, strings.Clone)
 	s.advance(0)
 	s.offer("a", "Ann")
@@ -34,7 +36,8 @@ func newUniqueShelf(t *testing.T) shelf {
 
 func (s shelf) deployUnique(level, version, stateVersion uint32, value func(string) string) {
 	u := &unique.Unique{Name: "text", Version: version, Value: func(state []byte) (string, error) { return value(textOf(state)), nil }}
-	s.level, s.Settings.Indexes, s.Settings.Uniques = level, &indexes.Declared{Migrated: stateVersion - 1}, &unique.Uniques{All: []*unique.Unique{u}}
+	harness.SetLevel(s.Local, level)
+	s.Settings.Indexes, s.Settings.Uniques = &indexes.Declared{Migrated: stateVersion - 1}, &unique.Uniques{All: []*unique.Unique{u}}
 }
 
 // offer returns the text of the failure, if the turn fails before its transaction begins.
@@ -47,7 +50,7 @@ func (s shelf) offer(key, text string) string {
 func (s shelf) refill(want ...string) {
 	s.advance(time.Second)
 	var got []string
-	for key := range keystates.From(s.kinds[unique.Kind].state.Tx(), "") {
+	for key := range keystates.From(harness.KindOf(s.Local, unique.Kind).State.Tx(), "") {
 		a, _ := unique.ParseAddress(key)
 		got = append(got, a.Value)
 	}
@@ -58,16 +61,16 @@ func (s shelf) refill(want ...string) {
 
 func TestAnotherVersionOfAUniqueIndexWaitsForTheUpgrade(t *testing.T) {
 	s := newUniqueShelf(t)
-	before := unique.Declarations.Get(s.state.Tx(), "text")
+	before := unique.Declarations.Get(s.State.Tx(), "text")
 	s.deployUnique(featurelevel.Work, 2, 1, strings.ToLower)
 	if got := s.offer("b", "Ann"); !strings.Contains(got, "needs feature level 5") {
 		t.Errorf("a duplicate gets %q", got)
 	}
 	s.refill("Ann")
-	if d := unique.Declarations.Get(s.state.Tx(), "text"); !proto.Equal(d, before) || d.GetStateVersion() != 0 || d.GetValuesId() != 0 {
+	if d := unique.Declarations.Get(s.State.Tx(), "text"); !proto.Equal(d, before) || d.GetStateVersion() != 0 || d.GetValuesId() != 0 {
 		t.Errorf("older nodes get the declaration %v", d)
 	}
-	s.level = featurelevel.UniqueEditions
+	harness.SetLevel(s.Local, featurelevel.UniqueEditions)
 	s.refill("ann")
 }
 
@@ -90,7 +93,7 @@ func TestAKeyExpiresWhileItsUniqueIndexIsClosed(t *testing.T) {
 	s.Runner = waitsForOthers{alone}
 	s.tendIndexes()
 	s.advance(time.Hour)
-	if d := unique.Declarations.Get(s.state.Tx(), "text"); !d.IsClosed() || s.keys() != "" {
+	if d := unique.Declarations.Get(s.State.Tx(), "text"); !d.IsClosed() || s.keys() != "" {
 		t.Errorf("the keys %q are left under %v", s.keys(), d)
 	}
 	s.Runner = alone
@@ -98,6 +101,6 @@ func TestAKeyExpiresWhileItsUniqueIndexIsClosed(t *testing.T) {
 }
 
 // waitsForOthers leads a partition whose siblings never reach its stage.
-type waitsForOthers struct{ Runner }
+type waitsForOthers struct{ turn.Runner }
 
 func (waitsForOthers) AllHaveReached(*unique.Declaration) bool { return false }

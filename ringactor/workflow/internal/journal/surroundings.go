@@ -54,7 +54,7 @@ func (s Surroundings) Test() *boundary.Test {
 
 // Build identifies the executable. It is 0 in a simulation, where one executable plays all versions of an app.
 func (s Surroundings) Build() uint32 {
-	if s.Test() != nil && !turn.IsLocal(s.t) {
+	if s.Test() != nil && !turn.IsInHarness(s.t) {
 		return 0
 	}
 	return program.Build

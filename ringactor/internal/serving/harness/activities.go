@@ -1,13 +1,12 @@
-package turn
+package harness
 
 import (
 	"context"
 	"errors"
-	"runtime"
-	"strings"
 	"sync"
 
 	"github.com/hupe1980/rivven-cluster/actors/consensus"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/awaited"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
@@ -27,37 +26,23 @@ func WithLock(ctx context.Context, held sync.Locker) context.Context {
 // IsFromActivity reports whether a call comes from an activity that was run with the lock: it has the
 // activity's context, or is on the goroutine of an activity.
 func IsFromActivity(ctx context.Context, lock sync.Locker) bool {
-	return ctx.Value(lockKey{}) == lock || isOnActivityGoroutine()
+	return ctx.Value(lockKey{}) == lock || turn.IsOnActivityGoroutine()
 }
 
-func isOnActivityGoroutine() bool {
-	var callers [1024]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
-	for more := true; more; {
-		var frame runtime.Frame
-		frame, more = frames.Next()
-		if strings.HasSuffix(frame.Function, "/turn.RunActivity") || strings.HasSuffix(frame.Function, "/turn.callActivity") ||
-			strings.HasSuffix(frame.Function, "/turn.straggle") {
-			return true
-		}
-	}
-	return false
-}
-
-func (l *Local) runActivity(ctx context.Context, k *localKind, it *messages.Pending) {
+func (l *Local) runActivity(ctx context.Context, k *Kind, it *messages.Pending) {
 	l.countStart(k, it)
 	attempt := l.newAttempt(ctx, k, it)
-	var outcome Outcome
-	a := l.addAttempt(ctx, k, it, k.Settings.ActivityFor(it).Timeout, func(ctx context.Context) { outcome = RunActivity(ctx, attempt) })
+	var outcome turn.Outcome
+	a := l.addAttempt(ctx, k, it, k.Settings.ActivityFor(it).Timeout, func(ctx context.Context) { outcome = turn.RunActivity(ctx, attempt) })
 	a.progressTimeout = k.Settings.ActivityFor(it).ProgressTimeout
 	a.conclude = func() {
 		if errors.Is(context.Cause(a.ctx), errStalled) {
 			outcome = outcome.Stalled(a.progressTimeout)
 		}
-		l.commit(k, func(b *Batch) {
+		k.Commit(func(b *turn.Batch) {
 			b.Work.NoteLateReturn(it.GetKey(), attempt.LateReport(outcome))
 			if !outcome.Lost {
-				b.Work.Conclude(&Request{}, it, outcome)
+				b.Work.Conclude(&turn.Request{}, it, outcome)
 			}
 		})
 	}
@@ -74,17 +59,10 @@ func (l *Local) attemptOf(it *messages.Pending) *localAttempt {
 	return nil
 }
 
-func (r localRunner) Running(it *messages.Pending) Running {
-	if a := r.l.attemptOf(it); a != nil {
-		return Running{Left: a.kind.Settings.ActivityFor(it).Timeout}
-	}
-	return Running{}
-}
-
-func (l *Local) newAttempt(ctx context.Context, k *localKind, it *messages.Pending) *Attempt {
+func (l *Local) newAttempt(ctx context.Context, k *Kind, it *messages.Pending) *turn.Attempt {
 	held, isLocked := ctx.Value(lockKey{}).(sync.Locker)
-	waited := awaited.For(k.state.Tx(), it)
-	a := &Attempt{Kind: k.Group.Kind, Node: 1, Settings: &k.Settings, Activity: it, Progress: waited.GetProgress(), Test: &l.test, TimeLeft: waited.TimeLeft(l.nowMs)}
+	waited := awaited.For(k.State.Tx(), it)
+	a := &turn.Attempt{Kind: k.Group.Kind, Node: 1, Settings: &k.Settings, Activity: it, Progress: waited.GetProgress(), Test: &l.test, TimeLeft: waited.TimeLeft(l.nowMs)}
 	a.Send = func(ctx context.Context, report *protocol.Report) error {
 		if isLocked {
 			held.Lock()

@@ -1,4 +1,4 @@
-package turn
+package harness
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/internal/process/boundary"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/serving/turn"
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/state/messages"
 )
 
@@ -19,7 +20,7 @@ var errForeignSleep = errors.New("in a harness, only the goroutine of an activit
 
 // localAttempt is an attempt from its start until its function returns.
 type localAttempt struct {
-	kind     *localKind
+	kind     *Kind
 	activity *messages.Pending
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -74,7 +75,7 @@ func AllowSleep(l *Local) (stop func()) {
 }
 
 // addAttempt registers an attempt that is due at once.
-func (l *Local) addAttempt(ctx context.Context, k *localKind, it *messages.Pending, timeout time.Duration, work func(context.Context)) *localAttempt {
+func (l *Local) addAttempt(ctx context.Context, k *Kind, it *messages.Pending, timeout time.Duration, work func(context.Context)) *localAttempt {
 	a := &localAttempt{kind: k, activity: it, conclude: func() {}, wakeMs: l.nowMs, reportedMs: l.nowMs, deadlineMs: l.nowMs + timeout.Milliseconds()}
 	a.ctx, a.cancel = context.WithCancelCause(ctx)
 	l.attempts = append(l.attempts, a)
@@ -102,7 +103,7 @@ func (l *Local) goBeside(timeout time.Duration, work func(context.Context)) {
 }
 
 func (l *Local) sleep(ctx context.Context, d time.Duration) error {
-	if !isOnActivityGoroutine() {
+	if !turn.IsOnActivityGoroutine() {
 		return errForeignSleep
 	}
 	a := l.running

@@ -1,4 +1,4 @@
-package turn
+package harness
 
 import (
 	"time"
@@ -8,8 +8,8 @@ import (
 )
 
 // nextToStart returns the first activity of a lane that the sleeping attempts don't hold back, or nil.
-func (l *Local) nextToStart(k *localKind, lane string) *messages.Pending {
-	tx := k.state.Tx()
+func (l *Local) nextToStart(k *Kind, lane string) *messages.Pending {
+	tx := k.State.Tx()
 	for number := range messages.Scheduled(tx, lane) {
 		if it := messages.Get(tx, number); l.attemptOf(it) == nil && l.hasSlot(k, it) {
 			return it
@@ -19,7 +19,7 @@ func (l *Local) nextToStart(k *localKind, lane string) *messages.Pending {
 }
 
 // hasSlot reports whether the Concurrency and the limit of an activity allow another attempt.
-func (l *Local) hasSlot(k *localKind, it *messages.Pending) bool {
+func (l *Local) hasSlot(k *Kind, it *messages.Pending) bool {
 	activity := k.Settings.Activity(it.GetMessage())
 	var inLane, underLimit, ofTenant int
 	for _, a := range l.attempts {
@@ -39,7 +39,7 @@ func (l *Local) hasSlot(k *localKind, it *messages.Pending) bool {
 }
 
 // rateOf returns the rate that an activity is under, and its window. That is nil if there is no rate.
-func (l *Local) rateOf(k *localKind, it *messages.Pending) (limits.Rule, *limits.Window) {
+func (l *Local) rateOf(k *Kind, it *messages.Pending) (limits.Rule, *limits.Window) {
 	limit := k.Settings.Activity(it.GetMessage()).Limit
 	if limit == nil || limit.Rule.Starts <= 0 {
 		return limits.Rule{}, nil
@@ -51,7 +51,7 @@ func (l *Local) rateOf(k *localKind, it *messages.Pending) (limits.Rule, *limits
 }
 
 // startMs returns when an activity's next attempt may start.
-func (l *Local) startMs(k *localKind, it *messages.Pending) int64 {
+func (l *Local) startMs(k *Kind, it *messages.Pending) int64 {
 	r, w := l.rateOf(k, it)
 	if w == nil || w.Count(time.Duration(l.nowMs)*time.Millisecond, r.Per) < r.Starts {
 		return it.GetDueMs()
@@ -59,7 +59,7 @@ func (l *Local) startMs(k *localKind, it *messages.Pending) int64 {
 	return max(it.GetDueMs(), (w.ShrinksAt(r.Per) + time.Millisecond - 1).Milliseconds())
 }
 
-func (l *Local) countStart(k *localKind, it *messages.Pending) {
+func (l *Local) countStart(k *Kind, it *messages.Pending) {
 	if _, w := l.rateOf(k, it); w != nil {
 		w.Add(time.Duration(l.nowMs)*time.Millisecond, 1)
 	}
