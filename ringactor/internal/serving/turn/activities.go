@@ -95,15 +95,15 @@ func ResultFormOf(t *Turn, activity string) plain.Form {
 	return t.invoker.p.Settings.Activity(&anypb.Any{TypeUrl: activity}).Out
 }
 
-// isRefusal reports whether an error is that of ringactor.Refuse, or of a request that was refused with a
-// reason. A request that has met a plain error of its handler has none.
+// isRefusal reports whether an error comes from ringactor.Refuse, directly or through a request that was refused with a
+// reason. A request whose handler has returned a plain error has no reason.
 func isRefusal(err error) bool {
 	var refusal *consensus.Refusal
 	return errors.As(err, &refusal) || protocol.RefusalReason(err) != ""
 }
 
-// Conclude records the outcome of an attempt. The entry that removes the activity also has the
-// turn for its result, so that takes effect once. It returns false if the activity is no longer there.
+// Conclude records the outcome of an attempt. The entry that removes the activity also contains the turn for its
+// result, so the result takes effect once. It returns false if the activity is no longer there.
 func (ow *openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome) bool {
 	it := messages.Get(ow.tx, attempted.GetNumber())
 	if it.GetPlace() != messages.Activities || !ow.base.Share.Owns(it.GetKey()) {
@@ -137,7 +137,8 @@ func (ow *openWork) Conclude(r *Request, attempted *messages.Pending, o Outcome)
 	return true
 }
 
-// afterMisfit returns an activity that waits for another program. Operators see it fail, but it keeps its attempts.
+// afterMisfit reschedules an activity that this program can't run, so that it waits for another deployment. Operators
+// see it fail, but the failure doesn't count towards its limit of attempts.
 func (ow *openWork) afterMisfit(it *messages.Pending, why string) *messages.Pending {
 	next := it.Rescheduled(ow.nowMs() + settings.RetryPause.At(int(it.GetMisfits())).Milliseconds())
 	next.Error = protocol.Encodable(why, maxErrorText)

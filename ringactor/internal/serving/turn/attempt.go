@@ -18,7 +18,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Attempt is what one call of an activity knows of itself. ringactor.Attempt is its API.
+// Attempt describes one call of an activity's function, and lets the function report to its key. Apps see it as
+// ringactor.Attempt.
 type Attempt struct {
 	Kind     string
 	Node     uint64
@@ -28,9 +29,9 @@ type Attempt struct {
 	ID uint64
 	// Progress is what the earlier attempts have saved last, or nil.
 	Progress *anypb.Any
-	// Lingers says that its key wants to hear of its return even if it no longer counts by then.
+	// Lingers says that the key wants to hear when the function returns, even if the attempt no longer counts by then.
 	Lingers bool
-	// Send has a report evaluated as a request to the activity's key, and blocks for that.
+	// Send sends a report to the activity's key, and waits for the answer.
 	Send func(context.Context, *protocol.Report) error
 	// Test is nil outside of tests. TimeLeft is the time until the activity's deadline, and positive only if it has one.
 	Test     *boundary.Test
@@ -39,13 +40,13 @@ type Attempt struct {
 
 type attemptKey struct{}
 
-// AttemptOf returns the attempt that a context is of, or nil.
+// AttemptOf returns the attempt to which a context belongs, or nil.
 func AttemptOf(ctx context.Context) *Attempt {
 	a, _ := ctx.Value(attemptKey{}).(*Attempt)
 	return a
 }
 
-// Name returns what reports and handovers call the attempt.
+// Name returns the id by which reports and handovers refer to the attempt.
 func (a *Attempt) Name() *protocol.AttemptID {
 	return &protocol.AttemptID{Activity: a.Activity.GetNumber(), Failures: a.Activity.GetFailures(), Attempt: a.ID}
 }
@@ -101,8 +102,8 @@ func (a *Attempt) LastProgress() proto.Message {
 
 // Attempts is what a Runner knows of the attempts that are running. None of that is in the state.
 type Attempts interface {
-	// Claim reports whether an attempt is the present one of an activity. It becomes that, under a lease,
-	// if the activity has none.
+	// Claim reports whether an attempt is the present attempt of an activity. If the activity has none, this
+	// attempt becomes the present one, under a lease.
 	Claim(activity *messages.Pending, attempt uint64) bool
 	// HandedOver says that the leader of a term has named all attempts that it has left running.
 	HandedOver(m *protocol.Handover)
@@ -110,16 +111,16 @@ type Attempts interface {
 	Running(activity *messages.Pending) Running
 }
 
-// Running says for how long attempts of an activity may go on. The zero value has none.
+// Running says for how long attempts of an activity may still be running. The zero value means that none is.
 type Running struct {
-	// Attempt is the present one, which is past its timeout after Left.
+	// Attempt is the id of the present attempt, and Left is the time until its timeout.
 	Attempt uint64
 	Left    time.Duration
-	// StraysLeft is the same for attempts that the leader has lost track of, or never knew.
+	// StraysLeft is the time until the timeout of the attempts that the leader has lost track of, or never knew.
 	StraysLeft time.Duration
 }
 
-// activityOf returns the activity that an attempt is of, nil if that has ended or moved.
+// activityOf returns the activity to which an attempt belongs, or nil if the activity has ended or its key has moved.
 func (ow *openWork) activityOf(id *protocol.AttemptID) *messages.Pending {
 	if it := messages.Get(ow.tx, id.GetActivity()); it.GetPlace() == messages.Activities && ow.base.Share.Owns(it.GetKey()) {
 		return it
@@ -127,7 +128,8 @@ func (ow *openWork) activityOf(id *protocol.AttemptID) *messages.Pending {
 	return nil
 }
 
-// claim refuses an attempt whose failure, or that of a later one, has been counted.
+// claim reports whether an attempt is, or now becomes, the present attempt of its activity. It is too late for that
+// once the failure of this attempt or of a later one has been counted.
 func (ow *openWork) claim(it *messages.Pending, id *protocol.AttemptID) bool {
 	return it.GetFailures() == id.GetFailures() && ow.p.Runner.Claim(it, id.GetAttempt())
 }

@@ -31,7 +31,8 @@ func (ow *openWork) deadlineIn(d time.Duration) int64 {
 // deadlineNow returns a deadline that has come. 0 would mean none.
 func (ow *openWork) deadlineNow() int64 { return cmp.Or(ow.nowMs(), -1) }
 
-// await stores the record of work that is about to get the next number.
+// await stores the record that tracks a call or an activity. The work must be added next, because the record takes the
+// number that the work is about to get.
 func (ow *openWork) await(it newWork) {
 	it.awaited.Id = ow.nextNumber()
 	if it.GetCall() {
@@ -110,7 +111,7 @@ func (ow *openWork) inPlaceOfAnswer(a *awaited.Awaited, reason, text string) *me
 	return ow.messageFor(a, outcomeFor(a, failureOf(a.GetMessage(), reason, text)))
 }
 
-// outcomeFor returns an answer or a Failure as the key of a record gets it. a may be nil.
+// outcomeFor wraps an answer or a Failure in a messages.Late if the key has already given the work up. a may be nil.
 func outcomeFor(a *awaited.Awaited, outcome *anypb.Any) *anypb.Any {
 	if a.Lingers() {
 		return late(outcome)
@@ -118,7 +119,8 @@ func outcomeFor(a *awaited.Awaited, outcome *anypb.Any) *anypb.Any {
 	return outcome
 }
 
-// messageFor returns a message about the work of a record, to its key.
+// messageFor returns a message to the key that awaits a call or an activity. It carries the name and the number of that
+// work.
 func (ow *openWork) messageFor(a *awaited.Awaited, message *anypb.Any) *messages.Pending {
 	it := &messages.Pending{
 		Place: messages.Inbox, Key: a.GetKey(), OtherKind: a.GetOtherKind(), OtherKey: a.GetOtherKey(), Name: a.GetName(),

@@ -24,7 +24,8 @@ const (
 	batchRequests = 1024
 )
 
-// Partition is what the batches of one partition need beside its state.
+// Partition contains the kind's program and the surroundings that all batches of one partition share. It lives as long
+// as its runner, and none of it is replicated.
 type Partition struct {
 	Group       partition.Group
 	Handler     Handler
@@ -39,22 +40,24 @@ type Partition struct {
 	AbsentGrace time.Duration
 	// AppPaused says that the node runs none of the app's code.
 	AppPaused bool
-	// Jobs has the background work.
+	// Jobs keeps the progress of the background work.
 	Jobs Schedule
 	// Screen, if set, is asked right before the app's code gets an input.
 	Screen func(*Request) Verdict
 	// Watch, if set, runs code of the app other than the handler, so that it can be left behind if it blocks.
 	Watch  func(call func())
 	Runner Runner
-	Low    *lowered.Limits
-	Test   *boundary.Test // nil outside of tests
+	Low    *lowered.Limits // the limits that a test has lowered
+	Test   *boundary.Test  // nil outside of tests
 	// InHarness says that the runner is a harness.
 	InHarness bool
 
 	prepared preparedObservations
 }
 
-// Runner is the one who evaluates batches: a leader, or a [Local].
+// Runner is the leader or the harness that evaluates batches. It answers the questions that the replicated state can't:
+// about time, randomness, load and the attempts that are running. Replicas apply only the finished entry, so these
+// answers may differ from one evaluation to the next.
 type Runner interface {
 	views.Leader
 	Attempts
@@ -65,7 +68,7 @@ type Runner interface {
 	BeginTurn(r *Request)
 	// TimeIsUp reports whether a request with several turns should leave its other turns for a later batch.
 	TimeIsUp() bool
-	// AdmitsPrepare reports whether a prepare for a key has its turn after a wait. With a timeout of 0 it has.
+	// AdmitsPrepare reports whether a prepare for a key may still have its turn after a wait. A timeout of 0 always admits it.
 	AdmitsPrepare(in PrepareLine, key string, waited, timeout time.Duration) bool
 	// Reported tells on which node the present attempt of an activity runs, and whether it has returned.
 	Reported(activity, node uint64, returned bool)
@@ -77,7 +80,7 @@ type Runner interface {
 
 // Start is what a batch begins with.
 type Start struct {
-	// State has the effects of all earlier batches, also of those that are not committed yet.
+	// State includes the effects of all earlier batches, whether or not they are committed yet.
 	State replica.State
 	// TimeMs is the Unix time of the turns, unless the state is ahead of it.
 	TimeMs int64

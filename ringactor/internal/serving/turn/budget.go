@@ -17,7 +17,7 @@ import (
 // at the budget, in bytes. They end by themselves.
 const deleteAllowance = 4 << 10
 
-// allowance admits the growth of one batch. The zero value admits all.
+// allowance decides whether the node's budget has room for what a batch adds to the state. The zero value has no limit.
 type allowance struct {
 	budget consensus.Budget
 	growth int64 // by the entries in flight and by the batch so far
@@ -57,7 +57,8 @@ func (w *writer) admit(r *Request, e changes) error {
 	return nil
 }
 
-// reminderGrowth is the memory of the reminders that a turn sets, less that of those it removes.
+// reminderGrowth returns the memory of the reminders that a turn sets, minus the memory of the reminders that it
+// removes.
 func (w *writer) reminderGrowth(r *Request, e changes) (growth int64) {
 	for _, added := range e.added {
 		growth += reminders.Memory(added)

@@ -72,7 +72,7 @@ func (b *builder) After() (replica.State, error) {
 // nowMs returns the partition's elapsed time, by which messages and activities are due.
 func (b *builder) nowMs() int64 { return b.Entry.Clock.GetElapsedMs() }
 
-// edited notes a change of the entry that has a size.
+// edited must be called for each change of the entry. size is the number of bytes that the change adds.
 func (b *builder) edited(size int) {
 	b.edits++
 	b.size += size
@@ -121,7 +121,7 @@ func (b *builder) Wrote(bytes int) {
 }
 
 // nextNumber returns the number for a new message, activity or event. After a restore or a repair it
-// first begins an epoch, whose numbers are above those of the lost time unless the clock is behind.
+// first begins an epoch, whose numbers are above all that were lost, unless the clock is behind.
 func (b *builder) nextNumber() uint64 {
 	if b.epoch == nil {
 		b.epoch = epochs.Present(b.tx)
@@ -154,7 +154,8 @@ func (b *builder) add(it *messages.Pending) {
 	b.Change(entry.Put(it))
 }
 
-// move is messages.Pending.Moved for a message that operators go on knowing under the same id.
+// move returns a copy of a message for another place, such as the dead letters. The copy remembers the first number of
+// the message, so the id that operators see stays the same.
 func (b *builder) move(it *messages.Pending, to messages.Place) *messages.Pending {
 	moved := it.Moved(to)
 	if b.hasWork() {
@@ -170,7 +171,7 @@ func (b *builder) hasLevelLifecycle() bool { return b.level >= featurelevel.Life
 // hasRuns reports whether the keys are the runs of a workflow, and all nodes know the rules for those.
 func (b *builder) hasRuns() bool { return b.hasLevelRuns() && b.p.Settings.Workflow.Is() }
 
-// hasWork reports whether the entry may have what featurelevel.Work adds.
+// hasWork reports whether the entry may use the features of featurelevel.Work.
 func (b *builder) hasWork() bool { return b.level >= featurelevel.Work && b.Entry.Clock != nil }
 
 func needsLevelWork(what string) *partition.Failed {

@@ -30,7 +30,7 @@ type result struct {
 	stack     string // of the app's code, if that has panicked
 }
 
-// failure returns the result of a turn that the runtime has refused, or the function of an index.
+// failure returns the result of a turn that the runtime or the function of an index has refused.
 func failure(key string, err error) result {
 	res := result{failed: protocol.FailedFrom(key, err), stack: stackOf(err)}
 	_, res.needsRoom = errors.AsType[queuesFullError](err)

@@ -219,8 +219,9 @@ func (ch *chain) skipDeleted(it *messages.Pending, text string) {
 // askAfter is for how long a key waits for a decision before it asks whether its transaction is still known.
 const askAfter = 5 * time.Second
 
-// askAboutLocks lets the keys after one that have waited for long ask their successors. Without a repair that is
-// never needed, and it never decides anything by itself. It returns where to go on, or "" at the end.
+// askAboutLocks makes each key that has been locked for long ask the next key of its transaction for the decision. This
+// is only needed after a repair has lost a hop, and never decides anything by itself. The walk begins after a key, and
+// returns where to go on, or "" at the end.
 func (ch *chain) askAboutLocks(r *Request, after string) string {
 	step := ch.newStep(r)
 	for listed := range transactions.LocksAfter(ch.tx, after) {

@@ -96,8 +96,8 @@ func (ex *expirer) unfinishedOf(key string, overdueMs int64) unfinished {
 	return work
 }
 
-// cameInTime reports whether a message, which may be nil, is to see its key as it was. The outcome of the key's own
-// work always is.
+// cameInTime reports whether a message, which may be nil, was sent before its key's time was up, and so must find the
+// key's state. The outcome of the key's own call or activity always counts as in time.
 func (ex *expirer) cameInTime(it *messages.Pending, overdueMs int64) bool {
 	if it.GetPlace() != messages.Inbox || isWaitingPrepare(it) {
 		return false

@@ -33,7 +33,7 @@ func failureOf(message *anypb.Any, reason, text string) *anypb.Any {
 	return consensus.Pack(&messages.Failure{Message: message, Reason: reason, Text: text})
 }
 
-// refusalOf is failureOf for a call that has had no effect.
+// refusalOf returns the encoded Failure of a call that is known to have had no effect.
 func (b *builder) refusalOf(call *messages.Pending, reason, text string) *anypb.Any {
 	return consensus.Pack(&messages.Failure{Message: call.GetMessage(), Reason: reason, Text: text, Refused: b.hasLevelRuns()})
 }

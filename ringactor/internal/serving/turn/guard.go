@@ -40,6 +40,7 @@ func (g *guard) screenEdit(key string, state []byte) error {
 	return g.stopped(key, g.screen(r)).err()
 }
 
+// Screen implements indexes.App.
 func (g *guard) Screen(key string, state []byte) (forGood bool, why error) {
 	v := g.screen(indexing(key, state))
 	return v.Condition == gate.SetAside || v.Condition == gate.Suspected, g.stopped(key, v).err()
@@ -53,6 +54,7 @@ func indexing(key string, state []byte) *Request {
 	return &Request{Key: key, Message: &anypb.Any{TypeUrl: indexingURL, Value: state}}
 }
 
+// Grow implements indexes.Host.
 func (g *guard) Grow(write func()) { g.allowance.spend(g.tx, write) }
 
 // CallApp runs code of the application other than its handler, and turns a panic into an error.

@@ -115,14 +115,16 @@ func (in *inbox) receive(r *Request, it *messages.Pending) bool {
 	return true
 }
 
-// receiveOwn is receive for a message that takes the place of another record, as a result does of its activity.
+// receiveOwn gives a message its turn, or keeps it in the inbox even if that is full. It is for a message that replaces
+// another record, as a result replaces its activity.
 func (in *inbox) receiveOwn(r *Request, it *messages.Pending) {
 	if it = in.tryFirst(r, it); it != nil {
 		in.enqueue(it)
 	}
 }
 
-// tryFirst is attempt for a new message. It leaves one as it is that must wait for an earlier one.
+// tryFirst gives a new message its first attempt, unless an earlier message between the same keys is waiting. It
+// returns the record that has to wait in the inbox, or nil.
 func (in *inbox) tryFirst(r *Request, it *messages.Pending) *messages.Pending {
 	if messages.FirstInInbox(in.tx, it) != nil {
 		return it
@@ -139,8 +141,7 @@ func (in *inbox) enqueue(it *messages.Pending) {
 	in.add(it)
 }
 
-// dequeue removes a message from the inbox, and makes the next one between the same keys due. It
-// returns that one.
+// dequeue removes a message from the inbox. It makes the next message between the same keys due, and returns it.
 func (in *inbox) dequeue(it *messages.Pending) *messages.Pending {
 	in.Change(entry.Remove(it.GetNumber()))
 	next := messages.FirstInInbox(in.tx, it)
@@ -183,7 +184,8 @@ func turnFor(it *messages.Pending, refusal *partition.Failed) *Request {
 	return &Request{Key: it.GetKey(), Message: it.GetMessage(), Pending: it, Trace: actors.ParseTraceContext(it.GetTrace()), Refusal: refusal}
 }
 
-// afterAttempt is the rest of attempt, once the result of the turn is known.
+// afterAttempt answers, refuses or reschedules a message according to the result of its turn. It returns the record
+// that has to wait in the inbox, or nil.
 func (in *inbox) afterAttempt(turn *Request, res result) *messages.Pending {
 	it := turn.Pending
 	switch {
@@ -266,7 +268,8 @@ func (in *inbox) afterFailure(it *messages.Pending, why string, pause backoff.Po
 	return next
 }
 
-// headOfPair returns the message in the inbox that a job is for, nil unless that may have its turn.
+// headOfPair returns the message with a number if it is in the inbox and first in line between its two keys, and
+// otherwise nil. It removes the message if a split has moved its key.
 func (in *inbox) headOfPair(r *Request, number uint64) *messages.Pending {
 	it := messages.Get(in.tx, number)
 	if it.GetPlace() != messages.Inbox || it.GetWaits() || it.GetKey() != r.Key {

@@ -7,7 +7,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/storage/store"
 )
 
-// Derived counts what a batch has done with indexes and expiry.
+// Derived returns what the batch has done with indexes and expiry so far.
 type Derived struct {
 	// Refreshed is the number of keys that were indexed in the background.
 	Refreshed, Expired, Queries uint64

@@ -35,7 +35,7 @@ func (p *Partition) routeOf(a *awaited.Awaited, directory keymap.Directory) uint
 	return keymap.Hash(string(both[:]))
 }
 
-// NeedsInquiry reports whether a record is of a call whose route has changed.
+// NeedsInquiry reports whether a record belongs to a call whose route has changed since it was sent.
 func (p *Partition) NeedsInquiry(a *awaited.Awaited, directory keymap.Directory) bool {
 	return a.IsCall() && a.GetRoute() != p.routeOf(a, directory)
 }
@@ -63,7 +63,8 @@ func (ow *openWork) inquire(a *awaited.Awaited) {
 	})
 }
 
-// answerInquiry needs no turn, so neither a pause nor a lock holds it up.
+// answerInquiry tells a caller whether its call is still among the deferred requests. That needs no turn, so neither a
+// pause nor a lock holds it up.
 func (ow *openWork) answerInquiry(it *messages.Pending) {
 	var m messages.Inquiry
 	if m.UnmarshalVT(it.GetMessage().GetValue()) != nil || m.GetAwaited() == 0 {

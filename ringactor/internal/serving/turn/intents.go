@@ -54,7 +54,7 @@ func (ch *chain) commitStep(s *transactions.Step, x *transactions.Intent) {
 	for _, event := range e.events { // they expire in their order
 		event.TimeMs, event.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 	}
-	_ = ch.writer.derive(key, &e, true) // again, because the program may not be that of the prepare
+	_ = ch.writer.derive(key, &e, true) // again, because the program may have changed since the prepare
 	ch.writer.apply(key, &e, func() *history.PastTurn {
 		x.Past.TimeMs, x.Past.ElapsedMs = ch.Entry.TimeMs, ch.nowMs()
 		return x.GetPast()

@@ -14,7 +14,7 @@ type letter struct {
 	reason, text string
 }
 
-// CanLeaveDeadLetter is false in a step of a transaction, whose intent has no place for one.
+// CanLeaveDeadLetter is false in a step of a transaction, because an intent can't store a dead letter.
 func CanLeaveDeadLetter(t *Turn) bool { return !t.request.IsStep }
 
 // LeaveDeadLetter adds a dead letter, as if the key had sent itself a message and had refused it. The turn fails if

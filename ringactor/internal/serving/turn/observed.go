@@ -52,7 +52,7 @@ type (
 		Lines   []slog.Record
 		Dropped int
 	}
-	// TurnLogged is the same for Turn.Logger, in any kind.
+	// TurnLogged contains the lines that a handler of any kind has written to Turn.Logger.
 	TurnLogged struct {
 		Key     string
 		Lines   []slog.Record
@@ -74,7 +74,7 @@ func (Logged) observation()       {}
 // Observe adds an observation to a turn.
 func Observe(t *Turn, o Observation) { t.observed = append(t.observed, o) }
 
-// RefusalCause is the label of a metric.
+// RefusalCause says why a run could not take a branch or a message. It is the label of a metric.
 type RefusalCause string
 
 // The causes.
@@ -87,7 +87,7 @@ const (
 	WouldPark    RefusalCause = "would_park"
 )
 
-// RefusalCauses lists them all.
+// RefusalCauses lists all values of [RefusalCause].
 var RefusalCauses = []RefusalCause{OpenBranches, OpenUpdates, Continuing, TooLarge, NoReplay, WouldPark}
 
 // ObserveRefusal counts a turn that is about to fail. It has no changes, so the count travels with its batch.
@@ -98,7 +98,7 @@ func ObserveRefusal(t *Turn, cause RefusalCause) {
 // TraceOf returns the trace and the baggage of a turn's input.
 func TraceOf(t *Turn) actors.TraceContext { return t.request.Trace }
 
-// SetTrace gives all messages and activities of a turn another trace than that of its input.
+// SetTrace sets the trace of a turn's messages and activities, which otherwise continue the trace of its input.
 func SetTrace(t *Turn, trace actors.TraceContext) { t.trace = trace }
 
 // fitTrace leaves only the traceparent on the work of a very large turn. Each message and activity has its own copy of

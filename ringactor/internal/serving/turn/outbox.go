@@ -17,8 +17,8 @@ func (out *outbox) post(it *messages.Pending) {
 	out.addOutgoing(it)
 }
 
-// bindIfKnown gives a new message the id of its kind. It gets none while an earlier message to the
-// kind has none, because it would be sent before that one.
+// bindIfKnown gives a new message the id of its receiving kind, without which it isn't sent. While an earlier message
+// to that kind still lacks the id, the new message gets none either, so that it can't overtake.
 func (out *outbox) bindIfKnown(it *messages.Pending) {
 	if !messages.HasUnbound(out.tx, it.GetOtherKind()) {
 		it.KindId = out.p.Directory().Kind(it.GetOtherKind()).ID

@@ -13,12 +13,12 @@ const maxPassiveBytes = 256 << 10
 // answerLost stands for an answer above maxPassiveBytes.
 var answerLost = &partition.Failed{Code: partition.CodeUnavailable, Message: "the request had no effect, and its answer was lost: try again"}
 
-// Passives are the answers to a router's requests that had no effect, until the router confirms
-// them. It may send such a request again, which must not run after a later one of its key: it
-// could have an effect then. So the entry with the later one's effect stores these answers, too.
+// Passives keeps the answers to a router's requests that had no effect, in the leader's memory, until the router
+// confirms them. The router may send such a request again. If it then ran after a later request to its key, it could
+// have an effect out of order. So the entry with the later request's effect also stores these answers.
 type Passives struct {
 	byNumber map[uint64]*passive
-	last     map[string]uint64 // the number of the latest one, by key
+	last     map[string]uint64 // the number of the latest request, by key
 	order    []*passive        // oldest first
 	bytes    int
 	Low      *lowered.Limits
@@ -27,7 +27,7 @@ type Passives struct {
 type passive struct {
 	key      string
 	number   uint64
-	previous uint64          // the number of the one before it with the same key, or 0
+	previous uint64          // the number of the previous request with the same key, or 0
 	reply    *protocol.Reply // nil while the request is to be evaluated again
 	sent     bool            // the reply is final
 	unqueued bool            // it was refused on arrival, without a look at the session

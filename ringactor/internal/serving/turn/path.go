@@ -9,7 +9,8 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/keymap"
 )
 
-// Verdict is what an input meets on its way to the handler. The zero value lets it pass.
+// Verdict says whether an input may go on to the handler, and if not, which condition stops it. The zero value lets it
+// pass.
 type Verdict struct {
 	gate.Condition
 	// Why explains the conditions from gate.PutOff on.
@@ -79,8 +80,8 @@ func (b *builder) stopped(key string, v Verdict) result {
 	return result{failed: b.Gate().Refusal(v.Condition, b.p.Group, key)}
 }
 
-// refusal returns what keeps an entrance from a key, or nil. It is for those that don't read the key's state,
-// and so need no expiry.
+// refusal returns why the gate keeps an entrance from a key, or nil. Unlike [path.enter] it doesn't let the key expire,
+// so it suits only entrances that don't read the key's state.
 func (b *builder) refusal(key string, e gate.Entrance) *partition.Failed {
 	g := b.Gate()
 	return g.Refusal(g.Judge(key, e), b.p.Group, key)

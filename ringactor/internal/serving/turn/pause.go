@@ -21,10 +21,11 @@ func held(it *messages.Pending) *messages.Pending {
 	return it
 }
 
-// release is the job that walks through held work, and makes that due whose key is no longer paused. The state doesn't
-// say how far it has got, so it begins with each term, and again whenever the pauses may have changed.
+// release is the job that walks through the held messages and reminders, and makes them due if their key is no longer
+// paused. The state doesn't say how far it has got, so it begins with each term, and again whenever the pauses may have
+// changed.
 type release struct {
-	resumes                   uint64 // of the schedule when the walk began
+	resumes                   uint64 // Schedule.resumes when the walk began
 	absolute, relative, inbox uint64 // the last number in each list
 	done                      bool
 }

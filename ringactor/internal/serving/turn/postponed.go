@@ -12,7 +12,7 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// A message in the inbox holds up the later ones of its sender, and in a full inbox those of other senders too. So it
+// A message in the inbox holds up its sender's later messages, and in a full inbox other senders' messages too. So it
 // must not wait there for something that takes another message. Its key postpones it instead, which stores it among the
 // deferred requests, and takes it up in a later turn. The key has to bound these messages and keep their order.
 
@@ -35,8 +35,8 @@ func PostponeWithAnswer(t *Turn, order uint64, label string) {
 	t.deferred.Order, t.deferred.Label = order, label
 }
 
-// TakeUp calls handle as if the turn were that of a postponed message. A refusal goes to the sender and doesn't
-// fail the turn, so handle must refuse before it changes anything. TakeUp returns all other errors.
+// TakeUp calls handle for a postponed message, as if that message were the input of the turn. A refusal goes to the
+// sender and doesn't fail the turn, so handle must refuse before it changes anything. TakeUp returns all other errors.
 func TakeUp(t *Turn, open *replies.OpenRequest, handle func(proto.Message) (proto.Message, error)) error {
 	it, own := open.GetRequest(), t.request
 	message, err := decode(t.invoker.p.Settings.Renames, it.GetMessage())

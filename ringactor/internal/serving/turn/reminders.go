@@ -67,8 +67,8 @@ func (ts *timers) newReminder(key string, message *anypb.Any, atMs int64, relati
 	return r
 }
 
-// encodeReminders returns the reminders of a turn. If it is that of a repeating reminder, which it
-// neither cancels nor replaces, the next one is among them.
+// encodeReminders returns the reminders that a turn sets. If the turn delivers a repeating reminder, and neither
+// cancels nor replaces it, the result includes the next repetition.
 func (ts *timers) encodeReminders(turn *Turn, delivered *reminders.Reminder) ([]*reminders.Reminder, error) {
 	out := make([]*reminders.Reminder, 0, len(turn.reminders))
 	for i, r := range turn.reminders {
@@ -221,7 +221,8 @@ func (ts *timers) replacedBy(key string, e changes) (ids []*reminders.ReminderID
 	return ids
 }
 
-// removeReplaced removes them. Where a key loses very many, the entry names only the key.
+// removeReplaced removes the reminders that a turn cancels or replaces. If a key loses very many, the entry names only
+// the key.
 func (ts *timers) removeReplaced(key string, e changes) {
 	listed := len(ts.Entry.Removed)
 	ts.removeReminders(ts.replacedBy(key, e)...)

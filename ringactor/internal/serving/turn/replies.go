@@ -146,7 +146,7 @@ func (ds *deferrals) closeRequest(e *changes, open *replies.OpenRequest, answer 
 	}
 }
 
-// endRequest is closeRequest outside of a turn.
+// endRequest answers or rejects a deferred request outside of a turn, and adds that to the entry at once.
 func (ds *deferrals) endRequest(open *replies.OpenRequest, answer *anypb.Any, failed *partition.Failed) {
 	var e changes
 	ds.closeRequest(&e, open, answer, failed)

@@ -16,20 +16,21 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// Request is one request of a router, a reminder that is due, a job, or the input of a turn that one of these
-// leads to. Its evaluation doesn't change it.
+// Request is an input of a batch. A runner passes three sorts to [Batch.Run]: a router's request, a reminder that is
+// due, and a job. The batch makes further Requests for the turns that these lead to. Evaluating a Request doesn't
+// change it, so it can be evaluated again if its entry is lost.
 type Request struct {
 	Key     string
 	Message *anypb.Any
 	Trace   actors.TraceContext
 
-	// Principal is empty unless it is an authenticated request, or a step of one.
+	// Principal names the authenticated caller of the request, or of the transaction that this is a step of.
 	Principal string
 
-	// Of a router's request.
+	// These fields are set for a router's request.
 	Caller    *Caller
-	Number    uint64
-	ID        []byte
+	Number    uint64 // its position in the router's client session
+	ID        []byte // the request id that the app has given it, if any
 	OfRuntime bool   // it is for the partition, and not for a key
 	Modulus   uint32 // see protocol.Request
 	// IDOnlyForChanges keeps a read from being stored under its ID.
@@ -37,17 +38,17 @@ type Request struct {
 	// Timeout is for how long its caller waits, or 0 if that is unknown. Waited is how much of it has passed.
 	Timeout, Waited time.Duration
 
-	// Each of the others has one of these.
-	Reminder  *reminders.ReminderID  // is due
+	// If no router has sent the request, one of these fields says what it is.
+	Reminder  *reminders.ReminderID  // a reminder that has come due, and may have been cancelled since
 	Job       func(*Batch, *Request) // work of the leader itself
-	Pending   *messages.Pending      // has its turn
-	Delivered *reminders.Reminder    // has its turn
+	Pending   *messages.Pending      // the message that the turn handles
+	Delivered *reminders.Reminder    // the reminder that the turn handles
 	IsStep    bool                   // it is one key's share of a transaction or an import
 
 	// isStepOfRequest says that a router's request has begun its transaction, and not a key.
 	isStepOfRequest bool
 
-	// Alone gives it an entry of its own, because a shared one was too large.
+	// Alone gives the request an entry of its own, because a shared entry was too large.
 	Alone bool
 	// Refusal is the answer in place of the handler's, unless the request has already taken effect.
 	Refusal *partition.Failed
@@ -61,9 +62,9 @@ type Caller struct {
 	Node, Incarnation uint64
 	// Answered is the number up to which the router has its answers.
 	Answered uint64
-	// Ended says that a later process has replaced it.
+	// Ended says that the node has restarted, and its new router has replaced this one.
 	Ended bool
-	// Watching says that it is to be told of the next event.
+	// Watching says that the router wants to be told of the next event.
 	Watching bool
 	Passives Passives
 }

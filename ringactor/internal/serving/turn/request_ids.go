@@ -74,8 +74,9 @@ func (ri *requestIDs) compareInputs(r *Request, first uint64) *partition.Failed 
 		fmt.Sprintf("key %q has already accepted a request with the id %q and another input: give each request an id of its own", r.Key, r.ID))
 }
 
-// inputHash returns RequestID.Input, and so is a format. It leaves out all that may differ between two attempts of one
-// request: the writers of plain values, and the run that a workflow's handle names.
+// inputHash returns the hash that is stored in RequestID.Input, so its result must never change. It leaves out all that
+// may differ between two attempts of one request: the writers of plain values, and the run that a workflow's handle
+// names.
 func (ri *requestIDs) inputHash(r *Request) uint64 {
 	if len(r.ID) == 0 || ri.level < featurelevel.Senders {
 		return 0
@@ -103,7 +104,7 @@ func valueForRun(text []byte) []byte {
 	return []byte("null")
 }
 
-// isRenamed reports whether a RequestID.MessageType is that of a message under another name.
+// isRenamed reports whether a stored RequestID.MessageType stands for another name of a message's type.
 func (ri *requestIDs) isRenamed(message *anypb.Any, stored uint64) bool {
 	if ri.p.Settings.Workflow.Is() && requestids.TypeOf(settings.Named(settings.TwinOf(message.MessageName()), nil)) == stored {
 		return true

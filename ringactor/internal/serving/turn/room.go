@@ -31,7 +31,8 @@ const (
 	sizeSlack = 1 << 10
 )
 
-// Queues is what a Runner knows of the queues beyond what the state says cheaply.
+// Queues is what a Runner knows about queues that the state doesn't say, or that would be slow to compute for each
+// turn.
 type Queues interface {
 	// OtherQueues returns the messages.QueuedBytes of the other partitions on this node.
 	OtherQueues() int64
@@ -43,7 +44,7 @@ type Queues interface {
 	IsCrowded(it *messages.Pending) bool
 }
 
-// Room judges the queues of a state.
+// Room decides whether the outbox, the inbox and the activities of a partition have room for more work.
 type Room struct {
 	Partition *Partition
 	Tx        *store.Tx

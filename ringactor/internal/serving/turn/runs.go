@@ -47,11 +47,11 @@ func Panicked(text, stack string) error {
 // IsRequest reports whether a turn's input comes from a caller, and is no part of a transaction.
 func IsRequest(t *Turn) bool { return t.request.Caller != nil && !t.request.IsStep }
 
-// RefuseAndCommit answers such a request with an error, and still keeps the turn's changes. The request's id is not
-// stored, so those changes must not be an effect of its message.
+// RefuseAndCommit answers a caller's request (see [IsRequest]) with an error, and still keeps the turn's changes. The
+// request's id is not stored, so those changes must not be an effect of its message.
 func RefuseAndCommit(t *Turn, why error) { t.refusal = why }
 
-// RandomNumber returns one that is new in each evaluation of a turn.
+// RandomNumber returns a random number, which differs if the turn is evaluated again.
 func RandomNumber(t *Turn) uint64 { return t.invoker.p.Runner.RandomNumber() }
 
 // WithID gives an activity an id in place of a random one.
@@ -142,7 +142,7 @@ func WorkOf(t *Turn) (all []Work) {
 // HasReminder reports whether the key had a reminder with a name before the turn.
 func HasReminder(t *Turn, name string) bool { return reminders.Named(TxOf(t), t.key, name) != nil }
 
-// HasReminders reports whether it had any.
+// HasReminders reports whether the key had any reminder before the turn.
 func HasReminders(t *Turn) bool {
 	for range reminders.OfKey(TxOf(t), t.key, nil) {
 		return true

@@ -42,7 +42,7 @@ const (
 	NeedsApp          // the app's code isn't paused
 )
 
-// Rest is the time between a step and the next one. A [Local] has no load, so it keeps only to Pause.
+// Rest is the time between two steps of a job. A harness has no load, so it only observes Pause.
 type Rest struct {
 	// Pause is for a job that can't get further at the moment.
 	Pause time.Duration
@@ -59,7 +59,7 @@ type Survey struct {
 	Share     *keymap.Share
 	Last      uint64 // the id of the last entry
 	Level     uint32
-	// ElapsedMs and MissedMs are those of an entry.Clock at this moment.
+	// ElapsedMs and MissedMs are the readings that the entry.Clock of a new entry would have.
 	ElapsedMs, MissedMs int64
 	// Splitting says that a split keeps all keys from having turns.
 	Splitting bool
@@ -100,7 +100,8 @@ func dueAt(atMs, nowMs int64) time.Duration {
 	return time.Duration(max(atMs-nowMs, 0)) * time.Millisecond
 }
 
-// Schedule keeps the progress of all jobs of a partition. The zero value has those of [jobs], each at its start.
+// Schedule keeps the progress of all jobs of a partition. The zero value contains the list [jobs], each job at its
+// start.
 type Schedule struct {
 	added   []Job
 	tasks   []Task

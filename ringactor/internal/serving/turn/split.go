@@ -25,9 +25,9 @@ func isFill(r *Request) bool {
 	return r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Fill"
 }
 
-// IsForFilling reports whether a child may evaluate a request before it has its keys. Any other
-// comes from a router that knows more, and waits until this node does. A handover may instead be late,
-// from a child that was cancelled, and the fills would wait behind it for ever.
+// IsForFilling reports whether a child may evaluate a request before it has its keys. Any other request comes from a
+// router that already knows that the split is complete, and waits until this node knows it too. A handover must not
+// wait: it may be meant for a child that was cancelled, and would hold up the fills for ever.
 func IsForFilling(r *Request) bool {
 	return r.Job != nil || isFill(r) || r.OfRuntime && r.Message.MessageName() == "rivven.effects.v1.Handover"
 }
@@ -140,7 +140,7 @@ func (sp *splitter) Reshare(next *keymap.Share) (moved bool) {
 	return moved
 }
 
-// Sweep removes further records that are not of the share, and returns where to go on.
+// Sweep removes the next records of keys that the partition doesn't own, and returns where to go on.
 func (sp *splitter) Sweep(from split.Sweep) split.Sweep {
 	switch {
 	case !sp.share().GetSweeps():

@@ -5,15 +5,16 @@ import "github.com/hupe1980/rivven-cluster/internal/process/lowered"
 const (
 	// recordsPerStep bounds the records that one step of a job or a purge looks at.
 	recordsPerStep = 2048
-	// indexedPerStep is the same for the keys whose index entries it computes.
+	// indexedPerStep bounds the keys whose index entries one step computes.
 	indexedPerStep = 512
 )
 
-// step bounds the work of one request that walks through records. It always allows the first one.
+// step bounds the work of one request that walks through records. It always allows the first record, so every walk
+// makes progress.
 type step struct {
 	b          *builder
 	r          *Request
-	edits      int // of the batch at the beginning
+	edits      int // builder.edits when the step began
 	seen, most int
 	// runsApp says that even a record that stays as it is may take long.
 	runsApp bool
@@ -38,5 +39,5 @@ func (s *step) goesOn() bool {
 	return s.seen <= s.most && (!hasWorked || !s.b.leavesRest(s.r))
 }
 
-// leavesRest reports whether a request that has had a turn is to have no further one.
+// leavesRest reports whether a request with several turns should stop now, and leave its other turns to a later batch.
 func (b *builder) leavesRest(r *Request) bool { return r.Alone || b.Full() || b.p.Runner.TimeIsUp() }

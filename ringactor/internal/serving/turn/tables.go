@@ -62,7 +62,8 @@ func (t *Turn) clearItems() {
 	}
 }
 
-// end returns why the turn's items have failed, also if the handler has recovered from that.
+// end is called when the handler has returned. It returns the error of a failed operation on items, even if the handler
+// has recovered from the panic.
 func (t *Turn) end() error {
 	t.ended, t.invoker = true, nil
 	return t.draft.End()

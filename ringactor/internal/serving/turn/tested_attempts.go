@@ -144,7 +144,8 @@ func (a testedAttempt) leaveStraggler(o Outcome) {
 	a.Test.Go(fault.Delay+timeout, func(ctx context.Context) { straggle(ctx, former, fault) })
 }
 
-// straggle may sleep in a harness, because IsOnActivityGoroutine knows its name.
+// straggle runs the late attempt of a former leader. It has to be a named function: a harness lets it sleep because
+// IsOnActivityGoroutine finds the name on the stack.
 func straggle(ctx context.Context, a testedAttempt, fault boundary.Fault) {
 	err := a.Test.Sleep(ctx, fault.Delay)
 	lasts := err == nil && a.Test.Faults.Prolong(fault)

@@ -16,19 +16,19 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/values/plain"
 )
 
-// TestOf returns nil outside of a harness and a simulation.
+// TestOf returns the test in which a turn runs, or nil outside of a harness and a simulation.
 func TestOf(t *Turn) *boundary.Test { return t.invoker.p.Test }
 
 // IsInHarness reports whether a turn runs in a harness, and not on a real or simulated node.
 func IsInHarness(t *Turn) bool { return t.invoker != nil && t.invoker.p.InHarness }
 
-// told is what a batch keeps for its test.
+// told collects the descriptions of turns for the transcript of a test.
 type told struct {
 	deeds []string // of the present turn
 	lines []*boundary.Line
 }
 
-// Tell adds to what a test that listens learns about a turn.
+// Tell adds something that a turn has done to its line in the transcript of a test.
 func Tell(t *Turn, deed string) { t.invoker.told.deeds = append(t.invoker.told.deeds, deed) }
 
 // Confirm tells the test, if there is one, that the turns of the batch are committed.

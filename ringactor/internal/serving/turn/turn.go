@@ -16,7 +16,8 @@ import (
 // Handler runs one request, as durable.Handler describes.
 type Handler func(t *Turn, state []byte, message proto.Message) (next []byte, answer proto.Message, err error)
 
-// Turn collects the effects of one call of a handler. Apps see it as durable.Turn, which documents the methods.
+// Turn collects the effects that one call of a handler asks for. None of them reaches the entry before the handler has
+// returned without an error. Apps see it as durable.Turn, which documents the methods.
 type Turn struct {
 	key       string
 	now       time.Time
@@ -27,12 +28,12 @@ type Turn struct {
 	relative  []bool // for each reminder, whether After has set it
 
 	names     []string        // of the reminders that it cancels or replaces
-	replaced  map[string]bool // the same names
-	renewed   map[string]bool // those of them that only Cron has set, which keeps an overdue time
+	replaced  map[string]bool // names, as a set
+	renewed   map[string]bool // the names that only Cron has set; these reminders keep an overdue time
 	sent      []Message
 	started   []proto.Message
 	published []proto.Message
-	// sentWith and startedWith have the options of those that were given any, by their index.
+	// sentWith and startedWith contain the options of calls and activities, by their index in sent and started.
 	sentWith, startedWith map[int]*work
 	cancelledRuns         []string
 	given                 given
@@ -56,7 +57,7 @@ type Turn struct {
 	logged   *Lines // nil until the handler logs
 
 	invoker *invoker     // nil for a turn of New, and once the handler has returned
-	tx      *store.Tx    // a fork of the batch's; nil until the handler needs it
+	tx      *store.Tx    // a fork of the batch's state; nil until the handler needs it
 	draft   *items.Draft // nil until the handler uses items
 	unknown plain.Memory
 	ended   bool // the handler has returned

@@ -50,8 +50,10 @@ func (uv *uniqueValues) keeper() *unique.Keeper {
 	return k
 }
 
+// LockedKeys implements unique.Host.
 func (uv *uniqueValues) LockedKeys() int { return transactions.Locks.Len(uv.tx) }
 
+// HasLockFrom implements unique.Host.
 func (uv *uniqueValues) HasLockFrom(timeMs int64) bool {
 	for lock := range transactions.LocksAfter(uv.tx, "") {
 		if lock.GetSinceMs() <= timeMs && uv.base.Share.Owns(lock.GetKey()) {
@@ -61,12 +63,14 @@ func (uv *uniqueValues) HasLockFrom(timeMs int64) bool {
 	return false
 }
 
+// Reclaim implements unique.Host.
 func (uv *uniqueValues) Reclaim(key string, edit unique.Edit) {
 	if uv.Gate().Admits(key, gate.Edit) {
 		uv.writer.write(&Request{Key: key}, uv.reclaiming(key, edit)) // after a failure, a later pass tries again
 	}
 }
 
+// DropValue implements unique.Host.
 func (uv *uniqueValues) DropValue(key string) {
 	if uv.Gate().Admits(key, gate.Edit) {
 		uv.writer.deleteKey(&Request{Key: key})

@@ -42,7 +42,7 @@ func (uk *unknownKinds) Bind(kind string, id uint64) bool {
 	return !messages.HasUnbound(uk.tx, kind)
 }
 
-// noteBound tells the record of a call where that has gone.
+// noteBound updates the record that tracks a call with the id of the receiving kind, and with the call's new number.
 func (uk *unknownKinds) noteBound(it *messages.Pending) {
 	if a := awaited.For(uk.tx, it); a != nil && it.GetCall() {
 		a.KindId, a.BoundNumber = it.GetKindId(), it.GetNumber()

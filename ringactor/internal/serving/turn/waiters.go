@@ -56,8 +56,8 @@ func (ws *waiters) lockedOut(it *messages.Pending) *messages.Pending {
 // touch notes that a key has been unlocked, or that something has begun to wait for it.
 func (ws *waiters) touch(key string) { ws.touched = append(ws.touched, key) }
 
-// TakeTouched returns those keys since its last call. The runner must see to it that [waiters.Wake] is called for each
-// that has waiters.
+// TakeTouched returns the keys that have been unlocked or have got waiters since its last call. The runner must call
+// [waiters.Wake] for each of them that has waiters.
 func (ws *waiters) TakeTouched() []string {
 	keys := ws.touched
 	ws.touched = nil
@@ -67,7 +67,8 @@ func (ws *waiters) TakeTouched() []string {
 // HasWaiters reports whether messages, prepares or reminders wait for a key.
 func (ws *waiters) HasWaiters(key string) bool { return ws.firstWaiter(key).exists() }
 
-// firstWaiter leaves out the reminders of a paused key, which the job [release] looks after.
+// firstWaiter returns the reminder or message that is next in line at a key. It leaves out the reminders of a paused
+// key, which the job [release] looks after.
 func (ws *waiters) firstWaiter(key string) waiter {
 	switch ws.Gate().Judge(key, gate.Turn) {
 	case gate.Moved:
@@ -80,7 +81,7 @@ func (ws *waiters) firstWaiter(key string) waiter {
 	return waiter{message: messages.FirstLockedOut(ws.tx, key)}
 }
 
-// Wake gives their turns to those that wait for the key of a job, until one of them locks it again.
+// Wake gives turns to the reminders, messages and prepares that wait for r.Key, until one of them locks the key again.
 func (ws *waiters) Wake(r *Request) {
 	for step := ws.newStep(r); !ws.Gate().IsLocked(r.Key) && step.goesOn(); {
 		first := ws.firstWaiter(r.Key)

@@ -42,7 +42,7 @@ type changes struct {
 
 	added     []*reminders.Reminder
 	cancelled bool     // the earlier reminders of the key are removed
-	names     []string // or those with these names
+	names     []string // otherwise only the reminders with these names are removed
 
 	pending []newWork // messages and activities
 	events  []*events.Event
@@ -52,16 +52,16 @@ type changes struct {
 
 	deferred bool                    // answer is a protocol.Deferred
 	answers  []*messages.Pending     // to calls that earlier turns have deferred
-	ids      []*requestids.RequestID // the same for requests from outside
-	replied  []string                // the tokens of those
+	ids      []*requestids.RequestID // the answers to deferred requests from outside
+	replied  []string                // the token of the request for each of ids
 	open     *replies.OpenRequest    // the request that it defers
 	dead     []*messages.Pending     // the postponed messages that it refuses
 
 	claims     unique.Edit // the unique values that it claims and releases
-	ownRecords int         // how many changes of tx are not derived from the others
+	ownRecords int         // how many changes of tx come before the index entries and the stamp
 	byRuntime  bool        // no handler has run
 	onlyClaims bool        // the key itself stays as it is
-	checks     bool        // the answer is that of the value
+	checks     bool        // an operator checks a claim, and gets the answer of the value's key
 }
 
 // writer checks the [changes] of a turn and adds them to the entry, either all of them or none.

@@ -11,8 +11,9 @@ import (
 	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 )
 
-// checkWriter keeps a message from a handler that would take one of its fields for zero. That is no refusal by the
-// app, so a request fails, and accepted work is tried again until a program fits.
+// checkWriter returns an error if the program that wrote a message had a different type for it, so that the handler
+// would wrongly read a field as zero. That is no refusal by the app: a request fails, and accepted work is tried again
+// until a program fits.
 func (iv *invoker) checkWriter(message proto.Message) error {
 	if plain.WriterOf(message) == "" {
 		return nil
@@ -23,7 +24,7 @@ func (iv *invoker) checkWriter(message proto.Message) error {
 	return nil
 }
 
-// storable returns a message, which may be nil, as the feature level allows it to be stored.
+// storable removes the plain.Writer from a message, which may be nil, if the feature level doesn't allow storing it.
 func (b *builder) storable(message *anypb.Any) *anypb.Any {
 	if b.level < featurelevel.Senders {
 		return protocol.Bare(message)

@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	// Stamps has a record for each key with a state or items. It has the time of the change and not that of
-	// the expiry, so another setting applies to all keys at once. Its position is the key.
+	// Stamps has a record for each key with a state or items. A stamp stores when the key changed and not when it
+	// expires, so a new setting applies to all keys at once. A record's position is the key.
 	Stamps = store.Declare(store.Spec[*Stamp]{
 		ID: 144, Key: (*Stamp).GetKey, OwnerAt: func(key string) string { return key }, Indexes: []*store.Index[*Stamp]{byTime},
 		Reads: func(key string, _ []byte) (string, bool) { return key, true },
@@ -17,7 +17,7 @@ var (
 	byTime = &store.Index[*Stamp]{ID: 145, Key: func(x *Stamp) (string, bool) { return table.AtTime(x.GetTimeMs(), x.GetKey()), true }}
 )
 
-// Oldest iterates over the stamps after one, which may be nil, in the order of their times.
+// Oldest iterates over the stamps after a given stamp, which may be nil, in the order of their times.
 func Oldest(tx *store.Tx, after *Stamp) iter.Seq[*Stamp] {
 	from := ""
 	if after != nil {
