@@ -187,7 +187,7 @@ func (j *runTurn) end(result []byte, failure *Error, notUndone *stored.Failure) 
 	j.Watch = nil
 	j.Forwards = failure != ErrKilled && !j.WasCancelled() && slices.ContainsFunc(j.ListUnread(), stored.Arrival.IsForwardable)
 	switch {
-	case failure == nil && (len(j.d.queries) > 0 || j.Forwards): // the journal is read again
+	case failure == nil && (len(j.d.queries) > 0 || len(j.UnreadSignals) > 0): // the journal is read again
 		j.Phase = stored.Completed
 	case failure == nil:
 		j.Phase, j.Layouts = stored.Completed, j.LayoutsOf(stored.ResultSource)

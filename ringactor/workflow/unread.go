@@ -27,8 +27,13 @@ func (j *runTurn) onLeftWork(text []byte) error {
 		return m.Explained().Refusal()
 	}
 	for _, s := range m.Signals {
-		if op := j.d.signals[s.Name]; op == nil || op.check(s.Value) != nil {
+		op := j.d.signals[s.Name]
+		if op == nil || op.check(s.Value) != nil {
 			return newError("invalid", fmt.Sprintf("this program can't read the signal %s", s.Name))
+		}
+		j.AddWriter(stored.SignalSource+s.Name, s.Writer)
+		if err := j.CheckStored(stored.SignalSource+s.Name, op.Request.Form, s.Value); err != nil {
+			return newError("invalid", err.Error())
 		}
 		if err := j.addSignal(s.Name, s.Value); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hupe1980/rivven-cluster/ringactor"
+	"github.com/hupe1980/rivven-cluster/ringactor/internal/wire/protocol"
 	"github.com/hupe1980/rivven-cluster/ringactor/workflow"
 )
 
@@ -64,6 +65,23 @@ func TestWhatAParentSendsWaitsForAChildThatFits(t *testing.T) {
 		r.deploy(s.kinds, 2*time.Hour)
 		r.expect(run, "completed 500")
 	}
+}
+
+func TestASignalFromADeadLetterNeedsAProgramThatFits(t *testing.T) {
+	s, next := newPricing[original](), newPricing[renamed]()
+	r, run := s.open(t, "signal")
+	r.must(s.offer.Send(t.Context(), run, original{Cents: 7})) // it reads only the first
+	r.Advance(2 * time.Hour)
+	r.deploy(next.kinds, 0)
+	run, err := next.flow.Using(workflow.ReuseID()).Start(t.Context(), r.Harness, "signal", 0)
+	r.must(err)
+	retry := &protocol.ResolvePending{Selection: &protocol.Selection{Key: "signal", Type: "go.workflow.runtime.LeftWork"}}
+	r.operate("flow", retry)
+	r.expectStuck(renamedCents)
+	r.deploy(s.kinds, 0)
+	r.operate("flow", retry)
+	r.Advance(2 * time.Hour)
+	r.expect(run, "completed 7")
 }
 
 func TestAllHandlesSendTheSameRequest(t *testing.T) {

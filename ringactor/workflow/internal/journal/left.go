@@ -45,16 +45,21 @@ func (j *Journal) ListUnread() (unread []stored.Arrival) {
 // DivideUnread returns the signals that go to the next run, and the record of the others. No limit has bounded the
 // signals that eager futures have swallowed, so it only counts those that don't fit into a turn.
 func (j *Journal) DivideUnread() (forwarded []stored.Arrival, left stored.LeftWork) {
-	size := 0
+	size, described := 0, map[string]bool{}
 	for _, a := range j.ListUnread() {
+		s, isForwarded := stored.LeftSignal{Name: a.Signal, Value: a.Value}, j.Forwards && a.IsForwardable()
+		if layouts := j.Layouts[stored.SignalSource+a.Signal]; len(layouts) > 0 && !isForwarded && !described[a.Signal] {
+			s.Writer, described[a.Signal] = plain.WriterWith(layouts...), true
+			size += leftSignalBytes + len(s.Writer)
+		}
 		size += leftSignalBytes + len(a.Signal) + len(a.Value)
 		switch {
 		case size > stored.MaxUnreadBytes-2*leftSignalBytes:
 			left.Omitted++
-		case j.Forwards && a.IsForwardable():
+		case isForwarded:
 			forwarded = append(forwarded, a)
 		default:
-			left.Signals = append(left.Signals, stored.LeftSignal{Name: a.Signal, Value: a.Value})
+			left.Signals = append(left.Signals, s)
 		}
 	}
 	return forwarded, left

@@ -200,6 +200,8 @@ type LeftWork struct {
 type LeftSignal struct {
 	Name  string
 	Value plain.Encoded
+	// Writer lists the types that the run has had for the signals with this name. Only the first of them stores it.
+	Writer plain.Writer
 }
 
 // LeftCall is an abandoned call in a dead letter. Result is empty if there is no answer yet. Long texts are cut.
