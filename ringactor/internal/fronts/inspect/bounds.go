@@ -29,7 +29,7 @@ type bounds struct {
 }
 
 func (q IndexQuery) newBounds(ctx context.Context, index reach.Query) (_ *bounds, cursor string) {
-	b := &bounds{querier: q.k.reach.Querier(ctx), index: index, now: time.UnixMilli(time.Now().UnixMilli())}
+	b := &bounds{querier: q.k.reach.Querier(ctx), index: index, now: time.UnixMilli(q.k.reach.Now().UnixMilli())}
 	cursor, since, _ := strings.Cut(q.parameters.Get("after"), ".")
 	if ms, err := strconv.ParseInt(since, 10, 64); err == nil {
 		b.now = time.UnixMilli(ms)

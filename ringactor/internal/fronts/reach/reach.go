@@ -51,6 +51,9 @@ func Open(ctx context.Context, as *actor.ActorSystem, name string) (Kind, error)
 // Other looks another kind up through the same node.
 func (k Kind) Other(ctx context.Context, name string) (Kind, error) { return Open(ctx, k.system, name) }
 
+// Now reads the clock of the node.
+func (k Kind) Now() time.Time { return actors.EnvOf(k.system.Root).Now() }
+
 // Sleep waits on the clock of the node.
 func (k Kind) Sleep(ctx context.Context, d time.Duration) error { return live.Sleep(ctx, k.system, d) }
 
