@@ -156,20 +156,22 @@ func (r *reference) declarationOf(d *documentedType) *documentedType {
 	return d
 }
 
+// checkFirstSentences rejects an aside between a package's name and what it does, as in "Package x, which ..., runs".
 func (r *reference) checkFirstSentences(t *testing.T) {
 	for dir, p := range r.packages {
-		if first := p.Synopsis(p.Doc); !strings.Contains(first, " apps ") {
-			t.Errorf("%s: the first sentence doesn't say whether apps need the package: %s", dir, first)
+		if first := p.Synopsis(p.Doc); !strings.HasPrefix(first, "Package "+p.Name+" ") {
+			t.Errorf("%s: the first sentence must begin with \"Package %s\" and what it does: %s", dir, p.Name, first)
 		}
 	}
 }
 
 // checkAliases allows an alias of an internal type only if its comment makes up for what go doc hides.
 func (r *reference) checkAliases(t *testing.T) {
-	notForApps := regexp.MustCompile(`[Aa]pps don't need|Deprecated:`)
+	notForApps := regexp.MustCompile(`[Aa]pps\sdon't\sneed|Deprecated:`)
 	for _, d := range r.public {
 		p, declared := r.packages[d.dir], r.declarationOf(d)
-		if isPublicDir(declared.dir) || notForApps.MatchString(p.Synopsis(p.Doc)+d.comment) {
+		introduction, _, _ := strings.Cut(p.Doc, "\n\n")
+		if isPublicDir(declared.dir) || notForApps.MatchString(introduction+d.comment) {
 			continue
 		}
 		for _, member := range declared.members {

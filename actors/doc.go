@@ -1,5 +1,5 @@
-// Package actors, which apps need only for actors of their own that also run in the test kit, adapts
-// protoactor-go to what the other packages need: actors that run unchanged on a machine and in a simulation.
+// Package actors adapts protoactor-go to what the other packages need: actors that run unchanged on a machine and in a
+// simulation. Apps need this package only for actors of their own that also run in the test kit.
 //
 // [NewSystem] creates an actor system with an environment, and [Install] adds one to the system of an application. Package
 // [github.com/hupe1980/rivven-cluster/actors/live] calls both with the real environment; the test kit has a simulated one. Every actor of the system then has

@@ -1,6 +1,6 @@
-// Package node, which apps use directly or through package node/cli, runs a complete node: Raft, membership,
-// the partition manager, the log store and the QUIC remote, wired together and supervised. Apps embed it, and
-// the program rivven-node and the test kit run the same wiring.
+// Package node runs a complete node: Raft, membership, the partition manager, the log store and the QUIC remote, wired
+// together and supervised. Apps embed it directly or through package node/cli, and the program rivven-node and the test
+// kit run the same wiring.
 //
 // [Start] starts a node with a [Config], and [Node.WaitReady] returns once it belongs to a cluster:
 //

@@ -1,5 +1,4 @@
-// Package raftactor, which apps need only to run Raft without a node, runs Raft groups as actors, over etcd's
-// Raft library.
+// Package raftactor runs Raft groups as actors, over etcd's Raft library. Most apps use it through package node.
 //
 // [Props] makes the actor of one replica from a [Config]. Its id is cluster$raft/<group>, which the
 // picture shortens. It finds its peers under the same id on their nodes, and answers the

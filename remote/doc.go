@@ -1,5 +1,5 @@
-// Package remote, which apps need only to connect actor systems without a node, lets actors of different
-// processes exchange messages, over QUIC with mutual TLS:
+// Package remote lets actors of different processes exchange messages, over QUIC with mutual TLS. Apps need it only to
+// connect actor systems without a node:
 //
 //	r := remote.NewRemote(system, remote.Configure("127.0.0.1", 9093, remote.WithDevTLS()))
 //	if err := r.Start(); err != nil {

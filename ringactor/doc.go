@@ -1,4 +1,4 @@
-// Package ringactor is what apps are written with: durable actors, which any node reaches by key.
+// Package ringactor provides durable actors, which any node reaches by key. Apps are written with this package.
 //
 // [Define] declares a kind of actor with its state, and [Handle] gives it a method. States, inputs and
 // results are plain Go values:

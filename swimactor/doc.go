@@ -1,6 +1,5 @@
-// Package swimactor, which apps need only to run membership without a node, is the membership actor,
-// [actors.NameSwim] on every node: a thin shell around the pure protocol in
-// [github.com/hupe1980/rivven-cluster/swimactor/swim].
+// Package swimactor is the membership actor, [actors.NameSwim] on every node: a thin shell around the pure protocol in
+// [github.com/hupe1980/rivven-cluster/swimactor/swim]. Apps need this package only to run membership without a node.
 //
 // The actor passes its messages to the protocol core as inputs, and performs the effects that the core returns:
 //

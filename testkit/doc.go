@@ -1,7 +1,7 @@
-// Package testkit, which apps need only in tests, runs whole clusters, and an app's own actors on them, in a
-// deterministic simulation: on one goroutine, in an order that a seed decides, in virtual time, over a
-// simulated network and simulated disks into which it injects faults. The same seed gives the same trace on
-// every machine, so every failure can be repeated.
+// Package testkit runs whole clusters, and an app's own actors on them, in a deterministic simulation: on one
+// goroutine, in an order that a seed decides, in virtual time, over a simulated network and simulated disks into which
+// it injects faults. The same seed gives the same trace on every machine, so every failure can be repeated. Apps need
+// this package only in tests.
 //
 // To test an app's kinds and workflows, start with [AppScenario]. For plain actors, or for faults of your own
 // choice, write a [Scenario]:

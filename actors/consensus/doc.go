@@ -1,6 +1,6 @@
-// Package consensus, which apps need only for a state machine of their own, defines how to talk to a Raft
-// group: the messages that its actor accepts, the events that it publishes, the errors of its answers, and the
-// [Machine] that a group replicates.
+// Package consensus defines how to talk to a Raft group: the messages that its actor accepts, the events that it
+// publishes, the errors of its answers, and the [Machine] that a group replicates. Apps need this package only for a
+// state machine of their own.
 //
 // Package raftactor runs groups. Their actors have the id [actors.RaftName](group) on every node, and each replica forwards requests to the leader:
 //

@@ -1,5 +1,5 @@
-// Package live, which apps need only to create or ask an actor system themselves, is the real environment of
-// actors: the machine's clocks, random numbers of the operating system, and timers of the Go runtime.
+// Package live is the real environment of actors: the machine's clocks, random numbers of the operating system, and
+// timers of the Go runtime. Apps need this package only to create or ask an actor system themselves.
 //
 // [NewSystem] creates an actor system with this environment, and [Install] adds it to the system of an application. [Ask] sends a request from outside of an actor.
 // It, [Sleep] and [Ahead] also work in a simulation, in virtual time.

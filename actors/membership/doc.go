@@ -1,6 +1,6 @@
-// Package membership, which apps need only to follow the members of a cluster, defines how to talk to the
-// membership actor, [actors.NameSwim]: ask for the members, subscribe to changes, leave the cluster, and change
-// this node's tags.
+// Package membership defines how to talk to the membership actor, [actors.NameSwim]: ask for the members,
+// subscribe to changes, leave the cluster, and change this node's tags. Apps need this package only to
+// follow the members of a cluster.
 //
 // A subscriber sends [Subscribe]. It receives a [Snapshot], and then [Joined], [Updated], [Suspected], [Died], [Left] and [Recovered] in the order in which they happen. A
 // [View] applies them to a table of members.

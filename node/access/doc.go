@@ -1,4 +1,4 @@
-// Package access, which apps don't need, decides who may use the admin API of a node, and records what they do.
+// Package access decides who may use the admin API of a node, and records what they do. Apps don't need this package.
 //
 //	tokens, err := access.OpenTokens("tokens", log)      // reads the file again when it changes
 //	principal, ok := tokens.Authenticate(bearerToken)

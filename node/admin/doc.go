@@ -1,6 +1,6 @@
-// Package admin, which apps don't need, serves the HTTP API of a node: health, metrics, status, members,
-// topics, Raft groups, backups and the cluster's replicated configuration, as JSON. openapi.yaml describes the
-// API, and a test compares it with the routes.
+// Package admin serves the HTTP API of a node: health, metrics, status, members, topics, Raft groups, backups and the
+// cluster's replicated configuration, as JSON. openapi.yaml describes the API, and a test compares it with the routes.
+// Apps don't need this package.
 //
 // [New] returns a [Server] for the actors of a node. [Server.Serve] serves the whole API, [Server.ServeHealth] only /livez, /readyz and
 // /metrics. Programs with an HTTP server of their own use [Server.Handler] and [Server.HealthHandler]. The types of requests, answers and

@@ -1,5 +1,5 @@
-// Package cli, with which most apps begin, makes a program a full node, with configuration, signals, systemd's
-// notifications, log control, metrics, traces and the commands below:
+// Package cli makes a program a full node, with configuration, signals, systemd's notifications, log control, metrics,
+// traces and the commands below. Most apps begin here:
 //
 //	func main() {
 //		cli.MainWith(cli.App{Kinds: []ringactor.Kind{carts}, Listen: ":8080", Serve: cli.HTTP(routes)})

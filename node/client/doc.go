@@ -1,5 +1,5 @@
-// Package client, which apps need only to reach a cluster from outside, is the HTTP client of a node's admin
-// API. The server in package admin uses the same types for requests and answers.
+// Package client is the HTTP client of a node's admin API. The server in package admin uses the same types for requests
+// and answers. Apps need this package only to reach a cluster from outside.
 //
 // [New] returns a [Client] for the addresses of any nodes of a cluster. Its methods ask the first node that answers. Each request is one method.
 //

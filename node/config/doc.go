@@ -1,6 +1,6 @@
-// Package config, which apps need only to load or change settings themselves, reads, checks and prints the
-// configuration of a node. [Load] reads it from a YAML file and from environment variables; programs that embed
-// a node can write a [Config] in Go instead.
+// Package config reads, checks and prints the configuration of a node. [Load] reads it from a YAML file and from
+// environment variables; programs that embed a node can write a [Config] in Go instead. Apps need this package only to
+// load or change settings themselves.
 //
 //	config.go        the settings, each with its meaning, limits and default
 //	defaults.go      the default values, in one place

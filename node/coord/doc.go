@@ -1,6 +1,6 @@
-// Package coord, which apps need only to coordinate work outside of actors, has keys with transactions and
-// watches, leases, locks, semaphores and elections. An app gets a [Client] from its node, and any other program
-// from the client of the HTTP API. Both have the method Coordination.
+// Package coord has keys with transactions and watches, leases, locks, semaphores and elections. An app gets a [Client]
+// from its node, and any other program from the client of the HTTP API. Both have the method Coordination. Apps need
+// this package only to coordinate work outside of actors.
 //
 //	lease, err := c.Lease(ctx, 10*time.Second, "worker-1") // kept alive until it is closed
 //	defer lease.Close(ctx)

@@ -1,5 +1,5 @@
-// Package diagnose, which apps don't need, turns what a node knows about its cluster into a diagnosis: what is
-// wrong, and what the operator can do about it.
+// Package diagnose turns what a node knows about its cluster into a diagnosis: what is wrong, and what the operator can
+// do about it. Apps don't need this package.
 //
 //	diagnosis := diagnose.Diagnose(facts)
 //	for _, f := range diagnosis.Findings {

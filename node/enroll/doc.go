@@ -1,5 +1,5 @@
-// Package enroll, which apps don't need, gives nodes their certificates through a running cluster, while the
-// key of the certificate authority (CA) stays with the operator.
+// Package enroll gives nodes their certificates through a running cluster, while the key of the certificate authority
+// (CA) stays with the operator. Apps don't need this package.
 //
 // A new machine needs a [JoinToken]. The operator's program issues the certificate, seals it with the token and leaves it with a node:
 //

@@ -1,5 +1,5 @@
-// Package raftnode is for apps that only need one replicated state machine. It runs a Raft group with its log, its
-// snapshots and the QUIC remote of a node, but without the membership, durable actors, backups or the admin API.
+// Package raftnode runs a single Raft group, for apps that need only one replicated state machine. It provides the
+// group's log and snapshots and the QUIC remote of a node, but no membership, durable actors, backups or admin API.
 //
 // It forms and joins groups in the same way as node.StartRaft, and has the same data directory.
 package raftnode

@@ -1,7 +1,7 @@
-// Package recovery, which apps need only for backup tools of their own, backs up and restores a cluster, and
-// recovers one that has lost the majority of its nodes. Everything works offline on files and streams, except
-// [Writer], which a running node's admin API uses. The command rivven-node calls this package for its commands
-// backup, restore and recover.
+// Package recovery backs up and restores a cluster, and recovers one that has lost the majority of its nodes.
+// Everything works offline on files and streams, except [Writer], which a running node's admin API uses. The command
+// rivven-node calls this package for its commands backup, restore and recover. Apps need this package only for backup
+// tools of their own.
 //
 //	backup    the snapshots of all groups ─▶ Writer ─▶ checksummed stream ─▶ Inspect
 //	restore   stream ─▶ Restore ─▶ data directory of the first node of a new cluster

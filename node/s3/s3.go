@@ -1,6 +1,5 @@
-// Package s3, which apps need only if they don't use package node/cli, keeps the backups of a node in a bucket
-// of Amazon S3, or of a store that speaks its protocol. Programs that are built on package node/cli have it
-// already. Others add it, so that only those who need it link its client:
+// Package s3 keeps the backups of a node in a bucket of Amazon S3, or of a store that speaks its protocol. Programs
+// that are built on package node/cli have it already. Others add it, so that only those who need it link its client:
 //
 //	node.Start(ctx, system, cfg, node.WithBuckets(s3.Open))
 package s3

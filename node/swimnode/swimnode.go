@@ -1,5 +1,5 @@
-// Package swimnode is for apps that only need to know which of their nodes are alive. It runs the SWIM membership and
-// the QUIC remote of a node. It links neither Raft nor durable actors, writes no file, and opens no admin port.
+// Package swimnode runs the SWIM membership and the QUIC remote of a node, for apps that only need to know which of
+// their nodes are alive. It links neither Raft nor durable actors, writes no file, and opens no admin port.
 package swimnode
 
 import (

@@ -1,3 +1,3 @@
-// Package meters, which apps don't need, has the metrics of one replica of a group. [New] registers them;
-// [Meters.Refuse] counts messages that were refused, by reason, and limits the log lines about them.
+// Package meters has the metrics of one replica of a group. [New] registers them; [Meters.Refuse] counts messages that
+// were refused, by reason, and limits the log lines about them. Apps don't need this package.
 package meters

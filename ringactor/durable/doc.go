@@ -1,6 +1,6 @@
-// Package durable, which apps need only as a reference, declares the [Turn] and the [Failure] that
-// handlers know as ringactor.Turn and ringactor.Failure. The rest of it serves the keys of one
-// partition of a durable kind: actors whose state survives the loss of a node.
+// Package durable serves the keys of one partition of a durable kind: actors whose state survives the loss of a node.
+// Apps need it only as a reference for [Turn] and [Failure], which handlers know as ringactor.Turn and
+// ringactor.Failure.
 //
 // A node that runs the kind starts, for its replica of a partition:
 //

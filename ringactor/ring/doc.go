@@ -1,5 +1,5 @@
-// Package ring, which apps need only to assign keys to nodes themselves, is a consistent-hash ring with virtual
-// nodes. It maps keys to nodes without any coordination.
+// Package ring is a consistent-hash ring with virtual nodes. It maps keys to nodes without any coordination. Apps need
+// this package only to assign keys to nodes themselves.
 //
 // Create a [HashRing] with [New], add nodes with AddNode, and look up keys with KeyOwner. A HashRing can be read and changed from any goroutine. Each change creates a new immutable
 // [Snapshot], so lookups take no lock and allocate no memory.

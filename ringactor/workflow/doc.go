@@ -1,5 +1,5 @@
-// Package workflow, which apps import for their workflows, runs a process with many steps as one ordinary
-// function. The function may take months, and goes on where it was after any crash or deployment.
+// Package workflow runs a process with many steps as one ordinary function. The function may take months, and goes on
+// where it was after any crash or deployment.
 //
 //	var checkout = workflow.Define("checkout", func(w *workflow.Run, o Order) (Receipt, error) {
 //		reserved := workflow.Call(w, reserve, o.Sku, o.Count)

@@ -1,8 +1,8 @@
-// Package swim, which apps don't need, is the SWIM membership and failure detection protocol with the Lifeguard
-// extensions, as a pure state machine: no clock, no goroutine, no socket. The caller passes inputs to a Core
-// (Start, Tick, Receive, Join, Resolved, Leave, UpdateTags, PeerDisconnected, PeerConnected), each with the
-// reading of a monotonic clock. Each input returns an Output: messages to send, events to publish, seeds to
-// resolve, and the time at which Tick is due.
+// Package swim is the SWIM membership and failure detection protocol with the Lifeguard extensions, as a
+// pure state machine: no clock, no goroutine, no socket. The caller passes inputs to a Core (Start, Tick,
+// Receive, Join, Resolved, Leave, UpdateTags, PeerDisconnected, PeerConnected), each with the reading of
+// a monotonic clock. Each input returns an Output: messages to send, events to publish, seeds to resolve,
+// and the time at which Tick is due. Apps don't need this package.
 //
 //	           Tick(now)  Receive(now, from, msg)  Leave(now) …
 //	                │            │                    │

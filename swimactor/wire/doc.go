@@ -1,4 +1,4 @@
-// Package wire, which apps don't need, holds the messages that membership actors exchange, and converts them
-// from and to those of the protocol core: [Encode] before a message is sent, [Decode] after it was received.
-// Only package swimactor and tests that inspect or forge messages need it.
+// Package wire holds the messages that membership actors exchange, and converts them from and to those of the protocol
+// core: [Encode] before a message is sent, [Decode] after it was received. Apps don't need it: it is for package
+// swimactor, and for tests that inspect or forge messages.
 package wire

@@ -1,5 +1,5 @@
-// Package mutants, which apps don't need, tests the test kit: it contains known bugs, and the kit must find
-// each of them.
+// Package mutants tests the test kit: it contains known bugs, and the kit must find each of them. Apps
+// don't need this package.
 //
 // A bug is a file under testdata. It describes what the bug breaks, and names the subtest of TestHunt in package testkit or scenarios that should find it,
 // the invariants that may fail, and a budget of seeds and seconds. Then follow edits: a piece of a product file, which must occur there

@@ -34,7 +34,7 @@ func (d Dist) Draw(r *rand2.Rand) time.Duration {
 	return v
 }
 
-// Package etcd, which apps don't need, raft draws its election timeouts from crypto/rand.Reader. So that worlds
+// Package etcd raft draws its election timeouts from crypto/rand.Reader. So that worlds
 // can run side by side, that reader finds out by the goroutine which world asks.
 func init() { rand.Reader = crypto }
 

@@ -1,5 +1,5 @@
-// Package console, which apps don't need, serves the pages on which a browser shows an app's kinds, keys and
-// runs, and the cluster that they run on.
+// Package console serves the pages on which a browser shows an app's kinds, keys and runs, and the cluster that they
+// run on. Apps don't need this package.
 //
 //	handler = console.Handler(handler) // the page is at /, its files are below /console/
 //

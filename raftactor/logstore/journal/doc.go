@@ -1,5 +1,5 @@
-// Package journal, which apps don't need, is a redo journal: a preallocated file to which frames are appended,
-// each of them durable after one sync.
+// Package journal is a redo journal: a preallocated file to which frames are appended, each of them durable after one
+// sync. Apps don't need this package.
 //
 //	file, err := journal.CreateFile(path, 16<<20) // once
 //	j, err := journal.Open(file)
